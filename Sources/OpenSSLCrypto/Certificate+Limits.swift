@@ -55,10 +55,24 @@ extension Certificate {
                         // A client's common name is no host's.
                         X509_VERIFY_PARAM_set_hostflags(
                             X509_STORE_CTX_get0_param(work), UInt32(X509_CHECK_FLAG_NEVER_CHECK_SUBJECT))
+                        Certificate.overlookKeyUsageOfIssuer(work)
                         return true
                     } == nil
                 }
             }
+        }
+    }
+
+    /// An issuer that somebody has chosen to trust needs no keyCertSign: RFC 5280, 6.1, takes only name and key from a
+    /// trust anchor. OpenSSL goes on with all other checks.
+    private static func overlookKeyUsageOfIssuer(_ work: OpaquePointer?) {
+        X509_STORE_CTX_set_verify_cb(work) { verdict, work in
+            let error = X509_STORE_CTX_get_error(work)
+            guard error == X509_V_ERR_INVALID_CA || error == X509_V_ERR_KEYUSAGE_NO_CERTSIGN,
+                X509_STORE_CTX_get_error_depth(work) == 1, let issuer = X509_STORE_CTX_get_current_cert(work),
+                X509_get_extension_flags(issuer) & UInt32(EXFLAG_CA) != 0
+            else { return verdict }
+            return 1
         }
     }
 

@@ -95,7 +95,9 @@ struct AppCredentials: Sendable {
             throw .badRequest(
                 "Field \"check_revocation\" is not supported: kmsd does not ask the authority; disable the app instead")
         }
-        guard certificate(authority.caCertificate, in: context)?.isAuthority ?? false else {
+        guard let certificate = certificate(authority.caCertificate, in: context),
+            certificate.isAuthority || (try? certificate.barToIssuing(in: context)) == .keyUsage
+        else {
             throw .badRequest(
                 "Field \"credential.trustedca.ca_certificate\" is not the certificate of an authority in DER")
         }

@@ -131,6 +131,22 @@ def test_authority(client, make_app):
         assert client.login(identity)[0] == 401, identity
 
 
+def test_authority_whose_key_usage_lacks_certificates(client, make_app):
+    """The administrator has chosen it, and released versions took it. Its signature is checked all the same."""
+    extensions = ["basicConstraints=critical,CA:TRUE", "keyUsage=digitalSignature"]
+    authority, stranger = (client.issue(name, "/CN=Careless", *extensions) for name in ("careless", "stranger"))
+    app = make_app(by_authority(authority, {"subject": [["CN", "web"]]}))
+    assert client.login(client.leaf("right", "/CN=web", issuer=authority), app)[0] == 200
+    # Without extensions only the signature tells one issuer from the other.
+    forged, key = client.leaf("forged", "/CN=web", issuer=stranger)
+    for issuer, status in ((stranger, 401), (authority, 200)):
+        request = run("openssl", "req", "-new", "-key", key, "-subj", "/CN=web").stdout
+        run("openssl", "x509", "-req", "-CA", issuer[0], "-CAkey", issuer[1], "-out", forged, input=request)
+        assert client.login((forged, key), app)[0] == status
+    unknown = client.leaf("unknown", "/CN=web", "1.2.3.4=critical,ASN1:NULL", issuer=authority)
+    assert client.login(unknown, app)[0] == 401
+
+
 def test_expired_certificates(client, make_app):
     """openssl req cannot date back, so openssl x509 signs what is over before it begins to be asked for."""
     key = client.directory / "old.key"
