@@ -1,0 +1,68 @@
+"""Records what a released version offers and stores, for test_released.py. Run it once for each release:
+
+PYTHONPATH=Tests/Integration/support .venv/bin/python Tests/Integration/released/record.py CLONE BUILD FOLDER
+
+CLONE is at the released commit, BUILD has its programs, FOLDER is new and beside this file.
+"""
+
+import base64
+import json
+import sqlite3
+import sys
+import tempfile
+from contextlib import closing
+from pathlib import Path
+
+from certificates import Authority
+from interface import interface
+from kms import KMS, P256_KEY, RSA_KEY, Binaries, running_kms
+
+TEXT = base64.b64encode(b"sixteen bytes...").decode()
+LISTS = ["/sys/v1/groups", "/sys/v1/apps", "/sys/v1/users", "/sys/v1/plugins", "/crypto/v1/keys"]
+
+
+def fill(kms: KMS) -> list[list]:
+    """Answers requests of the app that always have the same answer, each with that answer."""
+
+    def use(path: str, body: dict) -> list:
+        return [path, body, kms.ask("POST", path, body, f"Basic {kms.api_key}")]
+
+    member = ["member@example.org", "--group", f"{kms.group}=auditor", "--password-file", kms.password_file]
+    kms.run_kmsctl("user", "create", *member)
+    kms.run_kmsctl("plugin", "install", "x509-ca", "--name", "ca", "--group", kms.group)
+    use("/crypto/v1/keys", {"name": "aes", "obj_type": "AES", "key_size": 256, "custom_metadata": {"pkcs11-id": "%01"}})
+    use("/crypto/v1/keys", {"name": "hmac", "obj_type": "HMAC", "key_size": 256})
+    use("/crypto/v1/keys", {"name": "off", "obj_type": "AES", "key_size": 128, "enabled": False})
+    secret = {"name": "Grüße/secret", "obj_type": "SECRET", "value": TEXT, "key_ops": ["EXPORT"]}
+    kms.ask("PUT", "/crypto/v1/keys", secret, f"Basic {kms.api_key}")
+    transient = use("/crypto/v1/keys", {"obj_type": "AES", "key_size": 128, "transient": True})[2]["transient_key"]
+    message, block = {"hash_alg": "SHA256", "data": TEXT}, {"alg": "AES", "mode": "CBC", "iv": TEXT, "plain": TEXT}
+    signature = use("/crypto/v1/sign", {"key": {"name": P256_KEY}, **message})[2]["signature"]
+    return [
+        use("/crypto/v1/verify", {"key": {"name": P256_KEY}, "signature": signature, **message}),
+        use("/crypto/v1/sign", {"key": {"name": RSA_KEY}, "mode": {"PKCS1_V15": {}}, **message}),
+        use("/crypto/v1/encrypt", {"key": {"name": "aes"}, **block}),
+        use("/crypto/v1/encrypt", {"key": {"transient_key": transient}, **block}),
+        use("/crypto/v1/mac", {"key": {"name": "hmac"}, "alg": "SHA256", "data": TEXT}),
+        use("/crypto/v1/keys/export", {"name": secret["name"]}),
+    ]
+
+
+def record(clone: Path, build: Path, folder: Path):
+    binaries = Binaries(build / "libkms_pkcs11.so", build / "kmsd", build / "kmsctl")
+    folder.mkdir()
+    (folder / "interface.txt").write_text("".join(f"{line}\n" for line in sorted(interface(clone, binaries))))
+    with tempfile.TemporaryDirectory() as place:
+        with running_kms(binaries, Path(place, "kms")) as kms:
+            kms.populate(Authority(Path(place, "ca")))
+            facts = {"api_key": kms.api_key, "password": kms.password_file.read_text(), "uses": fill(kms)}
+            facts["lists"] = {path: kms.ask("GET", path) for path in LISTS}
+            facts["log"] = kms.ask("GET", "/sys/v1/logs")["hits"]
+        facts["files"] = {file.name: file.read_text() for file in kms.data.iterdir() if ".sqlite" not in file.name}
+        with closing(sqlite3.connect(kms.data / "kmsd.sqlite")) as database:
+            (folder / "kmsd.sql").write_text("\n".join(database.iterdump()) + "\n")
+    (folder / "facts.json").write_text(json.dumps(facts, indent=1, sort_keys=True) + "\n")
+
+
+if __name__ == "__main__":
+    record(*map(Path, sys.argv[1:]))
