@@ -3,6 +3,7 @@ import Glibc
 import KMSSupport
 
 /// As whom an agent acts: the API key of a file, of FORTANIX_API_KEY or of the terminal, or the user who logged in.
+/// Other kinds of KMS take the credential of a file or of the configuration.
 struct AgentCredential {
     /// From the command line of the vendor's spelling, or typed.
     private var key: Secret?
@@ -10,8 +11,9 @@ struct AgentCredential {
     init(key: Secret? = nil) { self.key = key }
 
     /// Files and variables are read again each time, so that a replaced API key is used.
-    mutating func connect(_ options: ConnectionOptions) throws -> AdminClient {
+    mutating func connect(_ options: ConnectionOptions) throws -> any AgentKMS {
         if let key { return try AdminClient.connect(options, key: key) }
+        if let other = try OtherKMS(options) { return other }
         do {
             return try AdminClient.connect(options)
         } catch let failure as CommandFailure where failure.code == .unauthenticated && !hasSource(options) {

@@ -62,7 +62,7 @@ final class AgentPass {
     }
 
     /// - Returns: false: no other host will do better.
-    private func visit(_ host: String, _ client: AdminClient) -> Bool {
+    private func visit(_ host: String, _ client: any AgentKMS) -> Bool {
         do {
             let held = try store.held(host).flatMap { HeldEntry($0, rules: rules) }
             if let held { note(held.certificate) }

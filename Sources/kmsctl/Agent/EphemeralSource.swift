@@ -39,7 +39,13 @@ final class EphemeralSource: EntrySource {
         return order.hosts
     }
 
-    func plan(_ host: String, held: HeldEntry?, _ client: AdminClient) throws -> EntryPlan {
+    func plan(_ host: String, held: HeldEntry?, _ kms: any AgentKMS) throws -> EntryPlan {
+        guard let client = kms as? AdminClient else {
+            throw AgentFailure(
+                .configuration,
+                "short-lived keys need a plugin of Fortanix DSM or kmsd, and the configuration's KMS is of another kind",
+                remedy: "Name one of these with --endpoint, or load stored keys: kmsctl agent keyval.")
+        }
         let issuers = try order.issuers(client, rules.context)
         if isWatching, let certificate = held?.certificate, certificate.untilRenewal > 0,
             try certificate.chain[0].isIssued(by: issuers[0], in: rules.context),

@@ -4,7 +4,7 @@ import KMSSupport
 import OpenSSLCrypto
 
 /// Keys and certificates of the KMS as agents need them.
-extension AdminClient {
+extension AgentKMS {
     /// A security object that may be used.
     ///
     /// - Throws: an absence when it is not to be seen, disabled, or at the end of its life.
@@ -50,14 +50,6 @@ extension AdminClient {
         }
     }
 
-    /// Whether the app sees any object of this group at all.
-    func sees(group: String?) throws -> Bool {
-        let filter = group.map { "group_id=\(Self.escaped($0))&" } ?? ""
-        let objects = try get(
-            "/crypto/v1/keys?\(filter)limit=1&offset=0", doing: "listing the keys", as: [Sobject].self)
-        return objects.contains { group == nil || $0.groupID == group }
-    }
-
     /// A private key, out of the KMS.
     func exportKey(_ descriptor: SobjectDescriptor, _ context: LibraryContext) throws -> PrivateKey {
         do {
@@ -66,23 +58,14 @@ extension AdminClient {
             throw AgentFailure(.data, "the exported key cannot be used: \(error)")
         }
     }
-
-    /// Key material. Our copies of it are zeroed, but for those that the JSON decoder makes.
-    private func export(_ descriptor: SobjectDescriptor) throws -> Secret {
-        let doing = "exporting the key"
-        var answer = try sendRaw(
-            .post, "/crypto/v1/keys/export", body: Array(try JSONEncoder().encode(descriptor)), doing: doing)
-        defer { answer.withUnsafeMutableBytes { Secret.wipe($0) } }
-        var data = Data(answer)
-        defer { data.withUnsafeMutableBytes { Secret.wipe($0) } }
-        guard var value = (try? JSONDecoder().decode(Sobject.self, from: data))?.value else {
-            throw CommandFailure.unintelligible(doing, target)
-        }
-        defer { value.withUnsafeMutableBytes { Secret.wipe($0) } }
-        return value.withUnsafeBytes { Secret($0) }
-    }
 }
 
 extension Sobject {
     func descriptor(_ name: String) -> SobjectDescriptor { kid.map { SobjectDescriptor(kid: $0) } ?? .init(name: name) }
+
+    /// The certificate in this object, if that is its own issuer.
+    func rootCertificate(in context: LibraryContext) -> Certificate? {
+        guard let value, let certificate = try? Certificate(der: Array(value), in: context) else { return nil }
+        return certificate.subject == certificate.issuer ? certificate : nil
+    }
 }

@@ -24,7 +24,7 @@ final class StoredSource: EntrySource {
         return list.map(\.host)
     }
 
-    func plan(_ host: String, held: HeldEntry?, _ client: AdminClient) throws -> EntryPlan {
+    func plan(_ host: String, held: HeldEntry?, _ client: any AgentKMS) throws -> EntryPlan {
         guard let names = objects[host] else { throw AgentFailure(.configuration, "\(host) is not in the list") }
         do {
             let plan = try plan(names, held, client)
@@ -40,10 +40,12 @@ final class StoredSource: EntrySource {
 
     func confirm(_ host: String) { withdrawals.confirm(host) }
 
-    private func plan(_ names: HostObjects, _ held: HeldEntry?, _ client: AdminClient) throws -> EntryPlan {
+    private func plan(_ names: HostObjects, _ held: HeldEntry?, _ client: any AgentKMS) throws -> EntryPlan {
         let host = names.host
-        let key = try client.usableObject(names.key)
-        let others = try ([names.certificate] + names.chain).map { ($0, try client.usableObject($0)) }
+        let key = try client.usableKey(names.key)
+        let others = try ([names.certificate] + names.chain).flatMap { name in
+            try client.certificateObjects(name).map { (name, $0) }
+        }
         withdrawals.plan(host, Dictionary([(names.key, key)] + others) { first, _ in first })
         guard key.objType == .rsa || key.objType == .ec, let publicKey = key.pubKey, !key.publicOnly else {
             throw AgentFailure(.data, "\"\(names.key)\" is not a private key", remedy: "Name the host's RSA or EC key.")
@@ -69,23 +71,19 @@ final class StoredSource: EntrySource {
 
     /// Clients refuse a server that does not send the intermediates. Only a root among the KMS's certificates shows that
     /// there are none.
-    private func advice(_ certificate: ServerCertificate, _ client: AdminClient) -> String? {
+    private func advice(_ certificate: ServerCertificate, _ client: any AgentKMS) -> String? {
         let leaf = certificate.chain[0]
         guard certificate.chain.count == 1, leaf.subject != leaf.issuer else { return nil }
         let roots = roots ?? readRoots(client)
         self.roots = roots
         guard !roots.contains(leaf.issuer) else { return nil }
-        return "warning: it is loaded without a chain; if an intermediate CA issued it, clients refuse it: import the"
-            + " intermediate's certificate and name it with --chain (chain in the hosts file)"
+        return "warning: it is loaded without a chain; if an intermediate CA issued it, clients refuse it: "
+            + client.chainRemedy
     }
 
-    private func readRoots(_ client: AdminClient) -> Set<[UInt8]> {
-        let filter = [("obj_type", ObjectType.certificate.rawValue)]
-        let objects = (try? client.all(Sobject.self, where: filter)) ?? []
-        let certificates = objects.compactMap { object in
-            object.value.flatMap { try? Certificate(der: Array($0), in: rules.context) }
-        }
-        return Set(certificates.filter { $0.subject == $0.issuer }.map(\.subject))
+    private func readRoots(_ client: any AgentKMS) -> Set<[UInt8]> {
+        let objects = (try? client.allCertificates()) ?? []
+        return Set(objects.compactMap { $0.rootCertificate(in: rules.context)?.subject })
     }
 
     /// Close to the end, more often: a renewed certificate must not come too late.

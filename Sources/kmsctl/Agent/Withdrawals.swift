@@ -26,7 +26,7 @@ struct Withdrawals {
     mutating func interrupt(_ host: String) { seen[host] = nil }
 
     /// - Returns: the failure, as a withdrawal if it is certain to be one.
-    mutating func judge(_ failure: AgentFailure, _ host: String, _ client: AdminClient) -> AgentFailure {
+    mutating func judge(_ failure: AgentFailure, _ host: String, _ client: any AgentKMS) -> AgentFailure {
         guard isTakenBack(failure.absence, host, client) else {
             interrupt(host)
             return failure
@@ -39,7 +39,7 @@ struct Withdrawals {
         return failure
     }
 
-    private func isTakenBack(_ absence: AgentFailure.Absence?, _ host: String, _ client: AdminClient) -> Bool {
+    private func isTakenBack(_ absence: AgentFailure.Absence?, _ host: String, _ client: any AgentKMS) -> Bool {
         switch absence {
         case .ended(let name): return used[host]?[name] != nil
         case .unseen(let name):

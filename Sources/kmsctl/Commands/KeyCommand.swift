@@ -20,15 +20,7 @@ struct KeyCommand: ParsableCommand {
         var name: String
 
         func run() throws {
-            if let other = try OtherKMS(options) {
-                let found = try other.keys(label: name)
-                guard let key = found.first(where: { $0.isPrivate }) ?? found.first else {
-                    throw CommandFailure(
-                        .notFound, "there is no key \"\(name)\"", remedy: "kmsctl key list shows all that there are.")
-                }
-                return try Output.show(key, asJSON: options.json) { key.text }
-            }
-            let client = try AdminClient.connect(options)
+            let client = try options.keyReader()
             defer { client.close() }
             let key = client.view(try client.key(name))
             try Output.show(key, asJSON: options.json) { key.text }

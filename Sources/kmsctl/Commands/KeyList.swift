@@ -12,7 +12,8 @@ struct KeyList: ParsableCommand {
 
     func run() throws {
         if group == nil, let other = try OtherKMS(options) {
-            let views = try other.keys()
+            defer { other.close() }
+            let views = try other.objects().map(other.view)
             return try Output.show(views, asJSON: options.json) { text(views) }
         }
         let client = try AdminClient.connect(options)

@@ -22,7 +22,7 @@ extension KeyCommand {
 
         func run() throws {
             try place.check()
-            let client = try AdminClient.connect(options)
+            let client = try options.keyReader()
             defer { client.close() }
             let key = client.view(try client.key(name))
             guard let uri = key.pkcs11_uri, key.isPrivate else {

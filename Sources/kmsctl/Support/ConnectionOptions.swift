@@ -27,6 +27,11 @@ struct ConnectionOptions: ParsableArguments {
     @Flag(help: "Print JSON, errors included.")
     var json = false
 
+    /// The KMS with Fortanix's API that an option or a variable names. It counts before the configuration's.
+    var namedEndpoint: String? {
+        endpoint ?? Environment.value("KMSCTL_ENDPOINT") ?? Environment.value("FORTANIX_API_ENDPOINT")
+    }
+
     func validate() throws {
         guard (1...3600).contains(timeout) else { throw ValidationError("--timeout must be from 1 to 3600 seconds.") }
     }

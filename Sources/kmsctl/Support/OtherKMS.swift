@@ -7,16 +7,16 @@ import KMSTransport
 
 /// The KMS of the module's configuration, when that speaks another API than Fortanix's: then kmsctl sees what programs
 /// see.
-struct OtherKMS {
+struct OtherKMS: KeyReader {
     private let slot: Configuration.Slot
     private let connection: Connection
     private let seconds: Int
 
     /// - Returns: nil when options or variables name a KMS with Fortanix's API, or the configuration does.
     init?(_ options: ConnectionOptions) throws {
-        guard options.endpoint == nil, Environment.value("KMSCTL_ENDPOINT") == nil,
-            let slot = try OtherKMS.slot(withCredentials: options.apiKeyFile == nil)
+        guard options.namedEndpoint == nil, var slot = try OtherKMS.slot(withCredentials: options.apiKeyFile == nil)
         else { return nil }
+        if let file = options.caFile { slot.tls.authorities = try KeyFileInput.authorities(file) }
         self.slot = slot
         seconds = options.timeout
         do {
@@ -52,9 +52,32 @@ struct OtherKMS {
 
     private var deadline: Deadline { Deadline(milliseconds: seconds * 1_000) }
 
-    /// - Parameter label: nil: everything.
-    func keys(label: String? = nil) throws -> [KeyView] {
-        defer { connection.backend.signOut(deadline: Deadline(milliseconds: 1_000)) }
+    func close() { connection.backend.signOut(deadline: Deadline(milliseconds: 1_000)) }
+
+    func view(_ key: Sobject) -> KeyView { KeyView(key, token: slot.label, group: nil) }
+
+    /// A key comes before the certificate that has its label.
+    func key(_ name: String) throws -> Sobject {
+        let found = try descriptions(near: name).filter { $0.label == Array(name.utf8) }
+        guard let key = found.first(where: { $0.type != .certificate && !$0.isPublicOnly }) ?? found.first else {
+            throw CommandFailure(
+                .notFound, "there is no key \"\(name)\"", remedy: "kmsctl key list shows all that there are.")
+        }
+        return Sobject(key)
+    }
+
+    /// - Parameter label: what has it, and what the KMS tells together with that; nil: everything.
+    func objects(near label: String? = nil) throws -> [Sobject] { try descriptions(near: label).map { Sobject($0) } }
+
+    func export(_ descriptor: SobjectDescriptor) throws -> Secret {
+        do {
+            return try connection.backend.export(KeyID(descriptor.kid ?? ""), deadline: deadline)
+        } catch {
+            throw CommandFailure(error)
+        }
+    }
+
+    private func descriptions(near label: String?) throws -> [KeyDescription] {
         var keys: [KeyDescription] = []
         var page: PageToken?
         do {
@@ -67,13 +90,15 @@ struct OtherKMS {
         } catch {
             throw CommandFailure(error)
         }
-        return keys.filter { label == nil || $0.label == label.map { Array($0.utf8) } }
-            .map { KeyView(Sobject($0), token: slot.label, group: nil) }
+        return keys
     }
 }
 
 extension CommandFailure {
-    fileprivate init(_ error: BackendError) { self.init(Code(error.kind), error.message) }
+    fileprivate init(_ error: BackendError) {
+        self.init(Code(error.kind), error.message)
+        isUnintelligible = error.kind == .protocolViolation
+    }
 }
 
 extension CommandFailure.Code {

@@ -30,7 +30,11 @@ struct PKCS11Names {
         let isNamedByLabel = label == name
         let id = id ?? (isNamedByLabel ? nil : Self.standardID(key))
         var uri = "pkcs11:token=\(PercentCoding.encode(token.utf8))"
-        if isNamedByLabel || id == nil { uri += ";object=\(PercentCoding.encode(stored ?? Array(name.utf8)))" }
+        // The KMS's own id stays with the key, while a rotation gives the label to the next version.
+        let isOwnID = id == key.kid.map { Array($0.utf8) }
+        if id == nil || (isNamedByLabel && !isOwnID) {
+            uri += ";object=\(PercentCoding.encode(stored ?? Array(name.utf8)))"
+        }
         if let id, !id.isEmpty { uri += ";id=" + id.map { "%" + Hex.text([$0]).uppercased() }.joined() }
         uri += ";type=\(type)"
         self.uri = uri

@@ -16,8 +16,7 @@ struct Target {
     /// - Parameter session: the last login. Its address counts last; at that address its authority counts before the
     ///   configuration's, which may be for another KMS.
     init(_ options: ConnectionOptions, session: UserSession?) throws {
-        let explicit =
-            options.endpoint ?? Environment.value("KMSCTL_ENDPOINT") ?? Environment.value("FORTANIX_API_ENDPOINT")
+        let explicit = options.namedEndpoint
         let caFile = options.caFile ?? Environment.value("KMSCTL_CA_FILE")
         // The file is read only when it decides something: it may be root's alone.
         if explicit == nil || caFile == nil {
@@ -38,7 +37,7 @@ struct Target {
                     + " \"\(slot.backend)\"",
                 remedy:
                     "Use that KMS's own tool; or name a Fortanix DSM or kmsd with --endpoint. doctor, config check, key"
-                    + " list and key show work with each kind.")
+                    + " list, key show, key reference and agent keyval work with each kind.")
         }
         guard let address = explicit ?? slots?.first?.endpoints.first ?? session?.endpoint else {
             throw CommandFailure(

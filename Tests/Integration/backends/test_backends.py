@@ -126,3 +126,13 @@ def test_kmsctl(binaries, backend, env, tmp_path):
     # The one warning is of this key.
     assert "No step fails, but one has a warning." in result and "finds no key at all" in result
     assert "ECDSA" in result
+
+
+def test_a_key_file(binaries, backend, public_keys, env, tmp_path):
+    file, signature = tmp_path / "p256.key", tmp_path / "signature"
+    words = ["p256", "--api-key-file", "-", "--output", file]
+    run(binaries.kmsctl, "key", "reference", *words, env=env, input=backend.pin.encode())
+    providers = ["-provider", "default", "-provider", binaries.module.with_name("libkms_openssl.so")]
+    signing = ["-sha256", "-sign", file, "-out", signature, file]
+    run("openssl", "dgst", *providers, *signing, env=env | {"CLOUDHSM_PIN": "env:PIN", "PIN": backend.pin})
+    verify_message(public_keys["p256"], "sha256", file, signature)

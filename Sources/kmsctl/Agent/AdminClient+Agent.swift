@@ -1,0 +1,41 @@
+import FortanixAPI
+import FoundationEssentials
+import KMSModel
+import KMSSupport
+
+/// In Fortanix DSM and kmsd each key and each certificate has a name of its own.
+extension AdminClient: AgentKMS {
+    func usableKey(_ name: String) throws -> Sobject { try usableObject(name) }
+
+    func certificateObjects(_ name: String) throws -> [Sobject] { [try usableObject(name)] }
+
+    func allCertificates() throws -> [Sobject] {
+        try all(Sobject.self, where: [("obj_type", ObjectType.certificate.rawValue)])
+    }
+
+    var chainRemedy: String {
+        "import the intermediate's certificate and name it with --chain (chain in the hosts file)"
+    }
+
+    func sees(group: String?) throws -> Bool {
+        let filter = group.map { "group_id=\(Self.escaped($0))&" } ?? ""
+        let objects = try get(
+            "/crypto/v1/keys?\(filter)limit=1&offset=0", doing: "listing the keys", as: [Sobject].self)
+        return objects.contains { group == nil || $0.groupID == group }
+    }
+
+    /// Key material. Our copies of it are zeroed, but for those that the JSON decoder makes.
+    func export(_ descriptor: SobjectDescriptor) throws -> Secret {
+        let doing = "exporting the key"
+        var answer = try sendRaw(
+            .post, "/crypto/v1/keys/export", body: Array(try JSONEncoder().encode(descriptor)), doing: doing)
+        defer { answer.withUnsafeMutableBytes { Secret.wipe($0) } }
+        var data = Data(answer)
+        defer { data.withUnsafeMutableBytes { Secret.wipe($0) } }
+        guard var value = (try? JSONDecoder().decode(Sobject.self, from: data))?.value else {
+            throw CommandFailure.unintelligible(doing, target)
+        }
+        defer { value.withUnsafeMutableBytes { Secret.wipe($0) } }
+        return value.withUnsafeBytes { Secret($0) }
+    }
+}
