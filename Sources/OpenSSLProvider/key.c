@@ -36,6 +36,7 @@ struct key *key_retain(struct key *key) {
 void key_release(struct key *key) {
     if (key == NULL || atomic_fetch_sub(&key->references, 1) > 1) return;
     if (key->is_private) token_release(key->provider, &key->private_half);
+    patterns_clear(&key->patterns);
     EVP_PKEY_free(key->public_half);
     key_name_clear(&key->name);
     OPENSSL_free(key);

@@ -2,6 +2,7 @@
 #ifndef KMS_KEY_H
 #define KMS_KEY_H
 
+#include "patterns.h"
 #include "reference.h"
 #include "token.h"
 
@@ -16,6 +17,7 @@ struct key {
     enum key_kind kind;
     /* Of the default provider; NULL while the key is empty. */
     EVP_PKEY *public_half;
+    struct patterns patterns;
     int is_private;
     struct token_key private_half;
     /* By which the key was found, or empty. */

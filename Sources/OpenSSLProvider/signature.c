@@ -46,6 +46,13 @@ static void free_operation(void *data) {
     OPENSSL_free(operation);
 }
 
+static int copy_verification(struct operation *operation, const EVP_MD_CTX *original) {
+    operation->verification = EVP_MD_CTX_new();
+    if (operation->verification == NULL || !EVP_MD_CTX_copy_ex(operation->verification, original)) return 0;
+    operation->settings = EVP_MD_CTX_get_pkey_ctx(operation->verification);
+    return 1;
+}
+
 static void *duplicate(void *data) {
     const struct operation *operation = data;
     struct operation *copy = new_operation((void *)operation->provider, NULL);
@@ -53,9 +60,7 @@ static void *duplicate(void *data) {
     if (operation->key != NULL) copy->key = key_retain(operation->key);
     int is_done = 1;
     if (operation->verification != NULL) {
-        copy->verification = EVP_MD_CTX_new();
-        is_done = copy->verification != NULL && EVP_MD_CTX_copy_ex(copy->verification, operation->verification);
-        if (is_done) copy->settings = EVP_MD_CTX_get_pkey_ctx(copy->verification);
+        is_done = copy_verification(copy, operation->verification);
     } else if (operation->settings != NULL) {
         copy->settings = EVP_PKEY_CTX_dup(operation->settings);
         is_done = copy->settings != NULL;
@@ -87,12 +92,14 @@ static int refuse_unknown(const struct operation *operation, const OSSL_PARAM pa
  * the longest salt.
  */
 static int choose_salt(struct operation *operation, const OSSL_PARAM parameters[]) {
-    int padding = 0;
+    int padding = 0, salt = RSA_PSS_SALTLEN_DIGEST;
     if (OSSL_PARAM_locate_const(parameters, OSSL_SIGNATURE_PARAM_PAD_MODE) == NULL) return 1;
     if (OSSL_PARAM_locate_const(parameters, OSSL_SIGNATURE_PARAM_PSS_SALTLEN) != NULL) return 1;
-    if (EVP_PKEY_CTX_get_rsa_padding(operation->settings, &padding) <= 0) return 0;
-    if (padding != RSA_PKCS1_PSS_PADDING) return 1;
-    return EVP_PKEY_CTX_set_rsa_pss_saltlen(operation->settings, RSA_PSS_SALTLEN_DIGEST) > 0;
+    /* OpenSSL's functions for these two would search their tables first. */
+    OSSL_PARAM asked[] = {OSSL_PARAM_int(OSSL_SIGNATURE_PARAM_PAD_MODE, &padding), OSSL_PARAM_END};
+    const OSSL_PARAM told[] = {OSSL_PARAM_int(OSSL_SIGNATURE_PARAM_PSS_SALTLEN, &salt), OSSL_PARAM_END};
+    if (EVP_PKEY_CTX_get_params(operation->settings, asked) <= 0) return 0;
+    return padding != RSA_PKCS1_PSS_PADDING || EVP_PKEY_CTX_set_params(operation->settings, told) > 0;
 }
 
 static int set_parameters(void *data, const OSSL_PARAM parameters[]) {
@@ -153,15 +160,15 @@ static int begin(struct operation *operation, void *key, const OSSL_PARAM parame
         set_parameters(operation, parameters);
 }
 
-static int begin_with_digest(struct operation *operation, const char *name, void *key, const OSSL_PARAM parameters[]) {
-    if (!take_key(operation, key)) return 0;
-    EVP_MD_CTX *verification = EVP_MD_CTX_new();
-    if (verification == NULL) return 0;
-    operation->verification = verification;
-    return EVP_DigestVerifyInit_ex(
-               verification, &operation->settings, name, operation->provider->library, NULL,
-               operation->key->public_half, NULL) > 0 &&
-        set_parameters(operation, parameters);
+/* Returns what the operation is a copy of, or NULL. */
+static const struct pattern *begin_with_digest(
+    struct operation *operation, const char *name, void *key, const OSSL_PARAM parameters[]) {
+    if (!take_key(operation, key)) return NULL;
+    const struct pattern *pattern =
+        patterns_find(&operation->key->patterns, operation->provider->library, operation->key->public_half, name);
+    int is_done =
+        pattern != NULL && copy_verification(operation, pattern->verification) && set_parameters(operation, parameters);
+    return is_done ? pattern : NULL;
 }
 
 static int can_sign(const struct operation *operation) {
@@ -190,17 +197,10 @@ static int sign(
 
 static int digest_sign_init(void *data, const char *name, void *key, const OSSL_PARAM parameters[]) {
     struct operation *operation = data;
-    if (!begin_with_digest(operation, name, key, parameters) || !can_sign(operation)) return 0;
-    char chosen[64] = "";
-    OSSL_PARAM wanted[] = {
-        OSSL_PARAM_construct_utf8_string(OSSL_SIGNATURE_PARAM_DIGEST, chosen, sizeof chosen),
-        OSSL_PARAM_construct_end()};
-    if (EVP_PKEY_CTX_get_params(operation->settings, wanted) <= 0) return 0;
-    EVP_MD *digest = EVP_MD_fetch(operation->provider->library, chosen, NULL);
+    const struct pattern *pattern = begin_with_digest(operation, name, key, parameters);
+    if (pattern == NULL || !can_sign(operation)) return 0;
     if (operation->digest == NULL) operation->digest = EVP_MD_CTX_new();
-    int is_done = digest != NULL && operation->digest != NULL && EVP_DigestInit_ex2(operation->digest, digest, NULL);
-    EVP_MD_free(digest);
-    return is_done;
+    return operation->digest != NULL && EVP_DigestInit_ex2(operation->digest, pattern->digest, NULL);
 }
 
 static int digest_sign_update(void *data, const unsigned char *message, size_t length) {
@@ -229,7 +229,7 @@ static int digest_sign(
 
 /* Edwards curves sign whole messages. */
 static int message_sign_init(void *data, const char *name, void *key, const OSSL_PARAM parameters[]) {
-    return begin_with_digest(data, name, key, parameters) && can_sign(data);
+    return begin_with_digest(data, name, key, parameters) != NULL && can_sign(data);
 }
 
 /* MARK: Verification */
@@ -243,7 +243,7 @@ static int verify(
 }
 
 static int digest_verify_init(void *data, const char *name, void *key, const OSSL_PARAM parameters[]) {
-    return begin_with_digest(data, name, key, parameters);
+    return begin_with_digest(data, name, key, parameters) != NULL;
 }
 
 static int digest_verify_update(void *data, const unsigned char *message, size_t length) {

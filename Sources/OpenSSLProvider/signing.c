@@ -7,26 +7,37 @@
 #include "module.h"
 #include "paused_job.h"
 
-/*
- * A session of its own for each signature lets threads sign side by side. Sessions are local and cost next to nothing.
- */
-static CK_RV sign(CK_FUNCTION_LIST *functions, const struct signing_request *request, struct signing_result *result) {
-    struct token_key *key = &request->key->private_half;
-    CK_SESSION_HANDLE session;
-    CK_RV code = functions->C_OpenSession(key->slot, CKF_SERIAL_SESSION, NULL, NULL, &session);
-    if (code != CKR_OK) return code;
+static CK_RV sign_in(
+    CK_FUNCTION_LIST *functions, CK_SESSION_HANDLE session, const struct signing_request *request,
+    struct signing_result *result) {
     CK_MECHANISM mechanism = {request->mechanism, NULL, 0};
     if (request->mechanism == CKM_RSA_PKCS_PSS) {
         mechanism.pParameter = (void *)&request->pss;
         mechanism.ulParameterLen = sizeof request->pss;
     }
     CK_ULONG length = sizeof result->bytes;
-    code = functions->C_SignInit(session, &mechanism, atomic_load(&key->object));
+    CK_RV code = functions->C_SignInit(session, &mechanism, atomic_load(&request->key->private_half.object));
     if (code == CKR_OK) {
         code = functions->C_Sign(session, (CK_BYTE *)request->input, request->input_length, result->bytes, &length);
     }
-    functions->C_CloseSession(session);
     result->length = code == CKR_OK ? length : 0;
+    return code;
+}
+
+/* Each signature under way has a session of its own, so threads sign side by side. */
+static CK_RV sign(CK_FUNCTION_LIST *functions, const struct signing_request *request, struct signing_result *result) {
+    struct token_key *key = &request->key->private_half;
+    CK_SESSION_HANDLE session = atomic_exchange(&key->idle, CK_INVALID_HANDLE);
+    CK_RV code = CKR_SESSION_HANDLE_INVALID;
+    if (session != CK_INVALID_HANDLE) code = sign_in(functions, session, request, result);
+    /* There was none, or somebody else in the process has closed all. */
+    if (code == CKR_SESSION_HANDLE_INVALID) {
+        code = functions->C_OpenSession(key->slot, CKF_SERIAL_SESSION, NULL, NULL, &session);
+        if (code != CKR_OK) return code;
+        code = sign_in(functions, session, request, result);
+    }
+    if (code == CKR_OK) session = atomic_exchange(&key->idle, session);
+    if (session != CK_INVALID_HANDLE) functions->C_CloseSession(session);
     return code;
 }
 

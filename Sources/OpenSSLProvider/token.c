@@ -248,7 +248,7 @@ int token_find(
 
 int token_renew(
     const struct provider *provider, const struct key_name *name, EVP_PKEY *public_half, struct token_key *key) {
-    struct token_key found;
+    struct token_key found = {0};
     if (!token_find(provider, name, &public_half, &found)) return 0;
     atomic_store(&key->object, atomic_load(&found.object));
     /* Of two threads that do this at once, the later one closes what the earlier one opened. */
@@ -259,5 +259,8 @@ int token_renew(
 
 void token_release(const struct provider *provider, struct token_key *key) {
     CK_FUNCTION_LIST *functions = module_functions(provider);
-    if (functions != NULL) functions->C_CloseSession(atomic_load(&key->session));
+    if (functions == NULL) return;
+    CK_SESSION_HANDLE idle = atomic_load(&key->idle);
+    if (idle != CK_INVALID_HANDLE) functions->C_CloseSession(idle);
+    functions->C_CloseSession(atomic_load(&key->session));
 }

@@ -14,6 +14,8 @@ struct token_key {
     _Atomic CK_OBJECT_HANDLE object;
     /* Stays open as long as the key is in use: with its last session a token forgets who is logged in. */
     _Atomic CK_SESSION_HANDLE session;
+    /* That of the last signature, for the next one; or CK_INVALID_HANDLE. */
+    _Atomic CK_SESSION_HANDLE idle;
 };
 
 /*
