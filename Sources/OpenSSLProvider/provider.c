@@ -18,36 +18,42 @@
 #define ED25519_NAMES "ED25519:1.3.101.112"
 #define ED448_NAMES "ED448:1.3.101.113"
 
-#define ALGORITHM(names, function) {names, "provider=kms", function, NULL}
-#define DECODER(names, input, function) {names, "provider=kms,input=" input, function, NULL}
-#define ALGORITHM_END {NULL, NULL, NULL, NULL}
+#define ALGORITHM(names, properties, function) {names, properties, function, NULL}
+#define KEY_DECODER(names, properties, function) \
+    ALGORITHM(names, properties ",input=der,structure=kms-reference", function)
 
-static const OSSL_ALGORITHM key_managers[] = {
-    ALGORITHM(RSA_NAMES, rsa_key_manager), ALGORITHM(EC_NAMES, ec_key_manager),
-    ALGORITHM(ED25519_NAMES, ed25519_key_manager), ALGORITHM(ED448_NAMES, ed448_key_manager), ALGORITHM_END};
+/* Each list ends with an empty entry. */
+struct algorithms {
+    OSSL_ALGORITHM key_managers[5], signatures[5], decoders[6], stores[2];
+};
 
-static const OSSL_ALGORITHM signatures[] = {
-    ALGORITHM(RSA_NAMES, rsa_signature), ALGORITHM("ECDSA", ecdsa_signature),
-    ALGORITHM(ED25519_NAMES, ed25519_signature), ALGORITHM(ED448_NAMES, ed448_signature), ALGORITHM_END};
+#define ALGORITHMS(properties) \
+    {.key_managers = \
+         {ALGORITHM(RSA_NAMES, properties, rsa_key_manager), ALGORITHM(EC_NAMES, properties, ec_key_manager), \
+          ALGORITHM(ED25519_NAMES, properties, ed25519_key_manager), \
+          ALGORITHM(ED448_NAMES, properties, ed448_key_manager)}, \
+     .signatures = \
+         {ALGORITHM(RSA_NAMES, properties, rsa_signature), ALGORITHM("ECDSA", properties, ecdsa_signature), \
+          ALGORITHM(ED25519_NAMES, properties, ed25519_signature), \
+          ALGORITHM(ED448_NAMES, properties, ed448_signature)}, \
+     .decoders = \
+         {ALGORITHM("DER", properties ",input=pem", pem_decoder), KEY_DECODER(RSA_NAMES, properties, rsa_decoder), \
+          KEY_DECODER(EC_NAMES, properties, ec_decoder), KEY_DECODER(ED25519_NAMES, properties, ed25519_decoder), \
+          KEY_DECODER(ED448_NAMES, properties, ed448_decoder)}, \
+     .stores = {ALGORITHM("kms", properties, key_store)}}
 
-static const OSSL_ALGORITHM decoders[] = {
-    DECODER("DER", "pem", pem_decoder),
-    DECODER(RSA_NAMES, "der,structure=kms-reference", rsa_decoder),
-    DECODER(EC_NAMES, "der,structure=kms-reference", ec_decoder),
-    DECODER(ED25519_NAMES, "der,structure=kms-reference", ed25519_decoder),
-    DECODER(ED448_NAMES, "der,structure=kms-reference", ed448_decoder),
-    ALGORITHM_END};
+static const struct algorithms plain = ALGORITHMS("provider=kms");
+static const struct algorithms with_fips = ALGORITHMS("provider=kms,fips=yes");
 
-static const OSSL_ALGORITHM stores[] = {ALGORITHM("kms", key_store), ALGORITHM_END};
-
-static const OSSL_ALGORITHM *query(void *provider, int operation, int *no_cache) {
-    (void)provider;
+static const OSSL_ALGORITHM *query(void *data, int operation, int *no_cache) {
+    const struct provider *provider = data;
+    const struct algorithms *algorithms = provider->assumes_fips ? &with_fips : &plain;
     *no_cache = 0;
     switch (operation) {
-        case OSSL_OP_KEYMGMT: return key_managers;
-        case OSSL_OP_SIGNATURE: return signatures;
-        case OSSL_OP_DECODER: return decoders;
-        case OSSL_OP_STORE: return stores;
+        case OSSL_OP_KEYMGMT: return algorithms->key_managers;
+        case OSSL_OP_SIGNATURE: return algorithms->signatures;
+        case OSSL_OP_DECODER: return algorithms->decoders;
+        case OSSL_OP_STORE: return algorithms->stores;
         default: return NULL;
     }
 }
@@ -107,19 +113,26 @@ static void take_upcalls(struct provider *provider, const OSSL_DISPATCH *upcalls
     }
 }
 
+/* A setting that has one word, or is left out. */
+static int read_switch(
+    const struct provider *provider, const char *name, const char *word, const char *text, int *is_on) {
+    *is_on = text != NULL;
+    return text == NULL || strcmp(text, word) == 0 ||
+        raise_error(provider, ERROR_MODULE, "openssl.cnf: `%s` can only be `%s`, not \"%.40s\"", name, word, text);
+}
+
 /* What openssl.cnf says in the provider's section. Programs that load us by another way have none. */
 static int read_settings(struct provider *provider, const OSSL_DISPATCH *upcalls) {
-    char *thread = NULL;
-    OSSL_PARAM wanted[] = {OSSL_PARAM_construct_utf8_ptr("thread", &thread, 0), OSSL_PARAM_construct_end()};
+    char *thread = NULL, *fips = NULL;
+    OSSL_PARAM wanted[] = {
+        OSSL_PARAM_utf8_ptr("thread", &thread, 0), OSSL_PARAM_utf8_ptr("assume_fips", &fips, 0), OSSL_PARAM_END};
     for (; upcalls->function_id != 0; upcalls++) {
         if (upcalls->function_id == OSSL_FUNC_CORE_GET_PARAMS) {
             OSSL_FUNC_core_get_params(upcalls)(provider->core, wanted);
         }
     }
-    if (thread == NULL) return 1;
-    provider->starts_early = strcmp(thread, "early") == 0;
-    return provider->starts_early ||
-        raise_error(provider, ERROR_MODULE, "openssl.cnf: `thread` can only be `early`, not \"%.40s\"", thread);
+    return read_switch(provider, "thread", "early", thread, &provider->starts_early) &&
+        read_switch(provider, "assume_fips", "yes", fips, &provider->assumes_fips);
 }
 
 int OSSL_provider_init(

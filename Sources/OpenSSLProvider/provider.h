@@ -25,6 +25,8 @@ struct provider {
     OSSL_FUNC_core_pop_error_to_mark_fn *pop_error_to_mark;
     /* `thread = early` in openssl.cnf: the server pauses its jobs, and lets no thread start once it serves. */
     int starts_early;
+    /* `assume_fips = yes`: the operator lets programs use the KMS that take only algorithms with `fips=yes`. */
+    int assumes_fips;
     /* See public_library.h. */
     OSSL_LIB_CTX *library;
 };

@@ -83,7 +83,33 @@ struct OwnProvider {
                 "Move the line of \(loaded[standard].name) before the line of \(name)."
             )
         }
+        if loaded.drop(while: { $0.name != name }).contains(where: { $0.name == "base" }) {
+            return (
+                "the provider \(name) stands before base, which takes key files of a hardware module for private keys",
+                "Move the line of base before the line of \(name)."
+            )
+        }
+        // OpenSSL sorts the providers that it has whenever it looks for one (ossl_provider_find).
+        let identity = configuration.value("identity", in: section) ?? name
+        if let last = loaded.last?.name, last != name, identity < loaded[standard].name {
+            return (
+                "OpenSSL sorts the provider \(identity) before \(loaded[standard].name) when it loads \(last), so key"
+                    + " files of a hardware module give wrong signatures, and TLS may lose P-256 and P-384",
+                "Write `identity = kms` and `module = /usr/lib/kms-pkcs11/kms_openssl.so` into [\(section)]."
+            )
+        }
+        if demandsFIPS, configuration.value("assume_fips", in: section) == nil {
+            return (
+                "default_properties has fips=yes, so OpenSSL does not use the provider \(name)",
+                "If your rules allow it (cloudhsm.md, FIPS), write `assume_fips = yes` into [\(section)]."
+            )
+        }
         return nil
+    }
+
+    private var demandsFIPS: Bool {
+        let properties = configuration.loaded("alg_section").first { $0.name == "default_properties" }?.section ?? ""
+        return properties.filter { $0 != " " }.split(separator: ",").contains("fips=yes")
     }
 
     /// The links in one of OpenSSL's folders, with what a program calls them.

@@ -19,11 +19,17 @@ providers = providers
 {lines}
 [active]
 activate = 1
+[own]
+activate = 1
+{own}
 """
 
 
 class Site:
     """Files in a folder that every user enters. OpenSSL finds `cloudhsm.so` there, as engine and as provider."""
+
+    # Further lines in our provider's section of openssl.cnf.
+    own_settings = ""
 
     def __init__(self, directory: Path, binaries, kms: KMS):
         self.directory, self.kms = directory, kms
@@ -49,7 +55,8 @@ class Site:
 
     def openssl_cnf(self, *providers: str) -> Path:
         path = self.directory / f"{'-'.join(providers)}.cnf"
-        path.write_text(OPENSSL_CNF.format(lines="\n".join(f"{name} = active" for name in providers)))
+        lines = "\n".join(f"{name} = {'own' if name == 'cloudhsm' else 'active'}" for name in providers)
+        path.write_text(OPENSSL_CNF.format(lines=lines, own=self.own_settings))
         return path
 
     def reference(self, key: str) -> Path:

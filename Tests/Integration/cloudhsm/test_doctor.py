@@ -27,3 +27,11 @@ def test_section_called_default(site):
     site.openssl_cnf = lambda *_: path
     wrong = openssl_steps(site)[-1]
     assert wrong["state"] == "warning" and "the section [default]" in wrong["detail"]
+
+
+def test_a_provider_after_ours(site):
+    assert "stands before base" in openssl_steps(site, "default", "cloudhsm", "base")[-1]["detail"]
+    wrong = openssl_steps(site, "default", "cloudhsm", "null")[-1]
+    assert wrong["state"] == "warning" and "identity = kms" in wrong["remedy"]
+    site.own_settings = "identity = kms\nmodule = cloudhsm.so"
+    assert openssl_steps(site, "default", "cloudhsm", "null")[-1]["state"] == "ok"

@@ -1,5 +1,6 @@
 """Stock HAProxy and Traffic Server, told to pause handshakes: their one thread serves others while the KMS signs."""
 
+import os
 import socket
 import ssl
 import struct
@@ -10,11 +11,14 @@ import pytest
 
 from certificates import HOST, make_rsa_key, public_half
 from distant_kms import DistantKMS
-from kms import P256_KEY, RSA_KEY
-from processes import free_port, open_files, run, wait_until
+from kms import P256_KEY, RSA_KEY, write_configuration
+from processes import free_port, open_files, own_kib, run, wait_until
 from tls_client import Traffic, both_versions, handshakes
 from tls_services import HAProxy
 from traffic_server import TrafficServer
+
+# `make pauses` has 100,000.
+HANDSHAKES = int(os.environ.get("PAUSED_HANDSHAKES", "1600"))
 
 
 class PausingHAProxy(HAProxy):
@@ -59,11 +63,8 @@ def start_server(site, authority, distant, key: str = P256_KEY, **environment: s
 
 def early_thread(site) -> Path:
     """An openssl.cnf for HAProxy, which lets no thread start later."""
-    path = site.openssl_cnf("default", "cloudhsm")
-    text = path.read_text().replace("cloudhsm = active", "cloudhsm = own")
-    early = site.directory / "early.cnf"
-    early.write_text(text + "[own]\nactivate = 1\nthread = early\n")
-    return early
+    site.own_settings = "thread = early"
+    return site.openssl_cnf("default", "cloudhsm")
 
 
 @pytest.fixture
@@ -197,3 +198,69 @@ def test_visitors_who_leave_during_the_pause(server, distant, authority, is_rese
         wait_until(lambda: pauses() == before, f"the end of the pauses\n{server.text()}")
         assert [one.error for one in handshakes(8, server.port, contexts) if one.error] == [], server.text()
     assert server.worker_pid() == worker
+
+
+@pytest.fixture
+def second_node(kms, tmp_path):
+    node = kms.twin(tmp_path / "twin")
+    node.start()
+    yield node
+    node.stop()
+
+
+@pytest.fixture
+def server_of_two_nodes(site, authority, distant, second_node):
+    write_configuration(site.settings, site.ca_file, endpoints=[distant.url, second_node.url])
+    # The variable would name one endpoint.
+    service = start_server(site, authority, distant, OPENSSL_CONF=str(early_thread(site)), FORTANIX_API_ENDPOINT="")
+    yield service
+    distant.go_on()
+    service.stop()
+
+
+@pytest.mark.timeout(600 + HANDSHAKES / 20)
+def test_many_handshakes_while_everything_happens(server_of_two_nodes, distant, second_node, authority, kms):
+    """Reloads come first, so that one process then lives through all rounds."""
+    server, contexts, visitors = server_of_two_nodes, both_versions(authority.certificate), 16
+    rounds = max(2, HANDSHAKES // 10_000)
+    distant.latency = 0.01
+
+    def go_on(count: int = HANDSHAKES // rounds // 4):
+        enough = len(traffic.visits) + count
+        wait_until(lambda: len(traffic.visits) >= enough, f"traffic\n{server.text()}", timeout=300)
+
+    def disturb():
+        for node in (kms, second_node):
+            node.stop()
+            node.start()
+            go_on()
+        distant.hang()
+        go_on()
+        distant.go_on()
+        for leaving in [begin_handshake(server.port, contexts[number % 2]) for number in range(visitors)]:
+            leaving.close()
+        go_on()
+
+    def look() -> tuple[int, int, int]:
+        with traffic.held():
+            worker = server.worker_pid()
+            return worker, own_kib(worker), len(open_files(worker))
+
+    with Traffic(server.port, contexts, threads=visitors) as traffic:
+        for _ in range(rounds):
+            go_on(100)
+            old = server.worker_pid()
+            server.reload()
+            wait_until(lambda old=old: not Path(f"/proc/{old}").exists(), "the end of the old worker")
+        looks = []
+        for _ in range(rounds):
+            disturb()
+            looks.append(look())
+    workers, memory, descriptors = zip(*looks, strict=True)
+    print(f"{len(traffic.visits):,} handshakes; KiB {memory}; descriptors {descriptors}")
+    assert [one.error for one in traffic.failures()] == [], server.text()
+    assert len(set(workers)) == 1
+    # Each visitor, and each one who leaves, may have caused a connection to each node, of about 100 KiB.
+    connections = 4 * visitors
+    assert max(descriptors) <= descriptors[0] + connections
+    assert max(memory) <= memory[0] + 100 * connections

@@ -62,3 +62,19 @@ def test_s_server(site, authority):
         assert "Verify return code: 0 (ok)" in output_of(run("openssl", "s_client", *words))
     finally:
         server.stop()
+
+
+@pytest.mark.parametrize("sample", ["openssl-cloudhsm.cnf", "haproxy/openssl.cnf"])
+def test_the_samples_with_a_further_provider(root, site, authority, sample):
+    """OpenSSL sorts providers by name when it loads it, and ours must stay behind `default`."""
+    text = (root / "pkcs11-conf" / sample).read_text().replace("/usr/lib/kms-pkcs11/kms_openssl.so", str(site.library))
+    path = site.directory / "sample.cnf"
+    path.write_text(f"{text}[provider_section]\nnull=default_section\n")
+    environment = site.engine | {"OPENSSL_CONF": str(path)}
+    service = HAProxy(site.directory, environment, site.certificate(P256_KEY), site.hardware_reference(P256_KEY))
+    service.start()
+    try:
+        visits = handshakes(4, service.port, both_versions(authority.certificate))
+        assert [one.error for one in visits if one.error] == [], service.text()
+    finally:
+        service.stop()
