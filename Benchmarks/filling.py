@@ -40,6 +40,12 @@ def key(number: int) -> dict[str, object]:
     }
 
 
+def make_apps(kms: Kmsd, admin: HTTPS, count: int) -> None:
+    """Each in a group of its own, until there are so many."""
+    for number in range(len(admin.json("GET", "/sys/v1/apps")), count):
+        kms.make_app(admin, f"app {number:04}")
+
+
 class Worker:
     """An app with a group and two keys of its own, one of which it may not use."""
 
@@ -72,7 +78,7 @@ class Log:
         self.quiet.work(10)
         # Until now there was nothing else; in seconds since 1970.
         self.beginning = int(time.time())
-        self._busy = [Worker(kms, admin, f"busy {number}") for number in range(10)]
+        self.busy = [Worker(kms, admin, f"busy {number}") for number in range(10)]
 
     @property
     def count(self) -> int:
@@ -84,8 +90,8 @@ class Log:
         batches = max(0, count - self.count + BATCH - 1) // BATCH
 
         def work(number: int) -> None:
-            for _ in range(number, batches, len(self._busy)):
-                self._busy[number].work(BATCH)
+            for _ in range(number, batches, len(self.busy)):
+                self.busy[number].work(BATCH)
 
         with ThreadPoolExecutor(THREADS) as pool:
-            list(pool.map(work, range(len(self._busy))))
+            list(pool.map(work, range(len(self.busy))))

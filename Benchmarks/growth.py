@@ -8,13 +8,15 @@ import tempfile
 from datetime import UTC, datetime
 from pathlib import Path
 
-from filling import make_keys
+from filling import make_apps, make_keys
 from growing.measure import Measure, Stage
 from servers import Failure, Kmsd
 from table import machine
 
 KEYS = [1_000, 10_000, 100_000]
 RECORDS = [100_000, 1_000_000]
+# For the console, which shows all at once: an app and a group for every ten objects, and a hundred records for each.
+OBJECTS = [1_000, 10_000]
 
 
 def arguments() -> argparse.Namespace:
@@ -46,6 +48,17 @@ def measures(only: str | None) -> list[Measure]:
     return [one for one in found if only is None or only in one.what]
 
 
+def fill(stage: Stage, of: str, size: int) -> None:
+    if of == "keys":
+        make_keys(stage.kms, size)
+    elif of == "records":
+        stage.log.fill(size)
+    else:
+        make_keys(stage.kms, size)
+        make_apps(stage.kms, stage.admin, size // 10)
+        stage.log.fill(size * 100)
+
+
 def grow(
     options: argparse.Namespace, of: str, sizes: list[int], wanted: list[Measure], directory: Path
 ) -> dict[str, list[float]]:
@@ -59,7 +72,7 @@ def grow(
         stage = Stage(kms, options.kmsctl.resolve(), options.module.resolve(), directory)
         for size in sizes:
             say(f"Making {of} until there are {size:,}")
-            make_keys(kms, size) if of == "keys" else stage.log.fill(size)
+            fill(stage, of, size)
             for one in wanted:
                 say(f"{one.what}, {size:,} {of}")
                 values[one.what].append(one.work(stage))
@@ -73,7 +86,11 @@ def main() -> int:
     wanted = measures(options.only)
     parts: list[str] = []
     with tempfile.TemporaryDirectory(prefix="kmsd-growth-") as directory:
-        for of, all_sizes, most in [("keys", KEYS, options.keys), ("records", RECORDS, options.records)]:
+        for of, all_sizes, most in [
+            ("keys", KEYS, options.keys),
+            ("records", RECORDS, options.records),
+            ("objects", OBJECTS, min(options.keys, options.records // 100)),
+        ]:
             sizes = [size for size in all_sizes if size < most] + [most]
             rows = [one for one in wanted if one.of == of]
             try:

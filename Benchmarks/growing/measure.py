@@ -69,7 +69,7 @@ def elapsed(work: Callable[[], object]) -> float:
 class Measure:
     what: str
     of: str
-    """`keys` or `records`: what there are more and more of."""
+    """`keys`, `records` or `objects`: what there are more and more of."""
     work: Callable[[Stage], float]
     unit: str = " s"
     most: float | None = None
