@@ -193,6 +193,10 @@ class OpenBao(Program):
     def make_key(self, name: str, kind: str) -> None:
         self._admin.send("POST", f"/v1/transit/keys/{name}", {"type": kind})
 
+    def public_key(self, name: str) -> str:
+        """In PEM."""
+        return self._admin.json("GET", f"/v1/transit/keys/{name}")["data"]["keys"]["1"]["public_key"]
+
     def sign_request(self, name: str, message: bytes) -> bytes:
         body = {"input": base64.b64encode(sha256(message).digest()).decode(), "prehashed": True}
         return http_request(self.port, f"/v1/transit/sign/{name}/sha2-256", self._headers, body)

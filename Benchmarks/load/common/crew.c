@@ -16,6 +16,7 @@ static struct limits limits;
 static pthread_barrier_t ready;
 static atomic_size_t begun;
 static atomic_bool is_over;
+static _Atomic uint64_t next_turn;
 
 struct member {
     pthread_t thread;
@@ -29,6 +30,18 @@ static bool goes_on(void)
     return limits.count == 0 || atomic_fetch_add_explicit(&begun, 1, memory_order_relaxed) < limits.count;
 }
 
+/* Returns when the work was due, so that the time of one that begins late counts, too. */
+static uint64_t wait_for_turn(void)
+{
+    uint64_t now = now_ns(), never = 0;
+    if (work->per_second == 0) return now;
+    /* The first turn leaves all threads the time to start. */
+    atomic_compare_exchange_strong(&next_turn, &never, now + 100000000);
+    uint64_t due = atomic_fetch_add(&next_turn, (uint64_t)(1e9 / work->per_second));
+    if (due > now) sleep_us((long)((due - now) / 1000));
+    return due;
+}
+
 static void *run(void *argument)
 {
     struct member *member = argument;
@@ -36,7 +49,7 @@ static void *run(void *argument)
     pthread_barrier_wait(&ready);
     while (goes_on()) {
         if (work->pause_us) sleep_us(work->pause_us);
-        uint64_t begin = now_ns();
+        uint64_t begin = wait_for_turn();
         work->once(state);
         latencies_add(&member->latencies, now_ns() - begin);
     }

@@ -10,9 +10,10 @@ struct work {
     void (*once)(void *state);
     void (*end)(void *state);
     long pause_us; /* before each time, outside what is measured */
+    double per_second; /* of all threads together, at even intervals; 0: as often as they can */
 };
 
-/* Runs the work in a closed loop on `threads` threads and prints the result (`latencies_report`). */
+/* Runs the work on `threads` threads and prints the result (`latencies_report`). */
 void crew_run(const struct work *work, int threads, struct limits limits);
 
 #endif

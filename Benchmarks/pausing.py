@@ -1,0 +1,63 @@
+"""The servers that pause a TLS handshake while the KMS signs, each with one thread for its connections."""
+
+from pathlib import Path
+
+import nginx
+from tokens import Token
+
+HAPROXY = """
+global
+    nbthread 1
+    maxconn 2000
+    insecure-fork-wanted
+    ssl-mode-async
+defaults
+    mode http
+    timeout client 60s
+    timeout connect 60s
+    timeout server 60s
+frontend page
+    bind 127.0.0.1:{port} ssl crt {directory}/site.pem ssl-min-ver TLSv1.3 no-tls-tickets
+    http-request return status 204
+"""
+
+# The user #-1 is whoever starts it.
+RECORDS = """
+CONFIG proxy.config.admin.user_id STRING #-1
+CONFIG proxy.config.crash_log_helper STRING NULL
+CONFIG proxy.config.exec_thread.autoconfig INT 0
+CONFIG proxy.config.exec_thread.limit INT 1
+CONFIG proxy.config.http.cache.http INT 0
+CONFIG proxy.config.http.server_ports STRING {port}:ssl:ip-in=127.0.0.1
+CONFIG proxy.config.log.logging_enabled INT 0
+CONFIG proxy.config.ssl.async.handshake.enabled INT 1
+CONFIG proxy.config.ssl.server.cert.path STRING /
+CONFIG proxy.config.ssl.server.private_key.path STRING /
+"""
+
+
+def haproxy(directory: Path, token: Token, certificate: Path, reference: Path) -> nginx.Server:
+    directory.mkdir()
+    (directory / "site.pem").write_text(certificate.read_text())
+    (directory / "site.pem.key").write_text(reference.read_text())
+    configuration = directory / "haproxy.cfg"
+    port = nginx.free_port()
+    configuration.write_text(HAPROXY.format(port=port, directory=directory))
+    return nginx.Server(["haproxy", "-db", "-f", configuration], directory, port, *nginx.provider(token))
+
+
+def traffic_server(directory: Path, token: Token, certificate: Path, reference: Path) -> nginx.Server:
+    directory.mkdir()
+    port = nginx.free_port()
+    folders = "prefix exec_prefix bindir sbindir includedir libdir libexecdir sysconfdir datadir cachedir runtimedir"
+    files = {
+        "runroot.yaml": "".join(f"{name}: {directory}\n" for name in [*folders.split(), "logdir", "localstatedir"]),
+        "records.config": RECORDS.format(port=port),
+        "ip_allow.yaml": "ip_allow: [{apply: in, ip_addrs: 127.0.0.1, action: allow, methods: ALL}]\n",
+        "ssl_multicert.config": f"dest_ip=* ssl_cert_name={certificate} ssl_key_name={reference}\n",
+        "remap.config": "",
+        "storage.config": "",
+    }
+    for name, text in files.items():
+        (directory / name).write_text(text)
+    return nginx.Server(["traffic_server", f"--run-root={directory}"], directory, port, *nginx.provider(token))
