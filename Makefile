@@ -33,12 +33,15 @@ FAILOVER_SECONDS ?= 60
 CLUSTER_SECONDS ?= 60
 RELOAD_SECONDS ?= 600
 LIVE_LOG_SECONDS ?= 3600
+PAUSED_HANDSHAKES ?= 100000
 # One more than there are processors: many tests wait.
 TEST_PROCESSES ?= $(shell echo $$(($$(nproc) + 1)))
 DEBIAN13 := Tests/Integration/debian13
-DEBIAN13_TESTS := provider demo/test_demo.py nginx openssl pkcs11-tool p11tool fork faults python transport linkage
+DEBIAN13_TESTS := provider cloudhsm demo/test_demo.py nginx openssl pkcs11-tool p11tool fork faults python transport linkage
 # Followed on a machine with a systemd, which begins with that Debian 13.
-DEBIAN13_PAGES := documents/test_provider.py nginx/test_installed.py
+DEBIAN13_PAGES := documents/test_provider.py nginx/test_installed.py cloudhsm/test_page.py
+# That Debian 13 has neither Traffic Server nor Swift's libFuzzer.
+DEBIAN13_LACKS := test_traffic_server or test_reader_of_references
 BENCH_PROGRAMS := load request sign answer handshakes distance
 SWIFT_FILES := Sources Tests Package.swift
 MAN := pkcs11-conf/man
@@ -53,13 +56,13 @@ AWS := pkcs11-conf/aws
 
 .PHONY: help packages test-packages lint-packages products build lint format man pictures venv unit-tests integration-tests \
 	whole-tests test demo image-files image stacks install clean debian13 unit-asan tsan tsan-build asan asan-build fuzz \
-	fuzz-api fork-soak kill-rounds failover cluster reloads live-log verification-cost soak signature-soak log-limit bench \
+	fuzz-api fork-soak kill-rounds failover cluster reloads pauses live-log verification-cost soak signature-soak log-limit bench \
 	bench-packages bench-programs bench-distance growth
 
 help:
 	@sed -n 's/^# \(make .*\)/\1/p' Makefile
 	@echo 'Also: build lint format man pictures venv clean whole-tests debian13 unit-asan tsan asan fuzz fuzz-api fork-soak' \
-		'kill-rounds failover cluster reloads live-log verification-cost soak signature-soak log-limit packaging-tests'
+		'kill-rounds failover cluster reloads pauses live-log verification-cost soak signature-soak log-limit packaging-tests'
 
 packages:
 	@pkcs11-conf/demo/packages
@@ -132,7 +135,7 @@ debian13: test-packages build venv
 	@echo '== Integration tests in Debian 13'
 	root=$$($(DEBIAN13)/make-root .venv/bin/pip) && $(DEBIAN13)/in-root "$$root" python3 -m pytest -p no:cacheprovider \
 		-m 'not soak' --numprocesses=auto --dist=loadfile $(DEBIAN13_TESTS:%=Tests/Integration/%) \
-		$(DEBIAN13_PAGES:%=--ignore=Tests/Integration/%) && \
+		-k 'not ($(DEBIAN13_LACKS))' $(DEBIAN13_PAGES:%=--ignore=Tests/Integration/%) && \
 	DEBIAN13_ROOT="$$root" .venv/bin/pytest -m 'not soak' $(DEBIAN13_PAGES:%=Tests/Integration/%)
 
 # What the images take from `make install`, beside their Dockerfiles. The first archive is small enough for CodeCommit.
@@ -225,6 +228,10 @@ cluster: test-packages build venv
 reloads: test-packages build venv
 	RELOAD_SECONDS=$(RELOAD_SECONDS) .venv/bin/pytest -s Tests/Integration/reloads -m soak
 
+# HAProxy pauses so many handshakes while it reloads, nodes of the KMS restart and hang, and visitors leave.
+pauses: test-packages build venv
+	PAUSED_HANDSHAKES=$(PAUSED_HANDSHAKES) .venv/bin/pytest -s Tests/Integration/cloudhsm/test_pauses.py -k everything
+
 # The console's audit log is open for so many seconds while keys are used.
 live-log: test-packages build venv
 	LIVE_LOG_SECONDS=$(LIVE_LOG_SECONDS) .venv/bin/pytest -s Tests/Integration/console/test_live_log.py
@@ -261,14 +268,14 @@ bench: bench-packages products .venv-bench/installed bench-programs bench-distan
 # The system's openssl.cnf may ask for other groups, which cost more than all else.
 bench bench-distance: export OPENSSL_CONF := /dev/null
 
-bench-distance: bench-packages products bench-programs
-	$(PYTHON) Benchmarks/distance.py --kmsd $(BUILT)/kmsd --module $(BUILT)/libkms_pkcs11.so --programs .bench \
-		--seconds $(BENCH_SECONDS) --page pkcs11-conf/doc/async.md
+bench-distance: bench-packages products .venv-bench/installed bench-programs
+	.venv-bench/bin/python Benchmarks/distance.py --kmsd $(BUILT)/kmsd --module $(BUILT)/libkms_pkcs11.so \
+		--programs .bench --bao .venv-bench/bin/bao --seconds $(BENCH_SECONDS) --page pkcs11-conf/doc/async.md
 
 # The tables are written to Benchmarks/GROWTH.md. GROWTH_KEYS and GROWTH_RECORDS are the most that there are.
-growth: products
-	$(PYTHON) Benchmarks/growth.py --kmsd $(BUILT)/kmsd --kmsctl $(BUILT)/kmsctl --module $(BUILT)/libkms_pkcs11.so \
-		--keys $(GROWTH_KEYS) --records $(GROWTH_RECORDS) --results Benchmarks/GROWTH.md
+growth: bench-packages products .venv-bench/installed
+	.venv-bench/bin/python Benchmarks/growth.py --kmsd $(BUILT)/kmsd --kmsctl $(BUILT)/kmsctl \
+		--module $(BUILT)/libkms_pkcs11.so --keys $(GROWTH_KEYS) --records $(GROWTH_RECORDS) --results Benchmarks/GROWTH.md
 
 .venv-bench/installed: Benchmarks/requirements.txt
 	@echo '== Preparing the Python environment of the benchmarks (.venv-bench)'
