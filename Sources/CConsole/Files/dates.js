@@ -19,15 +19,11 @@ export function time(text) {
 /** @param {Date} date */
 export const stamp = (date) => date.toISOString().replace(/[-:]|\.\d+/g, "");
 
-/**
- * The exact time, with its zone.
- * @param {Date} date
- */
-export const exact = (date) =>
-  date.toLocaleString(undefined, {
-    year: "numeric", month: "short", day: "numeric", hour: "2-digit", minute: "2-digit", second: "2-digit", hourCycle: "h23",
-    timeZoneName: "short",
-  });
+/** The exact time of a date, with its zone. A formatter costs far more than a use of it, so there is one for all. */
+export const exact = new Intl.DateTimeFormat(undefined, {
+  year: "numeric", month: "short", day: "numeric", hour: "2-digit", minute: "2-digit", second: "2-digit", hourCycle: "h23",
+  timeZoneName: "short",
+}).format;
 
 /** With the seconds from which on each is used: "in 41 days" says more than "next month". */
 const units = /** @type {[Intl.RelativeTimeFormatUnit, number, number][]} */ ([

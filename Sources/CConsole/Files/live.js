@@ -20,8 +20,7 @@ const pause = 2000;
 /** Above this, the oldest ones go when new ones come by themselves, so that a day of them needs no more memory. */
 const most = 300;
 
-/** @param {Date} date */
-const day = (date) => date.toLocaleDateString("en", { weekday: "long", year: "numeric", month: "long", day: "numeric" });
+const day = new Intl.DateTimeFormat("en", { weekday: "long", year: "numeric", month: "long", day: "numeric" }).format;
 
 /** @param {Hit} hit @param {boolean} isNew @param {Map<string, string>} names */
 function row(hit, isNew, names) {

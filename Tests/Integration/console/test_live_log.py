@@ -9,7 +9,7 @@ import pytest
 from playwright.sync_api import expect
 
 from kms import P256_KEY
-from processes import resident_kib
+from processes import resident_kib, wait_until
 
 SECONDS = float(os.environ.get("LIVE_LOG_SECONDS", "8"))
 # Rows that the page keeps.
@@ -25,17 +25,18 @@ def signatures(kms):
     is_over = threading.Event()
     failures: list[BaseException] = []
 
-    def ask(path: str, body):
-        return kms.ask("POST", path, body, f"Basic {kms.api_key}")
+    def sign_at_once(count: int):
+        answers = kms.ask("POST", "/crypto/v1/keys/batch/sign", [body] * count, f"Basic {kms.api_key}")
+        assert {answer["status"] for answer in answers} == {200}
 
     def sign():
         try:
-            while not is_over.wait(0.05):
-                ask("/crypto/v1/sign", body)
+            while not is_over.wait(0.5):
+                sign_at_once(10)
         except BaseException as error:
             failures.append(error)
 
-    assert {answer["status"] for answer in ask("/crypto/v1/keys/batch/sign", [body] * MOST)} == {200}
+    sign_at_once(MOST)
     thread = threading.Thread(target=sign)
     thread.start()
     yield
@@ -88,3 +89,11 @@ def test_memory_stays_flat(visitor, signatures):
     print(*seen, sep="\n")
     for name, most in GROWTH.items():
         assert max(one[name] for one in seen) <= seen[0][name] + most, name
+
+
+def test_the_page_rests_between_new_records(visitor, signatures):
+    """What moves all the time keeps a core of the reader's machine busy."""
+    visitor.go("audit", "Audit Log")
+    visitor.page.mouse.move(1, 1)
+    moving = "document.getAnimations().some((one) => one.effect.getComputedTiming().activeDuration > 0)"
+    wait_until(lambda: visitor.page.evaluate(f"!!document.querySelector('.log .new') && !{moving}"), "a rest")
