@@ -179,7 +179,10 @@ def begin_handshake(port: int, context: ssl.SSLContext) -> socket.socket:
 def test_visitors_who_leave_during_the_pause(server, distant, authority, is_reset):
     """Their descriptors go, and everybody else is served."""
     contexts = both_versions(authority.certificate)
+    # Each connection of libcurl 8.14 keeps a descriptor of the same kind, so all 16 must be there before the count.
+    distant.latency = 0.3
     handshakes(32, server.port, contexts, threads=16)
+    distant.latency = 0
     worker = server.worker_pid()
 
     def pauses() -> int:
@@ -260,7 +263,7 @@ def test_many_handshakes_while_everything_happens(server_of_two_nodes, distant, 
     print(f"{len(traffic.visits):,} handshakes; KiB {memory}; descriptors {descriptors}")
     assert [one.error for one in traffic.failures()] == [], server.text()
     assert len(set(workers)) == 1
-    # Each visitor, and each one who leaves, may have caused a connection to each node, of about 100 KiB.
+    # Each visitor, and each one who leaves, may have caused a connection to each node: three descriptors, 100 KiB.
     connections = 4 * visitors
-    assert max(descriptors) <= descriptors[0] + connections
+    assert max(descriptors) <= descriptors[0] + 3 * connections
     assert max(memory) <= memory[0] + 100 * connections
