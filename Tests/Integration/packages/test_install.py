@@ -35,7 +35,8 @@ def server(request, pack, tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def newer(pack):
-    return pack("deb", later=60)
+    # Twenty years: later than any commit that OLD_PACKAGES may be of.
+    return pack("deb", later=20 * 365 * 86_400)
 
 
 def do(server, section: str) -> str:
