@@ -1,4 +1,5 @@
 import ArgumentParser
+import KMSSupport
 import OpenSSLCrypto
 
 extension KeyCommand {
@@ -34,8 +35,25 @@ extension KeyCommand {
             guard let file = try place.file() else {
                 return try Output.show(["pem": pem], asJSON: options.json) { String(pem.dropLast()) }
             }
+            try refuseToDestroy(file)
             try PrivateFile.write(Array(pem.utf8), to: file)
             try Output.show(["output": file], asJSON: options.json) { "\(file) names the key \(key.name ?? name)." }
+        }
+
+        /// The place of a key file is often that of the site's private key, of which the KMS gives no copy back.
+        private func refuseToDestroy(_ path: String) throws {
+            guard PrivateFile.exists(path), case .file(let file) = try PrivateFile.place(of: path) else { return }
+            var old = try InputFile.read(file, what: "the file that is at")
+            guard !Secret(copying: &old.bytes).withBytes({ $0.isEmpty || Self.isReference($0) }) else { return }
+            throw CommandFailure(
+                .input, "\(path) holds something else than the name of a key, maybe a private key",
+                remedy: "Move it away or delete it, and try again.")
+        }
+
+        /// One block and no other: its two border lines have all the dashes.
+        private static func isReference(_ bytes: UnsafeRawBufferPointer) -> Bool {
+            bytes.starts(with: "-----BEGIN PKCS#11 PROVIDER URI-----".utf8)
+                && bytes.count { $0 == UInt8(ascii: "-") } == 20
         }
     }
 }
