@@ -5,7 +5,7 @@ struct KeyDelete: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
             commandName: "delete", abstract: "Delete keys or certificates. kmsctl asks first.",
-            discussion: "Before the question it says when a key was last used, as far as you may see the audit log.")
+            discussion: "Before the question it says when a key was last used.")
     }
 
     @OptionGroup var options: ConnectionOptions
@@ -22,7 +22,10 @@ struct KeyDelete: ParsableCommand {
             guard let kid = key.kid else { throw CommandFailure(.refused, "\"\(name)\" has no kid") }
             var thing = Deletion(kind: "key", id: kid, name: key.name ?? kid, path: "/crypto/v1/keys", idKey: "kid")
             // The audit log also has the import, which is no use. Once it is read, the KMS has counted all uses.
-            if let use = lastUse(of: kid, client), try client.key(kid).lastusedAt?.seconds != 0 {
+            let recorded = lastUse(of: kid, client)
+            let counted = try client.key(kid).lastusedAt
+            // The count outlives records that have left for archives.
+            if counted?.seconds != 0, let use = recorded ?? counted.map(Self.ago) {
                 thing.notice = "\"\(thing.name)\" was last used \(use)"
             }
             return thing
@@ -39,8 +42,11 @@ struct KeyDelete: ParsableCommand {
         guard let record = (try? AuditPages(client: client, filter: filter).page(size: 1))?.first?.source else {
             return nil
         }
-        let ago = Timestamp(record.time.filter { $0 != "-" && $0 != ":" }).map { Timestamp.now.seconds - $0.seconds }
-        let time = ago.map { DurationOption.text(seconds: max(0, $0)) + " ago" } ?? "at \(record.time)"
+        let time = Timestamp(record.time.filter { $0 != "-" && $0 != ":" }).map(Self.ago) ?? "at \(record.time)"
         return "\(time): \(record.message)"
+    }
+
+    private static func ago(_ time: Timestamp) -> String {
+        DurationOption.text(seconds: max(0, Timestamp.now.seconds - time.seconds)) + " ago"
     }
 }

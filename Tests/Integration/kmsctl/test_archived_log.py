@@ -1,5 +1,7 @@
 """`kmsctl audit` after entries have left the log for archives: it says that there are more, and until when."""
 
+import re
+
 from audit_archives import archive_log
 
 NOTE = "are in the archives of the KMS and not shown here"
@@ -20,3 +22,14 @@ def test_older_entries_are_mentioned(admin, kms, name):
     assert NOTE not in admin.done("audit", "--since", "2999-01-01").err
     wrong = admin("audit", "--since", "1h", "--until", "2h")
     assert wrong.code == 64 and "--since is later than --until" in wrong.err
+
+
+def test_the_last_use_is_told_before_a_deletion(admin, kms, name):
+    admin.done("key", "generate", name, "--type", "ec", "--group", kms.group)
+    signing = {"key": {"name": name}, "hash_alg": "SHA256", "data": "AAAA"}
+    kms.ask("POST", "/crypto/v1/sign", signing, f"Basic {kms.api_key}")
+    assert "signed" in admin.done("audit", "--object", name).out
+    archive_log(kms)
+    assert re.search(
+        rf'"{name}" was last used \d+ s ago$', admin.done("key", "delete", name, "--yes").err, re.MULTILINE
+    )
