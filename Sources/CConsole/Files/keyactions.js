@@ -92,6 +92,8 @@ function rotate(object) {
   file.element.hidden = !isImport;
   dialog(`Rotate “${object.name}”`, [
     h("p", {}, "A new object takes the name, and programs use it from their next start or reload. The old one stays under another name."),
+    ["RSA", "EC"].includes(object.obj_type) && !onlyImport ? h("p", {}, h("strong", {}, "A new key needs a new certificate."),
+      " NGINX does not start with the new key and the old certificate.") : null,
     isImport ? null : segments("Where the new key comes from", "way", [["generate", "GENERATE"], ["import", "IMPORT"]], "generate", (way) => {
       isImport = way === "import";
       file.element.hidden = !isImport;

@@ -25,6 +25,7 @@ def test_rotation(visitor, kms, make_key):
     page = visitor.page
     visitor.go(f"keys/{old['kid']}", name)
     page.get_by_role("button", name="Rotate").click()
+    expect(page.get_by_role("dialog")).to_contain_text("A new key needs a new certificate.")
     page.get_by_label("The old one signs and encrypts no more").check()
     page.get_by_role("dialog").get_by_role("button", name="Rotate").click()
     expect(page.get_by_text(f"“{name}” is a new object now.")).to_be_visible()
