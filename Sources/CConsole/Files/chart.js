@@ -31,7 +31,7 @@ export function bars(points, label) {
   /** @param {Date} date */
   const short = (date) => date.toLocaleString(undefined, { month: "short", day: "numeric", hour: "2-digit", minute: "2-digit", hourCycle: "h23" });
   return h("figure", { class: "chart" }, total > 0 && h("span", { class: "most", "aria-hidden": "true" }, number.format(most)),
-    s("svg", { role: "img", "aria-label": `${label}: ${sum}, at most ${number.format(most)} in one bar` },
+    s("svg", { role: "img", "aria-label": `${label}: ${sum}${total ? `, at most ${number.format(most)} in one bar` : ""}` },
       ...points.map(({ start, count }, index) => {
         const height = count ? Math.max(3, (count / most) * 100) : 0;
         return s("g", {

@@ -115,7 +115,8 @@ export async function newKey({ query }) {
       location.replace(`#/keys/${object.kid}`);
     } catch (error) {
       put(problem, ...complaint(error, () => { location.hash = "#/approvals"; }),
-        error instanceof Refusal && error.sentence.includes('Field "value"') && " kmsctl key import takes files in more forms.");
+        error instanceof Refusal && error.sentence.includes('Field "value"') && !error.sentence.includes("kmsctl")
+          && " kmsctl key import takes files in more forms.");
       problem.scrollIntoView({ block: "nearest" });
     } finally {
       button.removeAttribute("aria-disabled");
