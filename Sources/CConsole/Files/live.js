@@ -8,7 +8,7 @@
 import { complaint } from "./dialog.js";
 import { exact } from "./dates.js";
 import { h, icon, put } from "./dom.js";
-import { hits, isBad, outcome, showRecord, told } from "./log.js";
+import { isBad, outcome, search, showRecord, told } from "./log.js";
 import { isWatched } from "./session.js";
 
 /** @typedef {import("./log.js").Hit} Hit */
@@ -56,7 +56,7 @@ export function liveLog({ query, nothing }) {
   const pill = h("button", { type: "button", class: "primary pill", hidden: true, click: showFresh });
   const problem = h("p", { class: "problem", role: "alert" });
   const older = h("button", { type: "button", click: showOlder }, "Show older records");
-  const end = h("p", { class: "quiet" }, "There are no older ones.");
+  const end = h("p", { class: "quiet" });
   const element = h("div", { class: "listing" }, problem,
     h("div", {}, h("div", { class: "pill-place", role: "status" }, pill), frame), h("footer", {}, end, older));
 
@@ -88,6 +88,13 @@ export function liveLog({ query, nothing }) {
     tell();
   }
 
+  /** @param {boolean} isReached @param {string | null} archived */
+  function showEnd(isReached, archived) {
+    older.hidden = isReached;
+    end.hidden = !isReached || (shown.length === 0 && !archived);
+    put(end, archived ?? "There are no older ones.");
+  }
+
   function tell() {
     pill.hidden = fresh.length === 0;
     put(pill, fresh.length < part ? `${fresh.length} new` : `More than ${part - 1} new`);
@@ -97,12 +104,11 @@ export function liveLog({ query, nothing }) {
     const mine = ++turn;
     frame.setAttribute("aria-busy", "true");
     try {
-      const answer = await hits({ ...query(), size: part });
+      const { hits: answer, archived } = await search({ ...query(), size: part });
       if (mine !== turn) return;
       [shown, fresh] = [answer, []];
       put(problem);
-      older.hidden = answer.length < part;
-      end.hidden = answer.length === part || answer.length === 0;
+      showEnd(answer.length < part, archived);
       show();
     } catch (error) {
       if (mine === turn) put(problem, ...complaint(error));
@@ -125,8 +131,7 @@ export function liveLog({ query, nothing }) {
     shown = [...fresh, ...shown];
     if (shown.length > most) {
       shown.length = most;
-      older.hidden = false;
-      end.hidden = true;
+      showEnd(false, null);
     }
     fresh = [];
     show(added);
@@ -135,11 +140,10 @@ export function liveLog({ query, nothing }) {
   async function showOlder() {
     const mine = turn;
     try {
-      const answer = await hits({ ...query(), size: part, previous_id: shown.at(-1)?._id });
+      const { hits: answer, archived } = await search({ ...query(), size: part, previous_id: shown.at(-1)?._id });
       if (mine !== turn) return;
       shown.push(...answer);
-      older.hidden = answer.length < part;
-      end.hidden = answer.length === part;
+      showEnd(answer.length < part, archived);
       show();
     } catch (error) {
       put(problem, ...complaint(error));
@@ -159,7 +163,7 @@ export function liveLog({ query, nothing }) {
     // Each request keeps the session alive, so nobody's absence must not.
     if (isLive && isWatched()) {
       try {
-        const answer = fresh.length < part ? await hits({ ...query(), size: part, newer_than_id: newest() }) : [];
+        const answer = fresh.length < part ? (await search({ ...query(), size: part, newer_than_id: newest() })).hits : [];
         if (mine === turn && isLive) {
           put(problem);
           fresh = [...answer, ...fresh].slice(0, part);

@@ -1,6 +1,6 @@
 // Records of the audit log: the form in which the API has them, how one is told, and all fields of one in a dialog.
 import { ask } from "./api.js";
-import { exact } from "./dates.js";
+import { exact, time } from "./dates.js";
 import { dialog } from "./dialog.js";
 import { h } from "./dom.js";
 import { badge, facts, notify } from "./parts.js";
@@ -24,11 +24,16 @@ import { parts, quoted } from "./words.js";
 /** @typedef {Record<string, string | number | null | undefined>} Query  of GET /sys/v1/logs */
 
 /**
- * Newest first.
+ * Records, newest first, and a sentence if older ones that are wanted have left for archives.
  * @param {Query} query
- * @returns {Promise<Hit[]>}
+ * @returns {Promise<{ hits: Hit[], archived: string | null }>}
  */
-export const hits = async (query) => (await ask("GET", "/sys/v1/logs", { query })).hits;
+export async function search(query) {
+  const answer = await ask("GET", "/sys/v1/logs", { query });
+  const before = time(answer.archived_before);
+  const isCut = before && Number(query.range_from ?? 0) * 1000 <= before.getTime();
+  return { hits: answer.hits, archived: isCut ? `Records before ${exact(before)} have moved to the archives of kmsd.` : null };
+}
 
 /** @param {LogRecord} record */
 export const isBad = ({ outcome, severity }) => outcome === "refusal" || severity === "ERROR";

@@ -9,7 +9,7 @@ import { groupPicker } from "../picker.js";
 import { mayChange } from "../session.js";
 import { rows } from "../table.js";
 import { actions, state } from "./apps.js";
-import { records } from "./audit.js";
+import { latest } from "./audit.js";
 
 /** What an app may do in a group, as people think of it; the API has a word for each. */
 const permissions = [
@@ -97,8 +97,6 @@ export async function app({ id }) {
       ]) },
     ], groups, "It is in no group, so it can use no key."),
       mayChange() && h("div", {}, h("button", { type: "button", class: "small", click: () => attempt("Add a group", addGroup) }, "Add a group"))),
-    panel("Latest events", later(async () => {
-      const { hits } = await ask("GET", "/sys/v1/logs", { query: { actor_id: id, size: 10 } });
-      return records(hits, "It has done nothing yet.");
-    }, "lines"), h("a", { href: `#/audit?actor=${id}` }, "All events of it")));
+    panel("Latest events", later(() => latest({ actor_id: id }, "It has done nothing yet."), "lines"),
+      h("a", { href: `#/audit?actor=${id}` }, "All events of it")));
 }

@@ -5,7 +5,7 @@ import { time, when } from "../dates.js";
 import { h, put } from "../dom.js";
 import { exportMenu } from "../export.js";
 import { liveLog } from "../live.js";
-import { hits, outcome, told } from "../log.js";
+import { outcome, search, told } from "../log.js";
 import { heading, name, notify, select, view } from "../parts.js";
 import { everybody, namesOf } from "../people.js";
 import { rows } from "../table.js";
@@ -22,6 +22,16 @@ export const records = (some, none, names) => rows("Records", [
   { title: "From", from: "wide", cell: (record) => record.client_ip ?? "–" },
   { title: "Outcome", from: "medium", cell: outcome },
 ], some.map((hit) => hit._source), none);
+
+/**
+ * The ten latest records of something.
+ * @param {import("../log.js").Query} query
+ * @param {string} none
+ */
+export async function latest(query, none) {
+  const { hits, archived } = await search({ ...query, size: 10 });
+  return records(hits, archived ?? none);
+}
 
 /** What stands in the address, and what it means to the API. */
 const deeds = { use: "CRYPTOOPERATION", change: "ADMINISTRATIVE", login: "AUTH", plugin: "RUNPLUGIN" };
@@ -50,10 +60,11 @@ async function all(address) {
   /** @type {string | undefined} */
   let last;
   for (let isOver = false; !isOver;) {
-    const some = await hits({ ...wanted, size: 1000, previous_id: last });
+    const { hits: some, archived } = await search({ ...wanted, size: 1000, previous_id: last });
     for (const { _id: id, _source: record } of some) found.push({ id, ...record });
     last = some.at(-1)?._id;
     isOver = some.length < 1000;
+    if (isOver && archived) notify(`The file lacks older records. ${archived}`, "bad");
     if (found.length >= mostInFile && !isOver) {
       notify(`The file has the newest ${mostInFile.toLocaleString("en")} records. Choose a shorter time, or use kmsctl audit.`, "bad");
       isOver = true;
@@ -85,7 +96,7 @@ export async function audit(place) {
   const actor = place.query.get("actor");
   const who = filter("actor", "Everybody", actor ? [[actor, "…"]] : []);
   const filters = [who,
-    filter("what", "Everything", [["use", "Use of keys"], ["change", "Changes"], ["login", "Sign-ins"], ["plugin", "Plugins"]]),
+    filter("what", "Everything", [["use", "Keys made and used"], ["change", "Administration"], ["login", "Sign-ins"], ["plugin", "Plugins"]]),
     filter("outcome", "All outcomes", [["refused", "Refused"], ["error", "Errors"], ["ok", "Done"]]),
     filter("time", "Any time", [["hour", "Last hour"], ["day", "Last 24 hours"], ["week", "Last 7 days"], ["month", "Last 30 days"]])];
   const about = h("span", { class: "about" });

@@ -9,7 +9,7 @@ import { isAdministrator, nameOf, namesOf, rolesInWords } from "../people.js";
 import { approvers, inWords, policyForm } from "../policy.js";
 import { mayChange } from "../session.js";
 import { rows } from "../table.js";
-import { records } from "./audit.js";
+import { latest } from "./audit.js";
 import { appsOf, editGroup, objectsOf } from "./groups.js";
 
 /** @typedef {import("./groups.js").Group} Group */
@@ -77,8 +77,6 @@ export async function group({ id }) {
           policy ? "Change who must agree" : "Require approvals"))),
       h("div", { class: "stack" },
         panel("Use", use(`${id}/group`, "Uses of keys in this group")), panel("People", later(() => people(id))))),
-    panel("Latest events", later(async () => {
-      const { hits } = await ask("GET", "/sys/v1/logs", { query: { object_id: id, size: 10 } });
-      return records(hits, "Nothing has happened to it yet.");
-    }, "lines"), h("a", { href: `#/audit?object=${id}` }, "All events of it")));
+    panel("Latest events", later(() => latest({ object_id: id }, "Nothing has happened to it yet."), "lines"),
+      h("a", { href: `#/audit?object=${id}` }, "All events of it")));
 }

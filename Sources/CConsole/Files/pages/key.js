@@ -8,7 +8,7 @@ import { save } from "../export.js";
 import { actions } from "../keyactions.js";
 import { backTo, code, facts, heading, later, name, panel, view } from "../parts.js";
 import { mayChange } from "../session.js";
-import { records } from "./audit.js";
+import { latest } from "./audit.js";
 import { ending, kind, state } from "./keys.js";
 
 /** @typedef {import("./keys.js").SecurityObject} SecurityObject */
@@ -118,8 +118,6 @@ export async function key({ id }) {
       h("div", { class: "stack" },
         panel("Use", use(`${id}/key`, "Uses of this key")),
         isPrivate(object) && panel("In NGINX", code(lines, "Copy nginx configuration")))),
-    panel("Latest events", later(async () => {
-      const { hits } = await ask("GET", "/sys/v1/logs", { query: { object_id: id, size: 10 } });
-      return records(hits, "Nothing has happened to it yet.");
-    }, "lines"), h("a", { href: `#/audit?object=${id}` }, "All events of it")));
+    panel("Latest events", later(() => latest({ object_id: id }, "Nothing has happened to it yet."), "lines"),
+      h("a", { href: `#/audit?object=${id}` }, "All events of it")));
 }

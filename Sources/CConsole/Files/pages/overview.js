@@ -4,7 +4,7 @@ import { ask, page, withIds } from "../api.js";
 import { use } from "../chart.js";
 import { when } from "../dates.js";
 import { h } from "../dom.js";
-import { hits } from "../log.js";
+import { search } from "../log.js";
 import { badge, emptyPage, heading, later, name, panel, view } from "../parts.js";
 import { namesOf } from "../people.js";
 import { user } from "../session.js";
@@ -71,11 +71,11 @@ function nextToEnd(objects) {
 }
 
 async function refused() {
-  const some = await hits({ severity: "WARNING", size: 5, range_from: Math.floor(Date.now() / 1000) - 86_400 });
+  const { hits: some, archived } = await search({ severity: "WARNING", size: 5, range_from: Math.floor(Date.now() / 1000) - 86_400 });
   // Most messages begin with whoever did it.
   const actors = some.filter(({ _source: { message } }) => !/^(App|User) "/.test(message))
     .map(({ _source: { actor_type: type, actor_id: id } }) => ({ [type === "App" ? "app" : "user"]: id ?? undefined }));
-  return records(some, "Nothing was refused.", await namesOf(actors));
+  return records(some, archived ?? "Nothing was refused.", await namesOf(actors));
 }
 
 /** Version and health of the KMS, in its own words. */

@@ -1,0 +1,18 @@
+"""No page says that nothing has happened when the records have only left for archives."""
+
+from playwright.sync_api import expect
+
+from audit_archives import archive_log
+from kms import RSA_KEY
+
+
+def test_pages_mention_archives(visitor, kms):
+    kid = kms.json("key", "show", RSA_KEY)["kid"]
+    pages = {f"keys/{kid}": RSA_KEY, f"groups/{kms.group_id}": kms.group, f"audit?object={kid}": "Audit Log"}
+    sentence = visitor.page.get_by_text("have moved to the archives of kmsd")
+    for count in (0, 1):
+        for place, title in pages.items():
+            visitor.go(place, title)
+            visitor.complete()
+            expect(sentence.filter(visible=True)).to_have_count(count)
+        archive_log(kms)
