@@ -88,9 +88,11 @@ package final class StorageHealth: Sendable {
             return outage?.answer.message != answer.message
         }
         guard isNews else { return }
+        var metadata: Logger.Metadata = ["reason": "\(answer.message)", "error": "\(detail)"]
+        if answer == .diskFull { metadata["remedy"] = "make room on the disk, or run kmsd archive-log" }
         logger.error(
             "storage fails; what has to be stored or recorded, signatures too, is refused until it works again",
-            metadata: ["reason": "\(answer.message)", "error": "\(detail)"])
+            metadata: metadata)
     }
 
     private func succeeded() {

@@ -91,6 +91,7 @@ def test_full_disk_under_handshakes(binaries, authority, disk, kms, tmp_path, ca
             disk.fill()
             wait_until(lambda: len(traffic.failures()) > 5, "refused handshakes")
             assert ready(kms) == (503, "The disk that holds the data directory is full; nothing was stored")
+            wait_until(lambda: "or run kmsd archive-log" in kms.log.read_text(), "the remedy in the log")
             kms.run_kmsctl("login", "--user", kms.admin, "--password-file", kms.password_file)
             assert "logged in" in kms.run_kmsctl("audit", "--limit", "5").stdout.decode()
 
