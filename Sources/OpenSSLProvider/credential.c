@@ -30,7 +30,7 @@ const char *credential(const struct provider *provider) {
     raise_error(
         provider, ERROR_LOGIN,
         "%s holds user:password of an HSM; set it to the API key of an app (`kmsctl app show-key APP`) or to"
-        " file:/path/of/the/key",
+        " file:/path/of/the/key, which also takes credentials of OpenBao and AWS",
         variable);
     return NULL;
 }

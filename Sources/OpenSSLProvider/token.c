@@ -230,10 +230,12 @@ int token_find(
     if (functions == NULL || !list_slots(provider, functions, slots, &count)) return 0;
     struct wanted wanted = {name, *public_half};
     enum search_result worst = NOT_FOUND;
+    int has_token = 0;
     /* A slot that fails says why, which nobody needs to know when another one has the key. */
     errors_mark(provider);
     for (CK_ULONG index = 0; index < count; index++) {
         if (name->token != NULL && !is_token(functions, slots[index], name->token)) continue;
+        has_token = 1;
         enum search_result result = find_in_slot(provider, functions, slots[index], index == 0, &wanted, key);
         if (result == FOUND) {
             errors_drop(provider);
@@ -243,6 +245,12 @@ int token_find(
         if (result == FAILED) worst = FAILED;
     }
     errors_keep(provider);
+    if (!has_token) {
+        return raise_error(
+            provider, ERROR_KEY,
+            "no slot of the module has the label \"%.64s\"; write the key file anew with `kmsctl key reference NAME`",
+            name->token);
+    }
     return worst == FAILED ? 0 : explain_missing_key(provider, name);
 }
 

@@ -37,6 +37,12 @@ def test_key(site):
     assert 'no private key "other"' in error(site, "kms:other")
 
 
+def test_a_slot_with_a_new_label(site):
+    file = site.reference(RSA_KEY)
+    site.settings.write_text(f'label = "Renamed"\n{site.settings.read_text()}')
+    assert 'no slot of the module has the label "Fortanix Token"' in error(site, file)
+
+
 def test_damaged_file(site):
     file = site.reference(P256_KEY)
     first, second, *_, last = file.read_text().splitlines(keepends=True)
