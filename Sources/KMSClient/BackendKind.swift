@@ -27,6 +27,8 @@ protocol BackendKind {
     /// a node that cannot serve now (503), a request that is wrong (400). It decides about further tries.
     static var statusOf: (@Sendable (HTTPResponse) -> Int)? { get }
 
+    static var remedies: Remedies { get }
+
     /// A request that every node answers without a credential.
     static var healthRequest: HTTPRequest { get }
 
@@ -50,8 +52,11 @@ struct BackendVariable: Sendable {
     let name: String
     /// It says for every slot what the file does not, and overrides nothing.
     let isFallback: Bool
+    /// It holds only where this other key has this text, or is left out.
+    let condition: (key: String, text: String)?
 
-    init(_ key: String, _ name: String, isFallback: Bool = false) {
+    init(_ key: String, _ name: String, isFallback: Bool = false, with condition: (key: String, text: String)? = nil) {
+        self.condition = condition
         self.key = key
         self.name = name
         self.isFallback = isFallback

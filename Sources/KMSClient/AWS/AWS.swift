@@ -67,6 +67,21 @@ enum AWS: BackendKind {
 
     static var statusOf: (@Sendable (HTTPResponse) -> Int)? { { AWSFailure.status(of: $0) } }
 
+    static var remedies: Remedies {
+        Remedies(
+            noCredential:
+                "Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, name a profile, or give the machine a role.",
+            wrongCredential:
+                "Check the credentials and the region; `aws sts get-caller-identity` tells whose they are.",
+            listing: "Check that the policy allows kms:ListKeys and kms:ListAliases.",
+            noKey: "Check the region, and that the policy allows kms:DescribeKey and kms:GetPublicKey for a key.",
+            unseenKey:
+                "Check alias (kmsctl key list) and region, and that the policy allows kms:DescribeKey for the key.",
+            signing: "Check that the policies of role and key allow kms:Sign.",
+            export: "AWS KMS gives out no private keys; agents need a key of another KMS.",
+            hiding: "Leave it out of the role's policy.")
+    }
+
     static var healthRequest: HTTPRequest {
         var request = HTTPRequest(.get, "/")
         request.expectsJSON = false

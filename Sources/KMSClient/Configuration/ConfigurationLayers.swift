@@ -34,9 +34,11 @@ struct ConfigurationLayers {
         for (index, slot) in slots.enumerated() {
             let backend = ConfigurationLayers.backend(of: slot.entries["backend"] ?? top["backend"])
             var entries = ConfigurationLayers.merge(inherited(by: backend), slot.entries)
-            entries = ConfigurationLayers.merge(variables(of: backend, scope, isFallback: true), entries)
+            entries = ConfigurationLayers.merge(
+                variables(of: backend, beside: entries, scope, isFallback: true), entries)
             if index == 0 {
-                entries = ConfigurationLayers.merge(entries, variables(of: backend, scope, isFallback: false))
+                entries = ConfigurationLayers.merge(
+                    entries, variables(of: backend, beside: entries, scope, isFallback: false))
             }
             if !scope.hasCredentials {
                 for key in ConfigurationKeys.slot where key.group == .credential || key.group == .client {
@@ -65,7 +67,8 @@ struct ConfigurationLayers {
         for key in ConfigurationKeys.slot {
             guard let entry = entries[key.name] else { continue }
             if let only = key.backend, only != backend {
-                throw entry.error("only the backend \"\(only)\" has it, and this slot's is \"\(backend)\"; remove it")
+                throw entry.error(
+                    "only the backend \"\(only)\" has it, and this slot's is \"\(backend)\"; remove it, or set backend")
             }
             try key.apply(entry, to: &settings)
         }
@@ -93,12 +96,15 @@ struct ConfigurationLayers {
     }
 
     private func variables(
-        of backend: String, _ scope: ConfigurationScope, isFallback: Bool
+        of backend: String, beside said: [String: ConfigurationEntry], _ scope: ConfigurationScope, isFallback: Bool
     ) -> [String: ConfigurationEntry] {
         var entries: [String: ConfigurationEntry] = [:]
         for variable in BackendTable.kind(backend).variables
         where variable.isFallback == isFallback && entries[variable.key] == nil {
             guard let text = scope.environment(variable.name) else { continue }
+            if let (key, wanted) = variable.condition, case .text(let found) = said[key]?.value, found != wanted {
+                continue
+            }
             entries[variable.key] = ConfigurationEntry(variable.key, variable: variable.name, text: text)
         }
         return entries

@@ -18,7 +18,9 @@ enum OpenBao: BackendKind {
     static var variables: [BackendVariable] {
         [
             BackendVariable("api_endpoint", "BAO_ADDR"), BackendVariable("api_endpoint", "VAULT_ADDR"),
-            BackendVariable("api_key", "BAO_TOKEN"), BackendVariable("api_key", "VAULT_TOKEN"),
+            // An administrator's shell has a token, too, which is no credential of a role or a user.
+            BackendVariable("api_key", "BAO_TOKEN", with: ("auth", "token")),
+            BackendVariable("api_key", "VAULT_TOKEN", with: ("auth", "token")),
         ]
     }
 
@@ -53,6 +55,20 @@ enum OpenBao: BackendKind {
 
     static func make(_ slot: Configuration.Slot, transport: any HTTPTransport) -> any Backend {
         OpenBaoTransit(slot[OpenBaoSettings.self], transport: transport)
+    }
+
+    static var remedies: Remedies {
+        Remedies(
+            noCredential: "Set api_key in the configuration, or give --api-key-file.",
+            wrongCredential:
+                "Check the credential, and auth, auth_mount and namespace in the configuration. The endpoint has no /v1.",
+            unavailable: "Check the network, and with `bao status` that the node is unsealed and knows a leader.",
+            listing: "Check mount in the configuration, and that the policy may list MOUNT/keys and read MOUNT/keys/+.",
+            noKey: "Make one (bao write -f MOUNT/keys/NAME type=ecdsa-p256), and let the policy read MOUNT/keys/+.",
+            unseenKey: "Check the name (kmsctl key list), and that the policy may read MOUNT/keys/+.",
+            signing: "Check that the policy may update MOUNT/sign/+.",
+            export: "The key needs exportable=true, and the policy the right to read MOUNT/export/signing-key/+/+.",
+            hiding: "Keep it in another mount, or let the policy deny to read it.")
     }
 
     static var healthRequest: HTTPRequest {

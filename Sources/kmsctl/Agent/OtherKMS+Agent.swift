@@ -1,28 +1,37 @@
 import FortanixAPI
+import KMSClient
 import KMSModel
 import OpenSSLCrypto
 
 /// These KMSs keep certificates with their key and under its name, or none at all.
 extension OtherKMS: AgentKMS {
     func usableKey(_ name: String) throws -> Sobject {
-        let key = try usableObject(name)
+        let key = try usableObject(try certificate(of: name, among: objects(near: name))?.name ?? name)
         guard key.keyOps.contains(.export) else {
             throw AgentFailure(
                 .refused, "\"\(name)\" is not exportable",
-                remedy:
-                    "Make it exportable with the KMS's own tool, if that KMS gives out keys. Or leave it in the KMS:"
-                    + " with the PKCS#11 module NGINX uses it there.")
+                remedy: slot.remedies.export + " Or leave it in the KMS: with the PKCS#11 module NGINX uses it there.")
         }
         return key
     }
 
-    /// A key without a certificate is no absence: each rotation makes one, and the site must not go dark for it.
+    /// That of the latest version that has one: a rotation makes a version without, and the site must go on.
+    ///
+    /// - Parameter name: of a key, or the id of one version.
+    private func certificate(of name: String, among objects: [Sobject]) -> Sobject? {
+        // Those of issuers have no id.
+        objects.last {
+            $0.objType == .certificate && $0.customMetadata?[PKCS11Metadata.id] != nil
+                && $0.kid?.hasPrefix("\(name)/") == true
+        }
+    }
+
     func certificateObjects(_ name: String) throws -> [Sobject] {
-        let all = try objects(near: name).filter { $0.objType == .certificate }
-        guard let own = all.first(where: { $0.name == name }) else {
+        let all = try objects(near: name)
+        guard let own = certificate(of: name, among: all), let name = own.name else {
             throw AgentFailure(
                 .notFound, "the KMS has no certificate with a key \"\(name)\"",
-                remedy: "Give the key's name for the certificate, too, and store one with the key's latest version.")
+                remedy: "Give the key's name for the certificate, too, and store a certificate with the key.")
         }
         let context = try ToolContext.get()
         let issuers = all.filter { $0.name?.hasPrefix("\(name) issuer ") ?? false }

@@ -23,8 +23,6 @@ struct DoctorCommand: ParsableCommand {
         help: ArgumentHelp(
             "Sign with this key only; repeat for several. Default: every key that signs.", valueName: "name"))
     var keys: [String] = []
-    @Option(help: ArgumentHelp("Only the slot with this token label.", valueName: "label"))
-    var slot: String?
 
     func run() throws {
         let isUTF8 = Environment.isUTF8
@@ -110,6 +108,9 @@ struct DoctorCommand: ParsableCommand {
             if let file = options.apiKeyFile {
                 configuration.slots[0].apiKey = try APIKey.file(file, for: read)
                 notes.append("API key \(file) given to kmsctl")
+            } else if let credential = try OwnProvider.credential() {
+                configuration.slots[0].apiKey = credential
+                notes.append("API key of CLOUDHSM_PIN")
             }
         } catch let failure as EndpointURL.Failure {
             throw Diagnosis.Failure(code: .input, detail: "the endpoint is wrong: \(failure.reason)")
@@ -124,11 +125,11 @@ struct DoctorCommand: ParsableCommand {
     }
 
     private func chosen(_ slots: [Configuration.Slot]) throws(Diagnosis.Failure) -> [Configuration.Slot] {
-        let chosen = slots.filter { slot == nil || $0.label == slot }
-        guard !chosen.isEmpty else {
-            throw Diagnosis.Failure(
-                code: .notFound, detail: "no slot has the label \"\(slot ?? "")\"",
-                remedy: "Configured: \(slots.map(\.label).joined(separator: ", ")).")
+        let chosen: [Configuration.Slot]
+        do {
+            chosen = try options.namedSlot(of: slots).map { [$0] } ?? slots
+        } catch {
+            throw Diagnosis.Failure(code: error.code, detail: error.message, remedy: error.remedy)
         }
         if let empty = chosen.first(where: { $0.endpoints.isEmpty }) {
             throw Diagnosis.Failure(

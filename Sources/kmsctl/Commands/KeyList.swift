@@ -14,7 +14,9 @@ struct KeyList: ParsableCommand {
         if group == nil, let other = try OtherKMS(options) {
             defer { other.close() }
             let views = try other.objects().map(other.view)
-            return try Output.show(views, asJSON: options.json) { text(views) }
+            return try Output.show(views, asJSON: options.json) {
+                views.isEmpty ? "There is no key. \(other.slot.remedies.noKey)" : text(views)
+            }
         }
         let client = try AdminClient.connect(options)
         defer { client.close() }

@@ -1,4 +1,5 @@
 import ArgumentParser
+import KMSClient
 
 /// What every command takes: where the KMS is, whom to trust, as whom to act, how to print.
 struct ConnectionOptions: ParsableArguments {
@@ -21,15 +22,33 @@ struct ConnectionOptions: ParsableArguments {
             valueName: "file"))
     var apiKeyFile: String?
 
+    @Option(
+        help: ArgumentHelp(
+            "Use the KMS of the configuration's slot with this token label. Default: the first; doctor tests all.",
+            valueName: "label"))
+    var slot: String?
+
     @Option(help: ArgumentHelp("Give up after this many seconds.", valueName: "seconds"))
     var timeout: Int = 30
 
     @Flag(help: "Print JSON, errors included.")
     var json = false
 
-    /// The KMS with Fortanix's API that an option or a variable names. It counts before the configuration's.
+    /// The KMS that an option or a variable names. It counts before the configuration's.
     var namedEndpoint: String? {
-        endpoint ?? Environment.value("KMSCTL_ENDPOINT") ?? Environment.value("FORTANIX_API_ENDPOINT")
+        guard endpoint == nil, slot == nil else { return endpoint }
+        return Environment.value("KMSCTL_ENDPOINT") ?? Environment.value("FORTANIX_API_ENDPOINT")
+    }
+
+    /// nil without --slot.
+    func namedSlot(of slots: [Configuration.Slot]) throws(CommandFailure) -> Configuration.Slot? {
+        guard let slot else { return nil }
+        guard let found = slots.first(where: { $0.label == slot }) else {
+            throw CommandFailure(
+                .notFound, "no slot has the label \"\(slot)\"",
+                remedy: "Configured: \(slots.map(\.label).joined(separator: ", ")).")
+        }
+        return found
     }
 
     func validate() throws {

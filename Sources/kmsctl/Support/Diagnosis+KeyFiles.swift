@@ -1,4 +1,5 @@
 import Glibc
+import KMSClient
 import KMSSupport
 import OpenSSLCrypto
 
@@ -14,9 +15,7 @@ extension Diagnosis {
                 .openssl, subject: nil,
                 "OpenSSL finds the provider of kms-pkcs11 as " + (engines + providers).joined(separator: ", "))
         }
-        guard let path = OpenSSLConfiguration.defaultPath, let configuration = try? OpenSSLConfiguration(path: path),
-            let provider = OwnProvider(configuration)
-        else { return }
+        guard let (path, provider) = OwnProvider.configured else { return }
         if let (problem, remedy) = provider.problem {
             warn(.openssl, slot: nil, subject: path, "\(path): \(problem)", remedy: remedy)
         } else {
@@ -110,6 +109,30 @@ struct OwnProvider {
     private var demandsFIPS: Bool {
         let properties = configuration.loaded("alg_section").first { $0.name == "default_properties" }?.section ?? ""
         return properties.filter { $0 != " " }.split(separator: ",").contains("fips=yes")
+    }
+
+    /// In the openssl.cnf that holds here.
+    static var configured: (path: String, provider: OwnProvider)? {
+        guard let path = OpenSSLConfiguration.defaultPath, let configuration = try? OpenSSLConfiguration(path: path)
+        else { return nil }
+        return OwnProvider(configuration).map { (path, $0) }
+    }
+
+    /// What it logs in with at the first slot; nil: CLOUDHSM_PIN is not set, or OpenSSL does not know this provider.
+    static func credential() throws -> Secret? {
+        guard let pin = Environment.value("CLOUDHSM_PIN"),
+            configured != nil || !links(in: .engine).isEmpty || !links(in: .provider).isEmpty
+        else { return nil }
+        guard CredentialSource.isReference(pin) || !pin.contains(":") else {
+            throw CommandFailure(
+                .input, "CLOUDHSM_PIN has a colon, as user:password of an HSM has",
+                remedy: "Set it to the API key of an app, or to file:/path of a file with the credential.")
+        }
+        do {
+            return try CredentialSource.resolve(pin, environment: Environment.value)
+        } catch {
+            throw CommandFailure(.input, "CLOUDHSM_PIN: \(error.description)", remedy: "Correct it, or unset it.")
+        }
     }
 
     /// The links in one of OpenSSL's folders, with what a program calls them.

@@ -28,6 +28,14 @@ extension Diagnosis {
                 remedy: "Correct the file; /usr/local/share/kms-pkcs11 has samples.")
         }
         let loaders = OpenSSLLoader.all(in: configuration)
+        for (name, section) in configuration.loaded("providers") where !loaders.contains(where: { $0.name == name }) {
+            guard let file = configuration.value("module", in: section), file.hasPrefix("/"), access(file, R_OK) != 0
+            else { continue }
+            return warn(
+                .openssl, slot: nil, subject: path,
+                "\(path): the provider \(name) is not at \(file): \(String(cString: strerror(errno)))",
+                remedy: "Correct module in [\(section)].")
+        }
         guard !loaders.isEmpty || !isNamed || OwnProvider(configuration) != nil else {
             return warn(
                 .openssl, slot: nil, subject: path, "\(path) loads no PKCS#11 module",
@@ -46,14 +54,14 @@ extension Diagnosis {
 extension Diagnosis {
     /// The engine's library libp11 up to 0.4.12 gives up its list of private keys at the first one of a type that it
     /// does not know. NGINX then starts with no key at all.
-    mutating func strangersToEngine(_ keys: [KeyDescription], slot label: String) {
+    mutating func strangersToEngine(_ keys: [KeyDescription], _ slot: Configuration.Slot) {
         guard OpenSSLLoader.isInstalled(.engine),
             let key = keys.first(where: { !$0.isPublicOnly && $0.type == .ec && $0.curve?.family != .weierstrass })
         else { return }
         warn(
-            .list, slot: label, subject: key.name,
+            .list, slot: slot.label, subject: key.name,
             "OpenSSL's engine pkcs11 finds no key at all, with libp11 up to 0.4.12, while the app sees \(key.name)",
-            remedy: "Keep \(key.name) in a group that this app is not in.")
+            remedy: slot.remedies.hiding)
     }
 }
 

@@ -19,7 +19,7 @@ extension Diagnosis {
         let keys = run(.list, slot: label) { () throws(Failure) in try Self.list(slot, backend) }
         guard let keys else { return skipToken([.signature], label) }
         size(keys.count, slot: label)
-        strangersToEngine(keys, slot: label)
+        strangersToEngine(keys, slot)
         sign(keys, names, slot, backend)
     }
 
@@ -33,23 +33,18 @@ extension Diagnosis {
         guard let credential = slot.credential else {
             throw Failure(
                 code: .unauthenticated, detail: "no API key is configured",
-                remedy: "Give the file that the PIN names, as in: kmsctl doctor --api-key-file /etc/kms-pkcs11/api-key"
-                    + " (for the PIN file:/etc/kms-pkcs11/api-key); or set api_key or FORTANIX_API_KEY, or app_id.")
+                remedy: slot.remedies.noCredential)
         }
         do {
             try backend.authenticate(credential, deadline: Deadline(milliseconds: slot.deadlineMilliseconds))
-            return ((), "the KMS accepts the \(credential.isEmpty ? "app's certificate" : "API key")")
+            return ((), "the KMS accepts the \(credential.isEmpty ? slot.remedies.keylessCredential : "API key")")
         } catch {
             if error.kind == .notFound || error.kind == .protocolViolation,
                 let url = slot.endpoints.first.flatMap({ try? EndpointURL($0) })
             {
                 throw Failure(code: .unreachable, detail: error.message, remedy: Remedy.notAnAPI(url))
             }
-            throw Failure(
-                error,
-                remedy: slot.backend == Configuration.Slot().backend
-                    ? "Check the API key (kmsctl app show-key NAME), and that the app is enabled."
-                    : "Check the credential, and what kind of credential the configuration says it is.")
+            throw Failure(error, slot, remedy: \.wrongCredential)
         }
     }
 
@@ -66,7 +61,7 @@ extension Diagnosis {
                 page = answer.next
             } while page != nil
         } catch {
-            throw Failure(error, remedy: "Check the app's groups and permissions.")
+            throw Failure(error, slot, remedy: \.listing)
         }
         let signing = keys.filter(\.signs).count
         let certificates = keys.filter { $0.type == .certificate }.count
@@ -78,24 +73,26 @@ extension Diagnosis {
     private mutating func sign(
         _ keys: [KeyDescription], _ names: [String], _ slot: Configuration.Slot, _ backend: any Backend
     ) {
-        let wanted = names.isEmpty ? keys.filter(\.signs) : keys.filter { names.contains($0.name) && !$0.isCertificate }
-        for name in names where !wanted.contains(where: { $0.name == name }) {
+        let wanted =
+            names.isEmpty
+            ? keys.filter(\.signs) : keys.filter { names.contains(where: $0.isCalled) && !$0.isCertificate }
+        for name in names where !wanted.contains(where: { $0.isCalled(name) }) {
             let _: Void? = run(.signature, slot: slot.label, subject: name) { () throws(Failure) in
-                guard !keys.contains(where: { $0.name == name }) else {
+                guard !keys.contains(where: { $0.isCalled(name) }) else {
                     throw Failure(
                         code: .refused, detail: "\"\(name)\" is a certificate, not a key",
                         remedy: "Name its private key; kmsctl key list shows the types.")
                 }
                 throw Failure(
                     code: .notFound, detail: "the app sees no key \"\(name)\"",
-                    remedy: "Check the name (kmsctl key list), and that key and app share a group.")
+                    remedy: slot.remedies.unseenKey)
             }
         }
         if names.isEmpty, wanted.isEmpty {
             let _: Void? = run(.signature, slot: slot.label) { () throws(Failure) in
                 throw Failure(
                     code: .notFound, detail: "the app sees no key that signs",
-                    remedy: "Make or import one into a group of the app: kmsctl key generate, kmsctl key import.")
+                    remedy: slot.remedies.noKey)
             }
         }
         for key in wanted {
@@ -123,9 +120,7 @@ extension Diagnosis {
                 try signAndVerify(key, algorithm, slot, backend)
                 schemes.append(scheme)
             } catch let error as BackendError {
-                throw Failure(
-                    error, prefix: "\(key.name), \(scheme)",
-                    remedy: "Check the key's operations and policy, and the app's permissions in its group.")
+                throw Failure(error, slot, prefix: "\(key.name), \(scheme)", remedy: \.signing)
             } catch {
                 throw Failure(
                     code: .refused, detail: "\(key.name), \(scheme): \(error)",
@@ -152,6 +147,8 @@ extension Diagnosis {
 }
 
 extension KeyDescription {
+    fileprivate func isCalled(_ text: String) -> Bool { name == text || id.text == text }
+
     fileprivate var isCertificate: Bool { type == .certificate }
 
     fileprivate var signs: Bool { !isPublicOnly && isUsable && operations.contains(.sign) && !algorithms.isEmpty }
@@ -172,14 +169,11 @@ extension KeyDescription {
 }
 
 extension Diagnosis.Failure {
-    fileprivate init(_ error: BackendError, prefix: String? = nil, remedy: String) {
-        let detail = (prefix.map { $0 + ": " } ?? "") + error.message
-        let code = CommandFailure.Code(error.kind)
-        let isUnintelligible = error.kind == .protocolViolation
+    fileprivate init(
+        _ error: BackendError, _ slot: Configuration.Slot, prefix: String? = nil, remedy: (Remedies) -> String
+    ) {
+        let failure = CommandFailure(error, slot, remedy: remedy)
         self.init(
-            code: code, detail: detail,
-            remedy: code == .unreachable
-                ? "Check network and load of the KMS."
-                : isUnintelligible ? "Check that the endpoint is a KMS of this backend's kind." : remedy)
+            code: failure.code, detail: (prefix.map { $0 + ": " } ?? "") + failure.message, remedy: failure.remedy)
     }
 }

@@ -8,14 +8,18 @@ import KMSTransport
 /// The KMS of the module's configuration, when that speaks another API than Fortanix's: then kmsctl sees what programs
 /// see.
 struct OtherKMS: KeyReader {
-    private let slot: Configuration.Slot
+    let slot: Configuration.Slot
+    private let isOnlyToken: Bool
     private let connection: Connection
     private let seconds: Int
 
     /// - Returns: nil when options or variables name a KMS with Fortanix's API, or the configuration does.
     init?(_ options: ConnectionOptions) throws {
-        guard options.namedEndpoint == nil, var slot = try OtherKMS.slot(withCredentials: options.apiKeyFile == nil)
-        else { return nil }
+        // What is wrong with the configuration, others say.
+        let slots = (try? Configuration.load(withCredentials: false, environment: Environment.value).slots) ?? []
+        guard var slot = try OtherKMS.slot(of: slots, options) else { return nil }
+        if options.apiKeyFile == nil { slot = try OtherKMS.withCredential(slot) }
+        isOnlyToken = slots.count == 1
         if let file = options.caFile { slot.tls.authorities = try KeyFileInput.authorities(file) }
         self.slot = slot
         seconds = options.timeout
@@ -25,26 +29,31 @@ struct OtherKMS: KeyReader {
             else {
                 throw CommandFailure(
                     .unauthenticated, "no credential is configured",
-                    remedy: "Set api_key in the configuration, or give --api-key-file.")
+                    remedy: slot.remedies.noCredential)
             }
             try connection.backend.authenticate(credential, deadline: deadline)
         } catch let error as TransportError {
             throw CommandFailure(.input, error.message)
         } catch let error as BackendError {
-            throw CommandFailure(error)
+            throw CommandFailure(error, slot, remedy: \.wrongCredential)
         }
     }
 
-    /// The first slot of the configuration, if its KMS is another one. What is wrong with the configuration, others say.
-    static func slot(withCredentials: Bool) throws -> Configuration.Slot? {
-        let loaded = try? Configuration.load(withCredentials: false, environment: Environment.value)
-        guard let slot = loaded?.slots.first, slot.backend != Configuration.Slot().backend, !slot.endpoints.isEmpty
-        else {
-            return nil
-        }
-        guard withCredentials else { return slot }
+    /// The slot that the options mean, if its KMS is another one.
+    private static func slot(of slots: [Configuration.Slot], _ options: ConnectionOptions) throws -> Configuration.Slot?
+    {
+        guard !slots.isEmpty else { return nil }
+        let address = options.namedEndpoint.map { (try? EndpointURL($0).text) ?? $0 }
+        let candidates = try options.namedSlot(of: slots).map { [$0] } ?? slots
+        guard let slot = candidates.first(where: { slot in address.map { slot.endpoints.contains($0) } ?? true }),
+            slot.backend != Configuration.Slot().backend, !slot.endpoints.isEmpty
+        else { return nil }
+        return slot
+    }
+
+    private static func withCredential(_ slot: Configuration.Slot) throws -> Configuration.Slot {
         do {
-            return try Configuration.load(environment: Environment.value).slots.first
+            return try Configuration.load(environment: Environment.value).slots.first { $0.label == slot.label } ?? slot
         } catch {
             throw CommandFailure(.input, "\(error)")
         }
@@ -54,14 +63,15 @@ struct OtherKMS: KeyReader {
 
     func close() { connection.backend.signOut(deadline: Deadline(milliseconds: 1_000)) }
 
-    func view(_ key: Sobject) -> KeyView { KeyView(key, token: slot.label, group: nil) }
+    func view(_ key: Sobject) -> KeyView { KeyView(key, token: slot.label, isOnlyToken: isOnlyToken, group: nil) }
 
     /// A key comes before the certificate that has its label.
     func key(_ name: String) throws -> Sobject {
-        let found = try descriptions(near: name).filter { $0.label == Array(name.utf8) }
+        let found = try descriptions(near: name).filter { $0.label == Array(name.utf8) || $0.id.text == name }
         guard let key = found.first(where: { $0.type != .certificate && !$0.isPublicOnly }) ?? found.first else {
             throw CommandFailure(
-                .notFound, "there is no key \"\(name)\"", remedy: "kmsctl key list shows all that there are.")
+                .notFound, "there is no key \"\(name)\"",
+                remedy: slot.remedies.unseenKey + (isOnlyToken ? "" : " --slot chooses another slot."))
         }
         return Sobject(key)
     }
@@ -73,7 +83,7 @@ struct OtherKMS: KeyReader {
         do {
             return try connection.backend.export(KeyID(descriptor.kid ?? ""), deadline: deadline)
         } catch {
-            throw CommandFailure(error)
+            throw CommandFailure(error, slot, remedy: \.export)
         }
     }
 
@@ -88,16 +98,19 @@ struct OtherKMS: KeyReader {
                 page = answer.next
             } while page != nil
         } catch {
-            throw CommandFailure(error)
+            throw CommandFailure(error, slot, remedy: \.listing)
         }
         return keys
     }
 }
 
 extension CommandFailure {
-    fileprivate init(_ error: BackendError) {
-        self.init(Code(error.kind), error.message)
+    /// - Parameter remedy: for a refusal of what was asked.
+    init(_ error: BackendError, _ slot: Configuration.Slot, remedy: (Remedies) -> String) {
+        self.init(Code(error.kind), error.message, remedy: remedy(slot.remedies))
         isUnintelligible = error.kind == .protocolViolation
+        if code == .unreachable { self.remedy = slot.remedies.unavailable }
+        if isUnintelligible { self.remedy = "Check that the endpoint is a KMS of this backend's kind." }
     }
 }
 

@@ -24,9 +24,14 @@ struct Target {
             do {
                 slots = try Self.load().slots
             } catch {
-                guard explicit != nil || session != nil else { throw CommandFailure(.input, error.description) }
+                guard options.slot == nil, explicit != nil || session != nil else {
+                    throw CommandFailure(.input, error.description)
+                }
                 Output.noteOnce("the configuration is not used: \(error.description)")
             }
+        }
+        if let all = slots, let named = try options.namedSlot(of: all) {
+            slots = [named] + all.filter { $0.label != named.label }
         }
         if explicit == nil, let slot = slots?.first, slot.backend != Configuration.Slot().backend,
             !slot.endpoints.isEmpty
@@ -36,8 +41,9 @@ struct Target {
                 "this command speaks the API of Fortanix DSM and kmsd, and the configuration's KMS is of the kind"
                     + " \"\(slot.backend)\"",
                 remedy:
-                    "Use that KMS's own tool; or name a Fortanix DSM or kmsd with --endpoint. doctor, config check, key"
-                    + " list, key show, key reference and agent keyval work with each kind.")
+                    "Use that KMS's own tool; or name a Fortanix DSM or kmsd with --slot or --endpoint. For other kinds"
+                    + " there are doctor, config check, key list (without --group), key show, key reference, agent keyval."
+            )
         }
         guard let address = explicit ?? slots?.first?.endpoints.first ?? session?.endpoint else {
             throw CommandFailure(

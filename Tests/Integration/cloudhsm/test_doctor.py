@@ -2,7 +2,7 @@
 
 import json
 
-from kms import P256_KEY
+from kms import P256_KEY, wrong_secret
 
 
 def openssl_steps(site, *providers: str) -> list[dict]:
@@ -35,3 +35,15 @@ def test_a_provider_after_ours(site):
     assert wrong["state"] == "warning" and "identity = kms" in wrong["remedy"]
     site.own_settings = "identity = kms\nmodule = cloudhsm.so"
     assert openssl_steps(site, "default", "cloudhsm", "null")[-1]["state"] == "ok"
+
+
+def test_the_pin_of_the_recipe(site):
+    pins = {site.kms.api_key: 0, f"file:{site.kms.api_key_file}": 0, wrong_secret(site.kms.api_key): 4}
+    for pin, code in (pins | {"file:/nowhere": 2, "alice:password": 2}).items():
+        result = site.kms.run_kmsctl("doctor", "--key", P256_KEY, check=False, **site.engine | {"CLOUDHSM_PIN": pin})
+        assert result.returncode == code and b"CLOUDHSM_PIN" in result.stdout and b"alice" not in result.stdout
+
+
+def test_a_mistyped_module(site):
+    site.own_settings = "module = /nowhere/kms_openssl.so"
+    assert "is not at /nowhere/kms_openssl.so" in openssl_steps(site, "default", "cloudhsm")[0]["detail"]

@@ -1,8 +1,9 @@
-"""kmsctl's agent and key files with keys of OpenBao, under a role with the rights of the documentation."""
+"""kmsctl and its agent with keys of OpenBao, under a role with the rights of the documentation."""
 
 import json
 import re
 import signal
+from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
@@ -12,6 +13,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding, load_pem_private_key, load_pem_public_key
 
 from certificates import HOST
+from kms import P256_KEY, toml
 from pages import FOLDER
 from processes import Service, output_of, run, wait_until
 from tls_material import make_ca
@@ -88,7 +90,7 @@ def test_a_rotation_is_no_withdrawal_and_a_deletion_is_one(bao, env, agent, tmp_
         bao.server.ask("POST", "transit/keys/www/rotate")
         enough = looks() + 5
         look_until(lambda: looks() >= enough, "more looks than a withdrawal takes")
-        assert "store one with the key's latest version" in watch.text()
+        assert '"failed"' not in watch.text()
         assert_loaded(tmp_path, first)
 
         second = certify(bao, "www")
@@ -102,6 +104,43 @@ def test_a_rotation_is_no_withdrawal_and_a_deletion_is_one(bao, env, agent, tmp_
     finally:
         watch.stop()
     assert bao.pin.partition(":")[2] not in watch.text() and "PRIVATE KEY" not in watch.text()
+
+
+def test_versions_after_a_reboot(bao, env, agent, tmp_path):
+    first = make_site(bao, "old")
+    bao.server.ask("POST", "transit/keys/old/rotate")
+    run(*agent("old"), env=env)
+    assert_loaded(tmp_path, first)
+    assert "store a certificate" in output_of(run(*agent("old/2"), env=env, check=False))
+    for name, certificate in (("old/2", certify(bao, "old")), ("old/1", first)):
+        run(*agent(name), env=env)
+        assert_loaded(tmp_path, certificate)
+
+
+def test_doctor_in_an_administrators_shell(binaries, bao, env, tmp_path):
+    shell = env | {"BAO_TOKEN": bao.server.root}
+    assert "ECDSA" in output_of(run(binaries.kmsctl, "doctor", "--key", "kept-inside/1", env=shell))
+    elsewhere = environment(bao, tmp_path, api_key=bao.pin, mount="typo")
+    for words in (["doctor"], ["key", "list"]):
+        assert "Check mount" in output_of(run(binaries.kmsctl, *words, env=elsewhere, check=False))
+
+
+def test_each_slot_of_several(binaries, bao, kms, env):
+    slots = {
+        "Bao": bao.settings | {"api_key": bao.pin},
+        "Own": {"api_endpoint": kms.url, "ca_certs_file": str(kms.ca_file)},
+    }
+
+    def show(*words: str) -> str:
+        return output_of(run(binaries.kmsctl, "key", "show", *words, env=env, check=False))
+
+    for order in (["Own", "Bao"], ["Bao", "Own"]):
+        Path(env["KMS_PKCS11_CONF"]).write_text("".join(f"[[slot]]\n{toml(slots[n] | {'label': n})}" for n in order))
+        assert "engine:pkcs11:pkcs11:token=Bao;" in show("kept-inside/1", "--slot", "Bao")
+        assert "token=Bao;" in show("kept-inside", "--endpoint", bao.server.url)
+        assert "token=Own;" in show(P256_KEY, "--slot", "Own", "--api-key-file", kms.api_key_file)
+        assert f"Configured: {', '.join(order)}" in show(P256_KEY, "--slot", "Typo")
+    assert "--slot chooses another" in show(P256_KEY)
 
 
 @pytest.mark.parametrize(("name", "code", "words"), [("kept-inside", 77, "not exportable"), ("typo", 66, "no object")])

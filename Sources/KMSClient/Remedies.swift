@@ -1,0 +1,21 @@
+/// What an operator does about a refusal, in the terms of one kind of KMS. Each is one or two whole sentences.
+package struct Remedies: Sendable {
+    package var noCredential: String
+    package var wrongCredential: String
+    package var unavailable = "Check network and load of the KMS."
+    package var listing: String
+    /// The credential sees no key at all.
+    package var noKey: String
+    /// It does not see the one that was named.
+    package var unseenKey: String
+    package var signing: String
+    package var export: String
+    /// How a key is kept from a program.
+    package var hiding: String
+    /// No sentence: what logs in where the slot has no `api_key`.
+    package var keylessCredential = "credentials of the environment"
+}
+
+extension Configuration.Slot {
+    package var remedies: Remedies { BackendTable.kind(backend).remedies }
+}
