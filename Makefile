@@ -18,7 +18,11 @@ SWIFT ?= swift
 PYTHON ?= python3
 CONTAINERS ?= $(shell command -v podman || echo docker)
 INSTALL ?= install
-RELEASE := -c release --disable-local-rpath
+# Large pages make the compilers about a tenth faster, where Linux gives them only to who asks.
+BUILD := GLIBC_TUNABLES=glibc.malloc.hugetlb=1 $(SWIFT) build
+# `dwarf` for a debugger. Installed programs have none anyway, and names of functions are there without it.
+DEBUG_INFO ?= none
+RELEASE := -c release --disable-local-rpath -debug-info-format $(DEBUG_INFO)
 BUILT := .build/release
 BENCH_SECONDS ?= 3
 BENCH_SIGNATURES ?= 200000
@@ -82,11 +86,11 @@ bench-packages:
 # What users get. `build` adds the tests, with the same flags, so that one release build serves everything.
 products: packages
 	@echo '== Building module, kmsd and kmsctl (the first time takes some minutes)'
-	$(SWIFT) build $(RELEASE)
+	$(BUILD) $(RELEASE)
 
 build: packages
 	@echo '== Building module, kmsd, kmsctl and tests (the first time takes some minutes)'
-	$(SWIFT) build $(RELEASE) --build-tests
+	$(BUILD) $(RELEASE) --build-tests
 
 # Swift's formatter for all Swift files; ruff, mypy and shellcheck for what is not in .ci/lint-exempt; the types of the
 # console's modules.
@@ -172,14 +176,14 @@ demo: products
 # The module as a plain library in C hosts, under a sanitizer. The module's own build is not touched.
 tsan-build: packages
 	@echo '== Building a threaded host with the thread sanitizer'
-	KMS_PKCS11_SANITIZE=thread $(SWIFT) build --sanitize=thread --scratch-path .build-tsan --product cryptoki-threads
+	KMS_PKCS11_SANITIZE=thread $(BUILD) --sanitize=thread --scratch-path .build-tsan --product cryptoki-threads
 
 asan-build: packages
 	@echo '== Building the bad-input host and the fuzzer with the address sanitizer'
-	KMS_PKCS11_SANITIZE=address $(SWIFT) build --sanitize=address --scratch-path .build-asan \
+	KMS_PKCS11_SANITIZE=address $(BUILD) --sanitize=address --scratch-path .build-asan \
 		--product cryptoki-badinput
-	KMS_PKCS11_SANITIZE=address $(SWIFT) build --sanitize=address --scratch-path .build-asan --product cryptoki-threads
-	KMS_PKCS11_SANITIZE=address $(SWIFT) build --sanitize=address --scratch-path .build-asan --product cryptoki-fuzz
+	KMS_PKCS11_SANITIZE=address $(BUILD) --sanitize=address --scratch-path .build-asan --product cryptoki-threads
+	KMS_PKCS11_SANITIZE=address $(BUILD) --sanitize=address --scratch-path .build-asan --product cryptoki-fuzz
 
 tsan asan: export SANITIZED_SIGNATURES := 200
 tsan: build tsan-build venv
@@ -190,7 +194,7 @@ asan: build asan-build venv
 
 # The unit tests under the address sanitizer; the module itself is left out.
 unit-asan: packages
-	KMS_PKCS11_SANITIZE=unit $(SWIFT) build -c release --sanitize=address --scratch-path .build-asan-unit --build-tests
+	KMS_PKCS11_SANITIZE=unit $(BUILD) -c release --sanitize=address --scratch-path .build-asan-unit --build-tests
 	ASAN_OPTIONS=detect_leaks=0 .build-asan-unit/release/kms-pkcs11PackageTests.xctest --testing-library swift-testing
 
 # Long runs, not part of `make test`. What the fuzzer finds is kept for its next run.
