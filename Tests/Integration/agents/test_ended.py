@@ -4,9 +4,9 @@ import datetime
 import time
 
 from agent_kms import ZONE, hosts_file
-from tls_material import DAY, NOW, make_key
 
 from processes import wait_until
+from tls_material import DAY, NOW, make_key
 
 
 def test_an_ended_certificate_among_others(agent_kms, agent, api, ca, tmp_path):
