@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from kms import KMS, write_configuration
-from processes import clean_environment
+from processes import clean_environment, run
 from reference_pem import write_hardware_reference
 
 OPENSSL_CNF = """openssl_conf = openssl_init
@@ -83,3 +83,25 @@ def site(binaries, kms):
     directory.chmod(0o755)
     yield Site(directory, binaries, kms)
     shutil.rmtree(directory)
+
+
+@pytest.fixture(scope="session")
+def sanitized_library(root, tmp_path_factory) -> Path:
+    """The provider, compiled without Swift's build."""
+    sources = root / "Sources/OpenSSLProvider"
+    library = tmp_path_factory.mktemp("sanitized") / "cloudhsm.so"
+    flags = ["-std=gnu17", "-Wall", "-Wextra", "-Werror", "-g", "-O1", "-fPIC", "-shared", f"-I{sources}/include"]
+    flags += ["-fsanitize=address,undefined", "-fno-sanitize-recover=undefined", "-Wl,-z,nodelete"]
+    run("cc", *flags, "-o", library, *sources.glob("*.c"), "-lcrypto", timeout=200)
+    return library
+
+
+@pytest.fixture
+def sanitized(binaries, site, sanitized_library) -> dict[str, str]:
+    """Gives the site a provider with sanitizers; answers what programs need for it."""
+    link = site.directory / "openssl/cloudhsm.so"
+    link.unlink()
+    link.symlink_to(sanitized_library)
+    runtime = run("cc", "-print-file-name=libasan.so").stdout.decode().strip()
+    # What the program itself and the module leave at the end says nothing about this file.
+    return {"LD_PRELOAD": runtime, "ASAN_OPTIONS": "detect_leaks=0", "KMS_PKCS11_MODULE": str(binaries.module)}

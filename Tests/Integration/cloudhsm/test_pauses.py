@@ -178,6 +178,22 @@ def begin_handshake(port: int, context: ssl.SSLContext) -> socket.socket:
 @pytest.mark.parametrize("is_reset", [False, True], ids=["close", "reset"])
 def test_visitors_who_leave_during_the_pause(server, distant, authority, is_reset):
     """Their descriptors go, and everybody else is served."""
+    leave_during_pauses(server, distant, authority, is_reset)
+
+
+def test_pauses_under_the_address_sanitizer(site, sanitized, distant, authority):
+    """Job, connection and the module's thread each own a part, and end in any order."""
+    server = start_server(site, authority, distant, OPENSSL_CONF=str(early_thread(site)), **sanitized)
+    try:
+        for is_reset in (False, True):
+            leave_during_pauses(server, distant, authority, is_reset)
+        assert "ERROR: AddressSanitizer" not in server.text() and "runtime error" not in server.text()
+    finally:
+        distant.go_on()
+        server.stop()
+
+
+def leave_during_pauses(server, distant, authority, is_reset: bool):
     contexts = both_versions(authority.certificate)
     # Each connection of libcurl 8.14 keeps a descriptor of the same kind, so all 16 must be there before the count.
     distant.latency = 0.3

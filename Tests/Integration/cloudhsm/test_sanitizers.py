@@ -41,27 +41,11 @@ def test_reader_of_references(site, tmp_path):
     assert result.returncode == 0, output_of(result)[-5000:]
 
 
-@pytest.fixture(scope="module")
-def sanitized(tmp_path_factory) -> Path:
-    """The provider, compiled without Swift's build."""
-    library = tmp_path_factory.mktemp("sanitized") / "cloudhsm.so"
-    flags = ["-std=gnu17", "-Wall", "-Wextra", "-Werror", "-g", "-O1", "-fPIC", "-shared", f"-I{SOURCES}/include"]
-    flags += ["-fsanitize=address,undefined", "-fno-sanitize-recover=undefined", "-Wl,-z,nodelete"]
-    run("cc", *flags, "-o", library, *SOURCES.glob("*.c"), "-lcrypto", timeout=200)
-    return library
-
-
-def test_signatures_and_refusals(binaries, site, sanitized, tmp_path):
-    link = site.directory / "openssl/cloudhsm.so"
-    link.unlink()
-    link.symlink_to(sanitized)
-    runtime = run("cc", "-print-file-name=libasan.so").stdout.decode().strip()
-    # What the program itself and the module leave at the end says nothing about this file.
-    options = {"LD_PRELOAD": runtime, "ASAN_OPTIONS": "detect_leaks=0", "KMS_PKCS11_MODULE": str(binaries.module)}
+def test_signatures_and_refusals(site, sanitized, tmp_path):
     message, signature = tmp_path / "message", tmp_path / "signature"
     message.write_text("what is signed")
     for way, words in ((site.provider, []), (site.engine, ["-engine", "cloudhsm"])):
-        environment = way | options
+        environment = way | sanitized
         for key in (RSA_KEY, P256_KEY):
             for file in (site.reference(key), site.hardware_reference(key)):
                 run("openssl", "dgst", "-sha256", *words, "-sign", file, "-out", signature, message, env=environment)
@@ -78,7 +62,7 @@ def test_signatures_and_refusals(binaries, site, sanitized, tmp_path):
         "-out",
         tmp_path / "request",
     ]
-    run("openssl", "req", "-new", *pss, env=site.provider | options)
+    run("openssl", "req", "-new", *pss, env=site.provider | sanitized)
     for change in ({"CLOUDHSM_PIN": wrong_secret(site.kms.api_key)}, {"CLOUDHSM_PIN": "user:password"}):
-        result = run("openssl", "req", "-new", *pss, env=site.provider | options | change, check=False)
+        result = run("openssl", "req", "-new", *pss, env=site.provider | sanitized | change, check=False)
         assert result.returncode != 0 and "Sanitizer" not in output_of(result), output_of(result)
