@@ -108,15 +108,15 @@ def handshake_work(
     token = stage.token(stage.kms, "nginx")
     made = {
         "rsa local 1": nginx.local(directory / "rsa-local", 1, keys.rsa, keys.rsa_certificate),
+        "rsa provider 1": nginx.by_key_file(
+            directory / "rsa-provider", 1, token, keys.rsa_certificate, stage.reference(KEY)
+        ),
         "rsa module 1": nginx.remote(directory / "rsa-module", 1, token, keys.rsa_certificate),
         "rsa softhsm 1": nginx.remote(directory / "rsa-softhsm", 1, softhsm, keys.rsa_certificate),
         "rsa module 2": nginx.remote(directory / "rsa-module-2", 2, token, keys.rsa_certificate),
         "rsa softhsm 2": nginx.remote(directory / "rsa-softhsm-2", 2, softhsm, keys.rsa_certificate),
         "ec local 1": nginx.local(directory / "ec-local", 1, keys.ec, keys.ec_certificate),
         "ec module 1": nginx.remote(directory / "ec-module", 1, token, keys.ec_certificate, f"{KEY}-ec"),
-        "rsa provider 1": nginx.by_key_file(
-            directory / "rsa-provider", 1, token, keys.rsa_certificate, stage.reference(KEY)
-        ),
         "ec provider 1": nginx.by_key_file(
             directory / "ec-provider", 1, token, keys.ec_certificate, stage.reference(f"{KEY}-ec")
         ),
