@@ -54,6 +54,11 @@ class Memory:
         self.browser.send("Performance.enable")
 
     def look(self) -> dict[str, float]:
+        """The least of three: rows that the page replaces right after a collection would still count."""
+        glances = [self._glance() for _ in range(3)]
+        return {name: min(one[name] for one in glances) for name in GROWTH}
+
+    def _glance(self) -> dict[str, float]:
         self.browser.send("HeapProfiler.collectGarbage")
         found = {one["name"]: one["value"] for one in self.browser.send("Performance.getMetrics")["metrics"]}
         return {
