@@ -140,8 +140,10 @@ void paused_job_sign(const struct signing_request *request, struct signing_resul
     }
     bell->errand = errand;
     atomic_fetch_add(&errand->owners, 1);
-    errand->result.code = tasks->begin(run, errand);
-    if (errand->result.code != CKR_OK) {
+    /* The result belongs to the task from here on; it may be there before this call returns. */
+    CK_RV refusal = tasks->begin(run, errand);
+    if (refusal != CKR_OK) {
+        errand->result.code = refusal;
         release_errand(errand);
         atomic_store(&errand->is_done, 1);
         eventfd_write(bell->descriptor, 1);

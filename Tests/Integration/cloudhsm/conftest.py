@@ -37,7 +37,12 @@ class Site:
         self.settings = write_configuration(directory / "kms-pkcs11.conf", self.ca_file)
         self.library = binaries.module.parent / "libkms_openssl.so"
         (directory / "openssl").mkdir()
-        (directory / "openssl/cloudhsm.so").symlink_to(self.library)
+        self.use(self.library)
+
+    def use(self, library: Path):
+        link = self.directory / "openssl/cloudhsm.so"
+        link.unlink(missing_ok=True)
+        link.symlink_to(library)
 
     @property
     def engine(self) -> dict[str, str]:
@@ -85,23 +90,41 @@ def site(binaries, kms):
     shutil.rmtree(directory)
 
 
+def compile_provider(root: Path, folder: Path, *sanitizer: str) -> Path:
+    """Without Swift's build."""
+    sources = root / "Sources/OpenSSLProvider"
+    library = folder / "cloudhsm.so"
+    flags = ["-std=gnu17", "-Wall", "-Wextra", "-Werror", "-g", "-O1", "-fPIC", "-shared", f"-I{sources}/include"]
+    run("cc", *flags, *sanitizer, "-Wl,-z,nodelete", "-o", library, *sources.glob("*.c"), "-lcrypto", timeout=200)
+    return library
+
+
+def runtime(name: str) -> str:
+    return run("cc", f"-print-file-name={name}").stdout.decode().strip()
+
+
 @pytest.fixture(scope="session")
 def sanitized_library(root, tmp_path_factory) -> Path:
-    """The provider, compiled without Swift's build."""
-    sources = root / "Sources/OpenSSLProvider"
-    library = tmp_path_factory.mktemp("sanitized") / "cloudhsm.so"
-    flags = ["-std=gnu17", "-Wall", "-Wextra", "-Werror", "-g", "-O1", "-fPIC", "-shared", f"-I{sources}/include"]
-    flags += ["-fsanitize=address,undefined", "-fno-sanitize-recover=undefined", "-Wl,-z,nodelete"]
-    run("cc", *flags, "-o", library, *sources.glob("*.c"), "-lcrypto", timeout=200)
-    return library
+    folder = tmp_path_factory.mktemp("sanitized")
+    return compile_provider(root, folder, "-fsanitize=address,undefined", "-fno-sanitize-recover=undefined")
 
 
 @pytest.fixture
 def sanitized(binaries, site, sanitized_library) -> dict[str, str]:
     """Gives the site a provider with sanitizers; answers what programs need for it."""
-    link = site.directory / "openssl/cloudhsm.so"
-    link.unlink()
-    link.symlink_to(sanitized_library)
-    runtime = run("cc", "-print-file-name=libasan.so").stdout.decode().strip()
-    # What the program itself and the module leave at the end says nothing about this file.
-    return {"LD_PRELOAD": runtime, "ASAN_OPTIONS": "detect_leaks=0", "KMS_PKCS11_MODULE": str(binaries.module)}
+    site.use(sanitized_library)
+    return {
+        "LD_PRELOAD": runtime("libasan.so"),
+        # What the program itself and the module leave at the end says nothing about this file.
+        "ASAN_OPTIONS": "detect_leaks=0",
+        "KMS_PKCS11_MODULE": str(binaries.module),
+    }
+
+
+@pytest.fixture
+def thread_sanitized(root, binaries, site, tmp_path) -> dict[str, str]:
+    """The same with the thread sanitizer. That keeps no callers, because jobs change stacks without telling it."""
+    site.use(compile_provider(root, tmp_path, "-fsanitize=thread", "--param=tsan-instrument-func-entry-exit=0"))
+    jumps = tmp_path / "jumps.so"
+    run("cc", "-Wall", "-Wextra", "-Werror", "-fPIC", "-shared", "-o", jumps, Path(__file__).with_name("job_jumps.c"))
+    return {"LD_PRELOAD": f"{jumps} {runtime('libtsan.so')}", "KMS_PKCS11_MODULE": str(binaries.module)}

@@ -46,17 +46,29 @@ class PausingHAProxy(HAProxy):
         return int(listing.stdout.split()[0])
 
 
+class LoneHAProxy(PausingHAProxy):
+    """One process: the thread sanitizer does not watch the child of a process that has threads."""
+
+    def command(self):
+        return ["-db" if word == "-W" else word for word in super().command()]
+
+    def worker_pid(self) -> int:
+        return self._service.process.pid
+
+
 @pytest.fixture
 def distant(kms):
     with DistantKMS(kms.port) as relay:
         yield relay
 
 
-def start_server(site, authority, distant, key: str = P256_KEY, **environment: str) -> PausingHAProxy:
+def start_server(
+    site, authority, distant, key: str = P256_KEY, kind=PausingHAProxy, **environment: str
+) -> PausingHAProxy:
     directory = site.directory / "service"
     directory.mkdir()
     environment = site.provider | {"FORTANIX_API_ENDPOINT": distant.url} | environment
-    service = PausingHAProxy(directory, environment, site.certificate(key), site.reference(key), authority)
+    service = kind(directory, environment, site.certificate(key), site.reference(key), authority)
     service.start()
     return service
 
@@ -188,6 +200,19 @@ def test_pauses_under_the_address_sanitizer(site, sanitized, distant, authority)
         for is_reset in (False, True):
             leave_during_pauses(server, distant, authority, is_reset)
         assert "ERROR: AddressSanitizer" not in server.text() and "runtime error" not in server.text()
+    finally:
+        distant.go_on()
+        server.stop()
+
+
+def test_pauses_under_the_thread_sanitizer(site, thread_sanitized, distant, authority):
+    """The server's thread and the module's hand requests, results and descriptors to each other."""
+    environment = thread_sanitized | {"OPENSSL_CONF": str(early_thread(site))}
+    server = start_server(site, authority, distant, kind=LoneHAProxy, **environment)
+    try:
+        for is_reset in (False, True):
+            leave_during_pauses(server, distant, authority, is_reset)
+        assert "ThreadSanitizer" not in server.text(), server.text()[:5000]
     finally:
         distant.go_on()
         server.stop()
