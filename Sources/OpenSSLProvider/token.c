@@ -45,13 +45,13 @@ static int explain_login(const struct provider *provider, CK_RV result) {
 }
 
 /*
- * CLOUDHSM_PIN is for the first slot. The others, and the first without it, have an API key in the module's
- * configuration.
+ * CLOUDHSM_PIN is for the first slot of the module's configuration, also while that has no token: no other KMS may get
+ * it. The other slots, and the first without it, have an API key there.
  */
 static int log_in(
-    const struct provider *provider, CK_FUNCTION_LIST *functions, CK_SLOT_ID slot, CK_SESSION_HANDLE session,
-    int is_first) {
-    const char *pin = is_first ? credential(provider) : "";
+    const struct provider *provider, CK_FUNCTION_LIST *functions, CK_SLOT_ID slot, CK_SESSION_HANDLE session) {
+    enum { FIRST_SLOT = 1 };
+    const char *pin = slot == FIRST_SLOT ? credential(provider) : "";
     if (pin == NULL) return 0;
     if (pin[0] == '\0' && !has_credential_of_its_own(functions, slot)) {
         return raise_error(
@@ -167,7 +167,7 @@ static int is_token(CK_FUNCTION_LIST *functions, CK_SLOT_ID slot, const char *la
 
 /* Leaves the session open in `key` when the slot has the key. */
 static enum search_result find_in_slot(
-    const struct provider *provider, CK_FUNCTION_LIST *functions, CK_SLOT_ID slot, int is_first, struct wanted *wanted,
+    const struct provider *provider, CK_FUNCTION_LIST *functions, CK_SLOT_ID slot, struct wanted *wanted,
     struct token_key *key) {
     CK_SESSION_HANDLE session;
     CK_RV result = functions->C_OpenSession(slot, CKF_SERIAL_SESSION, NULL, NULL, &session);
@@ -176,7 +176,7 @@ static enum search_result find_in_slot(
         return FAILED;
     }
     CK_OBJECT_HANDLE object = CK_INVALID_HANDLE;
-    int is_logged_in = log_in(provider, functions, slot, session, is_first);
+    int is_logged_in = log_in(provider, functions, slot, session);
     if (is_logged_in && is_named(wanted->name)) {
         object = find_by_name(provider, functions, session, wanted, &result);
     }
@@ -236,7 +236,7 @@ int token_find(
     for (CK_ULONG index = 0; index < count; index++) {
         if (name->token != NULL && !is_token(functions, slots[index], name->token)) continue;
         has_token = 1;
-        enum search_result result = find_in_slot(provider, functions, slots[index], index == 0, &wanted, key);
+        enum search_result result = find_in_slot(provider, functions, slots[index], &wanted, key);
         if (result == FOUND) {
             errors_drop(provider);
             *public_half = wanted.public_half;

@@ -28,6 +28,12 @@ def test_forms_of_the_pin(site):
         assert shown.stdout.decode() == site.kms.public_key_pem(RSA_KEY)
 
 
+def test_the_pin_is_not_for_the_slot_after_an_empty_one(site):
+    second = f'label = "Second"\napi_endpoint = "{site.kms.url}"\n'
+    site.settings.write_text(f'{site.settings.read_text()}[[slot]]\nlabel = "First"\n[[slot]]\n{second}')
+    assert "there is no API key" in error(site, f"kms:{RSA_KEY}", FORTANIX_API_ENDPOINT="")
+
+
 def test_key(site):
     site.kms.run_kmsctl("key", "generate", "deleted", "--type", "ec", "--group", site.kms.group)
     file, old_file = site.reference("deleted"), site.hardware_reference("deleted")
