@@ -29,12 +29,11 @@ extension Diagnosis {
         }
         let loaders = OpenSSLLoader.all(in: configuration)
         for (name, section) in configuration.loaded("providers") where !loaders.contains(where: { $0.name == name }) {
-            guard let file = configuration.value("module", in: section), file.hasPrefix("/"), access(file, R_OK) != 0
+            guard let file = configuration.value("module", in: section), file.hasPrefix("/"),
+                let problem = OpenSSLLoader.absence(of: file, .provider, name)
             else { continue }
             return warn(
-                .openssl, slot: nil, subject: path,
-                "\(path): the provider \(name) is not at \(file): \(String(cString: strerror(errno)))",
-                remedy: "Correct module in [\(section)].")
+                .openssl, slot: nil, subject: path, "\(path): \(problem)", remedy: "Correct module in [\(section)].")
         }
         guard !loaders.isEmpty || !isNamed || OwnProvider(configuration) != nil else {
             return warn(
@@ -124,13 +123,19 @@ private struct OpenSSLLoader {
         return "install \(package(.engine)) or \(package(.provider)), and \(sample(.engine)) or openssl-provider.cnf."
     }
 
+    /// Why the file of an engine or a provider cannot be read; nil: it can.
+    static func absence(of file: String, _ kind: Kind, _ name: String) -> String? {
+        guard access(file, R_OK) != 0 else { return nil }
+        return "the \(kind.rawValue) \(name) is not at \(file): \(String(cString: strerror(errno)))"
+    }
+
     /// What is wrong, and what to do.
     var problem: (String, String)? {
         let (libraryKey, moduleKey, option) =
             kind == .engine ? ("dynamic_path", "MODULE_PATH", "-e") : ("module", "pkcs11-module-path", "-m")
-        if access(library, R_OK) != 0 {
+        if let problem = OpenSSLLoader.absence(of: library, kind, name) {
             return (
-                "the \(kind.rawValue) \(name) is not at \(library): \(String(cString: strerror(errno)))",
+                problem,
                 "Install \(OpenSSLLoader.package(kind)), or correct \(libraryKey): openssl version \(option) prints the"
                     + " folder."
             )
