@@ -27,7 +27,7 @@ struct AgentCredential {
     }
 
     private func hasSource(_ options: ConnectionOptions) -> Bool {
-        options.apiKeyFile != nil || Environment.value("FORTANIX_API_KEY") != nil
+        options.apiKeyFile != nil || options.variable("FORTANIX_API_KEY") != nil
     }
 
     /// What `ps` shows of this process no longer has the key.

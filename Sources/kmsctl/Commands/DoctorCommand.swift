@@ -67,7 +67,8 @@ struct DoctorCommand: ParsableCommand {
         if let folder = configuration.log.countersDirectory { diagnosis.counters(folder) }
     }
 
-    /// The module's configuration, with what the command line and kmsctl's own variables say about the default slot.
+    /// The module's configuration, with only the slots to test. Options change the first of these; variables change
+    /// the default slot.
     private func readConfiguration() throws(Diagnosis.Failure) -> ((Configuration, [Difference]), String) {
         var configuration: Configuration
         do {
@@ -77,11 +78,16 @@ struct DoctorCommand: ParsableCommand {
                 code: .input, detail: error.description,
                 remedy: "Correct the configuration; kms-pkcs11.conf(5) explains every key.")
         }
+        let defaultLabel = configuration.slots[0].label
+        configuration.slots = try chosen(configuration.slots)
         let read = configuration.slots[0]
+        let isDefault = read.label == defaultLabel
+        // These name a Fortanix DSM or kmsd, which must not get the credential of another kind of KMS.
+        let variable = { (name: String) in isDefault && read.hasFortanixAPI ? Environment.value(name) : nil }
         var differences: [Difference] = []
         var notes = ["read from \(configuration.source)"]
         do {
-            if let address = options.endpoint ?? Environment.value("KMSCTL_ENDPOINT") {
+            if let address = options.endpoint ?? variable("KMSCTL_ENDPOINT") {
                 configuration.slots[0].endpoints = [try EndpointURL(address).text]
                 notes.append("endpoint \(configuration.slots[0].endpoints[0]) given to kmsctl")
                 if options.endpoint == nil, !read.endpoints.contains(configuration.slots[0].endpoints[0]) {
@@ -92,7 +98,7 @@ struct DoctorCommand: ParsableCommand {
                             missing: read.endpoints.isEmpty ? read.endpointRemedy : nil))
                 }
             }
-            if let file = options.caFile ?? Environment.value("KMSCTL_CA_FILE") {
+            if let file = options.caFile ?? variable("KMSCTL_CA_FILE") {
                 let authorities = try KeyFileInput.authorities(file)
                 configuration.slots[0].tls.authorities = authorities
                 notes.append("CA \(file) given to kmsctl")
@@ -108,7 +114,7 @@ struct DoctorCommand: ParsableCommand {
             if let file = options.apiKeyFile {
                 configuration.slots[0].apiKey = try APIKey.file(file, for: read)
                 notes.append("API key \(file) given to kmsctl")
-            } else if let credential = try OwnProvider.credential() {
+            } else if isDefault, let credential = try OwnProvider.credential() {
                 configuration.slots[0].apiKey = credential
                 notes.append("API key of CLOUDHSM_PIN")
             }
@@ -120,23 +126,20 @@ struct DoctorCommand: ParsableCommand {
             throw Diagnosis.Failure(code: .input, detail: "\(error)")
         }
         notes += configuration.warnings.map { "warning: \($0)" }
-        configuration.slots = try chosen(configuration.slots)
-        return ((configuration, differences), notes.joined(separator: "; "))
-    }
-
-    private func chosen(_ slots: [Configuration.Slot]) throws(Diagnosis.Failure) -> [Configuration.Slot] {
-        let chosen: [Configuration.Slot]
-        do {
-            chosen = try options.namedSlot(of: slots).map { [$0] } ?? slots
-        } catch {
-            throw Diagnosis.Failure(code: error.code, detail: error.message, remedy: error.remedy)
-        }
-        if let empty = chosen.first(where: { $0.endpoints.isEmpty }) {
+        if let empty = configuration.slots.first(where: { $0.endpoints.isEmpty }) {
             throw Diagnosis.Failure(
                 code: .input, detail: "slot \"\(empty.label)\" has no endpoint, so its token is not present",
                 remedy: "To give it one, \(empty.endpointRemedy).")
         }
-        return chosen
+        return ((configuration, differences), notes.joined(separator: "; "))
+    }
+
+    private func chosen(_ slots: [Configuration.Slot]) throws(Diagnosis.Failure) -> [Configuration.Slot] {
+        do {
+            return try options.namedSlot(of: slots).map { [$0] } ?? slots
+        } catch {
+            throw Diagnosis.Failure(code: error.code, detail: error.message, remedy: error.remedy)
+        }
     }
 }
 

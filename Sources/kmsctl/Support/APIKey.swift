@@ -21,7 +21,7 @@ enum APIKey {
                 ? try CredentialSource.resolve("file:" + absolute, environment: Environment.value)
                 : try CredentialSource.credential(
                     in: try SecretInput.content(path, what: "the API key"), of: path, environment: Environment.value)
-            return slot.backend == Configuration.Slot().backend ? try checked(key, origin: path) : key
+            return slot.hasFortanixAPI ? try checked(key, origin: path) : key
         } catch let error as CredentialError {
             throw CommandFailure(
                 .input, error.description,
@@ -29,15 +29,21 @@ enum APIKey {
         }
     }
 
-    /// FORTANIX_API_KEY as the module understands it, `file:` and `env:` included; nil when it is not set.
-    static func ofEnvironment() throws -> Secret? {
-        guard let text = Environment.value("FORTANIX_API_KEY") else { return nil }
+    /// That of --api-key-file, else FORTANIX_API_KEY as the module understands it, `file:` and `env:` included.
+    static func named(by options: ConnectionOptions) throws -> Secret? {
+        if let path = options.apiKeyFile { return try file(path) }
+        guard let text = options.variable("FORTANIX_API_KEY") else { return nil }
         do {
             return try checked(
                 try CredentialSource.resolve(text, environment: Environment.value), origin: "FORTANIX_API_KEY")
         } catch let error as CredentialError {
             throw CommandFailure(.input, "FORTANIX_API_KEY: \(error.description)")
         }
+    }
+
+    /// That of the configuration; nil: programs give it as the PIN.
+    static func of(_ slot: Configuration.Slot) throws -> Secret? {
+        try slot.withCredential().apiKey.map { try checked($0, origin: "api_key of slot \"\(slot.label)\"") }
     }
 
     /// As somebody types it: the key itself, `file:PATH` or `env:NAME`.

@@ -30,12 +30,16 @@ final class AdminClient {
         identity = .nobody
     }
 
-    /// The client of a command: as the app of --api-key-file or FORTANIX_API_KEY, else as the user who logged in.
+    /// The client of a command: as the app of --api-key-file or FORTANIX_API_KEY, else as the user who logged in at
+    /// that KMS, else as the app of --slot.
     static func connect(_ options: ConnectionOptions) throws -> AdminClient {
-        let key = try options.apiKeyFile.map { try APIKey.file($0) } ?? APIKey.ofEnvironment()
-        if let key { return try connect(options, key: key) }
+        if let key = try APIKey.named(by: options) { return try connect(options, key: key) }
         let session = try UserSession.load()
-        let client = try AdminClient(try Target(options, session: session), options: options)
+        let target = try Target(options, session: session)
+        if session?.endpoint != target.endpoint.text, let key = try target.namedSlot.flatMap(APIKey.of) {
+            return try connect(options, key: key)
+        }
+        let client = try AdminClient(target, options: options)
         guard let session else { throw CommandFailure.notLoggedIn("you are not logged in") }
         try client.resume(session)
         return client

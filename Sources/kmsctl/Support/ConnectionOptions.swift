@@ -35,10 +35,10 @@ struct ConnectionOptions: ParsableArguments {
     var json = false
 
     /// The KMS that an option or a variable names. It counts before the configuration's.
-    var namedEndpoint: String? {
-        guard endpoint == nil, slot == nil else { return endpoint }
-        return Environment.value("KMSCTL_ENDPOINT") ?? Environment.value("FORTANIX_API_ENDPOINT")
-    }
+    var namedEndpoint: String? { endpoint ?? variable("KMSCTL_ENDPOINT") ?? variable("FORTANIX_API_ENDPOINT") }
+
+    /// A variable that describes a KMS; nil with --slot, which may name another one.
+    func variable(_ name: String) -> String? { slot == nil ? Environment.value(name) : nil }
 
     /// nil without --slot.
     func namedSlot(of slots: [Configuration.Slot]) throws(CommandFailure) -> Configuration.Slot? {

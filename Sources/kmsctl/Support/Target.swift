@@ -8,6 +8,8 @@ struct Target {
     /// PEM; nil: the system's.
     var caCertificates: [UInt8]?
     var caFile: String?
+    /// The slot of --slot, if the endpoint is its own.
+    private(set) var namedSlot: Configuration.Slot?
 
     /// What the configuration file and the environment describe; nil: not read yet, or unusable.
     private var slots: [Configuration.Slot]?
@@ -17,7 +19,7 @@ struct Target {
     ///   configuration's, which may be for another KMS.
     init(_ options: ConnectionOptions, session: UserSession?) throws {
         let explicit = options.namedEndpoint
-        let caFile = options.caFile ?? Environment.value("KMSCTL_CA_FILE")
+        let caFile = options.caFile ?? options.variable("KMSCTL_CA_FILE")
         // The file is read only when it decides something: it may be root's alone.
         if explicit == nil || caFile == nil {
             isConfigurationRead = true
@@ -32,10 +34,16 @@ struct Target {
         }
         if let all = slots, let named = try options.namedSlot(of: all) {
             slots = [named] + all.filter { $0.label != named.label }
+            if explicit == nil {
+                guard !named.endpoints.isEmpty else {
+                    throw CommandFailure(
+                        .input, "slot \"\(named.label)\" has no endpoint",
+                        remedy: "To give it one, \(named.endpointRemedy).")
+                }
+                namedSlot = named
+            }
         }
-        if explicit == nil, let slot = slots?.first, slot.backend != Configuration.Slot().backend,
-            !slot.endpoints.isEmpty
-        {
+        if explicit == nil, let slot = slots?.first, !slot.hasFortanixAPI, !slot.endpoints.isEmpty {
             throw CommandFailure(
                 .input,
                 "this command speaks the API of Fortanix DSM and kmsd, and the configuration's KMS is of the kind"
