@@ -1,17 +1,20 @@
 import FortanixAPI
 import FoundationEssentials
+import KMSClient
 import KMSModel
 import KMSSupport
 
 /// In Fortanix DSM and kmsd each key and each certificate has a name of its own.
 extension AdminClient: AgentKMS {
-    func usableKey(_ name: String) throws -> Sobject { try usableObject(name) }
+    func servedObject(_ name: String) throws -> Sobject { try key(name) }
 
     func certificateObjects(_ name: String) throws -> [Sobject] { [try usableObject(name)] }
 
     func allCertificates() throws -> [Sobject] {
         try all(Sobject.self, where: [("obj_type", ObjectType.certificate.rawValue)])
     }
+
+    var remedies: Remedies { Configuration.Slot().remedies }
 
     var chainRemedy: String {
         "import the intermediate's certificate and name it with --chain (chain in the hosts file)"

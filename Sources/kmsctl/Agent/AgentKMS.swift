@@ -1,15 +1,18 @@
 import FortanixAPI
+import KMSClient
 import KMSSupport
 
 /// A KMS of any kind, as agents need it for stored keys. All functions throw `AgentFailure` or `CommandFailure`.
 protocol AgentKMS: KeyReader {
-    /// A key that may be used.
-    func usableKey(_ name: String) throws -> Sobject
+    /// The object of this name; of several versions the one for servers.
+    func servedObject(_ name: String) throws -> Sobject
 
     /// The objects behind the name of a certificate, in the order of a chain.
     func certificateObjects(_ name: String) throws -> [Sobject]
 
     func allCertificates() throws -> [Sobject]
+
+    var remedies: Remedies { get }
 
     /// What somebody does whose certificate lacks that of its issuer.
     var chainRemedy: String { get }

@@ -5,14 +5,8 @@ import OpenSSLCrypto
 
 /// These KMSs keep certificates with their key and under its name, or none at all.
 extension OtherKMS: AgentKMS {
-    func usableKey(_ name: String) throws -> Sobject {
-        let key = try usableObject(try certificate(of: name, among: objects(near: name))?.name ?? name)
-        guard key.keyOps.contains(.export) else {
-            throw AgentFailure(
-                .refused, "\"\(name)\" is not exportable",
-                remedy: slot.remedies.export + " Or leave it in the KMS: with the PKCS#11 module NGINX uses it there.")
-        }
-        return key
+    func servedObject(_ name: String) throws -> Sobject {
+        try key(try certificate(of: name, among: objects(near: name))?.name ?? name, near: name)
     }
 
     /// That of the latest version that has one: a rotation makes a version without, and the site must go on.
@@ -29,6 +23,8 @@ extension OtherKMS: AgentKMS {
     func certificateObjects(_ name: String) throws -> [Sobject] {
         let all = try objects(near: name)
         guard let own = certificate(of: name, among: all), let name = own.name else {
+            // A certificate would not help.
+            try checkExportable(try key(name), name)
             throw AgentFailure(
                 .notFound, "the KMS has no certificate with a key \"\(name)\"",
                 remedy: "Give the key's name for the certificate, too, and store a certificate with the key.")
@@ -41,7 +37,9 @@ extension OtherKMS: AgentKMS {
 
     func allCertificates() throws -> [Sobject] { try objects().filter { $0.objType == .certificate } }
 
+    var remedies: Remedies { slot.remedies }
+
     var chainRemedy: String { "store the whole chain with the key" }
 
-    func sees(group: String?) throws -> Bool { try !objects().isEmpty }
+    func sees(group: String?) throws -> Bool { try seesAnyObject() }
 }

@@ -11,7 +11,7 @@ extension AgentKMS {
     func usableObject(_ name: String) throws -> Sobject {
         let object: Sobject
         do {
-            object = try key(name)
+            object = try servedObject(name)
         } catch let failure as CommandFailure where failure.code == .notFound {
             throw AgentFailure.absent(
                 .unseen(name), "the KMS has no object \"\(name)\", or the app may not see it")
@@ -48,6 +48,13 @@ extension AgentKMS {
                 remedy: (error as? KeyFileError)?.remedy(for: "FILE")
                     ?? "Import it again: nothing but certificates, each from BEGIN to END.")
         }
+    }
+
+    func checkExportable(_ key: Sobject, _ name: String) throws {
+        guard !key.keyOps.contains(.export) else { return }
+        throw AgentFailure(
+            .refused, "\"\(name)\" is not exportable",
+            remedy: remedies.export + " Or leave it in the KMS: with the PKCS#11 module NGINX uses it there.")
     }
 
     /// A private key, out of the KMS.

@@ -42,7 +42,7 @@ final class StoredSource: EntrySource {
 
     private func plan(_ names: HostObjects, _ held: HeldEntry?, _ client: any AgentKMS) throws -> EntryPlan {
         let host = names.host
-        let key = try client.usableKey(names.key)
+        let key = try client.usableObject(names.key)
         let others = try ([names.certificate] + names.chain).flatMap { name in
             try client.certificateObjects(name).map { (name, $0) }
         }
@@ -55,12 +55,7 @@ final class StoredSource: EntrySource {
         guard certificate.isOf(publicKey: Array(publicKey)) else { throw TLSEntry.mismatch }
         try certificate.check(host: host)
         if let held, held.certificate.isSame(as: certificate) { return .keep }
-        guard key.keyOps.contains(.export) else {
-            throw AgentFailure(
-                .refused, "\"\(names.key)\" is not exportable: its key_ops lack EXPORT",
-                remedy: "Import or generate it with --exportable. Or leave it in the KMS: with the PKCS#11 module NGINX"
-                    + " uses it there.")
-        }
+        try client.checkExportable(key, names.key)
         return .replace { [self] in
             let key = try client.exportKey(key.descriptor(names.key), rules.context)
             var entry = try TLSEntry(host: host, key: key, certificate: certificate)

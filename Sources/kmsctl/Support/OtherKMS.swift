@@ -7,18 +7,20 @@ import KMSTransport
 
 /// The KMS of the module's configuration, when that speaks another API than Fortanix's: then kmsctl sees what programs
 /// see.
-struct OtherKMS: KeyReader {
+final class OtherKMS: KeyReader {
     let slot: Configuration.Slot
     private let isOnlyToken: Bool
     private let connection: Connection
     private let seconds: Int
+    /// The last answer for a label. A key and its certificate must be of one moment: a rotation changes their names.
+    private var last: (label: String, keys: [KeyDescription])?
 
     /// - Returns: nil when options or variables name a KMS with Fortanix's API, or the configuration does.
     init?(_ options: ConnectionOptions) throws {
         // What is wrong with the configuration, others say.
         let slots = (try? Configuration.load(withCredentials: false, environment: Environment.value).slots) ?? []
         guard var slot = try OtherKMS.slot(of: slots, options) else { return nil }
-        if options.apiKeyFile == nil { slot = try OtherKMS.withCredential(slot) }
+        if options.apiKeyFile == nil { slot = try slot.withCredential() }
         isOnlyToken = slots.count == 1
         if let file = options.caFile { slot.tls.authorities = try KeyFileInput.authorities(file) }
         self.slot = slot
@@ -46,17 +48,9 @@ struct OtherKMS: KeyReader {
         let address = options.namedEndpoint.map { (try? EndpointURL($0).text) ?? $0 }
         let candidates = try options.namedSlot(of: slots).map { [$0] } ?? slots
         guard let slot = candidates.first(where: { slot in address.map { slot.endpoints.contains($0) } ?? true }),
-            slot.backend != Configuration.Slot().backend, !slot.endpoints.isEmpty
+            !slot.hasFortanixAPI, !slot.endpoints.isEmpty
         else { return nil }
         return slot
-    }
-
-    private static func withCredential(_ slot: Configuration.Slot) throws -> Configuration.Slot {
-        do {
-            return try Configuration.load(environment: Environment.value).slots.first { $0.label == slot.label } ?? slot
-        } catch {
-            throw CommandFailure(.input, "\(error)")
-        }
     }
 
     private var deadline: Deadline { Deadline(milliseconds: seconds * 1_000) }
@@ -65,9 +59,11 @@ struct OtherKMS: KeyReader {
 
     func view(_ key: Sobject) -> KeyView { KeyView(key, token: slot.label, isOnlyToken: isOnlyToken, group: nil) }
 
+    func key(_ name: String) throws -> Sobject { try key(name, near: name) }
+
     /// A key comes before the certificate that has its label.
-    func key(_ name: String) throws -> Sobject {
-        let found = try descriptions(near: name).filter { $0.label == Array(name.utf8) || $0.id.text == name }
+    func key(_ name: String, near label: String) throws -> Sobject {
+        let found = try descriptions(near: label).filter { $0.label == Array(name.utf8) || $0.id.text == name }
         guard let key = found.first(where: { $0.type != .certificate && !$0.isPublicOnly }) ?? found.first else {
             throw CommandFailure(
                 .notFound, "there is no key \"\(name)\"",
@@ -87,7 +83,11 @@ struct OtherKMS: KeyReader {
         }
     }
 
-    private func descriptions(near label: String?) throws -> [KeyDescription] {
+    func seesAnyObject() throws -> Bool { try !descriptions(near: nil, enough: 1).isEmpty }
+
+    /// - Parameter enough: with so many no further page is read.
+    private func descriptions(near label: String?, enough: Int = .max) throws -> [KeyDescription] {
+        if let last, last.label == label { return last.keys }
         var keys: [KeyDescription] = []
         var page: PageToken?
         do {
@@ -96,10 +96,11 @@ struct OtherKMS: KeyReader {
                     matching: KeyQuery(label: label), page: page, deadline: deadline)
                 keys += answer.keys
                 page = answer.next
-            } while page != nil
+            } while page != nil && keys.count < enough
         } catch {
             throw CommandFailure(error, slot, remedy: \.listing)
         }
+        if let label { last = (label, keys) }
         return keys
     }
 }

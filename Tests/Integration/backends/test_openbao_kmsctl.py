@@ -66,6 +66,10 @@ def assert_loaded(tmp_path, certificate: x509.Certificate):
     assert load_pem_private_key((folder / f"{HOST}.key").read_bytes(), None).public_key() == certificate.public_key()
 
 
+def look_until(watch: Service, condition, what: str):
+    wait_until(lambda: condition() or watch.process.send_signal(signal.SIGHUP), what, interval=0.3)
+
+
 @pytest.mark.parametrize("kind", ["rsa-2048", "ecdsa-p256"])
 def test_key_and_chain_are_loaded_once(bao, env, agent, tmp_path, kind):
     certificate = make_site(bao, kind, kind)
@@ -81,29 +85,42 @@ def test_a_rotation_is_no_withdrawal_and_a_deletion_is_one(bao, env, agent, tmp_
     def looks() -> int:
         return bao.server.requests("auth/token/revoke-self")
 
-    def look_until(condition, what: str):
-        wait_until(lambda: condition() or watch.process.send_signal(signal.SIGHUP), what, interval=0.3)
-
     watch.start()
     try:
         wait_until(lambda: '"loaded"' in watch.text(), "the first look")
         bao.server.ask("POST", "transit/keys/www/rotate")
         enough = looks() + 5
-        look_until(lambda: looks() >= enough, "more looks than a withdrawal takes")
+        look_until(watch, lambda: looks() >= enough, "more looks than a withdrawal takes")
         assert '"failed"' not in watch.text()
         assert_loaded(tmp_path, first)
 
         second = certify(bao, "www")
-        look_until(lambda: watch.text().count('"loaded"') == 2, "the new version's turn")
+        look_until(watch, lambda: watch.text().count('"loaded"') == 2, "the new version's turn")
         assert_loaded(tmp_path, second)
 
         bao.server.ask("POST", "transit/keys/www/config", {"deletion_allowed": True})
         bao.server.ask("DELETE", "transit/keys/www")
-        look_until(lambda: '"removed"' in watch.text(), "the withdrawal")
+        look_until(watch, lambda: '"removed"' in watch.text(), "the withdrawal")
         assert not (tmp_path / f"tls/current/{HOST}.key").exists()
     finally:
         watch.stop()
     assert bao.pin.partition(":")[2] not in watch.text() and "PRIVATE KEY" not in watch.text()
+
+
+def test_a_soft_deletion_withdraws_an_older_version(bao, env, agent, tmp_path):
+    make_site(bao, "soft")
+    bao.server.ask("POST", "transit/keys/soft/rotate")
+    before = bao.server.requests("transit/keys/soft")
+    watch = Service([*agent("soft"), "--watch"], env, tmp_path / "log")
+    watch.start()
+    try:
+        wait_until(lambda: '"loaded"' in watch.text(), "the first look")
+        assert bao.server.requests("transit/keys/soft") == before + 1
+        bao.server.ask("DELETE", "transit/keys/soft/soft-delete")
+        look_until(watch, lambda: '"removed"' in watch.text(), "the withdrawal")
+        assert not (tmp_path / f"tls/current/{HOST}.key").exists()
+    finally:
+        watch.stop()
 
 
 def test_versions_after_a_reboot(bao, env, agent, tmp_path):
@@ -117,8 +134,8 @@ def test_versions_after_a_reboot(bao, env, agent, tmp_path):
         assert_loaded(tmp_path, certificate)
 
 
-def test_doctor_in_an_administrators_shell(binaries, bao, env, tmp_path):
-    shell = env | {"BAO_TOKEN": bao.server.root}
+def test_doctor_in_an_administrators_shell(binaries, bao, kms, env, tmp_path):
+    shell = env | {"BAO_TOKEN": bao.server.root, "KMSCTL_ENDPOINT": kms.url, "KMSCTL_CA_FILE": str(kms.ca_file)}
     assert "ECDSA" in output_of(run(binaries.kmsctl, "doctor", "--key", "kept-inside/1", env=shell))
     elsewhere = environment(bao, tmp_path, api_key=bao.pin, mount="typo")
     for words in (["doctor"], ["key", "list"]):
