@@ -129,9 +129,10 @@ struct CurlExchange {
         }
     }
 
-    /// Since 8.9 libcurl keeps the socket of a connection that it has ended until the other end says goodbye too, but looks
-    /// for that during the next transfer only. A host that asks for nothing more would have the socket for ever.
+    /// libcurl looks at the sockets of ended connections during the next transfer only. A host that asks for nothing more
+    /// would have them for ever.
     private func endUnusedConnections() {
+        guard CurlLibrary.keepsEndedSockets else { return }
         var kept = curl_socket_t(-1)
         let code = CCurl_getinfo_socket(handle.easy, &kept)
         guard code == CURLE_OK, handle.sockets.shutDown(except: kept) else { return }

@@ -75,7 +75,7 @@ final class HeaderList {
 
     /// Stays good until the next call or `forget`, while the request's authorization and headers live.
     func list(for request: HTTPRequest) throws(TransportError) -> UnsafeMutablePointer<curl_slist>? {
-        var rest: Node? = request.method == .get ? common.withoutBody.pointer : common.withBody.pointer
+        var rest: Node? = common.list(for: request).pointer
         if let headers = request.headers { rest = try list(headers, before: headers.signer == nil ? rest : nil) }
         guard let authorization = request.authorization else { return rest }
         guard authorization.isPrintable else { throw HeaderList.unprintable }
@@ -116,14 +116,26 @@ final class HeaderList {
 
 /// What the requests of all handles have in common.
 final class CommonHeaders: Sendable {
-    let withBody: StringList
-    let withoutBody: StringList
+    private let withoutBody: StringList
+    private let withBody: StringList
+    private let withLongBody: StringList
+
+    /// In bytes. No libcurl asks before it sends so few.
+    private static var longestShortBody: Int { 1_024 }
 
     init() throws(TransportError) {
-        // Without an empty Expect libcurl would ask before it sends a large body, and wait a second for an answer.
         // User-Agent is here because libcurl writes its own option twice.
-        let all = ["User-Agent: kms-pkcs11", "Accept: application/json", "Expect:"]
+        let all = ["User-Agent: kms-pkcs11", "Accept: application/json"]
+        let typed = all + ["Content-Type: application/json"]
         withoutBody = try StringList(all)
-        withBody = try StringList(all + ["Content-Type: application/json"])
+        withBody = try StringList(typed)
+        // Without an empty Expect libcurl would ask before it sends a large body, and wait a second for an answer.
+        // Others go without it, because libcurl searches the list many times for each request.
+        withLongBody = try StringList(typed + ["Expect:"])
+    }
+
+    func list(for request: HTTPRequest) -> StringList {
+        guard request.method != .get else { return withoutBody }
+        return request.body?.count ?? 0 > CommonHeaders.longestShortBody ? withLongBody : withBody
     }
 }

@@ -64,7 +64,8 @@ final class ResponseReceiver {
 
     /// One line of a head. An answer may come after others: 100 Continue.
     func receiveHead(_ line: UnsafeRawBufferPointer) {
-        if line.starts(with: "HTTP/".utf8) { head.removeAll(keepingCapacity: true) }
+        // The first letter rules out most lines at once.
+        if line.first == UInt8(ascii: "H"), line.starts(with: "HTTP/".utf8) { head.removeAll(keepingCapacity: true) }
         if head.count + line.count <= ResponseReceiver.maximumHead { head.append(contentsOf: line) }
     }
 

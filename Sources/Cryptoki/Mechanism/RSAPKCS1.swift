@@ -41,7 +41,7 @@ package enum RSAPKCS1: MechanismFamily {
         /// A KMS signs digests, not blocks. A block that is none can be padded here and run through the bare RSA
         /// operation, where the KMS lets this key decrypt.
         func signUnprepared(_ data: [UInt8], _ key: KeyInUse) throws(CKError) -> [UInt8]? {
-            guard digest == nil, data.count <= sizeLimit - 11, DigestInfo.split(data) == nil else { return nil }
+            guard digest == nil, data.count <= sizeLimit - 11, DigestInfo.hash(of: data) == nil else { return nil }
             let reason = "the data for CKM_RSA_PKCS is not the DigestInfo of a hash that the KMS knows"
             guard key.hasRawOperation else {
                 key.explainRaw(reason)
@@ -56,7 +56,7 @@ package enum RSAPKCS1: MechanismFamily {
         func verifyUnprepared(
             _ data: [UInt8], _ signature: [UInt8], _ key: PublicKey
         ) throws(CKError) -> Bool? {
-            guard digest == nil, DigestInfo.split(data) == nil else { return nil }
+            guard digest == nil, DigestInfo.hash(of: data) == nil else { return nil }
             guard data.count <= sizeLimit - 11 else { throw CKError(CKR_DATA_LEN_RANGE) }
             return try CKError.failing { () throws(CryptoError) in
                 try key.recover(signature, padding: .pkcs1V15) == data
@@ -71,13 +71,16 @@ package enum RSAPKCS1: MechanismFamily {
 /// instead of NULL parameters, say) is no DigestInfo here, because the signature would not be over what the host gave.
 package enum DigestInfo {
     package static func split(_ block: [UInt8]) -> (hash: HashAlgorithm, digest: [UInt8])? {
+        hash(of: block).map { ($0, Array(block.suffix($0.length))) }
+    }
+
+    static func hash(of block: [UInt8]) -> HashAlgorithm? {
         for hash in HashAlgorithm.allCases {
             // The length alone rules most of them out.
-            guard block.count == prefixLength(hash) + hash.length, hasPrefix(block, hash) else { continue }
-            return (hash, Array(block.dropFirst(prefixLength(hash))))
+            if block.count == prefixLength(hash) + hash.length, hasPrefix(block, hash) { return hash }
         }
         // TLS 1.0 and 1.1 sign MD5 ‖ SHA-1 without DigestInfo.
-        return block.count == HashAlgorithm.ssl3.length ? (.ssl3, block) : nil
+        return block.count == HashAlgorithm.ssl3.length ? .ssl3 : nil
     }
 
     private static func prefixLength(_ hash: HashAlgorithm) -> Int { hash == .sha1 ? 15 : 19 }
