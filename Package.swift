@@ -105,6 +105,7 @@ let package = Package(
         .systemLibrary(name: "COpenSSL", pkgConfig: "openssl", providers: [.apt(["libssl-dev"])]),
         .systemLibrary(name: "CMalloc"),
         .systemLibrary(name: "CFileSystem"),
+        .systemLibrary(name: "CSQLiteOptions"),
         .systemLibrary(name: "CZlib", providers: [.apt(["zlib1g-dev"])]),
         .target(name: "CArguments"),
         .target(name: "CConsole", exclude: ["Files"]),
@@ -153,7 +154,8 @@ let package = Package(
         .target(
             name: "KMSServer",
             dependencies: [
-                "CConsole", "CZlib", "FortanixAPI", "KMSConfiguration", "KMSModel", "KMSSupport", "OpenSSLCrypto",
+                "CConsole", "CSQLiteOptions", "CZlib", "FortanixAPI", "KMSConfiguration", "KMSModel", "KMSSupport",
+                "OpenSSLCrypto",
                 .product(name: "Configuration", package: "swift-configuration"),
                 .product(name: "GRDB", package: "GRDB.swift"),
                 .product(name: "GRDBSQLite", package: "GRDB.swift"),

@@ -1,3 +1,4 @@
+internal import CSQLiteOptions
 internal import FoundationEssentials
 package import GRDB
 
@@ -31,19 +32,17 @@ extension AuditStore {
             ])
     }
 
-    /// Entries from the one after `sequence`, in their order.
-    static func entries(
-        after sequence: Int64, through last: Int64, most: Int, in db: Database
-    ) throws -> [Entry] {
-        // A cursor: `fetchAll` would copy each row, which takes as long as to read it.
-        let rows = try Row.fetchCursor(
-            db,
-            sql: """
-                SELECT sequence, record, chain FROM audit WHERE sequence > ? AND sequence <= ?
-                ORDER BY sequence LIMIT ?
-                """,
-            arguments: [sequence, last, most])
-        return try Array(rows.map { Entry(sequence: $0[0], record: $0[1], chain: Array($0[2] as Data)) })
+    /// Entries from the one after `sequence`, in their order. The bytes are good until `body` returns.
+    static func forEach(
+        after sequence: Int64, through last: Int64, most: Int, in db: Database,
+        _ body: (_ sequence: Int64, _ record: UnsafeRawBufferPointer, _ chain: UnsafeRawBufferPointer) throws -> Void
+    ) throws {
+        let query = try DirectStatement(
+            "SELECT sequence, record, chain FROM audit WHERE sequence > ? AND sequence <= ? ORDER BY sequence LIMIT ?",
+            in: db)
+        try query.forEach([.integer(sequence), .integer(last), .integer(Int64(most))]) { row in
+            try body(row.integer(0), row.bytes(1), row.bytes(2))
+        }
     }
 
     /// The end of the last record up to `sequence`.
@@ -73,8 +72,14 @@ extension AuditStore {
             arguments: [sequence, last, time])
     }
 
-    /// Removes what is before a border that `setLink` has moved; a trigger refuses anything else.
-    static func remove(through sequence: Int64, in db: Database) throws {
-        try db.execute(sql: "DELETE FROM audit WHERE sequence <= ?", arguments: [sequence])
+    /// Removes what is before the border that `setLink` has moved.
+    ///
+    /// The statement has the condition of the trigger that guards the table. It runs without that trigger, which would make
+    /// SQLite look up each row twice more.
+    static func removeToBorder(in db: Database) throws {
+        guard let border = try Int64.fetchOne(db, sql: "SELECT removed FROM audit_link") else { return }
+        _ = CSQLite_set_triggers(db.sqliteConnection, 0)
+        defer { _ = CSQLite_set_triggers(db.sqliteConnection, 1) }
+        try db.execute(sql: "DELETE FROM audit WHERE sequence <= ?", arguments: [border])
     }
 }

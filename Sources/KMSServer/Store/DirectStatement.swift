@@ -11,6 +11,12 @@ struct DirectStatement {
 
         func integer(_ column: Int32) -> Int64 { sqlite3_column_int64(statement, column) }
 
+        /// Of a text or a blob, where SQLite has them.
+        func bytes(_ column: Int32) -> UnsafeRawBufferPointer {
+            guard let start = sqlite3_column_blob(statement, column) else { return .init(start: nil, count: 0) }
+            return UnsafeRawBufferPointer(start: start, count: Int(sqlite3_column_bytes(statement, column)))
+        }
+
         /// Empty for NULL.
         func text(_ column: Int32) -> String {
             sqlite3_column_text(statement, column).map { String(cString: $0) } ?? ""

@@ -16,17 +16,20 @@ final class ArchiveWriter {
     private let path: String
     private let descriptor: Int32
     private var stream: gzFile?
-    /// The end of the last record, if no mark says it yet.
-    private var unmarked: AuditLink.Mark?
+    /// The end of the last record.
+    private(set) var end: AuditLink.Mark
+    /// The lines since the last mark.
+    private var text: [UInt8] = []
 
     /// - Parameter begin: the end of the record before the first one.
     init(_ path: String, after begin: AuditLink.Mark) throws(StartError) {
         self.path = path
+        end = begin
         descriptor = FileOwner.open(path, O_WRONLY | O_TRUNC)
         guard descriptor >= 0 else { throw FileCheck.failure("write", path, errno) }
         // It takes what it closes; the other one is for the flush.
         stream = gzdopen(dup(descriptor), "wb3")
-        try write(ArchiveLine.text(begin))
+        try mark()
     }
 
     deinit {
@@ -34,33 +37,29 @@ final class ArchiveWriter {
         if descriptor >= 0 { close(descriptor) }
     }
 
-    func append(_ entries: [AuditStore.Entry]) throws(StartError) {
-        var text: [UInt8] = []
-        for entry in entries {
-            text.append(contentsOf: entry.record.utf8)
-            text.append(UInt8(ascii: "\n"))
-            let end = AuditLink.Mark(sequence: entry.sequence, chain: entry.chain)
-            if entry.sequence.isMultiple(of: ArchiveWriter.interval) {
-                text.append(contentsOf: ArchiveLine.text(end))
-                unmarked = nil
-            } else {
-                unmarked = end
-            }
-        }
-        try write(text)
+    func append(_ sequence: Int64, record: UnsafeRawBufferPointer, chain: UnsafeRawBufferPointer) throws(StartError) {
+        text.append(contentsOf: record)
+        text.append(UInt8(ascii: "\n"))
+        end.sequence = sequence
+        end.chain.removeAll(keepingCapacity: true)
+        end.chain.append(contentsOf: chain)
+        if sequence.isMultiple(of: ArchiveWriter.interval) { try mark() }
     }
 
     /// Brings everything on the disk.
     ///
     /// - Parameter time: of the last record; the file gets it as the time of its last change.
     func finish(at time: Timestamp) throws(StartError) {
-        if let unmarked { try write(ArchiveLine.text(unmarked)) }
+        if !text.isEmpty { try mark() }
         guard let stream = stream.take(), gzclose_w(stream) == Z_OK else { throw failure }
         let moment = timespec(tv_sec: Int(time.seconds), tv_nsec: 0)
         guard futimens(descriptor, [moment, moment]) == 0, fsync(descriptor) == 0 else { throw failure }
     }
 
-    private func write(_ text: [UInt8]) throws(StartError) {
+    /// Writes the waiting lines and a mark.
+    private func mark() throws(StartError) {
+        text.append(contentsOf: ArchiveLine.text(end))
+        defer { text.removeAll(keepingCapacity: true) }
         guard let stream else { throw StartError("there is not enough memory to write \(path)", .software) }
         let written = text.withUnsafeBytes { gzwrite(stream, $0.baseAddress, UInt32($0.count)) }
         guard written == text.count else { throw failure }

@@ -75,12 +75,13 @@ struct AuditArchiver {
         let writer = try ArchiveWriter(temporary, after: begin)
         var end = begin
         while end.sequence < last {
-            let entries = try database.read { db in
-                try AuditStore.entries(after: end.sequence, through: last, most: AuditArchiver.part, in: db)
+            try database.read { db in
+                try AuditStore.forEach(after: end.sequence, through: last, most: AuditArchiver.part, in: db) {
+                    try writer.append($0, record: $1, chain: $2)
+                }
             }
-            guard let entry = entries.last else { break }
-            try writer.append(entries)
-            end = AuditLink.Mark(sequence: entry.sequence, chain: entry.chain)
+            guard writer.end != end else { break }
+            end = writer.end
         }
         guard end != begin else { return nil }
         let time = try database.read { db in try AuditStore.time(after: end.sequence - 1, in: db) }
@@ -111,7 +112,7 @@ struct AuditArchiver {
                     // Where somebody has removed records, the next border is the archive's end.
                     link.removed = mark.flatMap { $0.sequence > link.removed.sequence ? $0 : nil } ?? link.archived
                     try AuditStore.setLink(chain.sealed(link), in: db)
-                    try AuditStore.remove(through: link.removed.sequence, in: db)
+                    try AuditStore.removeToBorder(in: db)
                     isMore = link.removed.sequence < link.archived.sequence
                     return .commit
                 }
