@@ -22,7 +22,15 @@ INSTALL ?= install
 BUILD := GLIBC_TUNABLES=glibc.malloc.hugetlb=1 $(SWIFT) build
 # `dwarf` for a debugger. Installed programs have none anyway, and names of functions are there without it.
 DEBUG_INFO ?= none
-RELEASE := -c release --disable-local-rpath -debug-info-format $(DEBUG_INFO)
+# The first: code that several files of a module share is made once. The second leaves out a hash that is another one in
+# each build.
+SWIFT_FRONTEND := -enable-single-module-llvm-emission -disable-incremental-llvm-codegen
+# Its files say what they are for.
+TOOLSET := pkcs11-conf/toolset
+CXX_MODULE := -fmodules -fcxx-modules -fno-implicit-module-maps -fmodules-cache-path="$$PWD/.build/cxx" \
+	-fmodule-map-file="$$PWD/$(TOOLSET)/common.modulemap" --include="$$PWD/$(TOOLSET)/common.h"
+RELEASE := -c release --disable-local-rpath -debug-info-format $(DEBUG_INFO) --toolset $(TOOLSET)/toolset.json \
+	$(SWIFT_FRONTEND:%=-Xswiftc -Xfrontend -Xswiftc %) $(CXX_MODULE:%=-Xcxx %) -Xcc -ffile-prefix-map="$$PWD"=.
 BUILT := .build/release
 BENCH_SECONDS ?= 3
 BENCH_SIGNATURES ?= 200000
@@ -86,11 +94,11 @@ bench-packages:
 # What users get. `build` adds the tests, with the same flags, so that one release build serves everything.
 products: packages
 	@echo '== Building module, kmsd and kmsctl (the first time takes some minutes)'
-	$(BUILD) $(RELEASE)
+	@$(BUILD) $(RELEASE)
 
 build: packages
 	@echo '== Building module, kmsd, kmsctl and tests (the first time takes some minutes)'
-	$(BUILD) $(RELEASE) --build-tests
+	@$(BUILD) $(RELEASE) --build-tests
 
 # Swift's formatter for all Swift files; ruff, mypy and shellcheck for what is not in .ci/lint-exempt; the types of the
 # console's modules.
