@@ -115,7 +115,8 @@ def test_a_soft_deletion_withdraws_an_older_version(bao, env, agent, tmp_path):
     watch.start()
     try:
         wait_until(lambda: '"loaded"' in watch.text(), "the first look")
-        assert bao.server.requests("transit/keys/soft") == before + 1
+        # One for the look and one for the export.
+        assert bao.server.requests("transit/keys/soft") == before + 2
         bao.server.ask("DELETE", "transit/keys/soft/soft-delete")
         look_until(watch, lambda: '"removed"' in watch.text(), "the withdrawal")
         assert not (tmp_path / f"tls/current/{HOST}.key").exists()
