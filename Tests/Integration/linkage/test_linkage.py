@@ -35,6 +35,12 @@ def test_needs_no_swift_runtime(module, capsys):
     assert [line for line in lines_of("ldd", module) if unwanted.search(line)] == []
 
 
+def test_only_kmsd_carries_icu(binaries):
+    """One call of Foundation would make the others three times as large."""
+    files = (binaries.module, binaries.kmsctl, binaries.kmsd)
+    assert [file for file in files if b"icudt" in file.read_bytes()] == [binaries.kmsd]
+
+
 def test_exports_the_standard_and_nothing_else(module):
     symbols = [line.split() for line in lines_of("nm", "-D", "--defined-only", module)]
     functions = standard_functions()
