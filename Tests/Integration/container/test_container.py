@@ -71,10 +71,14 @@ def test_the_log_has_the_messages_of_the_module(site):
 def test_health_costs_no_signature(site):
     before = signatures(site)
     site.shell("podman healthcheck run web")
-    assert signatures(site) == before
+    assert signatures(site) == before and " 400 " not in site.shell("podman logs web")
     site.shell(f"podman rm --force web; {RUN} --detach --name web kms-nginx sleep infinity")
     assert site.run("podman healthcheck run web", check=False).returncode != 0
     restart(site, "")
+
+
+def test_nginx_in_a_running_container(site):
+    site.shell("podman exec web nginx -t; podman exec web nginx -s reload")
 
 
 def test_stopping_finishes_requests(site):
@@ -107,9 +111,16 @@ def test_without_rights(site):
         ("SERVER_CERT=", "SERVER_CERT is not set. Put the certificate of the web server there"),
         ("FAKE_PEM=web.key", "FAKE_PEM holds no PEM text"),
         ("CLOUDHSM_PIN=wrong", "API key"),
+        ("CLUSTER_CERT=", "CLUSTER_CERT"),
     ],
 )
 def test_a_wrong_variable_is_named(site, change, sentence):
     site.shell("podman rm --force web")
     result = site.run(f"{change} {RUN} --rm kms-nginx", check=False)
     assert result.returncode != 0 and sentence in output_of(result)
+
+
+def test_a_key_of_another_type_than_the_certificates(site):
+    site.shell("podman rm --force web; podman exec kms kmsctl key generate curve --type ec --group web")
+    result = site.run(f'FAKE_PEM="$(podman exec kms kmsctl key reference curve)" {RUN} --rm kms-nginx', check=False)
+    assert result.returncode != 0 and "SERVER_CERT is not for the key of FAKE_PEM" in output_of(result)

@@ -18,6 +18,7 @@ RUN ln -s /usr/lib/kms-pkcs11/kms_openssl.so /usr/lib/x86_64-linux-gnu/engines-3
  && install -d -o nginx /run/kms /run/nginx /run/tls /run/tls/private \
  && ln -s /run/tls /etc/pki/nginx \
  && ln -s /run/kms /opt/cloudhsm/etc \
+ && ln -s /etc/ssl/certs/ca-certificates.crt /run/kms/authorities.crt \
  && ln -s /run/nginx /var/lib/nginx \
  && ln -s /dev/stdout /var/log/nginx/access.log \
  && ln -s /dev/stderr /var/log/nginx/error.log
@@ -26,6 +27,9 @@ COPY nginx.conf /etc/nginx/
 COPY index.html /usr/share/nginx/html/
 COPY dhparam.pem /etc/ssl/certs/
 COPY --chmod=755 run.sh healthy /usr/local/bin/
+
+# run.sh points this link to CLUSTER_CERT.
+ENV SSL_CERT_FILE=/run/kms/authorities.crt
 
 EXPOSE 80 443
 HEALTHCHECK --start-period=5s CMD ["healthy"]
