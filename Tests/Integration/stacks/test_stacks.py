@@ -89,6 +89,12 @@ def test_the_endpoints(app):
         assert any(f".{service}" in name for name in names), service
 
 
+def test_the_rest_of_the_vpc_reaches_the_endpoints(app):
+    groups = resources(app, SERVICE, "AWS::EC2::SecurityGroup")
+    (rules,) = [group["SecurityGroupIngress"] for group in groups if "Endpoints" in group["GroupDescription"]]
+    assert [(rule["CidrIp"], rule["FromPort"], rule["ToPort"]) for rule in rules] == [("0.0.0.0/0", 443, 443)]
+
+
 def test_the_pipeline_replaces_the_tasks(app):
     (pipeline,) = resources(app, PIPELINE, "AWS::CodePipeline::Pipeline")
     actions = [stage["Actions"][0] for stage in pipeline["Stages"]]
@@ -144,6 +150,10 @@ def test_a_stand_in_creates_them(root, copy):
         ("networkConfig.subnets", [], "networkConfig.subnets is no setting. There are vpcId"),
         ("secrets.fakePem", None, "secrets.fakePem is missing: the complete ARN of the secret with the key file"),
         ("kms.endpoint", "http://kms", "kms.endpoint has the value"),
+        ("kms.endpoint", "https://kms:84433", "ports go from 1 to 65535"),
+        ("kms.endpoint", "https://localhost:8443", "names the task itself"),
+        ("networkConfig.privateSubnets", ["subnet-0123456789abcde01"], "names subnet-0123456789abcde01 twice"),
+        ("secrets.cloudHsmPin", "CANARY", "secrets.cloudHsmPin must be the complete ARN"),
         ("cloudhsm", {"clusterId": "cluster-1"}, "Replace this table by kms"),
     ],
 )
@@ -159,7 +169,21 @@ def test_a_wrong_setting_is_named(copy, place, value, sentence):
     file.write_text(json.dumps(settings))
     result = synthesize(copy, check=False)
     assert result.returncode == 1 and sentence in output_of(result), output_of(result)
-    assert not (copy / "cdk.out").exists()
+    assert not (copy / "cdk.out").exists() and "CANARY" not in output_of(result)
+
+
+def test_the_compiler_leaves_mistakes_to_the_app(app, copy):
+    run("cp", "-r", app / "bin", app / "lib", app / "tsconfig.json", copy)
+    (copy / "app_config.json").write_text((app / "app_config.json").read_text().replace('"kms"', '"cloudhsm"'))
+    run("tsc", cwd=copy, timeout=300)
+    assert "Replace this table by kms" in output_of(synthesize(copy, check=False))
+
+
+def test_a_vpc_that_needs_no_endpoints(copy):
+    file = copy / "build/app_config.json"
+    file.write_text(file.read_text().replace('"vpcId"', '"endpoints": "none", "vpcId"'))
+    synthesize(copy)
+    assert resources(copy, SERVICE, "AWS::EC2::VPCEndpoint") == []
 
 
 def test_what_may_be_left_out(copy):

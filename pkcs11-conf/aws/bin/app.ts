@@ -1,6 +1,6 @@
 import { App } from 'aws-cdk-lib';
 
-import content from '../app_config.json';
+import file from '../app_config.json';
 import { BuildStack } from '../lib/build_stack';
 import { PipelineStack } from '../lib/pipeline_stack';
 import { ServiceStack } from '../lib/service_stack';
@@ -12,13 +12,15 @@ declare const process: { exitCode: number };
 const NAME = 'cloudhsm-tls-offload';
 
 function main(): void {
+    // Without a type, so that `faults` tells of a mistake, not the compiler.
+    const content: unknown = file;
     const mistakes = faults(content);
     if (mistakes.length > 0) {
         console.error(['app_config.json cannot be used:', ...mistakes].join('\n  '));
         process.exitCode = 1;
         return;
     }
-    const settings: Settings = content;
+    const settings = content as Settings;
     const app = new App();
     const env = { account: settings.applicationAccount, region: settings.applicationRegion };
     const build = new BuildStack(app, 'TlsOffloadContainerBuildStack', { env, name: NAME });

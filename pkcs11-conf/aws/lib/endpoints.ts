@@ -20,9 +20,13 @@ const INTERFACES = {
 };
 
 /** Returns what must be there before the first task. */
-export function addEndpoints(scope: Construct, vpc: IVpc, network: Network, tasks: SecurityGroup): IConstruct[] {
+export function addEndpoints(scope: Construct, vpc: IVpc, network: Network): IConstruct[] {
+    if (network.endpoints === 'none') {
+        return [];
+    }
     const group = new SecurityGroup(scope, 'Endpoints', { vpc, description: 'Endpoints of AWS for the tasks' });
-    group.connections.allowFrom(tasks, Port.tcp(443));
+    // Private DNS leads the whole VPC here, so the whole VPC must get in. The endpoints have no public address.
+    group.connections.allowFromAnyIpv4(Port.tcp(443));
     const made: IConstruct[] = Object.entries(INTERFACES).map(
         ([id, { name }]) =>
             new CfnVPCEndpoint(scope, id, {

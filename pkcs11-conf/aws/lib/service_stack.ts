@@ -52,7 +52,7 @@ export class ServiceStack extends Stack {
             securityGroups: [tasks],
         });
         // What a task needs to start.
-        this.service.node.addDependency(...addEndpoints(this, vpc, network, tasks));
+        this.service.node.addDependency(...addEndpoints(this, vpc, network));
         if (settings.kms.securityGroup) {
             const kms = SecurityGroup.fromSecurityGroupId(this, 'Kms', settings.kms.securityGroup);
             kms.connections.allowFrom(tasks, Port.tcp(portOf(settings.kms)));

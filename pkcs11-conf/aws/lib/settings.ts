@@ -6,6 +6,8 @@ export interface Network {
     readonly privateSubnets: string[];
     /** Without them the private subnets need a NAT gateway: the layers of images come from S3. */
     readonly privateRouteTables?: string[];
+    /** `none`: the private subnets reach AWS already. */
+    readonly endpoints?: 'new' | 'none';
 }
 
 export interface SecretArns {
@@ -35,6 +37,8 @@ interface Rule {
     readonly meaning: string;
     readonly isList?: true;
     readonly isOptional?: true;
+    /** A wrong value may be a secret. */
+    readonly isHidden?: true;
 }
 
 type Rules = { readonly [key: string]: Rule | Rules };
@@ -50,6 +54,7 @@ function secret(content: string): Rule {
     return {
         pattern: /^arn:[\w-]+:secretsmanager:[\w-]+:\d{12}:secret:[\w/+=.@-]+-\w{6}$/,
         meaning: `the complete ARN of the secret with ${content}, which ends in a hyphen and six characters`,
+        isHidden: true,
     };
 }
 
@@ -63,6 +68,7 @@ const RULES: Rules = {
         publicSubnets: { ...id('subnet', 'a public subnet'), isList: true },
         privateSubnets: { ...id('subnet', 'a private subnet'), isList: true },
         privateRouteTables: { ...id('rtb', 'a route table of the private subnets'), isList: true, isOptional: true },
+        endpoints: { pattern: /^(new|none)$/, meaning: '"new" or "none"', isOptional: true },
     },
     secrets: {
         cloudHsmPin: secret('the API key'),
@@ -94,7 +100,8 @@ function faultsOfValue(rule: Rule, value: unknown, place: string): string[] {
     const values: unknown[] = rule.isList ? (value as unknown[]) : [value];
     return values
         .filter((one) => typeof one !== 'string' || !rule.pattern.test(one))
-        .map((one) => `${place} has the value ${JSON.stringify(one)}, but must be ${rule.meaning}.`);
+        .map((one) => (rule.isHidden ? '' : `has the value ${JSON.stringify(one)}, but `))
+        .map((shown) => `${place} ${shown}must be ${rule.meaning}.`);
 }
 
 function faultsOfTable(rules: Rules, table: unknown, place: string): string[] {
@@ -117,9 +124,24 @@ function faultsOfTable(rules: Rules, table: unknown, place: string): string[] {
     return [...unknown, ...known];
 }
 
+/** Mistakes in values that have the right form. */
+function faultsOfMeaning({ networkConfig, kms }: Settings): string[] {
+    const found = [...networkConfig.publicSubnets, ...networkConfig.privateSubnets]
+        .filter((subnet, index, all) => all.indexOf(subnet) < index)
+        .map((subnet) => `networkConfig names ${subnet} twice. Each subnet is either public or private.`);
+    if (portOf(kms) < 1 || portOf(kms) > 65535) {
+        found.push(`kms.endpoint has the port ${portOf(kms)}, but ports go from 1 to 65535.`);
+    }
+    if (/^https:\/\/(localhost|127\.[\d.]+|\[::1\])([:/]|$)/.test(kms.endpoint)) {
+        found.push('kms.endpoint names the task itself. Give the address at which the tasks reach the KMS.');
+    }
+    return found;
+}
+
 /** One sentence for each mistake; none when the content can be used as `Settings`. */
 export function faults(content: unknown): string[] {
-    return faultsOfTable(RULES, content, '');
+    const found = faultsOfTable(RULES, content, '');
+    return found.length > 0 ? found : faultsOfMeaning(content as Settings);
 }
 
 /** The port on which the tasks reach the KMS. */
