@@ -16,11 +16,11 @@ systemctl is-active kmsd
 tail -n 1 /etc/kmsd/kmsd.conf | grep debug
 curl --fail --cacert /var/lib/kmsd/data/ca.pem https://localhost:8443/sys/v1/health/ready
 """
+# The shell ends at a failed `!` only if that stands in parentheses.
 END = """
-! systemctl is-active kmsd
+(! systemctl is-active kmsd)
 test -e /var/lib/kmsd/data/kmsd.sqlite
-! ls -d /usr/lib/kms-pkcs11 /usr/share/kms-pkcs11 /usr/local/share/kms-pkcs11 /opt/fortanix
-! command -v kmsd kmsctl
+(! find /usr /opt -name 'kms[-cd_]*' -o -name cloudhsm.so -o -name fortanix | grep .)
 """
 
 
@@ -49,8 +49,24 @@ def test_install_upgrade_and_remove(kind, pack, tmp_path):
         server.shell(BEGIN + LOOK)
         if kind == "rpm":
             server.shell("test /opt/fortanix/pkcs11/fortanix_pkcs11.so -ef /usr/lib/kms-pkcs11/kms_pkcs11.so")
+        else:
+            server.shell("openssl engine cloudhsm")
         began = server.machine.property("kmsd", "ExecMainStartTimestampMonotonic")
         put_packages(server, pack(kind, later=60))
         server.shell(upgrade + LOOK)
         assert server.machine.property("kmsd", "ExecMainStartTimestampMonotonic") > began
         server.shell(remove + END)
+
+
+def test_from_the_archive_to_packages(pack, tmp_path):
+    with bare_server("bookworm", tmp_path / "machine") as server:
+        server.shell("apt-get install curl libsqlite3-0")
+        put_packages(server, pack("tarball"))
+        server.shell(COMMANDS["tarball"][0] + BEGIN)
+        put_packages(server, pack("deb"))
+        server.shell("apt-get install -o Dpkg::Options::=--force-confold ./kms*.deb")
+        assert "is from a package" in server.shell("! kms-*/install")
+        server.shell("kms-*/install --remove" + LOOK + "openssl engine cloudhsm")
+        assert "/usr/lib" not in server.shell("dpkg --verify kms-pkcs11 kms-openssl-cloudhsm")
+        server.shell("test -e /etc/systemd/system/multi-user.target.wants/kmsd.service")
+        server.shell(f"test /proc/{server.machine.property('kmsd', 'MainPID')}/exe -ef /usr/bin/kmsd")
