@@ -60,6 +60,17 @@ struct Serve: AsyncParsableCommand {
     }
 
     func run() async throws {
+        do {
+            try await serve()
+        } catch {
+            // `systemctl status` shows this also while it shows no log, between two tries.
+            let reason = "\(error)".prefix { !$0.isNewline }
+            ServiceManager(environment: ProcessInfo.processInfo.environment).status(String(reason))
+            throw error
+        }
+    }
+
+    private func serve() async throws {
         // Takes secrets out of the environment, so it comes first.
         let source = masterKey.source()
         let environment = ProcessInfo.processInfo.environment

@@ -47,7 +47,8 @@ struct DirectoryClaim {
         if entries.contains(where: { directory.unfinishedFile == path + "/" + $0 }) { throw directory.unfinished }
         guard entries.isEmpty else {
             throw StartError(
-                "\(path) is not empty; nothing was changed. Name a new directory, or remove that one", .cannotCreate)
+                "\(path) is not empty; nothing was changed. Name a new directory. If a KMS is in that one, its keys are"
+                    + " lost when you remove it", .cannotCreate)
         }
         guard fchmod(descriptor, 0o700) == 0 else { throw failure("set the mode of", path) }
         // One that was there has the owner that somebody gave it.
