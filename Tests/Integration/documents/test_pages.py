@@ -42,7 +42,9 @@ def test_nginx(reader):
     assert "The private key of this page is in the KMS." in reader.follow("nginx")
     assert "www-key" in reader.shell("kmsctl audit --app www --object www-key")
     # As the package does it when it is upgraded.
-    reader.shell("invoke-rc.d nginx upgrade")
+    master = reader.machine.read("/run/nginx.pid")
+    reader.shell("service nginx upgrade")
+    assert reader.machine.read("/run/nginx.pid") != master
     text = reader.shell("curl --cacert ca.crt https://www.example.com/", "/root/nginx")
     assert "The private key of this page is in the KMS." in text
 
@@ -113,7 +115,7 @@ def test_backup(reader):
     text = reader.follow("backup")
     assert "audit records" in text
     reader.shell(
-        f"! cmp {data}/master.key /safe/master.key; kmsctl login --user admin@localhost; kmsctl key show www-key"
+        f"(! cmp {data}/master.key /safe/master.key); kmsctl login --user admin@localhost; kmsctl key show www-key"
     )
 
 

@@ -21,6 +21,7 @@ VISIT = "curl --silent --show-error --fail --max-time 30 --cacert /etc/nginx/www
     --resolve www.example.com:443:127.0.0.1 https://www.example.com/"
 # One full handshake after the other until the file is there, and what went wrong.
 VISITS = f"until [ -e /root/enough ]; do {VISIT} >/dev/null 2>>/root/failures; echo >>/root/visits; done"
+OLD_MODULE = "cat /proc/*/maps 2>/dev/null | grep -q 'kms_pkcs11.so.* (deleted)'"
 # Nothing that systemd finds worse than its own mark "OK".
 EXPOSURE = 20
 
@@ -62,6 +63,7 @@ def test_who_has_no_data_is_told_what_to_do(server):
     server.shell("systemctl stop kmsd; mv /var/lib/kmsd/data /var/lib/kmsd/away; systemctl start --no-block kmsd")
     remedy = "make it with: kmsd init --data /var/lib/kmsd/data"
     wait_until(lambda: remedy in server.shell("journalctl --identifier kmsd"), "the remedy")
+    wait_until(lambda: remedy in server.machine.property("kmsd", "StatusText"), "the remedy in the status")
     refused = server.shell("! runuser -u nobody -- kmsd init --data /var/lib/kmsd/data")
     assert "Permission denied; run this as root" in refused
     server.shell("mv /var/lib/kmsd/away /var/lib/kmsd/data")
@@ -87,7 +89,11 @@ def test_upgrade_without_a_failed_handshake(server, newer):
     put_packages(server, newer)
     server.machine("systemd-run", "--unit=visits", "sh", "-c", VISITS)
     visits = count_visits(server)
+    master = server.machine.read("/run/nginx.pid")
     do(server, "Upgrade")
+    assert server.machine.read("/run/nginx.pid") != master
+    wait_until(lambda: server.machine("sh", "-c", OLD_MODULE, check=False).returncode == 1, "the old NGINX's end")
+    assert server.machine.property("nginx", "ActiveState") == "active"
     after = count_visits(server)
     wait_until(lambda: count_visits(server) > after + 3, "further visits")
     server.shell("touch enough")
