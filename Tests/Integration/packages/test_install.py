@@ -59,17 +59,6 @@ def test_that_took_less_than_two_minutes(server):
     assert server.seconds < 120
 
 
-def test_who_has_no_data_is_told_what_to_do(server):
-    server.shell("systemctl stop kmsd; mv /var/lib/kmsd/data /var/lib/kmsd/away; systemctl start --no-block kmsd")
-    remedy = "make it with: kmsd init --data /var/lib/kmsd/data"
-    wait_until(lambda: remedy in server.shell("journalctl --identifier kmsd"), "the remedy")
-    wait_until(lambda: remedy in server.machine.property("kmsd", "StatusText"), "the remedy in the status")
-    refused = server.shell("! runuser -u nobody -- kmsd init --data /var/lib/kmsd/data")
-    assert "Permission denied; run this as root" in refused
-    server.shell("mv /var/lib/kmsd/away /var/lib/kmsd/data")
-    wait_until(lambda: server.machine.property("kmsd", "ActiveState") == "active", "the start of kmsd")
-
-
 def test_units(server):
     units = server.shell("dpkg --listfiles kmsd | grep 'systemd/system/kmsd'").split("\n")
     assert len([unit for unit in units if unit.startswith("/")]) == 3
@@ -108,6 +97,17 @@ def test_upgrade_without_a_failed_handshake(server, newer):
 def test_openssl_finds_engine_and_provider(server):
     assert "(cloudhsm)" in server.shell("openssl engine cloudhsm")
     assert "status: active" in server.shell("openssl list -providers -provider cloudhsm")
+
+
+def test_who_has_no_data_is_told_what_to_do(server):
+    server.shell("systemctl stop kmsd; mv /var/lib/kmsd/data /var/lib/kmsd/away; systemctl start --no-block kmsd")
+    remedy = "make it with: kmsd init --data /var/lib/kmsd/data"
+    wait_until(lambda: remedy in server.shell("journalctl --identifier kmsd"), "the remedy")
+    wait_until(lambda: remedy in server.machine.property("kmsd", "StatusText"), "the remedy in the status")
+    refused = server.shell("! runuser -u nobody -- kmsd init --data /var/lib/kmsd/data")
+    assert "Permission denied; run this as root" in refused
+    server.shell("mv /var/lib/kmsd/away /var/lib/kmsd/data")
+    wait_until(lambda: server.machine.property("kmsd", "ActiveState") == "active", "the start of kmsd")
 
 
 def version_of_kmsd(server) -> bytes:
