@@ -37,7 +37,7 @@ final class AdminClient {
         let session = try UserSession.load()
         let target = try Target(options, session: session)
         if session?.endpoint != target.endpoint.text, let key = try target.namedSlot.flatMap(APIKey.of) {
-            return try connect(options, key: key)
+            return try connect(to: target, options, key: key)
         }
         let client = try AdminClient(target, options: options)
         guard let session else { throw CommandFailure.notLoggedIn("you are not logged in") }
@@ -47,7 +47,11 @@ final class AdminClient {
 
     /// The client of the app with this API key. It needs no login, but the last login may know where the KMS is.
     static func connect(_ options: ConnectionOptions, key: Secret) throws -> AdminClient {
-        let client = try AdminClient(try Target(options, session: UserSession.loadIfUsable()), options: options)
+        try connect(to: try Target(options, session: UserSession.loadIfUsable()), options, key: key)
+    }
+
+    private static func connect(to target: Target, _ options: ConnectionOptions, key: Secret) throws -> AdminClient {
+        let client = try AdminClient(target, options: options)
         client.appID = try client.authenticate(basic: key).entityID
         client.identity = .app
         return client
