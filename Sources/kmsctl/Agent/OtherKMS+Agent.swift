@@ -23,8 +23,8 @@ extension OtherKMS: AgentKMS {
     func certificateObjects(_ name: String) throws -> [Sobject] {
         let all = try objects(near: name)
         guard let own = certificate(of: name, among: all), let name = own.name else {
-            // A certificate would not help.
-            try checkExportable(try key(name), name)
+            // A certificate would not help a key that cannot leave the KMS.
+            if let key = try? key(name) { try checkExportable(key, name) }
             throw AgentFailure(
                 .notFound, "the KMS has no certificate with a key \"\(name)\"",
                 remedy: "Give the key's name for the certificate, too, and store a certificate with the key.")

@@ -167,6 +167,12 @@ def test_keys_that_cannot_be_loaded(env, agent, name, code, words):
     assert result.returncode == code and words in output_of(result)
 
 
+def test_a_certificate_under_another_name(bao, env, agent):
+    make_site(bao, "shop")
+    result = run(*agent("shop")[:-1], "shop-cert", env=env, check=False)
+    assert result.returncode == 66 and "Give the key's name for the certificate" in output_of(result)
+
+
 def test_short_lived_keys_need_another_kms(binaries, env, tmp_path):
     order = ["--plugin", "ca", "--issuer-key", "ca", "--issuer-certificate", "ca", "--host", HOST]
     place = ["--output", tmp_path / "tls", "--allow-disk"]
