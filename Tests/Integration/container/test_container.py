@@ -124,3 +124,13 @@ def test_a_key_of_another_type_than_the_certificates(site):
     site.shell("podman rm --force web; podman exec kms kmsctl key generate curve --type ec --group web")
     result = site.run(f'FAKE_PEM="$(podman exec kms kmsctl key reference curve)" {RUN} --rm kms-nginx', check=False)
     assert result.returncode != 0 and "SERVER_CERT is not for the key of FAKE_PEM" in output_of(result)
+
+
+def test_an_elliptic_key_with_its_own_certificate(site):
+    request = "openssl req -engine cloudhsm -key /etc/pki/nginx/private/server.key -x509 -subj /CN=localhost"
+    assert "test is successful" in site.shell(f"""
+        podman exec kms kmsctl key generate certified --type ec --group web
+        FAKE_PEM=$(podman exec kms kmsctl key reference certified)
+        SERVER_CERT=$({RUN} --rm kms-nginx {request})
+        {RUN} --rm kms-nginx nginx -t
+    """)
