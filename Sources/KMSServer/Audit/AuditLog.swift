@@ -77,6 +77,9 @@ package final class AuditLog: Sendable {
     /// - Throws: `DatabaseError` when it cannot.
     func probeJournal() throws { try state.withLock { state in try state.journal.probe() } }
 
+    /// How many records the log had after the last commit.
+    var count: Int64 { max(0, state.withLock { $0.settled.count }) }
+
     deinit { state.withLock { $0.journal.close() } }
 
     // MARK: Recording
@@ -179,7 +182,11 @@ package final class AuditLog: Sendable {
     private func settle(_ db: Database) throws {
         // Another transaction has already written these records.
         guard state.withLock({ !$0.isEmpty }) else { return }
-        try transaction(in: db) { _ in ((), []) }
+        try transaction(in: db) { db in
+            // After a failure only what is needed: the old end of the table may have been the cause.
+            try chain.makeRoom(for: state.withLock { $0.failure == nil ? $0.noted.count : 0 }, in: db)
+            return ((), [])
+        }
     }
 
     private func scheduleSettling() {

@@ -58,14 +58,15 @@ struct Housekeeping: Sendable {
         thread.start()
         var last: (retention: AuditRetention, time: ContinuousClock.Instant)?
         var complaint = ""
+        var pace: Int64 = 0
         while !Task.isCancelled {
             let retention = retention.withLock { $0 }
             let isThorough =
                 last.map { $0.retention != retention || .now - $0.time > Housekeeping.archiveInterval } ?? true
             var isMore = false
             do {
-                isMore = try await thread.runIfActive { [core] in
-                    try core.archiver.keep(to: retention, isThorough: isThorough)
+                isMore = try await thread.runIfActive { [core, pace] in
+                    try core.archiver.keep(to: retention, pace: pace, isThorough: isThorough)
                 }
                 complaint = ""
             } catch {
@@ -78,7 +79,10 @@ struct Housekeeping: Sendable {
                 complaint = reason
             }
             if isThorough { last = (retention, .now) }
-            if !isMore { try? await Task.sleep(for: Housekeeping.interval) }
+            if isMore { continue }
+            let before = core.audit.count
+            try? await Task.sleep(for: Housekeeping.interval)
+            pace = core.audit.count - before
         }
         try? await thread.shutdownGracefully()
     }

@@ -105,15 +105,7 @@ struct AuditArchiver {
             // After a power cut the records may be there again, and so is the border.
             try KMSDatabase.withoutFlush(db) {
                 try db.inTransaction(.immediate) {
-                    var link = try link(in: db)
-                    guard link.removed.sequence < link.archived.sequence else { return .commit }
-                    let wanted = min(link.removed.sequence + Int64(AuditArchiver.part), link.archived.sequence)
-                    let mark = try AuditStore.mark(through: wanted, in: db)
-                    // Where somebody has removed records, the next border is the archive's end.
-                    link.removed = mark.flatMap { $0.sequence > link.removed.sequence ? $0 : nil } ?? link.archived
-                    try AuditStore.setLink(chain.sealed(link), in: db)
-                    try AuditStore.removeToBorder(in: db)
-                    isMore = link.removed.sequence < link.archived.sequence
+                    isMore = try chain.removeArchived(most: AuditArchiver.part, after: link(in: db), in: db)
                     return .commit
                 }
             }
@@ -150,6 +142,10 @@ struct AuditArchiver {
             let isTooOld = time.map { oldest.time < $0 } ?? false
             guard isTooOld || bytes.map({ size > $0 }) ?? false else { return }
             let next = try archives.first.flatMap { try ArchiveReader.beginning($0.path) }
+            // The records of a deleted archive must not stay in the database.
+            if try database.read({ db in try link(in: db).removed.sequence }) < next?.sequence ?? .max {
+                try removeArchived()
+            }
             try database.write { db in
                 var link = try link(in: db)
                 let border = next ?? link.archived

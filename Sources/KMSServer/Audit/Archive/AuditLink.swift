@@ -27,6 +27,9 @@ package struct AuditLink: Sendable, Equatable {
     package var mac: [UInt8] = []
 
     package init() {}
+
+    /// How many records are both in an archive and in the database. Only for a link that is authentic.
+    var removable: Int64 { archived.sequence - removed.sequence }
 }
 
 extension AuditChain {

@@ -25,8 +25,10 @@ package struct AuditRetention: Sendable, Equatable {
     /// Free pages of the database that are kept for the next records.
     var spareBytes: Int {
         let spare = 64 * AuditRetention.megabyte
-        return databaseMegabytes.map { min(spare, AuditRetention.slack($0 * AuditRetention.megabyte)) } ?? spare
+        return databaseBytes.map { min(spare, AuditRetention.slack($0)) } ?? spare
     }
+
+    private var databaseBytes: Int? { databaseMegabytes.map { $0 * AuditRetention.megabyte } }
 
     var archiveBytes: Int? { archiveMegabytes.map { $0 * AuditRetention.megabyte } }
 
@@ -40,12 +42,10 @@ package struct AuditRetention: Sendable, Equatable {
     package func last(after link: AuditLink, at now: Timestamp = .now, in db: Database) throws -> Int64? {
         let archived = link.archived.sequence
         let most = archived + AuditArchiver.most
-        if let limit = databaseMegabytes.map({ $0 * AuditRetention.megabyte }),
-            try DatabaseSize(db).usedBytes > limit - AuditRetention.slack(limit),
-            let head = try AuditStore.head(in: db),
-            head.count - archived >= 2 * AuditRetention.fewest
+        if let limit = databaseBytes,
+            let last = try last(beyond: limit - AuditRetention.slack(limit), after: archived, in: db)
         {
-            return min(archived + max((head.count - archived) / 8, AuditRetention.fewest), most)
+            return last
         }
         guard let keepDays, let oldest = try AuditStore.time(after: archived, in: db) else { return nil }
         let end = now.seconds - Int64(keepDays) * 86_400
@@ -53,29 +53,55 @@ package struct AuditRetention: Sendable, Equatable {
         guard oldest < end - 86_400 else { return nil }
         return try AuditStore.last(before: end, after: archived, through: most, in: db)
     }
+
+    /// The last record that a busy server archives before it has to, so that new records find old ones to replace
+    /// (`AuditChain.makeRoom`); nil: the limit is far, or enough records are ready.
+    ///
+    /// - Parameter pace: how many records arrive between two looks.
+    func last(aheadOf pace: Int64, after link: AuditLink, in db: Database) throws -> Int64? {
+        guard let limit = databaseBytes, link.removable / 2 < pace else { return nil }
+        return try last(beyond: limit - AuditRetention.slack(limit) * 3 / 2, after: link.archived.sequence, in: db)
+    }
+
+    /// The end of the next archive, if the database has more than `bytes` and enough records.
+    private func last(beyond bytes: Int, after archived: Int64, in db: Database) throws -> Int64? {
+        guard try DatabaseSize(db).usedBytes > bytes, let head = try AuditStore.head(in: db),
+            head.count >= archived + 2 * AuditRetention.fewest
+        else { return nil }
+        return archived + min(max((head.count - archived) / 8, AuditRetention.fewest), AuditArchiver.most)
+    }
 }
 
 extension AuditArchiver {
+    /// From this pace on, new records push the archived ones out of the database.
+    private static var busyPace: Int64 { 1_000 }
+
     /// Does what the settings ask for, up to one archive.
     ///
-    /// - Parameter isThorough: also looks at the archives that are there, and at what a server that was killed has left.
+    /// - Parameters:
+    ///   - retention: the settings.
+    ///   - pace: how many records arrive between two looks.
+    ///   - isThorough: also looks at the archives that are there.
     /// - Returns: whether records were moved, so that there may be more.
-    func keep(to retention: AuditRetention, isThorough: Bool) throws -> Bool {
-        let (hasArchives, last) = try database.read { db in
+    func keep(to retention: AuditRetention, pace: Int64, isThorough: Bool) throws -> Bool {
+        let (link, last, removes) = try database.read { db -> (AuditLink, Int64?, Bool) in
             let link = try self.link(in: db)
-            return (link.archived.sequence > 0, try retention.last(after: link, in: db))
+            let due = try retention.last(after: link, in: db)
+            if due == nil, pace >= AuditArchiver.busyPace {
+                return (link, try retention.last(aheadOf: pace, after: link, in: db), false)
+            }
+            // Archived records leave first, which may be enough.
+            return (link, link.removable > 0 ? nil : due, due != nil || link.removable > 0)
         }
-        guard last != nil || (isThorough && hasArchives) else { return false }
+        guard removes || last != nil || (isThorough && link.archived.sequence > 0) else { return false }
         try folder.make()
-        let count = try folder.locked(waits: false) {
-            // Or they would count twice.
-            try removeArchived()
+        let hasMoved = try folder.locked(waits: false) {
             let count = try last.map { try archive(through: $0) } ?? 0
-            try removeArchived()
+            if removes { try removeArchived() }
             try deleteArchives(beyond: retention.archiveBytes, before: retention.oldestArchive)
             try release(butFor: retention.spareBytes)
-            return count
+            return count > 0 || (removes && link.removable > 0)
         }
-        return count ?? 0 > 0
+        return hasMoved ?? false
     }
 }
