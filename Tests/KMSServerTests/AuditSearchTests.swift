@@ -166,6 +166,47 @@ struct AuditSearchTests {
         }
     }
 
+    @Test("the index that is made while appending says what the records say, also after a rollback")
+    func fromMemory() async throws {
+        try await TestKMS.run { kms in
+            let (blocks, count, found) = try await kms.core.pool.writeWithoutTransaction { db in
+                var chance = Chance(state: 3)
+                for round in 0..<60 {
+                    let events = (0..<20).flatMap { _ in
+                        var event = AuditEvent(.authentication, "any", by: PolicyTests.user)
+                        if chance.next(9) == 0 { event = AuditEvent(system: "any") }
+                        event.severity = chance.next(3) == 0 ? .warning : .info
+                        event.objectID = [nil, "", "a", "\u{E9}", "e\u{301}", "\"\n"][chance.next(6)]
+                        event.groupIDs = AuditSearchTests.groups.filter { _ in chance.next(3) == 0 }
+                        return Array(repeating: event, count: 1 + chance.next(round == 30 ? 400 : 10))
+                    }
+                    try db.inTransaction {
+                        try kms.core.chain.append(events, in: db)
+                        return round % 25 == 24 ? .rollback : .commit
+                    }
+                }
+                return (
+                    try Int64.fetchAll(db, sql: "SELECT number FROM audit_block"),
+                    try AuditStore.head(in: db)?.count ?? 0, try findings(in: db, kms)
+                )
+            }
+            #expect(blocks.count > 7 && blocks == Array(0..<(count + 1) / 1_024))
+            #expect(found == [])
+        }
+    }
+
+    @Test("a NUL in an id gives the same index from memory as from the records")
+    func nul() async throws {
+        try await TestKMS.run { kms in
+            let values = try await kms.core.pool.write { db in
+                try kms.core.chain.append(
+                    Array(repeating: AuditEvent(system: "any").about("a\0b"), count: 2_100), in: db)
+                return try String.fetchAll(db, sql: "SELECT hex(value) FROM audit_trait WHERE name = 'object'")
+            }
+            #expect(values == ["61", "61"])
+        }
+    }
+
     /// It has no end.
     private static let endless =
         "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n"

@@ -8,10 +8,16 @@ package import OpenSSLCrypto
 /// neither change, drop nor insert entries without `kmsd verify` noticing, nor cut off the end. Only the whole database
 /// can be exchanged for an older copy of itself.
 package struct AuditChain: Sendable {
+    /// The end of the log. The block is right only as long as the database has this head.
+    private struct End {
+        var head: AuditHead
+        var block = OpenAuditBlock()
+    }
+
     private let hash: KeyedHash
-    /// The head that this process wrote or checked last. What is in the database is compared with it, which costs less
+    /// The end that this process wrote or checked last. What is in the database is compared with it, which costs less
     /// than reading it and checking its code.
-    private let trusted = Locked<AuditHead?>(nil)
+    private let trusted = Locked<End?>(nil)
     /// Nanoseconds of processor time that the tally of uses took.
     let tallyTime = Counter()
 
@@ -32,12 +38,12 @@ package struct AuditChain: Sendable {
     /// - Returns: how many records the log has with them.
     @discardableResult
     func append(_ records: [UnsettledRecord], through position: Int64?, in db: Database) throws -> Int64 {
-        if let head = trusted.withLock({ $0 }), let count = try append(records, position, after: head, in: db) {
+        if let end = trusted.withLock({ $0 }), let count = try append(records, position, after: end, in: db) {
             return count
         }
         // A transaction that was rolled back, one of another process, or the first one.
         guard let head = try AuditStore.head(in: db), isAuthentic(head),
-            let count = try append(records, position, after: head, in: db)
+            let count = try append(records, position, after: End(head: head), in: db)
         else { throw KMSError(.serviceUnavailable, "The audit log was changed from outside; run kmsd verify") }
         return count
     }
@@ -46,9 +52,9 @@ package struct AuditChain: Sendable {
     ///   off.
     /// - Returns: nil, with nothing done, when it does not end there.
     private func append(
-        _ records: [UnsettledRecord], _ position: Int64?, after old: AuditHead, in db: Database
+        _ records: [UnsettledRecord], _ position: Int64?, after old: End, in db: Database
     ) throws -> Int64? {
-        var head = old
+        var (head, block) = (old.head, old.block)
         let entries = records.map { record in
             head.chain = code(head.chain, record.json)
             head.count += 1
@@ -56,9 +62,10 @@ package struct AuditChain: Sendable {
         }
         if let position { head.position = position }
         head.mac = code(head)
-        guard try AuditStore.append(entries, from: old, to: head, in: db) else { return nil }
+        let filled = block.append(records, after: old.head.count)
+        guard try AuditStore.append(entries, from: old.head, to: head, filling: filled, in: db) else { return nil }
         try tallyTime.addTime { try UsageTally(records).write(in: db) }
-        trusted.withLock { $0 = head }
+        trusted.withLock { $0 = End(head: head, block: block) }
         return head.count
     }
 

@@ -26,6 +26,11 @@ struct AuditBlock: Equatable {
 
     static func sequences(of number: Int64) -> ClosedRange<Int64> { number << 10...number << 10 | 1_023 }
 
+    /// Where a record is in its block.
+    static func place(of sequence: Int64) -> Int { Int(sequence & 1_023) }
+
+    init(empty number: Int64) { self.number = number }
+
     /// Reads the records themselves.
     ///
     /// - Throws: `DatabaseError` also for a record that is no JSON.
@@ -35,34 +40,41 @@ struct AuditBlock: Equatable {
         let statement = try db.cachedStatement(
             sql: """
                 SELECT sequence, time, object_id, actor_id, action_type, json_extract(record, '$.severity'),
-                    lower(json_extract(record, '$.actor_type')),
-                    ifnull(json_extract(record, '$.acct_id'), json_extract(record, '$.actor_type')),
+                    json_extract(record, '$.actor_type'), json_extract(record, '$.acct_id'),
                     json_extract(record, '$.group_ids')
                 FROM audit WHERE sequence BETWEEN ? AND ?
                 """)
         let rows = try Row.fetchCursor(statement, arguments: [range.lowerBound, range.upperBound])
         var lists: [String: [String]] = [:]
         while let row = try rows.next() {
-            let sequence: Int64 = row[0]
-            let place = Int(sequence - range.lowerBound)
-            let time: Int64 = row[1]
-            times = min(times?.lowerBound ?? time, time)...max(times?.upperBound ?? time, time)
-            add(place, .object, row[2])
-            add(place, .actor, row[3])
-            add(place, .action, row[4])
-            add(place, .severity, row[5])
-            add(place, .actorType, row[6])
-            add(place, .account, row[7])
-            guard let text: String = row[8] else { continue }
-            let groups = try lists[text] ?? JSONDecoder().decode([String].self, from: Data(text.utf8))
-            lists[text] = groups
-            for group in groups { add(place, .group, group) }
+            var traits = AuditTraits(
+                object: row[2], actor: row[3], action: row[4], severity: row[5], actorType: row[6], account: row[7])
+            if let text: String = row[8] {
+                traits.groups = try lists[text] ?? JSONDecoder().decode([String].self, from: Data(text.utf8))
+                lists[text] = traits.groups
+            }
+            let place = AuditBlock.place(of: row[0])
+            add(traits, at: place...place, time: row[1])
         }
     }
 
-    private mutating func add(_ place: Int, _ trait: AuditTrait, _ value: String?) {
-        guard let value else { return }
-        places[Key(trait: trait, value: value), default: AuditPlaces()].insert(place)
+    /// Adds records that are alike and follow each other.
+    mutating func add(_ traits: AuditTraits, at range: ClosedRange<Int>, time: Int64) {
+        times = min(times?.lowerBound ?? time, time)...max(times?.upperBound ?? time, time)
+        add(range, .object, traits.object)
+        add(range, .actor, traits.actor)
+        add(range, .action, traits.action)
+        add(range, .severity, traits.severity)
+        add(range, .actorType, traits.actorType?.lowercased())
+        add(range, .account, traits.account ?? traits.actorType)
+        for group in traits.groups { add(range, .group, group) }
+    }
+
+    private mutating func add(_ range: ClosedRange<Int>, _ trait: AuditTrait, _ value: String?) {
+        guard var value else { return }
+        // A text that is read from SQLite ends at a NUL. One that comes from memory must give the same entry.
+        if value.withUTF8({ $0.contains(0) }) { value = value.withCString { String(cString: $0) } }
+        places[Key(trait: trait, value: value), default: AuditPlaces()].insert(range)
     }
 
     // MARK: Stored

@@ -10,14 +10,18 @@ package enum AuditIndex {
     ///
     /// - Returns: whether no whole block is missing any more.
     @discardableResult
-    package static func extend(by most: Int, in db: Database) throws -> Bool {
+    package static func extend(by most: Int, in db: Database) throws -> Bool { try extend(by: most, known: [], in: db) }
+
+    /// The same, without reading the records of the blocks that are `known`.
+    @discardableResult
+    static func extend(by most: Int, known: [AuditBlock], in db: Database) throws -> Bool {
         guard let log = try range(in: db) else { return true }
         let first = AuditBlock.number(of: log.lowerBound)
         try db.cachedStatement(sql: "DELETE FROM audit_block WHERE number < ?").execute(arguments: [first])
         var number = max(try last(in: db) + 1, first)
         for _ in 0..<most {
             guard AuditBlock.sequences(of: number).upperBound <= log.upperBound else { return true }
-            try AuditBlock(number, in: db).insert(in: db)
+            try (known.first { $0.number == number } ?? AuditBlock(number, in: db)).insert(in: db)
             number += 1
         }
         return false

@@ -34,6 +34,8 @@ struct AuditPlaces: Equatable, Sendable {
     /// - Parameter place: from 0 to `count` - 1.
     mutating func insert(_ place: Int) { words[place / 64] |= 1 << UInt64(place % 64) }
 
+    mutating func insert(_ range: ClosedRange<Int>) { for place in range { insert(place) } }
+
     /// Takes out the last one.
     mutating func popLast() -> Int? {
         for index in words.indices.reversed() where words[index] != 0 {

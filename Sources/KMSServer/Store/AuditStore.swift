@@ -21,9 +21,10 @@ package enum AuditStore {
 
     /// Appends entries and moves the head from `old` to `new`, in the caller's transaction.
     ///
+    /// - Parameter known: blocks that these entries make whole.
     /// - Returns: false, with nothing done, when the head is not where it was expected.
     static func append(
-        _ entries: [NewEntry], from old: AuditHead, to new: AuditHead, in db: Database
+        _ entries: [NewEntry], from old: AuditHead, to new: AuditHead, filling known: [AuditBlock], in db: Database
     ) throws -> Bool {
         let move = try DirectStatement(
             """
@@ -41,11 +42,12 @@ package enum AuditStore {
             """, in: db)
         for (sequence, entry) in zip((old.count + 1)..., entries) {
             try insert.run(
-                .integer(sequence), .integer(entry.record.time.seconds), .text(entry.record.actionType),
-                .text(entry.record.actorID), .text(entry.record.objectID), .utf8(entry.record.json), .blob(entry.chain))
+                .integer(sequence), .integer(entry.record.time.seconds), .text(entry.record.traits.action),
+                .text(entry.record.traits.actor), .text(entry.record.traits.object), .utf8(entry.record.json),
+                .blob(entry.chain))
         }
         let blocks = AuditIndex.blocks(from: old.count, to: new.count)
-        if blocks > 0 { try AuditIndex.extend(by: blocks + 1, in: db) }
+        if blocks > 0 { try AuditIndex.extend(by: blocks + 1, known: known, in: db) }
         return true
     }
 
