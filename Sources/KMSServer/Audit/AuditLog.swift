@@ -127,6 +127,8 @@ package final class AuditLog: Sendable {
             let (records, position) = unsettled(and: events)
             var mark: JournalMark?
             if !records.isEmpty {
+                // After a failure only what is needed: the old end of the table may have been the cause.
+                if state.withLock({ $0.failure == nil }) { try chain.makeRoom(for: records.count, in: db) }
                 mark = JournalMark(position: position, count: try chain.append(records, through: position, in: db))
             }
             done = (value, records.count, mark, !events.isEmpty)
@@ -182,11 +184,7 @@ package final class AuditLog: Sendable {
     private func settle(_ db: Database) throws {
         // Another transaction has already written these records.
         guard state.withLock({ !$0.isEmpty }) else { return }
-        try transaction(in: db) { db in
-            // After a failure only what is needed: the old end of the table may have been the cause.
-            try chain.makeRoom(for: state.withLock { $0.failure == nil ? $0.noted.count : 0 }, in: db)
-            return ((), [])
-        }
+        try transaction(in: db) { _ in ((), []) }
     }
 
     private func scheduleSettling() {

@@ -1,35 +1,37 @@
 internal import CSQLiteOptions
-internal import FoundationEssentials
 package import GRDB
 
 /// The old end of the audit table: what leaves it for an archive.
 extension AuditStore {
     /// nil while no record has been archived.
     package static func link(in db: Database) throws -> AuditLink? {
-        try Row.fetchOne(db, sql: "SELECT * FROM audit_link").map { row in
-            func mark(_ name: String) -> AuditLink.Mark {
-                AuditLink.Mark(sequence: row[name], chain: Array(row[name + "_chain"] as Data))
-            }
+        var found: AuditLink?
+        try DirectStatement("SELECT \(linkColumns) FROM audit_link", in: db).forEach([]) { row in
             var link = AuditLink()
-            link.deleted = mark("deleted")
-            link.archived = mark("archived")
-            link.removed = mark("removed")
-            link.mac = Array(row["mac"] as Data)
-            return link
+            link.deleted = mark(row, at: 0)
+            link.archived = mark(row, at: 2)
+            link.removed = mark(row, at: 4)
+            link.mac = Array(row.bytes(6))
+            found = link
         }
+        return found
     }
 
     static func setLink(_ link: AuditLink, in db: Database) throws {
-        try db.execute(
-            sql: """
-                INSERT OR REPLACE INTO audit_link
-                    (id, deleted, deleted_chain, archived, archived_chain, removed, removed_chain, mac)
-                VALUES (1, ?, ?, ?, ?, ?, ?, ?)
-                """,
-            arguments: [
-                link.deleted.sequence, Data(link.deleted.chain), link.archived.sequence, Data(link.archived.chain),
-                link.removed.sequence, Data(link.removed.chain), Data(link.mac),
-            ])
+        try DirectStatement(
+            "INSERT OR REPLACE INTO audit_link (id, \(linkColumns)) VALUES (1, ?, ?, ?, ?, ?, ?, ?)", in: db
+        )
+        .run(
+            .integer(link.deleted.sequence), .blob(link.deleted.chain), .integer(link.archived.sequence),
+            .blob(link.archived.chain), .integer(link.removed.sequence), .blob(link.removed.chain), .blob(link.mac))
+    }
+
+    private static var linkColumns: String {
+        "deleted, deleted_chain, archived, archived_chain, removed, removed_chain, mac"
+    }
+
+    private static func mark(_ row: DirectStatement.Row, at column: Int32) -> AuditLink.Mark {
+        AuditLink.Mark(sequence: row.integer(column), chain: Array(row.bytes(column + 1)))
     }
 
     /// Entries from the one after `sequence`, in their order. The bytes are good until `body` returns.
@@ -47,10 +49,12 @@ extension AuditStore {
 
     /// The end of the last record up to `sequence`.
     static func mark(through sequence: Int64, in db: Database) throws -> AuditLink.Mark? {
-        try Row.fetchOne(
-            db, sql: "SELECT sequence, chain FROM audit WHERE sequence <= ? ORDER BY sequence DESC LIMIT 1",
-            arguments: [sequence]
-        ).map { AuditLink.Mark(sequence: $0[0], chain: Array($0[1] as Data)) }
+        var found: AuditLink.Mark?
+        try DirectStatement(
+            "SELECT sequence, chain FROM audit WHERE sequence <= ? ORDER BY sequence DESC LIMIT 1", in: db
+        )
+        .forEach([.integer(sequence)]) { found = mark($0, at: 0) }
+        return found
     }
 
     /// When the first record after `sequence` was made, in seconds since 1970.
@@ -72,14 +76,14 @@ extension AuditStore {
             arguments: [sequence, last, time])
     }
 
-    /// Removes what is before the border that `setLink` has moved.
+    /// Stores a link, and removes the records before its border.
     ///
     /// The statement has the condition of the trigger that guards the table. It runs without that trigger, which would make
     /// SQLite look up each row twice more.
-    static func removeToBorder(in db: Database) throws {
-        guard let border = try Int64.fetchOne(db, sql: "SELECT removed FROM audit_link") else { return }
+    static func remove(to link: AuditLink, in db: Database) throws {
+        try setLink(link, in: db)
         _ = CSQLite_set_triggers(db.sqliteConnection, 0)
         defer { _ = CSQLite_set_triggers(db.sqliteConnection, 1) }
-        try db.execute(sql: "DELETE FROM audit WHERE sequence <= ?", arguments: [border])
+        try DirectStatement("DELETE FROM audit WHERE sequence <= ?", in: db).run(.integer(link.removed.sequence))
     }
 }

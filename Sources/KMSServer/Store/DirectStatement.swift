@@ -100,6 +100,8 @@ extension DirectStatement.Argument {
         case .text(nil): sqlite3_bind_null(statement, index)
         case .text(var text?): text.withUTF8 { bind($0, to: statement, at: index) }
         case .utf8(let bytes): bytes.withUnsafeBufferPointer { bind($0, to: statement, at: index) }
+        // SQLite takes bytes without an address for NULL.
+        case .blob([]): sqlite3_bind_zeroblob(statement, index, 0)
         case .blob(let bytes):
             bytes.withUnsafeBytes { sqlite3_bind_blob64(statement, index, $0.baseAddress, UInt64($0.count), copying) }
         }

@@ -28,8 +28,7 @@ extension AuditChain {
         var link = old
         // Where somebody has removed records, the next border is the archive's end.
         link.removed = mark.flatMap { $0.sequence > old.removed.sequence ? $0 : nil } ?? old.archived
-        try AuditStore.setLink(sealed(link), in: db)
-        try AuditStore.removeToBorder(in: db)
+        try AuditStore.remove(to: sealed(link), in: db)
         return link.removable > 0
     }
 }
