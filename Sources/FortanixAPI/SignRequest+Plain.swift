@@ -12,14 +12,12 @@ extension SignRequest {
     /// escapes. For that, `JSONDecoder` takes longer than all other steps before the signature together.
     ///
     /// nil for everything else, also for what is wrong: the decoder then says what it is.
-    package init?(plain bytes: some RandomAccessCollection<UInt8>) {
-        let found = bytes.withContiguousStorageIfAvailable { bytes -> SignRequest? in
-            var reader = PlainJSON(bytes)
-            var fields = Fields()
-            guard reader.object({ name, reader in fields.read(name, &reader) }), reader.isAtEnd else { return nil }
-            return fields.request
-        }
-        guard let request = found ?? nil else { return nil }
+    package init?(plain bytes: UnsafeBufferPointer<UInt8>) {
+        var reader = PlainJSON(bytes)
+        var fields = Fields()
+        guard reader.object({ name, reader in fields.read(name, &reader) }), reader.isAtEnd,
+            let request = fields.request
+        else { return nil }
         self = request
     }
 

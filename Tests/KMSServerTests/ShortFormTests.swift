@@ -162,3 +162,10 @@ extension String {
         String(self[..<place]) + other + self[index(after: place)...]
     }
 }
+
+extension SignRequest {
+    fileprivate init?(plain bytes: [UInt8]) {
+        guard let request = bytes.withUnsafeBufferPointer({ SignRequest(plain: $0) }) else { return nil }
+        self = request
+    }
+}

@@ -32,9 +32,7 @@ struct SignatureController {
     }
 
     private func quickSign(_ request: QuickRequest) throws -> QuickWork? {
-        guard core.audit.flush == .soon, var body = SignRequest(plain: request.body.readableBytesView) else {
-            return nil
-        }
+        guard core.audit.flush == .soon, var body = SignRequest(plain: request.body) else { return nil }
         if let kid = request.kid { body.key = SobjectDescriptor(kid: kid) }
         guard let key = try core.knownKey(body.key, for: .sign, by: request.principal) else { return nil }
         let signing = try Signing(body, key, core.engine)

@@ -34,7 +34,7 @@ extension Request {
     /// As `json`, in a shorter way where there is one.
     package func signRequest() async throws -> SignRequest {
         let buffer = try await bytes()
-        return try SignRequest(plain: buffer.readableBytesView) ?? Request.decode(SignRequest.self, from: buffer)
+        return try SignRequest(plain: buffer) ?? Request.decode(SignRequest.self, from: buffer)
     }
 
     /// The request with its whole body.
@@ -124,5 +124,14 @@ extension DecodingError {
     /// Names may be the client's own, in a map, and of any length.
     private func path(_ keys: [any CodingKey]) -> String {
         String(keys.map { $0.intValue.map(String.init) ?? $0.stringValue }.joined(separator: ".").prefix(256))
+    }
+}
+
+extension SignRequest {
+    /// Reads a plain request from the bytes of a body.
+    init?(plain body: ByteBuffer) {
+        let request = body.withUnsafeReadableBytes { $0.withMemoryRebound(to: UInt8.self) { SignRequest(plain: $0) } }
+        guard let request else { return nil }
+        self = request
     }
 }

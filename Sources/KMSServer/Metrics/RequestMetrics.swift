@@ -1,6 +1,6 @@
 package import HTTPTypes
 internal import Hummingbird
-internal import Synchronization
+internal import KMSSupport
 
 /// Requests by route pattern, method and class of the status, and how long they took.
 package final class RequestMetrics: Sendable {
@@ -10,8 +10,9 @@ package final class RequestMetrics: Sendable {
     }
 
     package let duration = Histogram(bounds: bounds.map { UInt64($0 * 1e9) })
-    /// Written once, when all routes are known; read without a lock.
-    private let table = AtomicLazyReference<Table>()
+    /// Written once, when all routes are known. The lock costs less than `AtomicLazyReference.load`, which is not
+    /// specialised.
+    private let table = Locked<Table?>(nil)
     private let unknown = Route("none", [])
 
     package init() {}
@@ -19,14 +20,14 @@ package final class RequestMetrics: Sendable {
     /// - Parameter routes: path patterns with their methods.
     package func prepare(_ routes: [String: [HTTPRequest.Method]]) {
         let known = routes.map { Route(RouterPath($0.key).description, $0.value) }
-        _ = table.storeIfNil(Table(known))
+        table.withLock { $0 = $0 ?? Table(known) }
     }
 
     /// - Parameter pattern: of the route that was taken; nil when there was none.
     package func count(
         _ pattern: String?, _ method: HTTPRequest.Method, _ status: Int, since start: ContinuousClock.Instant
     ) {
-        let route = pattern.flatMap { table.load()?.routes[$0] } ?? unknown
+        let route = pattern.flatMap { table.withLock { $0 }?.routes[$0] } ?? unknown
         route.count(method, status)
         let (seconds, attoseconds) = (ContinuousClock.now - start).components
         duration.observe(UInt64(max(0, seconds)) &* 1_000_000_000 &+ UInt64(max(0, attoseconds / 1_000_000_000)))
@@ -34,7 +35,7 @@ package final class RequestMetrics: Sendable {
 
     /// What occurred at all.
     package var all: [(route: String, method: String, status: String, count: UInt64)] {
-        let routes = (table.load()?.routes.values.sorted { $0.pattern < $1.pattern } ?? []) + [unknown]
+        let routes = (table.withLock { $0 }?.routes.values.sorted { $0.pattern < $1.pattern } ?? []) + [unknown]
         return routes.flatMap(\.all)
     }
 }
