@@ -1,22 +1,24 @@
 """What the audit log costs a signature at kmsd: a limit for its size, and the tally of uses."""
 
 import sqlite3
+import statistics
 import time
 from collections.abc import Callable
 from contextlib import closing
 from pathlib import Path
 
-from measures import Load, in_rounds, signing_load
+from measures import Load, signing_load
 from servers import Failure, Kmsd
 from table import Row, median
+from turns import in_turns
 
 # Megabytes of the database. It is the least that kmsd takes, so that the log is soon full.
 LIMIT = 64
-# The signatures of one measurement, and their key. kmsd archives 10,000 records at a time, and each round begins at
-# another point of that.
-KINDS: dict[str, tuple[int, dict[str, object]]] = {
-    "RSA-2048": (12_500, {"obj_type": "RSA", "key_size": 2048}),
-    "P-256": (25_000, {"obj_type": "EC", "elliptic_curve": "NistP256"}),
+# That each server signs in one round. kmsd archives 10,000 records at a time, and a round should have several archives.
+SECONDS = 10
+KINDS: dict[str, dict[str, object]] = {
+    "RSA-2048": {"obj_type": "RSA", "key_size": 2048},
+    "P-256": {"obj_type": "EC", "elliptic_curve": "NistP256"},
 }
 ARCHIVED = "kmsd_audit_archived_records"
 COUNTERS = {
@@ -26,7 +28,7 @@ COUNTERS = {
     "commits": "kmsd_audit_batch_records_count",
 }
 
-# What was measured, by the kind of key and the server.
+# What was measured, by the name of the server.
 Round = dict[str, dict[str, float]]
 
 
@@ -40,22 +42,18 @@ def add_audit_rows(
             (directory / name).mkdir()
             servers[name] = Kmsd(program, directory / name, *options)
         loads = {
-            (kind, name): signing_load(load, kms, directory / name, kind, **key)
-            for kind, (_, key) in KINDS.items()
-            for name, kms in servers.items()
+            kind: {kms.pid: signing_load(load, kms, directory / name, kind, **key) for name, kms in servers.items()}
+            for kind, key in KINDS.items()
         }
         say("Filling two audit logs")
-        fill(servers["limited"], [loads["P-256", name] for name in servers])
-        work = {
-            f"{kind} {name}": lambda kind=kind, name=name: measured(servers[name], loads[kind, name], KINDS[kind][0])
-            for kind, name in loads
-        }
+        fill(servers["limited"], list(loads["P-256"].values()))
         commit = commit_seconds(servers["limited"], directory / "copy.sqlite")
-
-        def conclude(quiet: list[Round]) -> None:
-            rows.extend(limit_rows(quiet) + tally_rows(quiet, commit))
-
-        in_rounds(work, rounds, [kms.pid for kms in servers.values()], say, "Audit log", conclude)
+        results: dict[str, list[Round]] = {kind: [] for kind in KINDS}
+        for kind in KINDS:
+            for number in range(rounds):
+                say(f"Audit log, {kind}, round {number + 1} of {rounds}")
+                results[kind].append(measured(servers, loads[kind]))
+        rows.extend(limit_rows(results) + tally_rows(results["P-256"], commit))
     finally:
         for kms in servers.values():
             kms.stop()
@@ -71,18 +69,21 @@ def fill(limited: Kmsd, loads: list[Load]) -> None:
     raise Failure(f"kmsd archives nothing, although its database may have {LIMIT} MB:\n{limited.log.read_text()}")
 
 
-def measured(kms: Kmsd, load: Load, signatures: int) -> dict[str, float]:
-    before = {name: kms.metric(metric) for name, metric in COUNTERS.items()}
-    result = load.count(signatures)
-    return result | {name: kms.metric(metric) - before[name] for name, metric in COUNTERS.items()}
+def measured(servers: dict[str, Kmsd], loads: dict[int, Load]) -> Round:
+    before = {(kms.pid, name): kms.metric(metric) for kms in servers.values() for name, metric in COUNTERS.items()}
+    results = in_turns(loads, SECONDS)
+    for kms in servers.values():
+        results[kms.pid] |= {name: kms.metric(metric) - before[kms.pid, name] for name, metric in COUNTERS.items()}
+    return {name: results[kms.pid] for name, kms in servers.items()}
 
 
-def limit_rows(rounds: list[Round]) -> list[Row]:
+def limit_rows(rounds: dict[str, list[Round]]) -> list[Row]:
     def ratio(kind: str, field: str) -> float:
-        return median(rounds, lambda m: m[f"{kind} limited"][field] / m[f"{kind} endless"][field])
+        # A median would leave out the rounds with most archives.
+        return statistics.mean(m["limited"][field] / m["endless"][field] for m in rounds[kind])
 
     def total(field: str) -> float:
-        return sum(m[f"{kind} limited"][field] for m in rounds for kind in KINDS)
+        return sum(m["limited"][field] for kind in KINDS for m in rounds[kind])
 
     return [
         *(
@@ -95,7 +96,7 @@ def limit_rows(rounds: list[Round]) -> list[Row]:
 
 
 def tally_rows(rounds: list[Round], commit: float) -> list[Row]:
-    kind = "P-256 endless"
+    kind = "endless"
 
     def cost_us(m: Round) -> float:
         return (m[kind]["tally_seconds"] + commit * m[kind]["commits"]) * 1e6 / m[kind]["records"]
