@@ -32,7 +32,7 @@ extension AuditRecord.Duration {
 
 extension SignResponse {
     package var json: JSONText {
-        var text = JSONText(reserving: 1024)
+        var text = JSONText(reserving: 96 + Base64.length(signature.count))
         if let kid { text.add("kid", kid) }
         text.add("signature", base64: signature)
         return text

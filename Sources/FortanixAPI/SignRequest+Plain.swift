@@ -132,9 +132,7 @@ struct PlainJSON {
 
     /// The bytes that a text of base64 stands for. Base64 has no character that would need an escape.
     mutating func base64() -> Data? {
-        guard let found = quoted(), let base = found.baseAddress else { return nil }
-        let text = Data(bytesNoCopy: UnsafeMutableRawPointer(mutating: base), count: found.count, deallocator: .none)
-        return Data(base64Encoded: text)
+        quoted().flatMap { Base64.read($0) }.map { Data($0) }
     }
 
     /// What is between two quotation marks, whatever it is.

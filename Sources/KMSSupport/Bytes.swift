@@ -1,6 +1,6 @@
 extension [UInt8] {
     /// `withUnsafeBytes` for bodies that throw a typed error.
-    package func withBytes<Result, Failure: Error>(
+    @inlinable package func withBytes<Result, Failure: Error>(
         _ body: (UnsafeRawBufferPointer) throws(Failure) -> Result
     ) throws(Failure) -> Result {
         let result = withUnsafeBytes { bytes -> Swift.Result<Result, Failure> in

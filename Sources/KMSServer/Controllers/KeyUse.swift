@@ -60,7 +60,10 @@ extension KMSCore {
         _ verb: String, _ object: Sobject, _ how: String, _ origin: RequestOrigin, _ principal: Principal
     ) -> AuditEvent {
         metrics.operations.count(verb, how)
-        let message = "\(principal.name) \(verb) \(object.quotedLabel) (\(how))"
+        // An interpolation would allocate several times as it grows.
+        var message = ""
+        message.reserveCapacity(128)
+        for part in [principal.name, " ", verb, " ", object.quotedLabel, " (", how, ")"] { message.append(part) }
         return AuditEvent(.cryptoOperation, message, by: principal, from: origin).about(object)
     }
 }

@@ -10,6 +10,8 @@ final class QuickTurn {
     private static var mostTime: Duration { .milliseconds(1) }
     /// Works that are not short: more are not done on the event loop, nor by one task.
     private static var mostTogether: Int { 4 }
+    /// Between two looks at the clock. So many short works take less than `mostTime`.
+    private static var mostBegun: Int { 8 }
 
     private let loop: any EventLoop
     private let audit: AuditLog
@@ -42,9 +44,14 @@ final class QuickTurn {
         isEndDue = false
         let end = ContinuousClock.now + QuickTurn.mostTime
         var others: [(responder: QuickResponder, work: QuickWork)] = []
-        while let responder = asked.popFirst() {
-            guard let work = responder.begin() else { continue }
-            if work.length == .short { done(work.perform(), for: responder) } else { others.append((responder, work)) }
+        while !asked.isEmpty {
+            for (responder, work) in beginSome() {
+                if work.length == .short {
+                    done(work.perform(), for: responder)
+                } else {
+                    others.append((responder, work))
+                }
+            }
             if .now > end { break }
         }
         if !asked.isEmpty { scheduleEnd() }
@@ -57,6 +64,16 @@ final class QuickTurn {
                 performElsewhere(others[start...].prefix(QuickTurn.mostTogether))
             }
         }
+    }
+
+    /// Reads and checks the next requests before any of them is performed.
+    private func beginSome() -> [(responder: QuickResponder, work: QuickWork)] {
+        var begun: [(responder: QuickResponder, work: QuickWork)] = []
+        begun.reserveCapacity(QuickTurn.mostBegun)
+        while begun.count < QuickTurn.mostBegun, let responder = asked.popFirst() {
+            if let work = responder.begin() { begun.append((responder, work)) }
+        }
+        return begun
     }
 
     /// By one task, because the way there and back costs as much as the rest of a request. The answers have a turn of
@@ -86,8 +103,9 @@ final class QuickTurn {
         guard !events.isEmpty else { return }
         let isRecorded = (try? audit.note(events)) != nil
         let answers = answered
-        events = []
+        events.removeAll(keepingCapacity: true)
         answered = []
+        answered.reserveCapacity(QuickTurn.mostBegun)
         for (responder, json) in answers { responder.finish(isRecorded ? json : nil) }
     }
 }
