@@ -30,6 +30,8 @@ package enum Credential: Sendable {
             guard let bytes = Base64.decode(parts[1]), let colon = bytes.firstIndex(of: UInt8(ascii: ":")) else {
                 throw .wrongCredential
             }
+            // SQLite would find the name before a NUL, while the cache and the count of failures take it for another one.
+            guard !bytes[..<colon].contains(0) else { throw .wrongCredential }
             let name = String(decoding: bytes[..<colon], as: UTF8.self)
             let secret = Secret(bytes[bytes.index(after: colon)...])
             self =
