@@ -278,6 +278,29 @@ def test_archives_that_are_too_old(copy, rest_client):
     assert "the archives are not in" in verify(copy, code=DATA)[0]
 
 
+def test_archives_from_after_the_backup_are_kept_apart(copy, new_kms):
+    """Also when they do not follow the backup's last archive, and when a limit would delete them."""
+    restored = new_kms("restored", initialize=False)
+    shutil.copytree(copy.data, restored.data)
+    for _ in range(3):
+        archive_log(copy)
+    later = archives(copy.data)[3:]
+    assert len(later) == 2
+    for path in later:
+        shutil.copy(path, restored.data / "audit-archive")
+    own = archives(restored.data)[:2]
+    for path in archives(restored.data):
+        os.utime(path, (1, 1))
+    restored.arguments = ["--set", "audit.archive_days=1"]
+    restored.start()
+    wait_until(lambda: not any(path.exists() for path in own), "the deletion")
+    assert restored.stop() == 0
+    archive_log(restored)
+    kept = sorted(restored.data.glob("audit-archive/*.other-*"))
+    assert [path.read_bytes() for path in kept] == [path.read_bytes() for path in later]
+    assert verify(restored)[-1].endswith("all is well")
+
+
 def size(files) -> int:
     """Of files that may be deleted meanwhile."""
     total = 0

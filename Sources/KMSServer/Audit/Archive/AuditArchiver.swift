@@ -40,6 +40,8 @@ struct AuditArchiver {
     func archive(through last: Int64) throws -> Int64 {
         let begin = try database.read { db in try link(in: db).archived }
         guard last > begin.sequence else { return 0 }
+        // Now, while their numbers still tell them from this log's archives.
+        for later in try folder.archives() where later.first > begin.sequence + 1 { try setAside(later.path) }
         let path = folder.path(first: begin.sequence + 1)
         // One that is there was finished before kmsd was killed.
         guard let end = try found(path) ?? write(path, after: begin, through: last) else { return 0 }
@@ -54,17 +56,22 @@ struct AuditArchiver {
         return end.sequence - begin.sequence
     }
 
-    /// The end of an archive that is there and has what the database has. Another one is from the time after the backup from
-    /// which the database was restored, or of another kmsd; it is kept under a name that is no archive's.
+    /// The end of an archive that is there and has what the database has. Another one is set aside.
     private func found(_ path: String) throws -> AuditLink.Mark? {
         guard let end = try ArchiveReader.end(path) else { return nil }
         if try database.read({ db in try AuditStore.mark(through: end.sequence, in: db) }) == end { return end }
+        try setAside(path)
+        return nil
+    }
+
+    /// Keeps an archive under a name that is no archive's. It is from the time after the backup from which the database was
+    /// restored, or of another kmsd.
+    private func setAside(_ path: String) throws {
         guard let (place, descriptor) = TemporaryPath.makeFile(path + ".other-") else {
             throw FileCheck.failure("make", path + ".other", errno)
         }
         close(descriptor)
         guard rename(path, place) == 0 else { throw FileCheck.failure("rename", path, errno) }
-        return nil
     }
 
     private func write(
@@ -136,7 +143,9 @@ struct AuditArchiver {
     /// Deletes the oldest archives, until those that are left have no more than `bytes` and are not older than `time`.
     func deleteArchives(beyond bytes: Int?, before time: Timestamp?) throws {
         guard bytes != nil || time != nil else { return }
-        var archives = try folder.archives()[...]
+        let archived = try database.read { db in try link(in: db).archived.sequence }
+        // Later ones may be all that is left of the time after a backup.
+        var archives = try folder.archives().filter { $0.first <= archived }[...]
         var size = archives.reduce(0) { $0 + $1.bytes }
         while let oldest = archives.popFirst() {
             let isTooOld = time.map { oldest.time < $0 } ?? false
