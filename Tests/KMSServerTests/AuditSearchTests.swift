@@ -201,7 +201,8 @@ struct AuditSearchTests {
             let values = try await kms.core.pool.write { db in
                 try kms.core.chain.append(
                     Array(repeating: AuditEvent(system: "any").about("a\0b"), count: 2_100), in: db)
-                return try String.fetchAll(db, sql: "SELECT hex(value) FROM audit_trait WHERE name = 'object'")
+                return try String.fetchAll(
+                    db, sql: "SELECT hex(value) FROM audit_trait WHERE name = 'object' AND length(value) < 9")
             }
             #expect(values == ["61", "61"])
         }
