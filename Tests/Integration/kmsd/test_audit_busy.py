@@ -7,7 +7,7 @@ from contextlib import closing, suppress
 import pytest
 
 from audit_archives import archives, make_signer, records, sign
-from processes import clean_environment, output_of, run, wait_until
+from processes import wait_until
 
 REMOVABLE = "SELECT ifnull((SELECT archived - removed FROM audit_link), 0)"
 
@@ -38,9 +38,6 @@ class Busy:
                 return
         pytest.fail("no new record took the place of an archived one")
 
-    def verify(self) -> str:
-        return output_of(run(self.kms.program, "verify", "--data", self.kms.data, env=clean_environment(), check=False))
-
     def recorded(self) -> int:
         """Signatures in the archives and in the database, when none waits for its removal."""
         self.kms.settle()
@@ -66,7 +63,7 @@ def test_killed_meanwhile(busy):
     busy.kms.kill9()
     busy.app.close()
     assert busy.kms.sql(REMOVABLE)[0] > 0
-    assert "all is well" in busy.verify()
+    assert "all is well" in busy.kms.verify()
     busy.kms.start()
     busy.connect()
     assert busy.recorded() == busy.signatures
@@ -83,7 +80,7 @@ def test_a_changed_link_removes_no_record_and_stops_no_signature(busy):
         with database:
             database.execute("UPDATE audit_link SET archived = archived - 500")
     assert busy.recorded() == busy.signatures
-    assert "all is well" in busy.verify()
+    assert "all is well" in busy.kms.verify()
 
 
 def test_records_of_a_deleted_archive_do_not_stay(busy):
@@ -98,4 +95,4 @@ def test_records_of_a_deleted_archive_do_not_stay(busy):
             break
     assert not path.exists()
     assert busy.kms.sql("SELECT removed >= deleted FROM audit_link")[0]
-    assert "all is well" in busy.verify()
+    assert "all is well" in busy.kms.verify()
