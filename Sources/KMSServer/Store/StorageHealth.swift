@@ -4,11 +4,14 @@ package import Logging
 
 /// Whether the database can be written and read, for GET /sys/v1/health and the log.
 ///
-/// An outage is logged when it begins and when it is over, and not with each request that it hits.
+/// An outage is logged when it begins and when it is over, and not with each request that it hits. One fault of a disk can
+/// show in several ways by turns, so each further way is logged once in an outage.
 package final class StorageHealth: Sendable {
     private struct Outage: Sendable {
         var answer: KMSError
         var last: ContinuousClock.Instant
+        /// The messages of all its answers.
+        var reasons: Set<String>
     }
 
     /// On a full disk small writes still succeed now and then. An outage is over when none failed for so long.
@@ -83,13 +86,15 @@ package final class StorageHealth: Sendable {
     /// - Parameter detail: for the log.
     package func failed(_ answer: KMSError, _ detail: String) {
         if answer == .diskFull { room.ranOut() }
-        let isNews = outage.withLock { outage in
-            defer { outage = Outage(answer: answer, last: .now) }
-            return outage?.answer.message != answer.message
+        let known = outage.withLock { outage in
+            let known = outage?.reasons ?? []
+            outage = Outage(answer: answer, last: .now, reasons: known.union([answer.message]))
+            return known
         }
-        guard isNews else { return }
+        guard !known.contains(answer.message) else { return }
         var metadata: Logger.Metadata = ["reason": "\(answer.message)", "error": "\(detail)"]
         if answer == .diskFull { metadata["remedy"] = "make room on the disk, or run kmsd archive-log" }
+        guard known.isEmpty else { return logger.warning("storage has another fault, too", metadata: metadata) }
         logger.error(
             "storage fails; what has to be stored or recorded, signatures too, is refused until it works again",
             metadata: metadata)

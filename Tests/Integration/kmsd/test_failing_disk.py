@@ -261,7 +261,8 @@ def test_unreadable_disk(new_kms, tmp_path, rest_client):
     disk.fail("pread", errno.EIO)
     answers = [app.ask("GET", f"{KEYS}/{kid}/export") for _ in range(3) for kid in values]
     refusals = [(answer.status, answer.text) for answer in answers if answer.status != 200]
-    assert len(refusals) > 20 and set(refusals) == {UNREADABLE}
+    # A connection that kmsd opens meanwhile cannot read the file's header, which SQLite calls an I/O error.
+    assert refusals.count(UNREADABLE) > 20 and set(refusals) <= {UNREADABLE, BROKEN}
     assert count_in_log(kms, "storage fails") == 1
     assert kms.log.read_text().count("error kmsd") == 1
     disk.repair()
@@ -270,6 +271,26 @@ def test_unreadable_disk(new_kms, tmp_path, rest_client):
     assert health(app)[0] == 204
     app.close()
     assert kms.verify().endswith("all is well")
+
+
+def test_faults_by_turns_are_one_outage(new_kms, tmp_path, rest_client):
+    """The log names each of them once. The next outage is news again."""
+    kms = new_kms()
+    disk = FaultyDisk(tmp_path, kms.data)
+    kms.environment = disk.environment
+    kms.start()
+    work = Work(kms, rest_client)
+    for outages in (1, 2):
+        for number, expected in [(errno.EIO, BROKEN), (errno.ENOSPC, FULL)] * 5:
+            disk.fail("pwrite", number)
+            answer = work.import_secret(work.app, outages)
+            assert (answer.status, answer.text) == expected
+        disk.repair()
+        wait_until(lambda: health(work.app)[0] == 204, "health")
+        assert count_in_log(kms, "storage fails") == outages
+        assert count_in_log(kms, "storage has another fault") == outages
+        assert count_in_log(kms, "kmsd archive-log") == outages
+        assert count_in_log(kms, "storage works again") == outages
 
 
 def test_disk_that_fails_in_the_middle_of_a_list(new_kms, tmp_path, rest_client):
