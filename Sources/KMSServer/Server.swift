@@ -63,7 +63,7 @@ package struct Server: Sendable {
             try await service.run {
                 let new = onReload()
                 await certificate.reload(new)
-                if let new { housekeeping.retention.withLock { $0 = new.retention } }
+                if let new { housekeeping.reload(new.retention) }
                 guard let new, case let names = settings.needingRestart(for: new), !names.isEmpty else { return }
                 logger.warning("restart kmsd for the new values of \(names.joined(separator: ", "))")
             }

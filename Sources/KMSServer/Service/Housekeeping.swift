@@ -14,13 +14,29 @@ struct Housekeeping: Sendable {
     private static var tallyInterval: Duration { .seconds(86_400) }
 
     let core: KMSCore
-    let retention: Locked<AuditRetention>
+    private let retention: Locked<AuditRetention>
     let logger: Logger
 
     init(core: KMSCore, retention: AuditRetention, logger: Logger) {
         self.core = core
         self.retention = Locked(retention)
         self.logger = logger
+    }
+
+    /// Takes the limits of settings that were read again.
+    func reload(_ new: AuditRetention) {
+        let old = retention.withLock { retention in
+            defer { retention = new }
+            return retention
+        }
+        guard new != old else { return }
+        func shown(_ limit: Int?) -> Logger.MetadataValue { limit.map { "\($0)" } ?? "none" }
+        logger.notice(
+            "the audit log has new limits",
+            metadata: [
+                "keep_days": shown(new.keepDays), "database_megabytes": shown(new.databaseMegabytes),
+                "archive_days": shown(new.archiveDays), "archive_megabytes": shown(new.archiveMegabytes),
+            ])
     }
 
     func run() async {

@@ -267,6 +267,8 @@ def test_archives_that_are_too_old(copy, rest_client):
     configuration.write_text("[audit]\narchive_days = 2\n")
     copy._service.process.send_signal(signal.SIGHUP)
     wait_until(lambda: not first.exists(), "the deletion")
+    (line,) = re.findall(r".*the audit log has new limits.*", copy.log.read_text())
+    assert "archive_days=2" in line and "keep_days=none" in line
     admin = copy.admin_session()
     hits = admin.expect(200, "GET", "/sys/v1/logs").json()["hits"]
     assert any(re.match(r"The archive of the audit records 1 to \d+ was deleted, because of audit.archive_days",
