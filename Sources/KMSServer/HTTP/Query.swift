@@ -64,5 +64,6 @@ private func decode(_ text: Substring) throws(KMSError) -> String {
     guard let bytes = PercentCoding.decode(spaced), let decoded = String(validating: bytes, as: UTF8.self) else {
         throw .badRequest("The query string is not valid percent-encoded UTF-8")
     }
-    return decoded
+    // SQLite would look for the text before a NUL. A refusal will not do: modules ask for any label that a program names.
+    return String(decoded.map { $0 == "\0" ? "\u{FFFD}" : $0 })
 }
