@@ -70,7 +70,9 @@ final class QuickTurn {
     private func beginSome() -> [(responder: QuickResponder, work: QuickWork)] {
         var begun: [(responder: QuickResponder, work: QuickWork)] = []
         begun.reserveCapacity(QuickTurn.mostBegun)
-        while begun.count < QuickTurn.mostBegun, let responder = asked.popFirst() {
+        // Those that take the long way count, too: reading them has cost time.
+        for _ in 0..<QuickTurn.mostBegun {
+            guard let responder = asked.popFirst() else { break }
             if let work = responder.begin() { begun.append((responder, work)) }
         }
         return begun
