@@ -10,24 +10,25 @@ package final class RequestMetrics: Sendable {
     }
 
     package let duration = Histogram(bounds: bounds.map { UInt64($0 * 1e9) })
-    /// Written once, when all routes are known. The lock costs less than `AtomicLazyReference.load`, which is not
+    /// The routes by their patterns, written once. The lock costs less than `AtomicLazyReference.load`, which is not
     /// specialised.
-    private let table = Locked<Table?>(nil)
+    private let known = Locked<[String: Route]>([:])
     private let unknown = Route("none", [])
 
     package init() {}
 
     /// - Parameter routes: path patterns with their methods.
     package func prepare(_ routes: [String: [HTTPRequest.Method]]) {
-        let known = routes.map { Route(RouterPath($0.key).description, $0.value) }
-        table.withLock { $0 = $0 ?? Table(known) }
+        let all = routes.map { Route(RouterPath($0.key).description, $0.value) }
+        let table = Dictionary(all.map { ($0.pattern, $0) }) { first, _ in first }
+        known.withLock { if $0.isEmpty { $0 = table } }
     }
 
     /// - Parameter pattern: of the route that was taken; nil when there was none.
     package func count(
         _ pattern: String?, _ method: HTTPRequest.Method, _ status: Int, since start: ContinuousClock.Instant
     ) {
-        let route = pattern.flatMap { table.withLock { $0 }?.routes[$0] } ?? unknown
+        let route = pattern.flatMap { known.withLock { $0 }[$0] } ?? unknown
         route.count(method, status)
         let (seconds, attoseconds) = (ContinuousClock.now - start).components
         duration.observe(UInt64(max(0, seconds)) &* 1_000_000_000 &+ UInt64(max(0, attoseconds / 1_000_000_000)))
@@ -35,15 +36,9 @@ package final class RequestMetrics: Sendable {
 
     /// What occurred at all.
     package var all: [(route: String, method: String, status: String, count: UInt64)] {
-        let routes = (table.withLock { $0 }?.routes.values.sorted { $0.pattern < $1.pattern } ?? []) + [unknown]
+        let routes = known.withLock { $0 }.values.sorted { $0.pattern < $1.pattern } + [unknown]
         return routes.flatMap(\.all)
     }
-}
-
-private final class Table: Sendable {
-    let routes: [String: Route]
-
-    init(_ routes: [Route]) { self.routes = Dictionary(routes.map { ($0.pattern, $0) }) { first, _ in first } }
 }
 
 private final class Route: Sendable {
