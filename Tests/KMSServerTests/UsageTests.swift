@@ -115,11 +115,12 @@ struct UsageTests {
     func points() async throws {
         try await TestKMS.run { kms in
             let admin = try await kms.administrator()
+            // Ranges name their end: the server's own "now" may be a second later, which makes them longer.
             let now = Timestamp.now.seconds
             for (query, length, count) in [
                 ("", 1, 25), ("num_points=48", 1, 25), ("num_points=5", 6, nil), ("num_points=0", 24, 2),
-                ("range_from=\(now - 7 * 86_400)&num_points=168", 1, 169),
-                ("range_from=\(now - 30 * 86_400)&num_points=48", 24, 31),
+                ("range_from=\(now - 7 * 86_400)&range_to=\(now)&num_points=168", 1, 169),
+                ("range_from=\(now - 30 * 86_400)&range_to=\(now)&num_points=48", 24, 31),
                 ("range_from=\(now - 400 * 86_400)&range_to=\(now - 300 * 86_400)&num_points=1000", 24, 101),
                 ("range_from=0&range_to=0", 24, 1), ("range_from=86400&range_to=172799&num_points=9999", 24, 1),
             ] as [(String, Int64, Int?)] {
