@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from processes import run
+from processes import run, wait_until
 from reader import reader_of_the_pages
 
 PAGE = "The private key of this page is in the KMS."
@@ -15,6 +15,18 @@ PUBLISHED = Path(__file__).with_name("published.conf")
 def reader(binaries, tmp_path_factory):
     with reader_of_the_pages(binaries, tmp_path_factory.mktemp("pages")) as reader:
         yield reader
+
+
+def workers(reader) -> set[bytes]:
+    return set(reader.machine("pgrep", "--full", "^nginx: worker process", check=False).stdout.split())
+
+
+def reload(reader):
+    """Returns when the old workers have ended: one that stops drops an HTTP/2 connection that has no request yet."""
+    old = workers(reader)
+    assert old
+    reader.shell("systemctl reload nginx")
+    wait_until(lambda: not old & workers(reader), "the old workers' end")
 
 
 def test_page(reader):
@@ -45,6 +57,6 @@ def test_published_configuration_word_for_word(reader):
         for _ in range(2):
             ask = f"curl --http2 --tlsv{version} --tls-max {version} --cacert ca.crt https://www.example.com/"
             assert PAGE in reader.shell(ask, "/root/cloudhsm")
-            reader.shell("systemctl reload nginx")
+            reload(reader)
     assert "nginx" in reader.shell("ps -C nginx -o user=")
     reader.shell("test $(kmsctl audit --object site --json | wc -l) -ge 4")
