@@ -11,7 +11,10 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
+# Only `test` asks for two targets at once.
+ifndef SIDE_BY_SIDE
 .NOTPARALLEL:
+endif
 
 PREFIX ?= /usr/local
 SWIFT ?= swift
@@ -67,8 +70,8 @@ IMAGES := pkcs11-conf/container
 AWS := pkcs11-conf/aws
 
 .PHONY: help packages test-packages lint-packages products build lint format man pictures venv unit-tests integration-tests \
-	whole-tests test demo image-files image stacks install clean debian13 unit-asan tsan tsan-build asan asan-build fuzz \
-	fuzz-api fork-soak kill-rounds failover cluster reloads pauses live-log verification-cost soak signature-soak log-limit bench \
+	whole-tests test beside-build demo image-files image stacks install clean debian13 unit-asan tsan tsan-build asan asan-build \
+	fuzz fuzz-api fork-soak kill-rounds failover cluster reloads pauses live-log verification-cost soak signature-soak log-limit bench \
 	bench-packages bench-programs bench-distance growth
 
 help:
@@ -140,7 +143,16 @@ integration-tests whole-tests: test-packages build tsan-build asan-build venv
 	.venv/bin/pytest Tests/Integration --numprocesses=$(TEST_PROCESSES) --dist=loadfile \
 		$(if $(filter whole-tests,$@),--whole)
 
-test: packages lint build unit-tests integration-tests
+# Debian's packages come first, because apt may replace headers that the build reads.
+test: test-packages lint-packages
+	@$(MAKE) --no-print-directory --jobs=2 SIDE_BY_SIDE=1 build beside-build
+	@$(MAKE) --no-print-directory $(addprefix --old-file=,build tsan-build asan-build) unit-tests integration-tests
+
+# The build leaves a core idle for minutes, while it fetches, compiles the largest module and links. These steps take it.
+beside-build:
+	@log=$$(nice $(MAKE) --no-print-directory SIDE_BY_SIDE= lint tsan-build asan-build 2>&1) || \
+		{ echo "$$log" >&2; exit 1; }
+	@echo '== The sources are checked, and the hosts with sanitizers are built'
 
 # The release build, made here, in a Debian 13 with OpenSSL 3.5, libcurl 8.14, NGINX 1.26 and the provider pkcs11.
 debian13: test-packages build venv
