@@ -31,6 +31,10 @@ struct ArchiveLog: ParsableCommand {
         Output.line(
             "free:           \(megabytes(result.free)) on the disk, \(megabytes(result.freeInDatabase)) in the database"
         )
+        guard result.lack > 0 else { return }
+        Output.line(
+            "not enough:     kmsd signs again when \(megabytes(result.lack + 999_999)) more are free; "
+                + "remove other files from the disk, or move the archives to another one")
     }
 
     private func megabytes(_ bytes: Int) -> String { "\(bytes / 1_000_000) MB" }

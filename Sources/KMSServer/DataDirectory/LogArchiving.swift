@@ -24,6 +24,8 @@ package struct LogArchiving: Sendable {
         package var free = 0
         /// Of the database, for records to come.
         package var freeInDatabase = 0
+        /// Bytes that still have to become free before a server signs again.
+        package var lack = 0
     }
 
     package func run(logger: Logger) throws -> Result {
@@ -36,7 +38,10 @@ package struct LogArchiving: Sendable {
         let keys = try pool.read { db in try StoreKeys.open(try DataStore.engine(directory, found, in: db), in: db) }
         let folder = ArchiveFolder(of: directory)
         do {
-            return try run(AuditArchiver(database: pool, chain: keys.chain, folder: folder))
+            var result = try run(AuditArchiver(database: pool, chain: keys.chain, folder: folder))
+            result.lack = DiskRoom(directory: directory.path, logger: logger)
+                .lack(free: result.free, freeInDatabase: result.freeInDatabase)
+            return result
         } catch let error as DatabaseError {
             throw StartError(cannotWrite: "the database", error, at: directory.databaseFile)
         }

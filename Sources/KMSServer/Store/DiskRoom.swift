@@ -76,11 +76,16 @@ package final class DiskRoom: Sendable {
             if hasRoom, keep() {
                 isShortNow.store(false, ordering: .relaxed)
             } else {
-                let room = space.free + min(freeInDatabase, 1 << 60)
-                isShortNow.store(room < DiskRoom.reserveBytes + DiskRoom.margin, ordering: .relaxed)
+                isShortNow.store(lack(free: space.free, freeInDatabase: freeInDatabase) > 0, ordering: .relaxed)
             }
         }
         return true
+    }
+
+    /// The bytes that have to become free before apps are served again.
+    func lack(free: Int, freeInDatabase: Int) -> Int {
+        guard isReserveGiven else { return 0 }
+        return max(0, DiskRoom.reserveBytes + DiskRoom.margin - free - min(freeInDatabase, 1 << 60))
     }
 
     private func give() {

@@ -1,6 +1,8 @@
 """The KMS's disk fills up under TLS handshakes: it is announced, and one command makes room while kmsd runs."""
 
 import json
+import os
+import re
 import sqlite3
 import urllib.error
 import urllib.request
@@ -65,6 +67,21 @@ def recorded_signatures(kms) -> int:
     with closing(sqlite3.connect(f"file:{kms.data / 'kmsd.sqlite'}?mode=ro", uri=True)) as database:
         (count,) = database.execute("SELECT count(*) FROM audit WHERE record LIKE '% signed with %'").fetchone()
     return count + sum(" signed with " in record["message"] for path in archives(kms.data) for record in records(path))
+
+
+def test_archiving_says_when_it_is_not_enough(disk, kms):
+    """Another program has filled the disk, and the log is short."""
+    kms.start()
+    wait_until(lambda: (kms.data / "reserve").exists(), "the reserve")
+    assert "not enough" not in archive_log(kms)
+    disk.fill()
+    wait_until(lambda: ready(kms)[0] == 503, "the outage")
+    (lack,) = re.findall(r"^not enough: +kmsd signs again when (\d+) MB more are free", archive_log(kms), re.MULTILINE)
+    assert 4 <= int(lack) <= 6 and ready(kms)[0] == 503
+    filler = disk.directory / "filler"
+    # One more for what kmsd writes meanwhile.
+    os.truncate(filler, filler.stat().st_size - (int(lack) + 1) * 1_000_000)
+    wait_until(lambda: ready(kms)[0] == 204, "readiness")
 
 
 @pytest.mark.parametrize("can_shrink", [True, False], ids=["new database", "database of an older kmsd"])
