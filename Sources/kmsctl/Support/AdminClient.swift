@@ -175,6 +175,9 @@ final class AdminClient {
         case (404, .nobody): return CommandFailure(.unreachable, message, remedy: Remedy.notAnAPI(target.endpoint))
         case (404, _): return CommandFailure(.notFound, message)
         case (429, _), (502...504, _): return CommandFailure(.unreachable, message, remedy: "Try again later.")
+        case (507, _):
+            return CommandFailure(
+                .unreachable, message, remedy: "Make room on the KMS's disk. With kmsd, run `kmsd archive-log` there.")
         case (500..., _):
             return CommandFailure(.unreachable, message, remedy: "The KMS is out of order: see its own log.")
         default: return CommandFailure(.refused, message)

@@ -111,6 +111,7 @@ def test_full_disk_under_handshakes(binaries, authority, disk, kms, tmp_path, ca
             wait_until(lambda: "or run kmsd archive-log" in kms.log.read_text(), "the remedy in the log")
             kms.run_kmsctl("login", "--user", kms.admin, "--password-file", kms.password_file)
             assert "logged in" in kms.run_kmsctl("audit", "--limit", "5").stdout.decode()
+            assert "`kmsd archive-log`" in output_of(kms.run_kmsctl("group", "create", "new", check=False))
 
             print(archive_log(kms))
             wait_until(lambda: ready(kms)[0] == 204, f"readiness\n{kms.log.read_text()[-2000:]}")
