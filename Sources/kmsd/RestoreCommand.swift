@@ -32,6 +32,9 @@ struct RestoreCommand: ParsableCommand {
         Output.line("backup of:      \(result.time)")
         Output.line("master key:     \(result.masterKeyFile ?? "the one in KMSD_MASTER_KEY, which is stored nowhere")")
         Output.line("CA certificate: \(directory.authorityFile) (clients trust this one)")
+        if let archives = result.archives {
+            Output.line("not restored:   archives of the audit log; copy them to \(archives)")
+        }
         Output.line(result.verification.summary)
     }
 }

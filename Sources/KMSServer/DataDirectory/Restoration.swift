@@ -28,6 +28,8 @@ package struct Restoration: Sendable {
         package var verification: Verification.Result
         /// nil when the key is in a variable.
         package var masterKeyFile: String?
+        /// The folder into which the archives of the audit log belong, if the log has any: they are not in a backup.
+        package var archives: String?
     }
 
     /// - Parameters:
@@ -170,13 +172,15 @@ package struct Restoration: Sendable {
             let identity = try ServerIdentity(opening: authority, .authority, by: store.keys.engine)
             try temporary.write(Secret(try identity.certificate.pem()), to: temporary.authorityFile, mode: 0o644)
         }
+        let link = try store.pool.read { db in try AuditStore.link(in: db) } ?? AuditLink()
         try store.pool.writeWithoutTransaction { db in _ = try db.checkpoint(.truncate) }
         try store.pool.close()
         try FileCheck.sync(file: temporary.databaseFile)
         try FileCheck.sync(directory: temporary.path)
         return Result(
             time: manifest.time, verification: verification,
-            masterKeyFile: isFile ? temporary.masterKeyFile : nil)
+            masterKeyFile: isFile ? temporary.masterKeyFile : nil,
+            archives: link.archived.sequence > link.deleted.sequence ? ArchiveFolder(of: directory).path : nil)
     }
 
     private func copyDatabase(to temporary: DataDirectory, _ progress: @escaping (String) -> Void) throws {

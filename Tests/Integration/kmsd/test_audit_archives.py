@@ -280,6 +280,17 @@ def test_archives_that_are_too_old(copy, rest_client):
     assert "the archives are not in" in verify(copy, code=DATA)[0]
 
 
+@pytest.mark.parametrize("has_archives", [True, False])
+def test_restore_says_where_the_archives_belong(copy, new_kms, tmp_path, has_archives):
+    kms = copy if has_archives else new_kms("plain")
+    backup, restored = tmp_path / "backup", tmp_path / "restored"
+    run(kms.program, "backup", "--data", kms.data, backup)
+    key = ("--master-key-file", kms.data / "master.key")
+    lines = output_of(run(kms.program, "restore", "--data", restored, *key, backup)).splitlines()
+    reminder = f"not restored:   archives of the audit log; copy them to {restored}/audit-archive"
+    assert (reminder in lines) == has_archives and lines[-1].endswith("all is well")
+
+
 def test_archives_from_after_the_backup_are_kept_apart(copy, new_kms):
     """Also when they do not follow the backup's last archive, and when a limit would delete them."""
     restored = new_kms("restored", initialize=False)
