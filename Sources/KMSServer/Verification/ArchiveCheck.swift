@@ -40,7 +40,8 @@ struct ArchiveCheck {
         if search.allowsMissing {
             findings.note("\(records), and were not verified")
         } else {
-            findings.add("\(records); name the folder where they are with --archives")
+            findings.add(
+                "\(records), or not whole; take them from a copy, or name the folder where they are with --archives")
         }
     }
 
