@@ -94,7 +94,9 @@ struct Serve: AsyncParsableCommand {
                 level.value = settings.logLevel
                 return settings
             } catch {
-                logger.error("the log level stays as it is, and so do all settings", metadata: ["reason": "\(error)"])
+                logger.error(
+                    "cannot read the settings; the log level stays as it is, and so do all others",
+                    metadata: ["reason": "\(error)"])
                 return nil
             }
         }
