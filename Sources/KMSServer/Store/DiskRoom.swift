@@ -69,7 +69,10 @@ package final class DiskRoom: Sendable {
         let hasRoom = space.free >= DiskRoom.reserveBytes + DiskRoom.margin
         switch reserve {
         case .none:
-            if hasRoom { _ = keep() }
+            guard hasRoom else { break }
+            _ = keep()
+            // An operator may have deleted the file while the disk was full.
+            isShortNow.store(false, ordering: .relaxed)
         case .kept:
             if space.free < DiskRoom.least { give() }
         case .given:

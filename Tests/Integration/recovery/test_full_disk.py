@@ -84,6 +84,18 @@ def test_archiving_says_when_it_is_not_enough(disk, kms):
     wait_until(lambda: ready(kms)[0] == 204, "readiness")
 
 
+def test_the_reserve_is_deleted_to_make_room(disk, kms):
+    kms.start()
+    reserve = kms.data / "reserve"
+    wait_until(reserve.exists, "the reserve")
+    disk.fill()
+    wait_until(lambda: ready(kms)[0] == 503, "the outage")
+    reserve.unlink()
+    disk.free()
+    wait_until(lambda: ready(kms)[0] == 204, "readiness")
+    assert reserve.stat().st_size > 0
+
+
 @pytest.mark.parametrize("can_shrink", [True, False], ids=["new database", "database of an older kmsd"])
 def test_full_disk_under_handshakes(binaries, authority, disk, kms, tmp_path, can_shrink):
     if not can_shrink:
