@@ -30,6 +30,8 @@ package final class Login: Sendable {
         var isConfiguredAccepted: Bool { accepted.map { $0.pinHash == nil } ?? false }
         /// Credentials that the KMS refused since it last accepted one.
         var refusals = 0
+        /// How many logouts have ended. One that ends during a login may have taken that login's credential.
+        var logouts: UInt64 = 0
     }
 
     /// What the KMS has accepted.
@@ -71,14 +73,18 @@ package final class Login: Sendable {
         let bytes = try pin.bytes()
         // There is no security officer on this side of a KMS.
         guard userType == CKU_USER else { throw CKError(CKR_USER_TYPE_INVALID) }
-        guard !isLoggedIn else { throw CKError(CKR_USER_ALREADY_LOGGED_IN) }
-        let isFresh =
-            if bytes.isEmpty { try loginAsConfigured(hasPIN: bytes.baseAddress != nil, deadline: deadline) } else {
-                try login(pin: bytes, deadline: deadline)
+        while !isLoggedIn {
+            let before = logouts
+            let isFresh =
+                if bytes.isEmpty { try loginAsConfigured(hasPIN: bytes.baseAddress != nil, deadline: deadline) } else {
+                    try login(pin: bytes, deadline: deadline)
+                }
+            let isFirst = state.withLock { state in
+                state.logouts == before && !loggedIn.exchange(true, ordering: .acquiringAndReleasing)
             }
-        let wasLoggedIn = state.withLock { _ in loggedIn.exchange(true, ordering: .acquiringAndReleasing) }
-        guard !wasLoggedIn else { throw CKError(CKR_USER_ALREADY_LOGGED_IN) }
-        return isFresh
+            if isFirst { return isFresh }
+        }
+        throw CKError(CKR_USER_ALREADY_LOGGED_IN)
     }
 
     /// The PIN once more, of the user who is logged in. Needs no network.
@@ -102,13 +108,16 @@ package final class Login: Sendable {
 
     /// - Throws: CKR_USER_NOT_LOGGED_IN.
     package func logout(deadline: Deadline) throws(CKError) {
+        // First: once the user counts as logged out, another thread can log in, and its credential must stay.
+        if isLoggedIn {
+            credential.forget()
+            if canAskKMS { backend.signOut(deadline: deadline) }
+        }
         let wasLoggedIn = state.withLock { state in
-            state = State()
+            state = State(logouts: state.logouts &+ 1)
             return loggedIn.exchange(false, ordering: .acquiringAndReleasing)
         }
         guard wasLoggedIn else { throw CKError(CKR_USER_NOT_LOGGED_IN) }
-        credential.forget()
-        if canAskKMS { backend.signOut(deadline: deadline) }
     }
 
     /// Lets the KMS know that its session is over.
@@ -147,12 +156,15 @@ package final class Login: Sendable {
 
     // MARK: -
 
+    private var logouts: UInt64 { state.withLock { $0.logouts } }
+
     private func loginAsConfigured(hasPIN: Bool, deadline: Deadline) throws(CKError) -> Bool {
         guard let configured else { throw CKError(hasPIN ? CKR_PIN_INCORRECT : CKR_ARGUMENTS_BAD) }
         guard !state.withLock({ $0.isConfiguredAccepted }) else { return credential.follow(deadline) }
         let current = configuredReference.flatMap { try? RenewedCredential.resolve($0) } ?? configured
+        let before = logouts
         try authenticate(current, from: configuredReference, deadline: deadline)
-        try remember(pin: nil)
+        try remember(pin: nil, unlessLoggedOutSince: before)
         return true
     }
 
@@ -171,15 +183,16 @@ package final class Login: Sendable {
             Log.error("C_Login: \(error.description)")
             throw CKError(CKR_PIN_INCORRECT)
         }
+        let before = logouts
         try authenticate(named, from: CredentialSource.isReference(pin.text) ? pin : nil, deadline: deadline)
-        try remember(pin: pin)
+        try remember(pin: pin, unlessLoggedOutSince: before)
         return true
     }
 
-    private func remember(pin: Secret?) throws(CKError) {
+    private func remember(pin: Secret?, unlessLoggedOutSince before: UInt64) throws(CKError) {
         let salt = try randomSalt()
         let pinHash: Secret? = if let pin { try hash(pin, salt) } else { nil }
-        state.withLock { $0.accepted = Accepted(salt: salt, pinHash: pinHash) }
+        state.withLock { if $0.logouts == before { $0.accepted = Accepted(salt: salt, pinHash: pinHash) } }
     }
 
     private func authenticate(_ new: Secret, from reference: Secret?, deadline: Deadline) throws(CKError) {
