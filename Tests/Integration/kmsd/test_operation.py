@@ -12,8 +12,9 @@ import urllib.request
 from contextlib import ExitStack, suppress
 
 import pytest
+import wire
 from certificates import make_rsa_key, public_half
-from processes import free_port, is_listening, wait_until
+from processes import PATIENCE, free_port, is_listening, wait_until
 from prometheus_client.parser import text_string_to_metric_families
 
 READY = "/sys/v1/health/ready"
@@ -124,31 +125,32 @@ def test_size_limits(start, rest_client):
 def test_request_limit(start, rest_client):
     """One more than the limit is refused at once, with the time to wait; the others are answered."""
     kms = start(limits_requests=1)
-    app = f"Basic {kms.make_app('app')}"
-    slow = rest_client(kms, app)
-    done = []
-    worker = threading.Thread(
-        target=lambda: done.append(
-            slow.ask("POST", KEYS, {"name": "slow", "obj_type": "RSA", "key_size": 4096, "transient": True}).status
-        )
-    )
-    other = rest_client(kms, app)
-    other.expect(200, "GET", "/sys/v1/version")
-    for number in range(20):
-        worker.start()
-        answers = []
-        while worker.is_alive():
-            answers.append(other.ask("GET", "/sys/v1/version"))
-        worker.join()
-        refused = [answer for answer in answers if answer.status == 503]
-        if refused:
-            break
-        worker = threading.Thread(target=worker._target)
-    assert refused and refused[0].headers["Retry-After"] == "1" and "1 requests already" in refused[0].text
-    assert set(done) <= {201, 503} and 201 in done
-    assert value(kms, "kmsd_requests_refused_total") >= len(refused)
-    slow.close()
-    other.close()
+    body = json.dumps({"name": "held", "obj_type": "AES", "key_size": 256}).encode()
+    request = wire.request("POST", KEYS, f"Basic {kms.make_app('app')}", body, "Connection: close")
+    with ExitStack() as stack:
+        # Both lack their last byte, so the one that comes first keeps the only place.
+        answers = {connect(kms, stack): b"" for _ in range(2)}
+        for connection in answers:
+            connection.sendall(request[:-1])
+            connection.setblocking(False)
+
+        def answered():
+            for connection in answers:
+                with suppress(ssl.SSLWantReadError):
+                    answers[connection] += connection.recv(4096)
+            return any(b"try again soon" in answer for answer in answers.values())
+
+        wait_until(answered, "a refusal")
+        held, refused = sorted(answers, key=answers.get)
+        assert answers[held] == b"" and wire.statuses(answers[refused]) == [503]
+        assert b"\r\nretry-after: 1\r\n" in answers[refused].lower() and b"1 requests already" in answers[refused]
+        assert value(kms, "kmsd_requests_refused_total") == 1
+        held.settimeout(PATIENCE)
+        held.sendall(request[-1:])
+        assert wire.statuses(wire.read_all(held)) == [201]
+    rest = rest_client(kms)
+    rest.expect(200, "GET", "/sys/v1/version")
+    rest.close()
 
 
 def test_connection_limits(start, rest_client):
