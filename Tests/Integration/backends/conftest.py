@@ -12,24 +12,17 @@ searches()                     how many requests to list or read keys
 cannot                         mechanism -> why the KMS has it not; all others of `fortanix` are there
 """
 
-import importlib
 import sys
 from pathlib import Path
 
 import pytest
 
-from kms import toml
 from module_host import ModuleHost
 from pkcs11_tool import PKCS11Tool
-from processes import clean_environment
 
-FOLDER = Path(__file__).parent
-sys.path.insert(0, str(FOLDER))
-NAMES = sorted(file.stem.removeprefix("backend_") for file in FOLDER.glob("backend_*.py"))
+sys.path.insert(0, str(Path(__file__).parent))
 
-
-def make_backend(name: str, binaries, directory: Path):
-    return importlib.import_module(f"backend_{name}").Backend(binaries, directory)
+from any_backend import NAMES, environment, make_backend
 
 
 @pytest.fixture(scope="module", params=NAMES)
@@ -50,13 +43,6 @@ def public_keys(backend) -> dict[str, Path]:
 def env(backend, public_keys, tmp_path) -> dict[str, str]:
     """The environment of a program that loads the module."""
     return environment(backend, tmp_path)
-
-
-def environment(backend, directory: Path, **settings) -> dict[str, str]:
-    configuration = directory / "kms-pkcs11.conf"
-    configuration.write_text(toml({"label": "Backend"} | backend.settings | settings))
-    configuration.chmod(0o600)
-    return clean_environment(KMS_PKCS11_CONF=str(configuration), **backend.environment)
 
 
 @pytest.fixture

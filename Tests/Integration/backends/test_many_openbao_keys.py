@@ -4,8 +4,8 @@ import os
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+from any_backend import environment
 from backend_openbao import Backend
-from conftest import environment
 
 from certificates import Authority
 from nginx import Nginx

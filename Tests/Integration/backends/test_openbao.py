@@ -4,8 +4,8 @@ import base64
 import hashlib
 
 import pytest
+from any_backend import environment
 from backend_openbao import public_key_file
-from conftest import environment
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
 
 import cryptoki as ck

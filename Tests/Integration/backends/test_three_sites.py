@@ -3,7 +3,7 @@
 from pathlib import Path
 
 import pytest
-from conftest import NAMES, make_backend
+from any_backend import NAMES, make_backend
 
 from kms import toml
 from nginx import Nginx

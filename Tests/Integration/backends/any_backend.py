@@ -1,0 +1,20 @@
+"""What tests need to work with any kind of KMS. Each kind is a file `backend_NAME.py`, as conftest.py describes."""
+
+import importlib
+from pathlib import Path
+
+from kms import toml
+from processes import clean_environment
+
+NAMES = sorted(file.stem.removeprefix("backend_") for file in Path(__file__).parent.glob("backend_*.py"))
+
+
+def make_backend(name: str, binaries, directory: Path):
+    return importlib.import_module(f"backend_{name}").Backend(binaries, directory)
+
+
+def environment(backend, directory: Path, **settings) -> dict[str, str]:
+    configuration = directory / "kms-pkcs11.conf"
+    configuration.write_text(toml({"label": "Backend"} | backend.settings | settings))
+    configuration.chmod(0o600)
+    return clean_environment(KMS_PKCS11_CONF=str(configuration), **backend.environment)
