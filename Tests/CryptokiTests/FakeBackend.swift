@@ -7,7 +7,11 @@ import KMSSupport
 /// as a KMS does, counts what it is asked, and fails when told to.
 final class FakeBackend: Backend {
     enum Call: Hashable, Sendable {
-        case authenticate, list, health
+        case list, health
+        /// The backend has taken a credential, and its caller does not know it yet.
+        case authenticated
+        /// The backend is about to drop its credential.
+        case signOut
         /// The answer of a listing is made and not yet on its way.
         case listed
         case describe, generate, importKey, update, copy, delete, deletePrivateHalf, export
@@ -28,6 +32,8 @@ final class FakeBackend: Backend {
         /// Bytes in each part of a stream.
         var pieces: [Int] = []
         var acceptedCredential = "right"
+        /// From a login until `signOut`.
+        var holdsCredential = false
         /// Of every call that needs the credential.
         var failure: BackendError?
         /// Of single calls.
@@ -90,10 +96,19 @@ final class FakeBackend: Backend {
                 throw BackendError(.unauthenticated, "wrong credential")
             }
             state.isExpired = false
+            state.holdsCredential = true
+        }
+        state.withLock { $0.meanwhile }?(.authenticated)
+    }
+
+    func signOut(deadline: Deadline) {
+        state.withLock { $0.meanwhile }?(.signOut)
+        state.withLock {
+            $0.signOuts += 1
+            $0.holdsCredential = false
         }
     }
 
-    func signOut(deadline: Deadline) { state.withLock { $0.signOuts += 1 } }
     func endSession(deadline: Deadline) { state.withLock { $0.sessionEnds += 1 } }
 
     func health(deadline: Deadline) throws(BackendError) { try enter(.health) }
