@@ -162,9 +162,7 @@ package final class Login: Sendable {
         guard let configured else { throw CKError(hasPIN ? CKR_PIN_INCORRECT : CKR_ARGUMENTS_BAD) }
         guard !state.withLock({ $0.isConfiguredAccepted }) else { return credential.follow(deadline) }
         let current = configuredReference.flatMap { try? RenewedCredential.resolve($0) } ?? configured
-        let before = logouts
-        try authenticate(current, from: configuredReference, deadline: deadline)
-        try remember(pin: nil, unlessLoggedOutSince: before)
+        try accept(current, from: configuredReference, pin: nil, deadline: deadline)
         return true
     }
 
@@ -183,13 +181,16 @@ package final class Login: Sendable {
             Log.error("C_Login: \(error.description)")
             throw CKError(CKR_PIN_INCORRECT)
         }
-        let before = logouts
-        try authenticate(named, from: CredentialSource.isReference(pin.text) ? pin : nil, deadline: deadline)
-        try remember(pin: pin, unlessLoggedOutSince: before)
+        try accept(named, from: CredentialSource.isReference(pin.text) ? pin : nil, pin: pin, deadline: deadline)
         return true
     }
 
-    private func remember(pin: Secret?, unlessLoggedOutSince before: UInt64) throws(CKError) {
+    /// Logs in at the KMS, and remembers that, unless a logout has ended meanwhile.
+    ///
+    /// - Parameter pin: as the host gave it; nil: `new` is the slot's own credential.
+    private func accept(_ new: Secret, from reference: Secret?, pin: Secret?, deadline: Deadline) throws(CKError) {
+        let before = logouts
+        try authenticate(new, from: reference, deadline: deadline)
         let salt = try randomSalt()
         let pinHash: Secret? = if let pin { try hash(pin, salt) } else { nil }
         state.withLock { if $0.logouts == before { $0.accepted = Accepted(salt: salt, pinHash: pinHash) } }
