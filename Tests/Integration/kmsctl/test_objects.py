@@ -1,6 +1,7 @@
 """Groups, apps, keys and certificates: text for people, JSON for programs."""
 
 import base64
+import json
 import os
 import re
 import stat
@@ -169,15 +170,21 @@ def test_names_that_need_quoting(admin, kms, name):
     admin.done("key", "delete", strange, "--yes")
 
 
-def test_group_may_be_left_out_when_there_is_one(admin, kms, name):
-    groups = admin.done("group", "list", "--json").json
-    outcome = admin("key", "generate", name, "--type", "ec", "--json")
-    if len(groups) == 1:
-        assert outcome.json["group_id"] == groups[0]["group_id"]
-    else:
-        assert outcome.code == 2 and "--group" in outcome.error["remedy"]
-    as_app = admin.done("key", "generate", name + "-app", "--type", "ec", "--json", FORTANIX_API_KEY=kms.api_key)
-    assert as_app.json["name"] == name + "-app"
+def test_group_may_be_left_out_when_there_is_one(populated_kms, tmp_path):
+    """In a KMS of its own, because other tests leave groups behind."""
+    kms = populated_kms.copy(tmp_path / "kms")
+    kms.start()
+    try:
+        assert kms.json("key", "generate", "first", "--type", "ec")["group_id"] == kms.group_id
+        kms.run_kmsctl("group", "create", "second")
+        generate = ("key", "generate", "second", "--type", "ec", "--json")
+        refused = kms.run_kmsctl(*generate, check=False)
+        assert refused.returncode == 2 and "--group" in json.loads(refused.stderr)["error"]["remedy"]
+        # An app has a default group.
+        as_app = kms.run_kmsctl(*generate, FORTANIX_API_KEY=kms.api_key)
+        assert json.loads(as_app.stdout)["group_id"] == kms.group_id
+    finally:
+        kms.stop()
 
 
 def test_key_file_that_names_a_key(admin, kms, name, tmp_path):
