@@ -90,7 +90,9 @@ def test_slow_handshakes_and_heads(start):
         # A byte now and then does not help: the time counts from the beginning.
         for _ in range(4):
             time.sleep(0.4)
-            slow_head.sendall(b"X: y\r\n")
+            # On a busy machine its time is over before the last of them.
+            with suppress(OSError):
+                slow_head.sendall(b"X: y\r\n")
         assert is_closed(silent) and is_closed(half)
         assert value(kms, "kmsd_handshake_timeouts_total") == 2
         assert time.monotonic() - begin < 10
@@ -255,15 +257,18 @@ def test_stop_finishes_requests(start, rest_client):
     kms = start(limits_stop_seconds=60)
     app = f"Basic {kms.make_app('app')}"
     answers = []
+    # Connected before, so that only the slow requests are counted below.
+    clients = [rest_client(kms, app) for _ in range(4)]
+    for rest in clients:
+        rest.expect(200, "GET", "/sys/v1/version")
 
     def make(number):
-        rest = rest_client(kms, app)
+        key = {"name": f"slow{number}", "obj_type": "RSA", "key_size": 4096}
         # Whose request comes after the signal finds the connection closed.
         with suppress(OSError):
-            rest.expect(200, "GET", "/sys/v1/version")
-            answers.append(rest.ask("POST", KEYS, {"name": f"slow{number}", "obj_type": "RSA", "key_size": 4096}))
+            answers.append(clients[number].ask("POST", KEYS, key))
 
-    workers = [threading.Thread(target=make, args=(number,)) for number in range(4)]
+    workers = [threading.Thread(target=make, args=(number,)) for number in range(len(clients))]
     for worker in workers:
         worker.start()
     # The metrics listener, which is the last to stop, is asked itself: its own request counts.
