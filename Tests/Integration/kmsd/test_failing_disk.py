@@ -9,7 +9,7 @@ from contextlib import closing
 
 import pytest
 from processes import PATIENCE, output_of, run, wait_until
-from small_disk import FaultyDisk, small_disk  # noqa: F401 (a fixture)
+from small_disk import FaultyDisk, small_disk, wait_for_reserve  # noqa: F401 (a fixture)
 from steady_work import KEYS, Work
 
 FULL = (507, "The disk that holds the data directory is full; nothing was stored")
@@ -109,7 +109,7 @@ def test_start_on_a_full_disk(new_kms, small_disk, tmp_path, rest_client):  # no
     """Some room was kept for this: people can log in, and health says what is wrong."""
     kms = on_disk(new_kms, small_disk, tmp_path)
     kms.start()
-    wait_until(lambda: (kms.data / "reserve").exists(), "the reserve")
+    wait_for_reserve(kms.data)
     app = rest_client(kms, f"Basic {kms.make_app('app')}")
     assert kms.stop() == 0
     small_disk.fill()

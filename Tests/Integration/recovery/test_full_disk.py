@@ -13,7 +13,7 @@ import pytest
 from audit_archives import archive_log, archives, records, sign
 from kms import KMS, P256_KEY
 from processes import free_port, output_of, run, wait_until, wait_until_settled
-from small_disk import SmallDisk
+from small_disk import SmallDisk, wait_for_reserve
 from tls_client import Traffic, both_versions
 from web_server import ec_by_label, recipe, rsa_by_label
 
@@ -72,7 +72,7 @@ def recorded_signatures(kms) -> int:
 def test_archiving_says_when_it_is_not_enough(disk, kms):
     """Another program has filled the disk, and the log is short."""
     kms.start()
-    wait_until(lambda: (kms.data / "reserve").exists(), "the reserve")
+    wait_for_reserve(kms.data)
     assert "not enough" not in archive_log(kms)
     disk.fill()
     wait_until(lambda: ready(kms)[0] == 503, "the outage")
@@ -87,7 +87,7 @@ def test_archiving_says_when_it_is_not_enough(disk, kms):
 def test_the_reserve_is_deleted_to_make_room(disk, kms):
     kms.start()
     reserve = kms.data / "reserve"
-    wait_until(reserve.exists, "the reserve")
+    wait_for_reserve(kms.data)
     disk.fill()
     wait_until(lambda: ready(kms)[0] == 503, "the outage")
     reserve.unlink()

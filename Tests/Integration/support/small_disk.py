@@ -6,9 +6,15 @@ import shlex
 from pathlib import Path
 
 import pytest
-from processes import run
+from processes import run, wait_until
 
 FAULTY_DISK = Path(__file__).resolve().with_name("faulty_disk.c")
+
+
+def wait_for_reserve(data: Path):
+    """Until kmsd has the room that it keeps for a full disk. Its file is there before that, and empty."""
+    reserve = data / "reserve"
+    wait_until(lambda: reserve.exists() and reserve.stat().st_size > 0, "the reserve")
 
 
 class SmallDisk:
