@@ -2,8 +2,15 @@
 
 import pytest
 
+from processes import wait_until
+
 pytestmark = pytest.mark.provider
 PAGE = "The private key of this page is in the KMS."
+
+
+def haproxy_workers(reader) -> set[bytes]:
+    master = reader.machine("systemctl", "show", "--property=MainPID", "--value", "haproxy").stdout.decode().strip()
+    return set(reader.machine("pgrep", "--parent", master, check=False).stdout.split())
 
 
 def test_provider(reader):
@@ -14,5 +21,9 @@ def test_provider(reader):
     text = reader.follow("provider")
     assert "the provider pkcs11 loads /usr/lib/kms-pkcs11/kms_pkcs11.so" in text
     assert PAGE in text
+    old = haproxy_workers(reader)
+    assert old
     reader.shell("systemctl reload haproxy")
+    # Only a new worker shows that the reload has found the key.
+    wait_until(lambda: not old & haproxy_workers(reader), "the old workers' end")
     assert PAGE in reader.shell("curl --cacert ca.crt https://www.example.com/", "/root/provider")
