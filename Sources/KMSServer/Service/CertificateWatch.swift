@@ -46,7 +46,7 @@ package final class CertificateWatch: Sendable {
         let settings = new ?? state.withLock { $0.settings }
         do {
             try take(try await CertificateWatch.find(settings, core, logger), settings)
-            logger.notice("reloaded the TLS certificate\(new == nil ? " that the settings before name" : "")")
+            logger.notice("reloaded the TLS certificate\(new == nil ? " with the earlier settings" : "")")
         } catch {
             logger.error("the TLS certificate stays as it is", metadata: ["reason": "\(error)"])
         }

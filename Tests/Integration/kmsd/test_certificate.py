@@ -127,7 +127,7 @@ def test_a_given_certificate_comes_and_goes_with_a_signal(configured, authority,
     hang_up(kms, "reloaded the TLS certificate")
     assert certificate(kms)["serialNumber"] == own
     kms.configuration.write_text('[tls]\nnames = ["no name"]\n')
-    hang_up(kms, "reloaded the TLS certificate that the settings before name")
+    hang_up(kms, "reloaded the TLS certificate with the earlier settings")
     assert certificate(kms)["serialNumber"] == own
     assert kms.log.read_text().count("restart kmsd") == 1
 
