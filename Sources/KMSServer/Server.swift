@@ -38,6 +38,7 @@ package struct Server: Sendable {
         let core = try await KMSCore.open(
             directory, masterKey: masterKey, flushAudit: settings.flushAudit, limits: limits, logger: logger)
         await core.lookAtDisk()
+        await AuthorityFile.writeIfMissing(in: directory, core: core, logger: logger)
         Request.limitBodies(to: limits.bodyBytes)
         let housekeeping = Housekeeping(core: core, retention: settings.retention, logger: logger)
         let certificate = try await CertificateWatch(settings, core: core, logger: logger)

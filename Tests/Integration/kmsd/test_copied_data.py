@@ -32,13 +32,38 @@ def test_the_database_alone_has_everything_after_a_stop(new_kms, rest_client):
     import_secrets(kms, rest_client, authorization, 50)
     assert kms.stop() == 0
     other.data.mkdir(mode=0o700)
-    for name in ("kmsd.sqlite", "master.key", "ca.pem"):
+    for name in ("kmsd.sqlite", "master.key"):
         shutil.copy2(kms.data / name, other.data / name)
     assert kmsd(other, "verify") == kmsd(kms, "verify")
     other.start()
+    assert other.ca_file.read_bytes() == kms.ca_file.read_bytes()
+    assert other.ca_file.stat().st_mode == kms.ca_file.stat().st_mode
     rest = rest_client(other, authorization)
     assert len(rest.expect(200, "GET", KEYS).json()) == 50
     rest.close()
+
+
+def test_only_a_missing_ca_certificate_is_written(new_kms):
+    kms = new_kms()
+    certificate, unfinished = kms.ca_file.read_bytes(), kms.data / "ca.pem.new"
+
+    def serve():
+        kms.start()
+        assert kms.stop() == 0
+
+    kms.ca_file.write_bytes(b"# The operator's note\n" + certificate)
+    serve()
+    assert kms.ca_file.read_bytes().startswith(b"# The operator's note")
+    # What cannot be written does not keep kmsd from serving.
+    kms.ca_file.unlink()
+    unfinished.mkdir()
+    serve()
+    assert "cannot write the missing CA certificate" in kms.log.read_text() and not kms.ca_file.exists()
+    # As after a crash during the writing.
+    unfinished.rmdir()
+    unfinished.write_bytes(certificate[:100])
+    serve()
+    assert kms.ca_file.read_bytes() == certificate and not unfinished.exists()
 
 
 def test_the_database_alone_has_everything_when_idle(new_kms, rest_client):
