@@ -13,6 +13,7 @@ pytest.register_assert_rewrite("agent_kms")
 from agent_kms import ZONE, Agent, AgentKMS  # noqa: E402
 from kms import running_kms  # noqa: E402
 from plus_api import PlusAPI  # noqa: E402
+from processes import free_port  # noqa: E402
 from small_disk import SmallDisk  # noqa: E402
 from tls_material import make_ca  # noqa: E402
 
@@ -31,7 +32,7 @@ def ca():
 
 @pytest.fixture
 def api():
-    with PlusAPI(ZONE) as server:
+    with PlusAPI(ZONE, port=free_port()) as server:
         yield server
 
 

@@ -22,7 +22,7 @@ DOCUMENTATION = "https://nginx.org/en/docs/http/ngx_http_api_module.html"
 class PlusAPI:
     """`zones` are those of the configuration, with their content; usable with `with`."""
 
-    def __init__(self, *zones: str, tls: tuple[Path, Path] | None = None):
+    def __init__(self, *zones: str, port: int, tls: tuple[Path, Path] | None = None):
         """`tls`: certificate and key of a server with `listen … ssl`."""
         self.zones: dict[str, dict[str, str]] = {zone: {} for zone in zones}
         self.tls = tls
@@ -34,7 +34,7 @@ class PlusAPI:
         self.requests: list[tuple[str, str, int]] = []
         # None, "half" (the answer to a read ends in its middle), "garbage" (no JSON), "full" (no room in the zone).
         self.fault: str | None = None
-        self.port = 0
+        self.port = port
         self.connections: set[socket.socket] = set()
 
     @property
@@ -42,7 +42,6 @@ class PlusAPI:
         return f"{'https' if self.tls else 'http'}://127.0.0.1:{self.port}"
 
     def start(self):
-        """On a free port the first time, on the same one afterwards."""
         handler = type("Handler", (Handler,), {"api": self})
         self._server = ThreadingHTTPServer(("127.0.0.1", self.port), handler)
         self._server.daemon_threads = True
@@ -50,7 +49,6 @@ class PlusAPI:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
             context.load_cert_chain(*self.tls)
             self._server.socket = context.wrap_socket(self._server.socket, server_side=True)
-        self.port = self._server.server_address[1]
         threading.Thread(target=self._server.serve_forever, args=(0.02,), daemon=True).start()
 
     def stop(self):

@@ -9,7 +9,7 @@ import pytest
 from agent_kms import ZONE, assert_serves, hosts_file, keyval, split
 from certificates import make_rsa_key, public_half
 from plus_api import PlusAPI
-from processes import output_of, run, wait_until
+from processes import free_port, output_of, run, wait_until
 from tls_material import make_key
 
 
@@ -228,7 +228,7 @@ def test_api_over_tls(agent_kms, agent, authority, tmp_path, ca):
     key = make_rsa_key(tmp_path / "api.pem")
     certificate = authority.issue(public_half(key), "nginx-api", host="localhost")
     agent_kms.bring("tls-api.example", ca, make_key())
-    with PlusAPI(ZONE, tls=(certificate, key)) as api:
+    with PlusAPI(ZONE, port=free_port(), tls=(certificate, key)) as api:
         address = f"https://localhost:{api.port}"
         code, events = agent(*keyval("tls-api.example", "--nginx", address))
         assert (code, events[0]["code"]) == (69, "unavailable") and "certificate" in events[0]["message"]

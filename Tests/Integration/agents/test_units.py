@@ -7,7 +7,7 @@ import pytest
 from agent_kms import GROUP, ZONE, assert_serves
 from kms import toml
 from plus_api import PlusAPI
-from processes import clean_environment, wait_until
+from processes import clean_environment, free_port, wait_until
 from systemd_machine import SystemdMachine
 from tls_material import make_ca, make_key
 
@@ -18,7 +18,7 @@ LOG = "/run/agent.log"
 
 @pytest.fixture(scope="module")
 def unit_api():
-    with PlusAPI(ZONE) as server:
+    with PlusAPI(ZONE, port=free_port()) as server:
         yield server
 
 

@@ -25,8 +25,7 @@ API = """server {
 
 PLUS = """
 import plus_api, threading
-api = plus_api.PlusAPI("sdkms_ssl_pem")
-api.port = 8443
+api = plus_api.PlusAPI("sdkms_ssl_pem", port=8443)
 api.start()
 threading.Event().wait()
 """

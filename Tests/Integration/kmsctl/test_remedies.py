@@ -108,28 +108,32 @@ def test_no_api_key(kmsctl, kms, tmp_path):
     assert outcome.code == 4 and "--api-key-file /etc/kms-pkcs11/api-key" in outcome.out
 
 
-def test_every_address_is_tried(binaries, kmsctl, tmp_path):
-    """localhost has two addresses; the KMS listens on the second only."""
+@pytest.fixture
+def two_addresses():
+    """For tests in which localhost is ::1 as well as 127.0.0.1."""
     try:
         with socket.create_server(("::1", 0), family=socket.AF_INET6):
             pass
     except OSError:
         pytest.skip("this machine has no IPv6")
+
+
+def test_every_address_is_tried(binaries, kmsctl, two_addresses, tmp_path):
+    """localhost has two addresses; the KMS listens on the second only."""
     kms = KMS(binaries, tmp_path / "kms")
     kms.initialize()
     for address in ("[::1]", "127.0.0.1"):
         log = tmp_path / f"log of {address}"
-        command = [binaries.kmsd, "serve", "--data", kms.data, "--listen", f"{address}:0"]
+        # Port 0 would give one that another test's server may have at the other address.
+        port = free_port()
+        command = [binaries.kmsd, "serve", "--data", kms.data, "--listen", f"{address}:{port}"]
         service = Service(command, clean_environment(), log)
         service.start()
         try:
-            marker = "kmsd: listening on https://"
-            line = wait_until(
-                lambda: next((line for line in service.text().splitlines() if line.startswith(marker)), None), "start")
-            port = line.rsplit(":", 1)[1]
+            wait_until(lambda: "kmsd: listening on https://" in service.text(), "start")
             outcome = kmsctl("doctor", "--json", KMSCTL_ENDPOINT=f"https://localhost:{port}", KMSCTL_CA_FILE=kms.ca_file)
             steps = {step["step"]: step for step in outcome.json["steps"]}
             assert steps["tcp"]["state"] == "ok" and address.strip("[]") in steps["tcp"]["detail"], outcome.all
-            assert steps["tls"]["state"] == "ok"
+            assert steps["tls"]["state"] == "ok", outcome.all
         finally:
             service.stop()

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
-from processes import PATIENCE, Service, clean_environment, output_of, run, wait_until, wait_until_settled
+from processes import PATIENCE, Service, clean_environment, free_port, output_of, run, wait_until, wait_until_settled
 from sdkms_client import PROPERTY, Client
 
 
@@ -82,7 +82,7 @@ class Server:
         # Further flags and variables of `kmsd serve`.
         self.arguments: list = []
         self.environment: dict[str, str] = {}
-        self.port = 0
+        self.port = free_port()
         self._service = None
         if initialize:
             run(program, "init", "--data", self.data, env=clean_environment(KMSD_ADMIN_PASSWORD=self.password))
@@ -92,25 +92,23 @@ class Server:
         return f"https://127.0.0.1:{self.port}"
 
     def launch(self):
-        """Does not wait until it serves. On a free port the first time, on the same one afterwards."""
+        """Does not wait until it serves."""
         command = [self.program, "serve", "--data", self.data, "--listen", f"127.0.0.1:{self.port}"]
         command += ["--log-level", self.log_level] if self.log_level else []
         command += self.arguments
         self._service = Service(command, clean_environment(**self.environment), self.log)
         self._service.start()
 
-    def start(self, any_port: bool = False):
-        """`any_port`: another program may have taken the old one, and nobody relies on it."""
-        self.port = 0 if any_port else self.port
+    def start(self):
         seen = self.log.stat().st_size if self.log.exists() else 0
         self.launch()
 
         def announced():
             assert self._service.is_running(), f"kmsd ended at once:\n{self._service.text()}"
             output = self.log.read_bytes()[seen:].decode(errors="replace")
-            return re.search(r"^kmsd: listening on https://127\.0\.0\.1:(\d+)$", output, re.MULTILINE)
+            return re.search(rf"^kmsd: listening on https://127\.0\.0\.1:{self.port}$", output, re.MULTILINE)
 
-        self.port = int(wait_until(announced, "kmsd's start")[1])
+        wait_until(announced, "kmsd's start")
 
     def stop(self, signal_number=signal.SIGTERM) -> int:
         return self._service.stop(signal_number) if self._service else 0

@@ -93,7 +93,7 @@ def test_refused_changes_do_not_show(new_kms, small_disk, tmp_path, rest_client)
     assert work.app.expect(200, "GET", path).json()["enabled"] is True
     # Neither does a restart need room, nor does it bring back what was refused.
     kms.kill9()
-    kms.start(any_port=True)
+    kms.start()
     work.app.close()
     assert work.app.expect(200, "GET", path).json()["state"] == "Active"
     assert work.sign(work.app, 1).status == 507
@@ -113,7 +113,7 @@ def test_start_on_a_full_disk(new_kms, small_disk, tmp_path, rest_client):  # no
     app = rest_client(kms, f"Basic {kms.make_app('app')}")
     assert kms.stop() == 0
     small_disk.fill()
-    kms.start(any_port=True)
+    kms.start()
     app.close()
     assert health(app) == (503, FULL[1])
     admin = kms.admin_session()
@@ -155,7 +155,7 @@ def test_start_on_such_a_disk(new_kms, small_disk, tmp_path, is_full):  # noqa: 
         small_disk.free()
     else:
         small_disk.make_read_only(False)
-    kms.start(any_port=True)
+    kms.start()
     assert [app["name"] for app in kms.admin_session().expect(200, "GET", "/sys/v1/apps").json()] == ["app"]
 
 

@@ -43,7 +43,7 @@ def rotate(kms, *arguments, check: bool = True, **environment):
 def is_usable(kms, rest_client):
     """Serves, lets the app in, exports and signs."""
     assert kms.verify().endswith("all is well")
-    kms.start(any_port=True)
+    kms.start()
     app = rest_client(kms, kms.authorization)
     keys = {key["name"]: key["kid"] for key in app.expect(200, "GET", KEYS).json()}
     assert set(keys) == {"signer", "secret 0", "secret 1", "secret 2"}

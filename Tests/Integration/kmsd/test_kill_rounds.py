@@ -40,7 +40,7 @@ def run_rounds(rounds: int, kms, rest_client):
             kms.launch()
             time.sleep(chance.uniform(0.0, 0.04))
             kms.kill9()
-        kms.start(any_port=True)
+        kms.start()
         load.check()
         # Takes the longer, the longer the audit log is.
         if number % 10 == 0 or number == rounds - 1:

@@ -13,6 +13,8 @@ from http.server import BaseHTTPRequestHandler
 from pathlib import Path
 from typing import Callable
 
+from processes import free_port
+
 
 @dataclass(frozen=True)
 class Request:
@@ -165,8 +167,8 @@ class FaultServer:
         self._spoiling: Spoiling | None = None
         self._silent = False
         self._over = False
-        self._listener = socket.create_server(("127.0.0.1", 0), backlog=64)
-        self.port = self._listener.getsockname()[1]
+        self.port = free_port()
+        self._listener = socket.create_server(("127.0.0.1", self.port), backlog=64)
 
     @staticmethod
     def certified(certificate: Path, key: Path) -> ssl.SSLContext:

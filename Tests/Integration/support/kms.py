@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from certificates import Authority, make_rsa_key, public_half
-from processes import PATIENCE, Service, clean_environment, run, wait_until
+from processes import PATIENCE, Service, clean_environment, free_port, run, wait_until
 
 RSA_KEY = "app.aserracorp.com-key"
 P256_KEY = "p256-key"
@@ -46,7 +46,7 @@ class KMS:
         self.ca_file = self.data / "ca.pem"
         self.password_file = directory / "admin-password"
         self.api_key_file = directory / "api-key"
-        self.port = 0
+        self.port = free_port()
         self.log = directory / "kmsd.log"
         self.log_level = log_level
         # Further flags of `kmsd serve`.
@@ -77,23 +77,20 @@ class KMS:
         )  # fmt: skip
 
     def start(self):
-        """Starts on a free port the first time, on the same one afterwards. Logs the administrator in again, because
-        bearer tokens end with the server that gave them.
-        """
+        """Logs the administrator in again, because bearer tokens end with the server that gave them."""
         command = [self.binaries.kmsd, "serve", "--data", self.data, "--listen", f"127.0.0.1:{self.port}"]
         if self.log_level:
             command += ["--log-level", self.log_level]
         self._service = Service(command + self.arguments, clean_environment(), self.log)
         seen = self.log.stat().st_size if self.log.exists() else 0
         self._service.start()
-        self.port = int(wait_until(lambda: self._announced_port(seen), f"kmsd's start\n{self._service.text()}"))
+        wait_until(lambda: self._is_announced(seen), f"kmsd's start\n{self._service.text()}")
         self.run_kmsctl("login", "--user", self.admin, "--password-file", self.password_file)
 
-    def _announced_port(self, seen: int) -> str | None:
+    def _is_announced(self, seen: int) -> bool:
         assert self._service.is_running(), f"kmsd ended at once:\n{self._service.text()}"
         output = self.log.read_bytes()[seen:].decode(errors="replace")
-        found = re.search(r"^kmsd: listening on https://\S+:(\d+)$", output, re.MULTILINE)
-        return found and found[1]
+        return bool(re.search(rf"^kmsd: listening on https://\S+:{self.port}$", output, re.MULTILINE))
 
     def stop(self) -> int:
         return self._service.stop(signal.SIGTERM) if self._service else 0

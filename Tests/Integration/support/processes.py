@@ -1,5 +1,6 @@
 """Running real programs: every wait has a limit, every failure shows what the program printed."""
 
+import itertools
 import os
 import random
 import shutil
@@ -64,10 +65,23 @@ def wait_until_settled(data: Path):
     wait_until(lambda: not any(file.exists() and b"{" in file.read_bytes() for file in journal), "the audit journal's end")
 
 
+def own_ports() -> list[int]:
+    """The ports of this process of pytest. No other one has them, and Linux gives none of them to port 0 or to connections."""
+    worker = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
+    workers = int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1"))
+    ports = list(range(20_000 + worker % workers, 32_000, workers))
+    # Two runs on one machine seldom meet then.
+    random.shuffle(ports)
+    return ports
+
+
+_PORTS = itertools.cycle(own_ports())
+
+
 def free_port() -> int:
-    """None of those that Linux gives to connections: one of them would take it before the server does."""
+    """A port that no other test takes: not at another address, and not while its server is down."""
     while True:
-        port = random.randrange(20_000, 32_000)
+        port = next(_PORTS)
         with socket.socket() as probe:
             try:
                 probe.bind(("127.0.0.1", port))

@@ -109,7 +109,7 @@ class Work:
 
     def restart(self):
         self.kms.kill9()
-        self.kms.start(any_port=True)
+        self.kms.start()
         self.app.close()
         self.admin = self.kms.admin_session()
 
