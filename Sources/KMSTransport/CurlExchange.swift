@@ -186,9 +186,17 @@ struct CurlExchange {
             code: code, detail: String(cString: handle.errorText), endpoint: settings.address,
             refusal: handle.receiver.refusal)
         error.wasNeverSent = wasNeverSent
+        if error.kind == .tls { error.peer = peer }
         let isKept = number(CURLINFO_NUM_CONNECTS) == 0
         let isBroken = error.kind == .interrupted || error.kind == .connection
         return Failure(error: error, isStaleConnection: isKept && isBroken && !isAnswered)
+    }
+
+    private var peer: String? {
+        var address: UnsafeMutablePointer<CChar>?
+        _ = CCurl_getinfo_string(handle.easy, CURLINFO_PRIMARY_IP, &address)
+        guard let address, address.pointee != 0 else { return nil }
+        return String(cString: address)
     }
 
     private func number(_ info: CURLINFO) -> Int {

@@ -109,12 +109,19 @@ extension Diagnosis {
             let shown =
                 error.kind == .tls
                 ? (try? connection?.transport.peerCertificate(deadline: deadline)).map(describe) : nil
+            let parts = [error.message, origin(of: error, url, slot), shown]
             throw Failure(
-                code: .unreachable, detail: error.message + (shown.map { "; " + $0 } ?? ""),
+                code: .unreachable, detail: parts.compactMap { $0 }.joined(separator: "; "),
                 remedy: Remedy.of(
                     error, at: url, place: .module, proxy: slot.proxy,
                     hasClientCertificate: slot.tls.clientCertificate != nil))
         }
+    }
+
+    /// Which address of a name answered. libcurl may take another one than the step for TCP, and reach another server.
+    private static func origin(of error: TransportError, _ url: EndpointURL, _ slot: Configuration.Slot) -> String? {
+        guard let peer = error.peer, peer != url.host, !slot.proxy.applies(to: url.host) else { return nil }
+        return "the answer came from \(peer)"
     }
 
     private static func authority(_ slot: Configuration.Slot) -> String {

@@ -2,7 +2,9 @@
 
 import http.server
 import socket
+import socketserver
 import threading
+from contextlib import ExitStack
 
 import pytest
 from kms import KMS, write_configuration
@@ -137,3 +139,30 @@ def test_every_address_is_tried(binaries, kmsctl, two_addresses, tmp_path):
             assert steps["tls"]["state"] == "ok", outcome.all
         finally:
             service.stop()
+
+
+def test_the_address_that_spoils_tls_is_named(diagnose, two_addresses):
+    """Each address has a server of its own. Which one libcurl takes depends on its version."""
+    port = free_port()
+    greeted = set()
+
+    class Plain(socketserver.BaseRequestHandler):
+        def handle(self):
+            # The step for TCP sends nothing.
+            if self.request.recv(4096):
+                greeted.add(self.server.server_address[0])
+                self.request.sendall(b"HTTP/1.1 400 Bad Request\r\n\r\n")
+
+    class ServerOfIPv6(socketserver.TCPServer):
+        address_family = socket.AF_INET6
+
+    with ExitStack() as stack:
+        for kind, address in ((ServerOfIPv6, "::1"), (socketserver.TCPServer, "127.0.0.1")):
+            server = stack.enter_context(kind((address, port), Plain))
+            threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
+            stack.callback(server.shutdown)
+        step, _, detail, _ = diagnose(api_endpoint=f"https://localhost:{port}")
+        assert step == "tls" and detail.partition("; the answer came from ")[2] in greeted, detail
+        # An endpoint that is an address says it already.
+        step, _, detail, _ = diagnose(api_endpoint=f"https://127.0.0.1:{port}")
+        assert step == "tls" and "came from" not in detail
