@@ -60,7 +60,7 @@ struct AuditCommand: ParsableCommand {
         do {
             filter = try self.filter(client)
         } catch {
-            noteArchives(client)
+            archivesNote(client).map(Output.note)
             throw error
         }
         let names = AuditNames()
@@ -75,12 +75,15 @@ struct AuditCommand: ParsableCommand {
         if summary {
             var summary = AuditSummary()
             try pages.forEachNewestFirst { summary.add(named($0)) }
-            noteArchives(client)
-            return options.json ? try summary.all.forEach { try Output.line($0) } : Output.print(summary.text)
+            let archives = archivesNote(client)
+            archives.map(Output.note)
+            guard !options.json else { return try summary.all.forEach { try Output.line($0) } }
+            return Output.print(summary.text(empty: noEntry(hasArchives: archives != nil)))
         }
         if options.json {
             try pages.forEach(newest: count) { try Output.line(named($0)) }
-            return noteArchives(client)
+            archivesNote(client).map(Output.note)
+            return
         }
         var ids: [String] = []
         var table = Table("TIME", "OUTCOME", "ACTOR", "MESSAGE", "OBJECT", "CLIENT", "MS")
@@ -91,21 +94,25 @@ struct AuditCommand: ParsableCommand {
                 view.time, view.outcome, view.actor ?? view.actor_type, view.message, view.object, view.client_ip,
                 view.milliseconds)
         }
-        Output.print(table.text(empty: "The audit log has no such entry."))
+        let archives = archivesNote(client)
+        Output.print(table.text(empty: noEntry(hasArchives: archives != nil)))
         if ids.count == count, let oldest = ids.first, let left = try pages.countOlder(than: oldest) {
             Output.note("\(left) older entries are not shown; --limit shows more of them, --summary counts all")
         }
-        noteArchives(client)
+        archives.map(Output.note)
     }
 
-    /// Says what no answer of the KMS has.
-    private func noteArchives(_ client: AdminClient) {
+    /// What no answer of the KMS has; nil: no entry of the time that is asked for is in an archive.
+    private func archivesNote(_ client: AdminClient) -> String? {
         guard let start = AuditPages.archivedBefore(client), since.map({ $0.seconds < start.seconds }) ?? true else {
-            return
+            return nil
         }
-        Output.note(
-            "entries before \(start.rfc3339) are in the archives of the KMS and not shown here; search them on its machine:"
-                + " zgrep -h ID DIR/audit-archive/*.gz")
+        return "entries before \(start.rfc3339) are in the archives of the KMS and not shown here; search them on its"
+            + " machine: zgrep -h ID DIR/audit-archive/*.gz"
+    }
+
+    private func noEntry(hasArchives: Bool) -> String {
+        "The audit log has no such entry\(hasArchives ? " outside its archives" : "")."
     }
 
     /// nil: all.

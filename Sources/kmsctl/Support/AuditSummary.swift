@@ -39,13 +39,13 @@ struct AuditSummary {
     /// Who was last there first.
     var all: [Line] { lines.values.sorted { ($0.last, $0.count) > ($1.last, $1.count) } }
 
-    var text: String {
+    func text(empty: String) -> String {
         var table = Table("ACTOR", "CLIENT", "FIRST", "LAST", "COUNT", "REFUSED")
         for line in all {
             table.add(
                 line.actor ?? line.actor_type, line.client_ip, line.first, line.last, "\(line.count)", "\(line.refused)"
             )
         }
-        return table.text(empty: "The audit log has no such entry.")
+        return table.text(empty: empty)
     }
 }

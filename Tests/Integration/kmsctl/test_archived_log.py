@@ -16,6 +16,9 @@ def test_older_entries_are_mentioned(admin, kms, name):
     for options in (["--summary"], ["--json"], [], ["--limit", "1"]):
         outcome = admin.done("audit", "--object", name, "--since", "7d", *options)
         assert NOTE in outcome.err and kms.admin not in outcome.out
+    for options in (["--summary"], []):
+        assert "no such entry outside its archives." in admin.done("audit", "--object", name, *options).out
+        assert "no such entry." in admin.done("audit", "--since", "2999-01-01", *options).out
     gone = admin("audit", "--app", name)
     assert gone.code == 5 and NOTE in gone.err
     admin.done("key", "delete", name, "--yes")
