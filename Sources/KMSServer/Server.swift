@@ -38,7 +38,7 @@ package struct Server: Sendable {
         let core = try await KMSCore.open(
             directory, masterKey: masterKey, flushAudit: settings.flushAudit, limits: limits, logger: logger)
         await core.lookAtDisk()
-        await AuthorityFile.writeIfMissing(in: directory, core: core, logger: logger)
+        await AuthorityFile(directory: directory, core: core, logger: logger).lookAfter(isNeeded: settings.tls == nil)
         Request.limitBodies(to: limits.bodyBytes)
         let housekeeping = Housekeeping(core: core, retention: settings.retention, logger: logger)
         let certificate = try await CertificateWatch(settings, core: core, logger: logger)

@@ -1,5 +1,6 @@
 internal import KMSSupport
 internal import Logging
+internal import OpenSSLCrypto
 
 #if canImport(Glibc)
     internal import Glibc
@@ -7,28 +8,49 @@ internal import Logging
     internal import Musl
 #endif
 
-/// `ca.pem`, the clients' copy of a certificate that the database has.
-enum AuthorityFile {
-    /// Writes the file where it is missing, as in a copy of the database alone. kmsd serves without it, too.
-    static func writeIfMissing(in directory: DataDirectory, core: KMSCore, logger: Logger) async {
-        let file = directory.authorityFile
-        var status = stat()
-        // A link is the operator's, also one that leads nowhere.
-        guard lstat(file, &status) != 0, errno == ENOENT else { return }
-        // Half a file would count as there at the next start.
-        let temporary = file + ".new"
-        defer { unlink(temporary) }
+/// `ca.pem`, the clients' copy of a certificate that the database has. kmsd serves without it, too.
+struct AuthorityFile {
+    let directory: DataDirectory
+    let core: KMSCore
+    let logger: Logger
+
+    private var file: String { directory.authorityFile }
+
+    /// Writes the file where it is missing, as in a copy of the database alone. What is there stays: it may be the
+    /// operator's.
+    ///
+    /// - Parameter isNeeded: clients see a certificate of this authority, so a file without it deserves a warning.
+    func lookAfter(isNeeded: Bool) async {
         do {
-            let row = try await core.pool.read { db in try TLSIdentityStore.find(.authority, in: db) }
-            guard let row else { return }
-            let authority = try ServerIdentity(opening: row, .authority, by: core.engine)
-            unlink(temporary)
-            try directory.write(Secret(try authority.certificate.pem()), to: temporary, mode: 0o644)
-            guard rename(temporary, file) == 0 else { throw FileCheck.failure("write", file, errno) }
-            logger.notice("wrote the missing CA certificate", metadata: ["file": "\(file)"])
+            guard let row = try await core.pool.read({ db in try TLSIdentityStore.find(.authority, in: db) }) else {
+                return
+            }
+            let certificate = try ServerIdentity(opening: row, .authority, by: core.engine).certificate
+            var status = stat()
+            if lstat(file, &status) != 0, errno == ENOENT { return try write(certificate) }
+            guard isNeeded, !contains(certificate) else { return }
+            logger.warning(
+                "the CA certificate is not in its file, so clients that get this file do not trust kmsd",
+                metadata: ["file": "\(file)", "remedy": "remove the file, and the next start writes it again"])
         } catch {
             logger.warning(
-                "cannot write the missing CA certificate; the next start tries again", metadata: ["reason": "\(error)"])
+                "cannot write the CA certificate; the next start tries again", metadata: ["reason": "\(error)"])
         }
+    }
+
+    private func contains(_ certificate: Certificate) -> Bool {
+        guard let bytes = try? GivenFile(path: file).bytes else { return false }
+        let content = try? KeyFile.withCertificates(Secret(bytes), in: core.engine.context)
+        return content?.certificates.contains(certificate.der) ?? false
+    }
+
+    private func write(_ certificate: Certificate) throws {
+        // Half a file would count as there at the next start.
+        let temporary = file + ".new"
+        unlink(temporary)
+        defer { unlink(temporary) }
+        try directory.write(Secret(try certificate.pem()), to: temporary, mode: 0o644)
+        guard rename(temporary, file) == 0 else { throw FileCheck.failure("write", file, errno) }
+        logger.notice("wrote the missing CA certificate", metadata: ["file": "\(file)"])
     }
 }

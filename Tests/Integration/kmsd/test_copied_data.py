@@ -1,5 +1,6 @@
 """What a copy of the data directory has, and what kmsd says of one that lacks something."""
 
+import os
 import shutil
 import sqlite3
 from contextlib import closing
@@ -54,16 +55,35 @@ def test_only_a_missing_ca_certificate_is_written(new_kms):
     kms.ca_file.write_bytes(b"# The operator's note\n" + certificate)
     serve()
     assert kms.ca_file.read_bytes().startswith(b"# The operator's note")
+    assert "CA certificate" not in kms.log.read_text()
     # What cannot be written does not keep kmsd from serving.
     kms.ca_file.unlink()
     unfinished.mkdir()
     serve()
-    assert "cannot write the missing CA certificate" in kms.log.read_text() and not kms.ca_file.exists()
+    assert "cannot write the CA certificate" in kms.log.read_text() and not kms.ca_file.exists()
     # As after a crash during the writing.
     unfinished.rmdir()
     unfinished.write_bytes(certificate[:100])
     serve()
     assert kms.ca_file.read_bytes() == certificate and not unfinished.exists()
+
+
+def test_a_wrong_ca_certificate_is_told(new_kms, authority):
+    kms = new_kms()
+    certificate = kms.ca_file.read_bytes()
+    spoilers = [
+        lambda: kms.ca_file.write_bytes(b""),
+        lambda: kms.ca_file.write_bytes(certificate[:300]),
+        lambda: shutil.copy(authority.certificate, kms.ca_file),
+        lambda: kms.ca_file.symlink_to("nowhere"),
+        lambda: os.mkfifo(kms.ca_file),
+    ]
+    for count, spoil in enumerate(spoilers, start=1):
+        kms.ca_file.unlink()
+        spoil()
+        kms.start()
+        assert kms.stop() == 0
+        assert kms.log.read_text().count("remove the file, and the next start writes it again") == count
 
 
 def test_the_database_alone_has_everything_when_idle(new_kms, rest_client):
