@@ -156,7 +156,7 @@ struct CurlExchange {
         let status = number(CURLINFO_RESPONSE_CODE)
         var response = HTTPResponse(
             status: status, contentType: type.map { CurlExchange.text($0) } ?? "", body: handle.receiver.takeBody())
-        if request.wantsDate { response.date = handle.receiver.header("date") }
+        if request.isProbe { (response.date, response.peer) = (handle.receiver.header("date"), peer) }
         guard status >= 300 || isSlow(since: began) else { return response }
         response.requestID = handle.receiver.header("x-request-id") ?? handle.receiver.header("x-amzn-requestid")
         var address: UnsafeMutablePointer<CChar>?
@@ -186,7 +186,7 @@ struct CurlExchange {
             code: code, detail: String(cString: handle.errorText), endpoint: settings.address,
             refusal: handle.receiver.refusal)
         error.wasNeverSent = wasNeverSent
-        if error.kind == .tls { error.peer = peer }
+        if error.isEndpointFailure { error.peer = peer }
         let isKept = number(CURLINFO_NUM_CONNECTS) == 0
         let isBroken = error.kind == .interrupted || error.kind == .connection
         return Failure(error: error, isStaleConnection: isKept && isBroken && !isAnswered)

@@ -22,8 +22,8 @@ package struct HTTPRequest: Sendable {
     package var isRepeatable: Bool
     /// Whether the body of a 2xx answer must be JSON, or else comes from something that is not the KMS.
     package var expectsJSON = true
-    /// Whether the answer's Date is of interest.
-    package var wantsDate = false
+    /// Whether the answer's Date and the address that it came from are of interest.
+    package var isProbe = false
 
     /// - Parameter authorization: the value of the Authorization header.
     package init(
@@ -47,8 +47,10 @@ package struct HTTPResponse: Sendable {
     package var retryAfterSeconds: Int?
     /// The answer's x-request-id, or AWS's x-amzn-requestid.
     package var requestID: String?
-    /// The answer's Date, as the KMS wrote it, if the request wanted it.
+    /// The answer's Date, as the KMS wrote it, if the request is a probe.
     package var date: String?
+    /// The numeric address that answered a probe: the host's, or the proxy's if there is one.
+    package var peer: String?
     /// Where a redirect (3xx) points to, as an absolute URL. It is never followed.
     package var redirect: String?
     /// nil where nothing was sent.
@@ -98,7 +100,7 @@ package struct TransportError: Error, Sendable {
     package var wasNeverSent: Bool
     /// nil where nothing was sent.
     package var trace: RequestTrace?
-    /// The numeric address at which TLS failed: the host's, or the proxy's if there is one.
+    /// The numeric address that libcurl tried or reached: the host's, or the proxy's if there is one.
     package var peer: String?
 
     package init(_ kind: Kind, _ message: String, wasNeverSent: Bool = false) {

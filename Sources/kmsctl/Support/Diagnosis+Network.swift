@@ -11,11 +11,11 @@ extension Diagnosis {
     /// - Returns: the connection, when the node answers over TLS and is trusted.
     mutating func network(_ endpoint: String, slot: Configuration.Slot) -> Connection? {
         guard let url = try? EndpointURL(endpoint) else { return nil }
-        guard slot.proxy.applies(to: url.host) ? proxy(url, slot) : direct(url, slot) else {
+        guard let accepting = slot.proxy.applies(to: url.host) ? proxy(url, slot) : direct(url, slot) else {
             return skipRest([.tls, .clock], slot: slot.label, subject: endpoint)
         }
         let reached = run(.tls, slot: slot.label, subject: endpoint) { () throws(Failure) in
-            try Self.handshake(url, slot)
+            try Self.handshake(url, slot, among: accepting)
         }
         guard let reached else { return skipRest([.clock], slot: slot.label, subject: endpoint) }
         certificate(reached.connection, url, slot)
@@ -30,7 +30,8 @@ extension Diagnosis {
 
     // MARK: - Name and connection
 
-    private mutating func direct(_ url: EndpointURL, _ slot: Configuration.Slot) -> Bool {
+    /// - Returns: the addresses of the node that accept connections; nil: none does.
+    private mutating func direct(_ url: EndpointURL, _ slot: Configuration.Slot) -> [String]? {
         let addresses = run(.dns, slot: slot.label, subject: url.host) { () throws(Failure) in
             try Self.resolve(
                 url.host, url.port,
@@ -38,22 +39,22 @@ extension Diagnosis {
         }
         guard let addresses else {
             skip(.tcp, slot: slot.label, subject: url.text, "not tried")
-            return false
+            return nil
         }
-        let connected: Void? = run(.tcp, slot: slot.label, subject: "\(url.host):\(url.port)") { () throws(Failure) in
+        return run(.tcp, slot: slot.label, subject: "\(url.host):\(url.port)") { () throws(Failure) in
             try Self.connect(
                 addresses, url.port, slot,
                 "Check that the KMS runs there, the port in the endpoint, and firewalls on the way.")
         }
-        return connected != nil
     }
 
-    private mutating func proxy(_ url: EndpointURL, _ slot: Configuration.Slot) -> Bool {
+    /// - Returns: no address, because only the proxy knows those of the node; nil: the proxy accepts no connection.
+    private mutating func proxy(_ url: EndpointURL, _ slot: Configuration.Slot) -> [String]? {
         let address = slot.proxy.shownAddress
         skip(
             .dns, slot: slot.label, subject: url.host, "the proxy \(address) (\(slot.proxy.origin)) looks up the name")
         skip(.tcp, slot: slot.label, subject: url.text, "the connection goes through the proxy \(address)")
-        let connected: Void? = run(.proxy, slot: slot.label, subject: address) { () throws(Failure) in
+        let connected: [String]? = run(.proxy, slot: slot.label, subject: address) { () throws(Failure) in
             let remedy =
                 "Check proxy in the configuration, else \(slot.proxy.origin), and that the proxy runs; or put"
                 + " \(url.host) into no_proxy."
@@ -63,7 +64,7 @@ extension Diagnosis {
             let addresses = try Self.resolve(place.host, place.port, remedy).0
             return try Self.connect(addresses, place.port, slot, remedy)
         }
-        return connected != nil
+        return connected == nil ? nil : []
     }
 
     private static func resolve(
@@ -79,11 +80,11 @@ extension Diagnosis {
 
     private static func connect(
         _ addresses: [NetworkProbe.Address], _ port: Int, _ slot: Configuration.Slot, _ remedy: String
-    ) throws(Failure) -> (Void, String) {
+    ) throws(Failure) -> ([String], String) {
         do {
             let deadline = Deadline(milliseconds: slot.deadlineMilliseconds)
-            let address = try NetworkProbe.connect(to: addresses, deadline: deadline)
-            return ((), "\(address.text) port \(port) accepts connections")
+            let accepting = try NetworkProbe.connect(to: addresses, deadline: deadline).map(\.text)
+            return (accepting, "\(accepting.joined(separator: ", ")) port \(port) accepts connections")
         } catch {
             throw Failure(code: .unreachable, detail: "port \(port): \(error.reason)", remedy: remedy)
         }
@@ -91,8 +92,9 @@ extension Diagnosis {
 
     // MARK: - TLS
 
+    /// - Parameter accepting: the addresses that accept connections. Several may belong to different servers.
     private static func handshake(
-        _ url: EndpointURL, _ slot: Configuration.Slot
+        _ url: EndpointURL, _ slot: Configuration.Slot, among accepting: [String]
     ) throws(Failure) -> ((connection: Connection, response: HTTPResponse), String) {
         let deadline = Deadline(milliseconds: slot.deadlineMilliseconds)
         var connection: Connection?
@@ -100,28 +102,35 @@ extension Diagnosis {
             let new = try Connection(slot, endpoints: [url.text])
             connection = new
             var request = slot.healthRequest
-            request.wantsDate = true
+            request.isProbe = true
             let response = try new.transport.perform(request, deadline: deadline)
             let shown = (try? new.transport.peerCertificate(deadline: deadline)).map { "; " + describe($0) } ?? ""
-            return ((new, response), "trusted by \(authority(slot)); health answers \(response.status)\(shown)")
+            let origin = response.peer.flatMap { accepting.count > 1 ? " from \($0)" : nil } ?? ""
+            let detail = "trusted by \(authority(slot)); health answers \(response.status)\(origin)\(shown)"
+            return ((new, response), detail)
         } catch {
             // Of a certificate that is not trusted one wants to know which it is.
             let shown =
                 error.kind == .tls
                 ? (try? connection?.transport.peerCertificate(deadline: deadline)).map(describe) : nil
-            let parts = [error.message, origin(of: error, url, slot), shown]
-            throw Failure(
-                code: .unreachable, detail: parts.compactMap { $0 }.joined(separator: "; "),
-                remedy: Remedy.of(
+            let remedies = [
+                otherServer(at: error.peer, among: accepting, url),
+                Remedy.of(
                     error, at: url, place: .module, proxy: slot.proxy,
-                    hasClientCertificate: slot.tls.clientCertificate != nil))
+                    hasClientCertificate: slot.tls.clientCertificate != nil),
+            ].compactMap { $0 }
+            throw Failure(
+                code: .unreachable, detail: error.message + (shown.map { "; " + $0 } ?? ""),
+                remedy: remedies.isEmpty ? nil : remedies.joined(separator: " Otherwise: "))
         }
     }
 
-    /// Which address of a name answered. libcurl may take another one than the step for TCP, and reach another server.
-    private static func origin(of error: TransportError, _ url: EndpointURL, _ slot: Configuration.Slot) -> String? {
-        guard let peer = error.peer, peer != url.host, !slot.proxy.applies(to: url.host) else { return nil }
-        return "the answer came from \(peer)"
+    /// The remedy for a name whose addresses lead to different servers; nil: only one address accepts connections.
+    private static func otherServer(at peer: String?, among accepting: [String], _ url: EndpointURL) -> String? {
+        guard let peer, accepting.count > 1 else { return nil }
+        let others = accepting.filter { $0 != peer }.joined(separator: ", ")
+        return "The connection went to \(peer), but \(url.host) is also \(others). If the KMS is only there, put that"
+            + " address into the endpoint."
     }
 
     private static func authority(_ slot: Configuration.Slot) -> String {

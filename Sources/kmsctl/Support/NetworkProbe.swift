@@ -48,18 +48,27 @@ enum NetworkProbe {
         return addresses
     }
 
-    /// Opens and closes a TCP connection to the first address that answers.
+    /// Milliseconds for an address when another one has answered already.
+    private static var patienceWithOthers: Int { 300 }
+
+    /// Opens and closes a TCP connection to each address, because libcurl may take any of them.
     ///
-    /// - Returns: the address that answered.
-    static func connect(to addresses: [Address], deadline: Deadline) throws(Failure) -> Address {
+    /// - Returns: the addresses that answered, at least one.
+    static func connect(to addresses: [Address], deadline: Deadline) throws(Failure) -> [Address] {
+        var accepting: [Address] = []
         var reasons: [String] = []
         for (index, address) in addresses.enumerated() {
             // One that never answers must leave time for the others.
-            let share = Deadline(milliseconds: deadline.remaining / (addresses.count - index))
-            guard let reason = failure(of: address, deadline: share) else { return address }
-            reasons.append("\(address.text): \(reason)")
+            let share = deadline.remaining / (addresses.count - index)
+            let limit = Deadline(milliseconds: accepting.isEmpty ? share : min(share, patienceWithOthers))
+            if let reason = failure(of: address, deadline: limit) {
+                reasons.append("\(address.text): \(reason)")
+            } else {
+                accepting.append(address)
+            }
         }
-        throw Failure(reason: reasons.joined(separator: "; "))
+        guard !accepting.isEmpty else { throw Failure(reason: reasons.joined(separator: "; ")) }
+        return accepting
     }
 
     /// nil: connected.

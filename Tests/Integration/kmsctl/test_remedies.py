@@ -1,10 +1,11 @@
 """The remedy that doctor names fits the cause; a certificate authority is asked for only when trust is the problem."""
 
 import http.server
+import re
 import socket
 import socketserver
 import threading
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 
 import pytest
 from kms import KMS, write_configuration
@@ -136,33 +137,53 @@ def test_every_address_is_tried(binaries, kmsctl, two_addresses, tmp_path):
             outcome = kmsctl("doctor", "--json", KMSCTL_ENDPOINT=f"https://localhost:{port}", KMSCTL_CA_FILE=kms.ca_file)
             steps = {step["step"]: step for step in outcome.json["steps"]}
             assert steps["tcp"]["state"] == "ok" and address.strip("[]") in steps["tcp"]["detail"], outcome.all
-            assert steps["tls"]["state"] == "ok", outcome.all
+            assert steps["tls"]["state"] == "ok" and "health answers 204;" in steps["tls"]["detail"], outcome.all
         finally:
             service.stop()
 
 
-def test_the_address_that_spoils_tls_is_named(diagnose, two_addresses):
+@pytest.mark.parametrize("answer", [b"HTTP/1.1 400 Bad Request\r\n\r\n", None], ids=["no TLS", "silence"])
+def test_the_address_that_spoils_tls_is_named(diagnose, two_addresses, answer):
     """Each address has a server of its own. Which one libcurl takes depends on its version."""
     port = free_port()
-    greeted = set()
+    greeted = []
 
-    class Plain(socketserver.BaseRequestHandler):
+    class Stranger(socketserver.BaseRequestHandler):
         def handle(self):
-            # The step for TCP sends nothing.
-            if self.request.recv(4096):
-                greeted.add(self.server.server_address[0])
-                self.request.sendall(b"HTTP/1.1 400 Bad Request\r\n\r\n")
+            with suppress(ConnectionError):
+                # The step for TCP sends nothing.
+                while self.request.recv(4096):
+                    greeted.append(self.server.server_address[0])
+                    if answer:
+                        self.request.sendall(answer)
 
-    class ServerOfIPv6(socketserver.TCPServer):
+    class ServerOfIPv6(socketserver.ThreadingTCPServer):
         address_family = socket.AF_INET6
 
     with ExitStack() as stack:
-        for kind, address in ((ServerOfIPv6, "::1"), (socketserver.TCPServer, "127.0.0.1")):
-            server = stack.enter_context(kind((address, port), Plain))
+        for kind, address in ((ServerOfIPv6, "::1"), (socketserver.ThreadingTCPServer, "127.0.0.1")):
+            server = stack.enter_context(kind((address, port), Stranger))
             threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
             stack.callback(server.shutdown)
-        step, _, detail, _ = diagnose(api_endpoint=f"https://localhost:{port}")
-        assert step == "tls" and detail.partition("; the answer came from ")[2] in greeted, detail
-        # An endpoint that is an address says it already.
-        step, _, detail, _ = diagnose(api_endpoint=f"https://127.0.0.1:{port}")
-        assert step == "tls" and "came from" not in detail
+        options = [] if answer else ["--timeout", "3"]
+        step, _, _, remedy = diagnose(*options, api_endpoint=f"https://localhost:{port}")
+        taken = wait_until(lambda: greeted, "libcurl's greeting")[0]
+        (other,) = {"::1", "127.0.0.1"} - {taken}
+        assert step == "tls" and remedy.startswith(f"The connection went to {taken}, but localhost is also {other}.")
+        step, _, _, remedy = diagnose(*options, api_endpoint=f"https://127.0.0.1:{port}")
+        assert step == "tls" and "went to" not in remedy
+
+
+def test_the_address_that_answers_is_named(binaries, kmsctl, two_addresses, tmp_path):
+    """Both addresses could be trusted copies of a KMS, of which one lacks a key."""
+    kms = KMS(binaries, tmp_path / "kms")
+    kms.initialize()
+    kms.arguments = ["--listen", f"[::1]:{kms.port}"]
+    kms.start()
+    try:
+        outcome = kmsctl("doctor", "--json", KMSCTL_ENDPOINT=f"https://localhost:{kms.port}", KMSCTL_CA_FILE=kms.ca_file)
+    finally:
+        kms.stop()
+    details = {step["step"]: step["detail"] for step in outcome.json["steps"]}
+    assert details["tcp"] == f"::1, 127.0.0.1 port {kms.port} accepts connections"
+    assert re.search(r"health answers 204 from (::1|127\.0\.0\.1);", details["tls"]), outcome.all
