@@ -186,7 +186,6 @@ struct CurlExchange {
             code: code, detail: String(cString: handle.errorText), endpoint: settings.address,
             refusal: handle.receiver.refusal)
         error.wasNeverSent = wasNeverSent
-        if error.isEndpointFailure { error.peer = peer }
         let isKept = number(CURLINFO_NUM_CONNECTS) == 0
         let isBroken = error.kind == .interrupted || error.kind == .connection
         return Failure(error: error, isStaleConnection: isKept && isBroken && !isAnswered)

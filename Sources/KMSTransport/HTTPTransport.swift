@@ -100,8 +100,6 @@ package struct TransportError: Error, Sendable {
     package var wasNeverSent: Bool
     /// nil where nothing was sent.
     package var trace: RequestTrace?
-    /// The numeric address that libcurl tried or reached: the host's, or the proxy's if there is one.
-    package var peer: String?
 
     package init(_ kind: Kind, _ message: String, wasNeverSent: Bool = false) {
         self.kind = kind

@@ -114,23 +114,24 @@ extension Diagnosis {
                 error.kind == .tls
                 ? (try? connection?.transport.peerCertificate(deadline: deadline)).map(describe) : nil
             let remedies = [
-                otherServer(at: error.peer, among: accepting, url),
                 Remedy.of(
                     error, at: url, place: .module, proxy: slot.proxy,
                     hasClientCertificate: slot.tls.clientCertificate != nil),
+                otherServer(among: accepting, url),
             ].compactMap { $0 }
             throw Failure(
                 code: .unreachable, detail: error.message + (shown.map { "; " + $0 } ?? ""),
-                remedy: remedies.isEmpty ? nil : remedies.joined(separator: " Otherwise: "))
+                remedy: remedies.isEmpty ? nil : remedies.joined(separator: " "))
         }
     }
 
     /// The remedy for a name whose addresses lead to different servers; nil: only one address accepts connections.
-    private static func otherServer(at peer: String?, among accepting: [String], _ url: EndpointURL) -> String? {
-        guard let peer, accepting.count > 1 else { return nil }
-        let others = accepting.filter { $0 != peer }.joined(separator: ", ")
-        return "The connection went to \(peer), but \(url.host) is also \(others). If the KMS is only there, put that"
-            + " address into the endpoint."
+    ///
+    /// It names all of them, because libcurl 8.14 does not tell at which one a handshake failed.
+    private static func otherServer(among accepting: [String], _ url: EndpointURL) -> String? {
+        guard accepting.count > 1 else { return nil }
+        return "Several addresses of \(url.host) accept connections (\(accepting.joined(separator: ", "))). If one is"
+            + " another server's, put that of the KMS into the endpoint."
     }
 
     private static func authority(_ slot: Configuration.Slot) -> String {

@@ -143,17 +143,15 @@ def test_every_address_is_tried(binaries, kmsctl, two_addresses, tmp_path):
 
 
 @pytest.mark.parametrize("answer", [b"HTTP/1.1 400 Bad Request\r\n\r\n", None], ids=["no TLS", "silence"])
-def test_the_address_that_spoils_tls_is_named(diagnose, two_addresses, answer):
-    """Each address has a server of its own. Which one libcurl takes depends on its version."""
+def test_several_servers_behind_one_name(diagnose, two_addresses, answer):
+    """Each address has a server of its own."""
     port = free_port()
-    greeted = []
 
     class Stranger(socketserver.BaseRequestHandler):
         def handle(self):
             with suppress(ConnectionError):
                 # The step for TCP sends nothing.
                 while self.request.recv(4096):
-                    greeted.append(self.server.server_address[0])
                     if answer:
                         self.request.sendall(answer)
 
@@ -167,11 +165,9 @@ def test_the_address_that_spoils_tls_is_named(diagnose, two_addresses, answer):
             stack.callback(server.shutdown)
         options = [] if answer else ["--timeout", "3"]
         step, _, _, remedy = diagnose(*options, api_endpoint=f"https://localhost:{port}")
-        taken = wait_until(lambda: greeted, "libcurl's greeting")[0]
-        (other,) = {"::1", "127.0.0.1"} - {taken}
-        assert step == "tls" and remedy.startswith(f"The connection went to {taken}, but localhost is also {other}.")
+        assert step == "tls" and "Several addresses of localhost accept connections (::1, 127.0.0.1)." in remedy
         step, _, _, remedy = diagnose(*options, api_endpoint=f"https://127.0.0.1:{port}")
-        assert step == "tls" and "went to" not in remedy
+        assert step == "tls" and "Several addresses" not in remedy
 
 
 def test_the_address_that_answers_is_named(binaries, kmsctl, two_addresses, tmp_path):
