@@ -87,6 +87,9 @@ def free_port() -> int:
                 probe.bind(("127.0.0.1", port))
             except OSError:
                 continue
+            # A program that another thread starts now holds the probe until its exec. This option lets a server bind
+            # beside it. Set before the bind, it would hide a port that is taken.
+            probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             return port
 
 
