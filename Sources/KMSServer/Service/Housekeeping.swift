@@ -81,8 +81,8 @@ struct Housekeeping: Sendable {
                 last.map { $0.retention != retention || .now - $0.time > Housekeeping.archiveInterval } ?? true
             var isMore = false
             do {
-                isMore = try await thread.runIfActive { [core, pace] in
-                    try core.archiver.keep(to: retention, pace: pace, isThorough: isThorough)
+                isMore = try await thread.runIfActive { [core, pace, logger] in
+                    try core.archiver.keep(to: retention, pace: pace, isThorough: isThorough, logger: logger)
                 }
                 complaint = ""
             } catch {

@@ -12,6 +12,11 @@ struct ArchiveCheck {
         let begin = link()
         var place = begin.deleted
         var count = 0
+        if place.sequence > 0 {
+            findings.note(
+                "\(Findings.records(1...place.sequence)): not verified, because kmsd deleted their archives for "
+                    + "audit.archive_days or audit.archive_megabytes")
+        }
         for archive in try search.archives()
         where archive.first > place.sequence && archive.first <= begin.archived.sequence {
             var walk = Walk(archive, after: place, chain: chain, findings: findings, missing: missing)

@@ -275,9 +275,14 @@ def test_archives_that_are_too_old(copy, rest_client):
                         hit["_source"]["message"]) for hit in hits)  # fmt: skip
     admin.close()
     copy.stop()
-    assert second.exists() and verify(copy)[-1].endswith("all is well")
+    (line,) = re.findall(r".*deleted an archive of the audit log.*", copy.log.read_text())
+    assert str(first) in line and "setting=audit.archive_days" in line
+    begin = int(re.search(r"\d+", second.name)[0])
+    note, line = verify(copy)
+    assert note.startswith(f"audit records 1 to {begin - 1}: not verified, because kmsd deleted their archives")
+    assert line.endswith("all is well")
     second.unlink()
-    assert "the archives are not in" in verify(copy, code=DATA)[0]
+    assert "the archives are not in" in verify(copy, code=DATA)[1]
 
 
 @pytest.mark.parametrize("has_archives", [True, False])

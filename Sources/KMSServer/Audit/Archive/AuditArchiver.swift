@@ -1,6 +1,7 @@
 internal import GRDB
 internal import KMSModel
 internal import KMSSupport
+internal import Logging
 
 #if canImport(Glibc)
     internal import Glibc
@@ -141,7 +142,7 @@ struct AuditArchiver {
     // MARK: Deleted archives
 
     /// Deletes the oldest archives, until those that are left have no more than `bytes` and are not older than `time`.
-    func deleteArchives(beyond bytes: Int?, before time: Timestamp?) throws {
+    func deleteArchives(beyond bytes: Int?, before time: Timestamp?, logger: Logger) throws {
         guard bytes != nil || time != nil else { return }
         let archived = try database.read { db in try link(in: db).archived.sequence }
         // Later ones may be all that is left of the time after a backup.
@@ -150,6 +151,7 @@ struct AuditArchiver {
         while let oldest = archives.popFirst() {
             let isTooOld = time.map { oldest.time < $0 } ?? false
             guard isTooOld || bytes.map({ size > $0 }) ?? false else { return }
+            let setting = isTooOld ? "audit.archive_days" : "audit.archive_megabytes"
             let next = try archives.first.flatMap { try ArchiveReader.beginning($0.path) }
             // The records of a deleted archive must not stay in the database.
             if try database.read({ db in try link(in: db).removed.sequence }) < next?.sequence ?? .max {
@@ -164,12 +166,15 @@ struct AuditArchiver {
                 try AuditStore.setLink(chain.sealed(link), in: db)
                 let event = AuditEvent(
                     system: "The archive of the audit records \(oldest.first) to \(border.sequence) was deleted, "
-                        + "because of \(isTooOld ? "audit.archive_days" : "audit.archive_megabytes")")
+                        + "because of \(setting)")
                 try chain.append([event], in: db)
             }
             guard unlink(oldest.path) == 0 || errno == ENOENT else {
                 throw StartError(cannot: "delete \(oldest.path)", errno)
             }
+            // Sooner or later the limit deletes the audit record of this deletion, too.
+            logger.info(
+                "deleted an archive of the audit log", metadata: ["file": "\(oldest.path)", "setting": "\(setting)"])
             size -= oldest.bytes
         }
     }

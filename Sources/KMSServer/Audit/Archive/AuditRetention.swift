@@ -1,5 +1,6 @@
 package import GRDB
 package import KMSModel
+internal import Logging
 
 /// How long and how much of the audit log is kept; nil: without a limit.
 package struct AuditRetention: Sendable, Equatable {
@@ -82,8 +83,9 @@ extension AuditArchiver {
     ///   - retention: the settings.
     ///   - pace: how many records arrive between two looks.
     ///   - isThorough: also looks at the archives that are there.
+    ///   - logger: is told of each archive that is deleted.
     /// - Returns: whether records were moved, so that there may be more.
-    func keep(to retention: AuditRetention, pace: Int64, isThorough: Bool) throws -> Bool {
+    func keep(to retention: AuditRetention, pace: Int64, isThorough: Bool, logger: Logger) throws -> Bool {
         let (link, last, removes) = try database.read { db -> (AuditLink, Int64?, Bool) in
             let link = try self.link(in: db)
             let due = try retention.last(after: link, in: db)
@@ -98,7 +100,7 @@ extension AuditArchiver {
         let hasMoved = try folder.locked(waits: false) {
             let count = try last.map { try archive(through: $0) } ?? 0
             if removes { try removeArchived() }
-            try deleteArchives(beyond: retention.archiveBytes, before: retention.oldestArchive)
+            try deleteArchives(beyond: retention.archiveBytes, before: retention.oldestArchive, logger: logger)
             try release(butFor: retention.spareBytes)
             return count > 0 || (removes && link.removable > 0)
         }
