@@ -289,6 +289,9 @@ bench: bench-packages products .venv-bench/installed bench-programs bench-distan
 		--programs .bench --bao .venv-bench/bin/bao --seconds $(BENCH_SECONDS) \
 		--signatures $(BENCH_SIGNATURES) --results Benchmarks/RESULTS.md
 
+# The benchmarks start kmsd with the harness of the tests.
+bench bench-distance growth signature-soak: export PYTHONPATH := Tests/Integration/support
+
 # The system's openssl.cnf may ask for other groups, which cost more than all else.
 bench bench-distance: export OPENSSL_CONF := /dev/null
 

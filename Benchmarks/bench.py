@@ -12,7 +12,7 @@ from pathlib import Path
 from audit import add_audit_rows
 from measures import MESSAGE, Load, endurance, in_rounds, listing, openssl_speed, signing_load
 from module import add_module_rows
-from processes import memory_mib
+from resource_usage import memory_mib
 from servers import Failure, Kmsd, OpenBao
 from table import Row, machine, markdown, median
 

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from processes import cpu_seconds, machine_cpu_seconds, memory_mib, wait_for_quiet
+from resource_usage import cpu_seconds, machine_cpu_seconds, memory_mib, wait_for_quiet
 from servers import Failure, Kmsd, Program
 from table import quieter_half
 
@@ -31,7 +31,7 @@ def run(command: list, environment: dict[str, str] | None = None) -> str:
 class Load:
     """The load program with one server and one request."""
 
-    def __init__(self, program: Path, server: Program, request: bytes, file: Path):
+    def __init__(self, program: Path, server: Program | Kmsd, request: bytes, file: Path):
         file.write_bytes(request)
         self._command = [program, server.port, server.ca_file, file, CONNECTIONS]
         self._server = server

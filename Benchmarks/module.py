@@ -7,7 +7,7 @@ from pathlib import Path
 
 import nginx
 from measures import in_rounds, run
-from processes import cpu_seconds
+from resource_usage import cpu_seconds
 from servers import Answers, Kmsd, Program
 from table import Row, median
 from tokens import KEY, Stage, softhsm_token

@@ -12,8 +12,9 @@ import time
 from hashlib import sha256
 from pathlib import Path
 
+from kmsd_process import KmsdProcess
 
-PASSWORD = "only for the benchmark"
+PASSWORD = KmsdProcess.password
 
 
 class Failure(Exception):
@@ -85,20 +86,15 @@ class Program:
                 self._process.wait()
 
 
-class Kmsd(Program):
+class Kmsd(KmsdProcess):
     """kmsd with its defaults but for `options`; an app that authenticates with a session token, as clients do."""
 
     def __init__(self, program: Path, directory: Path, *options: str):
-        data = directory / "kmsd"
-        environment = {"KMSD_ADMIN_PASSWORD": PASSWORD}
-        subprocess.run([program, "init", "--data", data], check=True, capture_output=True, env=os.environ | environment)
-        super().__init__(
-            [program, "serve", "--data", data, "--listen", "127.0.0.1:0", "--log-level", "warning", *options],
-            directory / "kmsd.log",
-        )
-        self.data = data
-        self.ca_file = data / "ca.pem"
-        self.port = int(self.wait_for(r"^kmsd: listening on https://127\.0\.0\.1:(\d+)$")[1])
+        super().__init__(program, directory / "kmsd", "warning")
+        self.arguments = list(options)
+        self.environment = dict(os.environ)
+        self.initialize()
+        self.start()
         app, secret, _ = self.make_app(self.administrator(), "bench")
         self.api_key = base64.b64encode(f"{app}:{secret}".encode()).decode()
         self.app = self.session(f"{app}:{secret}")
@@ -112,7 +108,7 @@ class Kmsd(Program):
         return self.connect("Bearer " + self.connect(basic).json("POST", "/sys/v1/session/auth")["access_token"])
 
     def administrator(self) -> HTTPS:
-        admin = self.session(f"admin@localhost:{PASSWORD}")
+        admin = self.session(f"{self.admin}:{PASSWORD}")
         (account,) = admin.json("GET", "/sys/v1/users/accounts")
         admin.send("POST", "/sys/v1/session/select_account", {"acct_id": account})
         return admin

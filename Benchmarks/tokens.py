@@ -109,7 +109,7 @@ class Stage:
             self._directory / f"answer-{delay_us}-{idle_ms}.log",
         )  # fmt: skip
 
-    def token(self, server: Program, name: str, **settings) -> Token:
+    def token(self, server: Program | Kmsd, name: str, **settings) -> Token:
         return kms_token(
             self._programs, self._module, server.port, server.ca_file, self.kms.api_key,
             self._directory / f"{name}.conf", **settings,
@@ -125,7 +125,7 @@ class Stage:
         run([self._module.with_name("kmsctl"), "key", "reference", name, "--output", path], os.environ | environment)
         return path
 
-    def bare(self, server: Program, threads: int, *limit) -> dict[str, float]:
+    def bare(self, server: Program | Kmsd, threads: int, *limit) -> dict[str, float]:
         """The same request with nothing but libcurl."""
         command = [self._programs / "request", server.port, server.ca_file, self.request, threads, *limit]
         return json.loads(run(command))

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from filling import Log
-from processes import cpu_seconds
+from resource_usage import cpu_seconds
 from servers import HTTPS, PASSWORD, Failure, Kmsd
 from table import number
 

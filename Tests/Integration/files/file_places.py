@@ -94,7 +94,7 @@ def served(setting: str) -> Callable[[World, Path], tuple[object, str]]:
         values = {"certificate": str(world.certificate), "key": str(world.key)} | {setting: str(file)}
         (world.folder / "kmsd.conf").write_text("[tls]\n" + toml(values))
         begin = world.served.log.stat().st_size
-        world.served._service.process.send_signal(signal.SIGHUP)
+        world.served.send_signal(signal.SIGHUP)
 
         def said():
             text = world.served.log.read_bytes()[begin:].decode()

@@ -265,7 +265,7 @@ def test_archives_that_are_too_old(copy, rest_client):
     copy.start()
     assert first.exists()
     configuration.write_text("[audit]\narchive_days = 2\n")
-    copy._service.process.send_signal(signal.SIGHUP)
+    copy.send_signal(signal.SIGHUP)
     wait_until(lambda: not first.exists(), "the deletion")
     (line,) = re.findall(r".*the audit log has new limits.*", copy.log.read_text())
     assert "archive_days=2" in line and "keep_days=none" in line

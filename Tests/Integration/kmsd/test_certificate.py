@@ -45,7 +45,7 @@ def names(kms, host="localhost") -> set[str]:
 
 def hang_up(kms, line: str):
     count = kms.log.read_text().count(line)
-    kms._service.process.send_signal(signal.SIGHUP)
+    kms.send_signal(signal.SIGHUP)
     wait_until(lambda: kms.log.read_text().count(line) > count, line)
 
 

@@ -276,7 +276,7 @@ def test_stop_finishes_requests(start, rest_client):
         return (count := value(kms, "kmsd_requests_in_flight") - 1) >= 2 and count
 
     count = wait_until(under_way, "requests under way", interval=0.001)
-    kms._service.process.send_signal(signal.SIGTERM)
+    kms.send_signal(signal.SIGTERM)
     wait_until(lambda: not is_listening(kms.port), "the end of listening")
     assert kms.stop(0) == 0
     for worker in workers:
@@ -298,7 +298,7 @@ def test_stop_does_not_wait_for_ever(start, rest_client, how):
         head = f"POST /crypto/v1/sign HTTP/1.1\r\nHost: a\r\nAuthorization: {app}\r\nContent-Length: 100\r\n\r\n{{"
         hanging.sendall(head.encode())
         wait_until(lambda: value(kms, "kmsd_requests_in_flight") >= 2, "the request")
-        kms._service.process.send_signal(signal.SIGTERM)
+        kms.send_signal(signal.SIGTERM)
         wait_until(lambda: "kmsd: stopping" in kms.log.read_text(), "the beginning of the end")
         begin = time.monotonic()
         assert kms.stop(signal.SIGTERM if how == "second signal" else 0) == 0
@@ -336,7 +336,7 @@ def test_reload(start, authority, tmp_path):
 
     def hang_up(line: str):
         count = kms.log.read_text().count(line)
-        kms._service.process.send_signal(signal.SIGHUP)
+        kms.send_signal(signal.SIGHUP)
         wait_until(lambda: kms.log.read_text().count(line) > count, line)
 
     install("first")

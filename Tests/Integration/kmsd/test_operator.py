@@ -244,7 +244,7 @@ def test_a_bad_certificate_is_blamed_on_the_place_that_names_it(new_kms, authori
     kms.arguments = ["--config", configuration]
     kms.start()
     certificate.write_text("nonsense")
-    kms._service.process.send_signal(signal.SIGHUP)
+    kms.send_signal(signal.SIGHUP)
     wait_until(lambda: "the TLS certificate stays as it is" in kms.log.read_text(), "the reload")
     (line,) = re.findall(r".*stays as it is.*", kms.log.read_text())
     assert f"tls.certificate ({configuration}:2) {certificate} holds no certificate" in line and "--tls" not in line

@@ -1,20 +1,17 @@
 """A running kmsd with the group, app, keys and certificates that the tests share."""
 
 import base64
-import http.client
 import json
-import os
 import re
 import secrets
 import shutil
-import signal
-import ssl
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
 from certificates import Authority, make_rsa_key, public_half
-from processes import PATIENCE, Service, clean_environment, free_port, run, wait_until
+from kmsd_api import Server
+from processes import clean_environment, run
 
 RSA_KEY = "app.aserracorp.com-key"
 P256_KEY = "p256-key"
@@ -34,77 +31,33 @@ class Binaries:
     kmsctl: Path
 
 
-class KMS:
+class KMS(Server):
+    """A kmsd that its administrator uses with kmsctl."""
+
     group = "web"
     app = "app.aserracorp.com"
-    admin = "admin@localhost"
 
     def __init__(self, binaries: Binaries, directory: Path, log_level: str | None = None):
+        super().__init__(binaries.kmsd, directory, log_level)
         self.binaries = binaries
-        self.directory = directory
-        self.data = directory / "data"
-        self.ca_file = self.data / "ca.pem"
         self.password_file = directory / "admin-password"
         self.api_key_file = directory / "api-key"
-        self.port = free_port()
-        self.log = directory / "kmsd.log"
-        self.log_level = log_level
-        # Further flags of `kmsd serve`.
-        self.arguments: list[str] = []
-        self._service: Service | None = None
-
-    @property
-    def url(self) -> str:
-        return f"https://127.0.0.1:{self.port}"
 
     @property
     def api_key(self) -> str:
         return self.api_key_file.read_text().strip()
 
-    @property
-    def pid(self) -> int:
-        return self._service.process.pid
-
     # Life and death
 
     def initialize(self):
-        self.directory.mkdir(exist_ok=True)
-        self.password_file.write_text("correct horse battery staple\n")
+        super().initialize("--account", "Test")
+        self.password_file.write_text(f"{self.password}\n")
         self.password_file.chmod(0o600)
-        run(
-            self.binaries.kmsd, "init", "--data", self.data, "--admin-email", self.admin,
-            "--admin-password-file", self.password_file, "--account", "Test",
-        )  # fmt: skip
 
     def start(self):
         """Logs the administrator in again, because bearer tokens end with the server that gave them."""
-        command = [self.binaries.kmsd, "serve", "--data", self.data, "--listen", f"127.0.0.1:{self.port}"]
-        if self.log_level:
-            command += ["--log-level", self.log_level]
-        self._service = Service(command + self.arguments, clean_environment(), self.log)
-        seen = self.log.stat().st_size if self.log.exists() else 0
-        self._service.start()
-        wait_until(lambda: self._is_announced(seen), f"kmsd's start\n{self._service.text()}")
+        super().start()
         self.run_kmsctl("login", "--user", self.admin, "--password-file", self.password_file)
-
-    def _is_announced(self, seen: int) -> bool:
-        assert self._service.is_running(), f"kmsd ended at once:\n{self._service.text()}"
-        output = self.log.read_bytes()[seen:].decode(errors="replace")
-        return bool(re.search(rf"^kmsd: listening on https://\S+:{self.port}$", output, re.MULTILINE))
-
-    def stop(self) -> int:
-        return self._service.stop(signal.SIGTERM) if self._service else 0
-
-    def kill9(self):
-        self._service.stop(signal.SIGKILL)
-
-    def suspend(self):
-        """Returns when all threads have stopped: one that is at work would go on answering for a moment."""
-        self._service.process.send_signal(signal.SIGSTOP)
-        os.waitid(os.P_PID, self._service.process.pid, os.WSTOPPED)
-
-    def resume(self):
-        self._service.process.send_signal(signal.SIGCONT)
 
     def twin(self, directory: Path) -> "KMS":
         """Another node with the same content, from a backup; not started. It shares no session with this one."""
@@ -176,16 +129,11 @@ class KMS:
 
     def send(self, method: str, path: str, body=None, authorization: str | None = None) -> tuple[int, bytes]:
         """The same, with the status, which may be a refusal."""
-        trust = ssl.create_default_context(cafile=self.ca_file)
-        connection = http.client.HTTPSConnection("127.0.0.1", self.port, context=trust, timeout=PATIENCE)
         token = authorization or "Bearer " + json.loads((self.directory / "session.json").read_text())["access_token"]
-        headers = {"Authorization": token, "Content-Type": "application/json"}
-        try:
-            connection.request(method, path, json.dumps(body) if body is not None else None, headers)
-            answer = connection.getresponse()
-            return answer.status, answer.read()
-        finally:
-            connection.close()
+        with closing(self.connect(token)) as rest:
+            text = None if body is None else json.dumps(body).encode()
+            answer = rest.ask(method, path, text, {"Content-Type": "application/json"})
+        return answer.status, answer.text.encode()
 
     def sessions(self) -> int:
         """Sessions that are alive, the administrator's own included."""
