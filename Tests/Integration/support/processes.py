@@ -2,12 +2,12 @@
 
 import itertools
 import os
-import random
 import shutil
 import signal
 import socket
 import subprocess
 import time
+from collections.abc import Iterator
 from pathlib import Path
 
 # How long anything may take that takes well under a second on an idle machine, in seconds.
@@ -65,14 +65,30 @@ def wait_until_settled(data: Path):
     wait_until(lambda: not any(file.exists() and b"{" in file.read_bytes() for file in journal), "the audit journal's end")
 
 
-def own_ports() -> list[int]:
-    """The ports of this process of pytest. No other one has them, and Linux gives none of them to port 0 or to connections."""
-    worker = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
-    workers = int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1"))
-    ports = list(range(20_000 + worker % workers, 32_000, workers))
-    # Two runs on one machine seldom meet then.
-    random.shuffle(ports)
-    return ports
+# Linux gives none of these ports to port 0 or to outgoing connections.
+PORT_BLOCKS = range(20_000, 32_000, 50)
+_CLAIMS: list[socket.socket] = []
+
+
+def own_ports(max_blocks: int = 20) -> Iterator[int]:
+    """Ports that no other test process has, of this run or of another one.
+
+    A process claims a block of ports by binding an abstract socket. That needs no privilege, has the scope of a port
+    (the network namespace), and ends with the process.
+    """
+    blocks = 0
+    for first in PORT_BLOCKS:
+        claim = socket.socket(socket.AF_UNIX)
+        try:
+            claim.bind(f"\0kms-pkcs11-ports-{first}")
+        except OSError:
+            claim.close()
+            continue
+        _CLAIMS.append(claim)
+        yield from range(first, first + PORT_BLOCKS.step)
+        if (blocks := blocks + 1) == max_blocks:
+            return
+    assert blocks, "Other test processes have claimed all ports: run fewer of them (TEST_PROCESSES)."
 
 
 _PORTS = itertools.cycle(own_ports())
@@ -106,6 +122,14 @@ def as_root() -> list[str]:
     if shutil.which("sudo") and subprocess.run(["sudo", "-n", "true"], capture_output=True).returncode == 0:
         return ["sudo", "-n"]
     raise AssertionError("NGINX's workers run as www-data, so run the integration tests as root or allow sudo.")
+
+
+def is_alive(pid: int) -> bool:
+    """A zombie is not: the first process of a container may never collect it."""
+    try:
+        return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
+    except (FileNotFoundError, ProcessLookupError):
+        return False
 
 
 def open_files(pid: int) -> list[str]:

@@ -2,10 +2,11 @@
 
 import itertools
 import socket
+import sys
 from types import SimpleNamespace
 
 import processes
-from processes import free_port, is_listening
+from processes import clean_environment, free_port, is_listening, own_ports, run
 
 
 def test_a_copy_of_the_probe_does_not_keep_the_port(monkeypatch):
@@ -37,3 +38,12 @@ def test_a_port_is_taken_even_if_nobody_listens(monkeypatch):
         holder.bind(("127.0.0.1", taken))
         monkeypatch.setattr(processes, "_PORTS", itertools.cycle([taken, free]))
         assert free_port() == free
+
+
+def test_another_process_gets_other_ports(root):
+    """It need not belong to the same run of pytest."""
+    ours = set(own_ports(max_blocks=2))
+    environment = clean_environment(PYTHONPATH=str(root / "Tests/Integration/support"))
+    printed = run(sys.executable, "-c", "from processes import own_ports; print(*own_ports(2))", env=environment)
+    theirs = set(map(int, printed.stdout.split()))
+    assert len(ours) == len(theirs) == 100 and not ours & theirs
