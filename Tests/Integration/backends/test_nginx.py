@@ -31,4 +31,3 @@ def test_one_signature_for_each_handshake_and_no_search(nginx, authority, backen
         assert [one.error for one in visits if one.error] == [], nginx.error_log()[-3000:]
         assert (backend.signatures(), backend.searches()) == (before[0] + VISITS, before[1])
         nginx.reload()
-        nginx.wait_for_old_workers()

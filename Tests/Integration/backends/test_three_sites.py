@@ -71,7 +71,6 @@ def test_each_site_has_its_own_kms(sites, servers, authority):
 
     def reload(**way):
         nginx.reload(**way)
-        nginx.wait_for_old_workers()
 
     check(NAMES)
     reload()

@@ -89,8 +89,6 @@ def test_published_configuration(nginx, site, authority, key):
         nginx.reload()
         assert_all_served(nginx, handshakes(100, nginx.port, contexts), 100)
     assert signatures(site.kms, key) - before == 1000
-    # A worker that stops drops an HTTP/2 connection that has no request yet.
-    nginx.wait_for_old_workers()
     assert curl(nginx, authority, "--http2").endswith("KMS.\n2")
     assert nginx.error_log() == ""
 

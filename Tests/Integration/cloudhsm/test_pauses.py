@@ -12,7 +12,7 @@ import pytest
 from certificates import HOST, make_rsa_key, public_half
 from distant_kms import DistantKMS
 from kms import P256_KEY, RSA_KEY, write_configuration
-from processes import free_port, open_files, own_kib, run, wait_until
+from processes import free_port, open_files, own_kib, wait_until
 from tls_client import Traffic, both_versions, handshakes
 from tls_services import HAProxy
 from traffic_server import TrafficServer
@@ -41,9 +41,8 @@ class PausingHAProxy(HAProxy):
         return command
 
     def worker_pid(self) -> int:
-        """The newest one's."""
-        listing = run("ps", "-o", "pid=", "--sort=-start_time", "--ppid", self._service.process.pid)
-        return int(listing.stdout.split()[0])
+        (pid,) = self.workers()
+        return pid
 
 
 class LoneHAProxy(PausingHAProxy):
@@ -293,9 +292,7 @@ def test_many_handshakes_while_everything_happens(server_of_two_nodes, distant, 
     with Traffic(server.port, contexts, threads=visitors) as traffic:
         for _ in range(rounds):
             go_on(100)
-            old = server.worker_pid()
             server.reload()
-            wait_until(lambda old=old: not Path(f"/proc/{old}").exists(), "the end of the old worker")
         looks = []
         for _ in range(rounds):
             disturb()

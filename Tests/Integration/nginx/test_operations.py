@@ -36,7 +36,6 @@ def test_reload_finds_a_key_that_was_made_meanwhile(binaries, kms, authority, tm
         server.configure(ec=("engine:pkcs11:label_made-later", certificate))
         server.test()
         server.reload()
-        server.wait_for_old_workers()
         assert errors(handshakes(20, server.port, both_versions(authority.certificate))) == []
         assert "not found" not in server.error_log()
     finally:
@@ -57,7 +56,6 @@ def test_reload_takes_a_replaced_api_key(binaries, kms, authority, tmp_path, sec
         assert "401" in server.error_log()
         time.sleep(LISTING_SECONDS)
         server.reload()
-        server.wait_for_old_workers()
         assert errors(handshakes(20, server.port, both_versions(authority.certificate))) == []
     finally:
         server.stop()

@@ -55,7 +55,6 @@ class Site:
         self.old_key.chmod(0o600)
         self._create(f"{self.app}-second")
         self.server.reload()
-        wait_until(lambda: len(self.server.workers()) == self.server.worker_count, "the end of the old workers")
         self.kms.run_kmsctl("app", "delete", self.app, "--yes")
 
     def is_accepted(self, key_file) -> bool:

@@ -118,7 +118,6 @@ def tell(nginx: Nginx, kms: KMS, contexts, seconds: float) -> tuple[Story, Traff
             if event == "reload":
                 story.look(nginx, kms, traffic, story.ends)
                 nginx.reload()
-                nginx.wait_for_old_workers()
                 story.masters.append(Usage.of([nginx.master()]))
                 warm_up(nginx, contexts)
                 story.look(nginx, kms, traffic, story.warm)

@@ -1,12 +1,11 @@
 """NGINX, run as Debian's systemd unit runs it: `nginx -t`, start as a daemon, reload and stop by command."""
 
-import os
 import re
 import shutil
 import subprocess
 from pathlib import Path
 
-from processes import as_root, free_port, is_listening, run, wait_until
+from processes import as_root, free_port, is_alive, is_listening, run, wait_until
 from samples import render
 
 GLOBALS = "daemon on; master_process on;"
@@ -93,7 +92,7 @@ class Nginx:
         )
 
     def reload(self, by_signal: bool = False):
-        """Returns when the new workers are there; the old ones may still be finishing: see `wait_for_old_workers`.
+        """Returns when the new workers are there and the old ones have ended.
 
         The command loads each key itself before it asks the master for the reload; a signal does not.
         """
@@ -103,6 +102,7 @@ class Nginx:
         else:
             self.command("-s", "reload")
         wait_until(lambda: len(set(self.workers()) - before) == self.worker_count, f"reload\n{self.error_log()}")
+        self._wait_for_old_workers()
 
     def replace_binary(self):
         """What an upgrade of the package does: a new master and its workers beside the old ones, which then finish."""
@@ -113,9 +113,9 @@ class Nginx:
             f"the new binary's start\n{self.error_log()[-3000:]}",
         )
         run(*self._as_root, "kill", "-QUIT", old)
-        wait_until(lambda: not os.path.exists(f"/proc/{old}"), f"the old master's end\n{self.error_log()[-3000:]}")
+        wait_until(lambda: not is_alive(old), f"the old master's end\n{self.error_log()[-3000:]}")
 
-    def wait_for_old_workers(self):
+    def _wait_for_old_workers(self):
         """Until those of before a reload have ended and the master sleeps again: it closes its sockets to them after it
         has learned of their end.
         """
@@ -145,7 +145,7 @@ class Nginx:
             pid = int(self._pid_file.read_text())
         except (FileNotFoundError, ValueError):
             return None
-        return pid if os.path.exists(f"/proc/{pid}") else None
+        return pid if is_alive(pid) else None
 
     def workers(self) -> list[int]:
         """The process ids of the workers that accept connections: they take this title once they are www-data."""

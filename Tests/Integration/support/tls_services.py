@@ -72,6 +72,15 @@ class HAProxy(TLSService):
     worker = "haproxy"
     reload_signal = signal.SIGUSR2
 
+    def workers(self) -> set[int]:
+        return set(map(int, run("ps", "-o", "pid=", "--ppid", self._service.process.pid, check=False).stdout.split()))
+
+    def reload(self):
+        """Returns when a new worker is there and the old one has ended."""
+        old = self.workers()
+        super().reload()
+        wait_until(lambda: (now := self.workers()) and not now & old, f"HAProxy's reload\n{self.text()}")
+
     def command(self):
         # Certificate and key are found by their names.
         self.write("site.pem", self.certificate.read_text())
