@@ -30,6 +30,14 @@ uint64_t call_clock_exchange(uint64_t began) {
 
 uint64_t call_clock_began(void) { return current.call_began; }
 
+void *manual_clock_exchange(void *clock) {
+    void *previous = current.manual_clock;
+    current.manual_clock = clock;
+    return previous;
+}
+
+void *manual_clock(void) { return current.manual_clock; }
+
 struct thread_state thread_state_exchange(struct thread_state state) {
     struct thread_state previous = current;
     current = state;

@@ -46,8 +46,9 @@ public struct Deadline: Sendable {
 
     package var isOver: Bool { remaining == 0 }
 
-    /// Nanoseconds of the monotonic clock.
+    /// Nanoseconds of the monotonic clock, or of this thread's `ManualClock`.
     @inlinable public static var now: UInt64 {
+        if let clock = ManualClock.current { return clock.now }
         var time = timespec()
         clock_gettime(CLOCK_MONOTONIC, &time)
         return UInt64(clamping: time.tv_sec) &* 1_000_000_000 &+ UInt64(clamping: time.tv_nsec)

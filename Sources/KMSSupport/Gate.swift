@@ -42,7 +42,10 @@ public enum Gate {
     package static var isTask: Bool { task_is_current() }
 
     /// Waits outside the gate.
-    package static func pause(milliseconds: Int) { _ = wait(for: nil, count: 0, milliseconds: milliseconds) }
+    package static func pause(milliseconds: Int) {
+        if let clock = ManualClock.current { return clock.advance(milliseconds: milliseconds) }
+        _ = wait(for: nil, count: 0, milliseconds: milliseconds)
+    }
 
     /// poll(2), outside the gate.
     package static func wait(for descriptors: UnsafeMutablePointer<pollfd>?, count: Int, milliseconds: Int) -> Int32 {

@@ -90,7 +90,7 @@ struct HealthTests {
     @Test("A KMS that answers anything is there")
     func reachable() throws {
         let rig = try Rig(isLoggedIn: false)
-        let deadline = Deadline(milliseconds: 1_000)
+        let deadline = Deadline(milliseconds: 600_000)
         #expect(rig.token.isReachable(by: deadline))
         for kind in [BackendError.Kind.unavailable, .timedOut, .protocolViolation] {
             rig.backend.fail(.health, kind)

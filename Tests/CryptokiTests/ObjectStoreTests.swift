@@ -58,14 +58,12 @@ struct ObjectStoreTests {
 
     @Test("Each page of a listing has the time of a whole call")
     func pages() throws {
-        let rig = try Rig(deadlineMilliseconds: 200)
+        let rig = try Rig(deadlineMilliseconds: 600_000)
         for number in 0..<4 { _ = try rig.aes(token: true, label: "key \(number)") }
         rig.backend.state.withLock { $0.pageSize = 1 }
-        let found = try CallClock.run { () throws(any Error) in
-            let call = Deadline(milliseconds: 200)
-            rig.backend.meanwhile { _ in while !call.isOver { Gate.pause(milliseconds: 5) } }
-            return try rig.find()
-        }
+        let clock = ManualClock()
+        rig.backend.meanwhile { _ in clock.advance(milliseconds: 600_001) }
+        let found = try clock.run { try CallClock.run { try rig.find() } }
         #expect(found.count == 4)
     }
 

@@ -16,7 +16,7 @@ struct Rig {
     init(
         _ capabilities: Capabilities = Capabilities(rawValue: .max), cacheSeconds: Int = 60, isLoggedIn: Bool = true,
         hasLocalSessionKeys: Bool = false, verifiedSignatures: VerifiedSignatures = .rsa,
-        deadlineMilliseconds: Int = 10_000
+        deadlineMilliseconds: Int = 600_000
     ) throws {
         let context = try TestContext.get()
         backend = FakeBackend(capabilities, material: LocalKeys(in: context))
@@ -29,7 +29,7 @@ struct Rig {
 
     static func token(
         _ backend: FakeBackend, _ clock: Clock, cacheSeconds: Int = 60, hasLocalSessionKeys: Bool = false,
-        verifiedSignatures: VerifiedSignatures = .rsa, deadlineMilliseconds: Int = 10_000, _ context: LibraryContext
+        verifiedSignatures: VerifiedSignatures = .rsa, deadlineMilliseconds: Int = 600_000, _ context: LibraryContext
     ) -> Token {
         var settings = Configuration.Slot()
         settings.cacheSeconds = cacheSeconds

@@ -8,9 +8,14 @@ private let second: UInt64 = 1_000_000_000
 private final class Nodes: Sendable {
     typealias Script = @Sendable (Int) throws(TransportError) -> HTTPResponse
 
+    /// An attempt: the endpoint, and its limits in milliseconds.
+    typealias Attempt = (index: Int, timeout: Int, connectTimeout: Int)
+
     let endpoints: Endpoints
+    /// Only the pauses between attempts advance it.
+    let clock = ManualClock()
     private let script = Locked<Script>({ _ in answer(200) })
-    private let log = Locked<[(index: Int, limits: Endpoints.Limits)]>([])
+    private let log = Locked<[Attempt]>([])
 
     init(_ count: Int, _ choice: EndpointChoice = .lastGood, failoverMilliseconds: Int = 2_000) {
         endpoints = Endpoints(
@@ -24,17 +29,20 @@ private final class Nodes: Sendable {
     func send(isRepeatable: Bool = true, expectsJSON: Bool = true, milliseconds: Int = 10_000) -> Int? {
         var request = HTTPRequest(.post, "/", isRepeatable: isRepeatable)
         request.expectsJSON = expectsJSON
-        let deadline = Deadline(milliseconds: milliseconds)
-        return try? endpoints.perform(request, deadline: deadline) { (index, limits) throws(TransportError) in
-            log.withLock { $0.append((index, limits)) }
-            return try script.withLock { $0 }(index)
-        }.status
+        return clock.run {
+            let deadline = Deadline(milliseconds: milliseconds)
+            return try? endpoints.perform(request, deadline: deadline) { (index, limits) throws(TransportError) in
+                // `remaining` rounds up, even a whole number.
+                log.withLock { $0.append((index, limits.deadline.remaining - 1, limits.connectMilliseconds)) }
+                return try script.withLock { $0 }(index)
+            }.status
+        }
     }
 
     /// Which endpoints were asked since the last time.
     func asked() -> [Int] { takeLog().map(\.index) }
 
-    func takeLog() -> [(index: Int, limits: Endpoints.Limits)] {
+    func takeLog() -> [Attempt] {
         log.withLock { log in
             defer { log = [] }
             return log
@@ -154,10 +162,10 @@ struct EndpointsTests {
             response.retryAfterSeconds = number == 1 ? 1 : nil
             return response
         }
-        let began = Deadline.now
+        let began = nodes.clock.now
         // Refused before it was executed: also what has consequences.
         #expect(nodes.send(isRepeatable: false) == 200)
-        #expect(Deadline.now - began >= second)
+        #expect(nodes.clock.now - began == second)
         #expect(nodes.asked() == [0, 0])
     }
 
@@ -176,9 +184,9 @@ struct EndpointsTests {
             response.retryAfterSeconds = 60
             return response
         }
-        let began = Deadline.now
+        let began = single.clock.now
         #expect(single.send() == 429)
-        #expect(Deadline.now - began < second)
+        #expect(single.clock.now == began)
     }
 
     @Test func throttlingWithoutAWordIsNotTriedForEver() {
@@ -192,32 +200,28 @@ struct EndpointsTests {
         let nodes = Nodes(3)
         nodes.play { _ throws(TransportError) in throw failure(.timedOut) }
         nodes.send()
-        let limits = nodes.takeLog().map { $0.limits.deadline.remaining }
-        #expect(limits.count == 3)
-        #expect((1_500...2_001).contains(limits[0]) && (1_500...2_001).contains(limits[1]))
-        #expect(limits[2] > 9_000)
+        #expect(nodes.takeLog().map(\.timeout) == [2_000, 2_000, 10_000])
         // Of a short deadline each gets its share.
         let hurried = Nodes(3)
         hurried.send(milliseconds: 900)
-        #expect((200...301).contains(hurried.takeLog()[0].limits.deadline.remaining))
+        #expect(hurried.takeLog().map(\.timeout) == [300])
     }
 
     @Test func whatCannotBeRepeatedIsLimitedOnlyWhileItConnects() {
         let nodes = Nodes(2)
         nodes.send(isRepeatable: false)
-        let limits = nodes.takeLog()[0].limits
-        #expect(limits.connectMilliseconds <= 2_000 && limits.deadline.remaining > 9_000)
+        let limits = nodes.takeLog()[0]
+        #expect(limits.connectTimeout == 2_000 && limits.timeout == 10_000)
     }
 
     @Test func afterASilenceRequestsGetAQuarterOfTheirTime() {
         let nodes = Nodes(1)
         nodes.play { _ throws(TransportError) in throw failure(.timedOut) }
         for _ in 0..<2 { nodes.send(milliseconds: 1_000_000) }
-        let remaining = nodes.takeLog().map { $0.limits.deadline.remaining }
-        #expect(remaining[0] > 900_000 && (200_000...250_001).contains(remaining[1]))
+        #expect(nodes.takeLog().map(\.timeout) == [1_000_000, 250_000])
         nodes.play { _ in answer(200) }
         for _ in 0..<2 { nodes.send(milliseconds: 1_000_000) }
-        #expect(nodes.takeLog()[1].limits.deadline.remaining > 900_000)
+        #expect(nodes.takeLog()[1].timeout == 1_000_000)
     }
 
     @Test func aRefusalIsNotCarriedToAnEndpointThatHasJustFailed() {
@@ -235,13 +239,13 @@ struct EndpointsTests {
     @Test func whenAllAreAwayOnlyTheFirstSecondWaits() {
         let nodes = Nodes(2)
         nodes.play { _ throws(TransportError) in throw failure(.connection, wasNeverSent: true) }
-        var began = Deadline.now
+        var began = nodes.clock.now
         #expect(nodes.send() == nil)
-        #expect((second...3 * second).contains(Deadline.now - began))
+        #expect((Outage.retryWindow...2 * second).contains(nodes.clock.now - began))
         #expect(nodes.asked().count > 4)
-        began = Deadline.now
+        began = nodes.clock.now
         #expect(nodes.send() == nil)
-        #expect(Deadline.now - began < second / 2)
+        #expect(nodes.clock.now == began)
         #expect(nodes.asked().count == 2)
     }
 
@@ -323,6 +327,6 @@ struct RetryScheduleTests {
         #expect(schedule.wait(isAllowed: false, before: soon) == nil)
         #expect(schedule.wait(isAllowed: true, before: Deadline(milliseconds: 10)) == nil)
         #expect(schedule.wait(isAllowed: true, requested: 2, before: soon) == 2_000)
-        #expect(schedule.wait(isAllowed: true, requested: 60, before: soon) == nil)
+        #expect(schedule.wait(isAllowed: true, requested: 60, before: Deadline(milliseconds: 5_000)) == nil)
     }
 }

@@ -6,6 +6,7 @@ import KMSTransport
 import Testing
 
 struct FortanixSessionTests {
+    private let clock = ManualClock()
     private let digest = [UInt8](repeating: 1, count: 32)
 
     private func sign(_ backend: FortanixDSM) throws(BackendError) -> [UInt8] {
@@ -131,13 +132,21 @@ struct FortanixSessionTests {
             guard request.path == path.auth else { return answer(401, "Session does not exist") }
             return count == 0 ? login(token: "t") : answer(401, "Invalid credentials")
         }
-        let backend = FortanixDSM(transport: transport)
-        try backend.authenticate(Secret(apiKey), deadline: soon)
-        for _ in 0..<5 {
-            let error = #expect(throws: BackendError.self) { try sign(backend) }
-            #expect(error?.kind == .unauthenticated)
+        try clock.run {
+            let backend = FortanixDSM(transport: transport)
+            try backend.authenticate(Secret(apiKey), deadline: soon)
+            for _ in 0..<5 {
+                let error = #expect(throws: BackendError.self) { try sign(backend) }
+                #expect(error?.kind == .unauthenticated)
+            }
+            #expect(transport.count(path.auth) == 2)
+            // The pause is five seconds, and then ten.
+            for (pause, logins) in [(4_999, 2), (1, 3), (9_999, 3), (1, 4)] {
+                clock.advance(milliseconds: pause)
+                #expect(throws: BackendError.self) { try sign(backend) }
+                #expect(transport.count(path.auth) == logins)
+            }
         }
-        #expect(transport.count(path.auth) == 2)
     }
 
     @Test(arguments: [(refresh: 204, logins: 1), (401, 3), (404, 3)])
@@ -149,42 +158,45 @@ struct FortanixSessionTests {
             default: answer(200, #"{"signature":"AQID"}"#)
             }
         }
-        let backend = FortanixDSM(transport: transport)
-        try backend.authenticate(Secret(apiKey), deadline: soon)
-        _ = try sign(backend)
-        // Once before the idle time is over and once after it: another process may have used the session.
-        for (pause, count) in [(850_000, 1), (1_050_000, 2)] {
-            usleep(UInt32(pause))
+        try clock.run {
+            let backend = FortanixDSM(transport: transport)
+            try backend.authenticate(Secret(apiKey), deadline: soon)
             _ = try sign(backend)
-            #expect(transport.count(path.refresh) == count)
+            // Once before the idle time is over and once after it: another process may have used the session.
+            for (pause, count) in [(850, 1), (1_050, 2)] {
+                clock.advance(milliseconds: pause)
+                _ = try sign(backend)
+                #expect(transport.count(path.refresh) == count)
+            }
+            #expect(transport.count(path.auth) == logins)
+            #expect(transport.requests.first { $0.path == path.refresh }?.authorization?.text == "Bearer token-0")
+            #expect(transport.requests.last?.authorization?.text == "Bearer token-\(logins - 1)")
         }
-        #expect(transport.count(path.auth) == logins)
-        #expect(transport.requests.first { $0.path == path.refresh }?.authorization?.text == "Bearer token-0")
-        #expect(transport.requests.last?.authorization?.text == "Bearer token-\(logins - 1)")
     }
 
     @Test func whileATokenIsRenewedInTimeTheOthersGoOnWithIt() throws {
-        let renews = Locked(false)
+        let (renews, mayEnd) = (Locked(false), Locked(false))
         let transport = ScriptedTransport { (request, count) throws(TransportError) in
             guard request.path != path.refresh else { return answer(401) }
             guard request.path == path.auth else { return answer(200, #"{"signature":"AQID"}"#) }
             if count > 0 {
                 renews.withLock { $0 = true }
-                usleep(300_000)
+                while !mayEnd.withLock({ $0 }) { usleep(1_000) }
             }
             return login(token: "token-\(count)", expiresIn: 3)
         }
-        let backend = FortanixDSM(transport: transport)
-        try backend.authenticate(Secret(apiKey), deadline: soon)
-        usleep(2_420_000)
-        let thread = try #require(Thread.start { _ = try? sign(backend) })
-        while !renews.withLock({ $0 }) { usleep(1_000) }
-        let began = Deadline.now
-        #expect(try sign(backend) == [1, 2, 3])
-        #expect(Deadline.now - began < 250_000_000)
-        #expect(transport.requests.last?.authorization?.text == "Bearer token-0")
-        pthread_join(thread, nil)
-        #expect(transport.requests.last?.authorization?.text == "Bearer token-1")
+        try clock.run {
+            let backend = FortanixDSM(transport: transport)
+            try backend.authenticate(Secret(apiKey), deadline: soon)
+            clock.advance(milliseconds: 2_420)
+            let thread = try #require(Thread.start { clock.run { _ = try? sign(backend) } })
+            while !renews.withLock({ $0 }) { usleep(1_000) }
+            #expect((try? sign(backend)) == [1, 2, 3])
+            #expect(transport.requests.last?.authorization?.text == "Bearer token-0")
+            mayEnd.withLock { $0 = true }
+            pthread_join(thread, nil)
+            #expect(transport.requests.last?.authorization?.text == "Bearer token-1")
+        }
     }
 
     @Test func aTokenThatCannotBeRenewedYetIsUsedToItsEnd() throws {
@@ -194,12 +206,14 @@ struct FortanixSessionTests {
             guard count == 0 else { return answer(503, "starting") }
             return login(token: "token-0", expiresIn: 2)
         }
-        let backend = FortanixDSM(transport: transport)
-        try backend.authenticate(Secret(apiKey), deadline: soon)
-        usleep(1_650_000)
-        #expect(try sign(backend) == [1, 2, 3])
-        #expect(transport.count(path.auth) == 2)
-        #expect(transport.requests.last?.authorization?.text == "Bearer token-0")
+        try clock.run {
+            let backend = FortanixDSM(transport: transport)
+            try backend.authenticate(Secret(apiKey), deadline: soon)
+            clock.advance(milliseconds: 1_650)
+            #expect(try sign(backend) == [1, 2, 3])
+            #expect(transport.count(path.auth) == 2)
+            #expect(transport.requests.last?.authorization?.text == "Bearer token-0")
+        }
     }
 
     @Test func afterSignOutNothingIsKept() throws {

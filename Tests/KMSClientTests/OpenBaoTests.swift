@@ -1,4 +1,3 @@
-import Glibc
 import KMSClient
 import KMSModel
 import KMSSupport
@@ -7,6 +6,7 @@ import Testing
 
 /// What OpenBao's answers mean. That the requests are right, the integration tests see with a real server.
 struct OpenBaoTests {
+    private let clock = ManualClock()
     private let digest = [UInt8](repeating: 1, count: 32)
     private let signed = answer(200, #"{"data":{"signature":"vault:v1:AQID"}}"#)
     private let deadToken = answer(403, #"{"errors":["permission denied"]}"#)
@@ -62,15 +62,17 @@ struct OpenBaoTests {
             default: self.signed
             }
         }
-        let backend = try backend(.approle, transport)
-        usleep(1_250_000)
-        _ = try sign(backend)
-        #expect(transport.count("/v1/auth/token/renew-self") == 1)
-        #expect(transport.count("/v1/auth/approle/login") == 1)
-        isRefused.withLock { $0 = true }
-        usleep(1_250_000)
-        for _ in 0..<3 { #expect(try sign(backend) == [1, 2, 3]) }
-        #expect(transport.count("/v1/auth/approle/login") == 2)
+        try clock.run {
+            let backend = try backend(.approle, transport)
+            clock.advance(milliseconds: 1_250)
+            _ = try sign(backend)
+            #expect(transport.count("/v1/auth/token/renew-self") == 1)
+            #expect(transport.count("/v1/auth/approle/login") == 1)
+            isRefused.withLock { $0 = true }
+            clock.advance(milliseconds: 1_250)
+            for _ in 0..<3 { #expect(try sign(backend) == [1, 2, 3]) }
+            #expect(transport.count("/v1/auth/approle/login") == 2)
+        }
     }
 
     @Test func aTokenThatWasGivenIsNotRevoked() throws {

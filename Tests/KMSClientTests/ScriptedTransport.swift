@@ -73,7 +73,8 @@ let path = (
 /// base64 of "11111111-2222-3333-4444-555555555555:canary-secret".
 let apiKey = "MTExMTExMTEtMjIyMi0zMzMzLTQ0NDQtNTU1NTU1NTU1NTU1OmNhbmFyeS1zZWNyZXQ="
 
-var soon: Deadline { Deadline(milliseconds: 5_000) }
+/// A deadline that no test reaches.
+var soon: Deadline { Deadline(milliseconds: 600_000) }
 
 func signedIn(_ transport: ScriptedTransport) throws(BackendError) -> FortanixDSM {
     let backend = FortanixDSM(transport: transport)

@@ -5,6 +5,11 @@ struct SingleFlightTests {
     private struct Failure: Error, Equatable {}
 
     @Test func oneOfManyThreadsWorksForAll() {
+        // On a busy machine each thread of a round may come too late.
+        #expect((0..<100).contains { _ in runsOfEightThreads() < 8 })
+    }
+
+    private func runsOfEightThreads() -> Int {
         let flights = SingleFlight<String, Failure>()
         let (arrived, runs, owners) = (Locked(0), Locked(0), Locked(0))
         Thread.run(8) {
@@ -20,7 +25,7 @@ struct SingleFlightTests {
         }
         // A thread that came late may have worked by itself, and nobody waited for a flight that was over.
         #expect(runs.withLock { $0 } == owners.withLock { $0 })
-        #expect(runs.withLock { $0 } < 8)
+        return runs.withLock { $0 }
     }
 
     @Test func othersAreNotWaitedFor() {

@@ -25,10 +25,15 @@ uintptr_t thread_number(void);
 uint64_t call_clock_exchange(uint64_t began);
 uint64_t call_clock_began(void);
 
+/* The ManualClock that a test has given to this thread, or null. `exchange` sets it and returns what it was. */
+void *manual_clock_exchange(void *clock);
+void *manual_clock(void);
+
 /* What the functions above know of a thread. Tasks that share one (task_thread.h) have it each for itself. */
 struct thread_state {
     bool is_inside_request;
     uint64_t call_began;
+    void *manual_clock;
 };
 
 /* Sets it and returns what it was. */
