@@ -195,11 +195,7 @@ let package = Package(
             swiftSettings: unoptimised),
         .testTarget(name: "KMSSupportTests", dependencies: ["KMSSupport"], swiftSettings: unoptimised),
         .testTarget(
-            name: "KMSServerTests",
-            dependencies: [
-                "FortanixAPI", "KMSServer", "KMSModel", "OpenSSLCrypto",
-                .product(name: "HummingbirdTesting", package: "hummingbird"),
-            ],
+            name: "KMSServerTests", dependencies: ["FortanixAPI", "KMSServer", "KMSModel", "OpenSSLCrypto"],
             swiftSettings: unoptimised),
         .testTarget(
             name: "OpenSSLCryptoTests", dependencies: ["COpenSSL", "KMSModel", "KMSSupport", "OpenSSLCrypto"],

@@ -15,6 +15,9 @@ struct AuditSearchTests {
     /// More than three blocks of the index and a part of one.
     private static let count = 3_500
 
+    /// The time of a record. Clocks are set back at times.
+    private static func seconds(of number: Int) -> Int64 { Int64(1_000_000 + number / 10 - (number > 2_000 ? 100 : 0)) }
+
     private static func records() -> [AuditRecord] {
         var chance = Chance(state: 7)
         return (1...count).map { number in
@@ -23,8 +26,7 @@ struct AuditSearchTests {
             var record = AuditRecord(
                 actionType: isRare ? "ADMINISTRATIVE" : "CRYPTOOPERATION", actorType: isRare ? "User" : "App",
                 message: "\(number)", severity: chance.next(200) == 0 ? "WARNING" : "INFO",
-                // Clocks are set back at times.
-                time: Timestamp(seconds: Int64(1_000_000 + number / 10 - (number > 2_000 ? 100 : 0))).rfc3339)
+                time: Timestamp(seconds: seconds(of: number)).rfc3339)
             record.acctID = accounts[number < 3_000 ? 0 : chance.next(2)]
             record.actorID = "actor \(chance.next(5))"
             record.objectID = chance.next(4) == 0 ? nil : "object \(number / 700)"
@@ -44,11 +46,10 @@ struct AuditSearchTests {
         try Migrations.all.migrate(queue)
         try queue.write { db in
             for (index, record) in records.enumerated() {
-                let time = try #require(Timestamp(record.time.filter { $0 != "-" && $0 != ":" }))
                 try db.execute(
                     sql: "INSERT INTO audit VALUES (?, ?, ?, ?, ?, ?, x'')",
                     arguments: [
-                        index + 1, time.seconds, record.actionType, record.actorID, record.objectID,
+                        index + 1, seconds(of: index + 1), record.actionType, record.actorID, record.objectID,
                         String(decoding: record.json, as: UTF8.self),
                     ])
             }
@@ -69,7 +70,7 @@ struct AuditSearchTests {
     private static func expected(_ filter: AuditStore.Filter, _ records: [AuditRecord]) -> [Int64] {
         let fitting = records.enumerated().reversed().filter { index, record in
             let sequence = Int64(index + 1)
-            let time = Timestamp(record.time.filter { $0 != "-" && $0 != ":" })?.seconds ?? 0
+            let time = seconds(of: index + 1)
             if time < Int64(filter.rangeFrom ?? 0) || time > Int64(filter.rangeTo ?? .max) { return false }
             if sequence >= filter.previous ?? .max || sequence <= filter.newerThan ?? 0 { return false }
             if let account = filter.account, let own = record.acctID, own != account { return false }

@@ -1,7 +1,6 @@
 import FortanixAPI
 import FoundationEssentials
 import HTTPTypes
-import HummingbirdTesting
 import KMSModel
 import KMSServer
 import Testing
@@ -20,14 +19,6 @@ struct ConsoleTests {
         }
     }
 
-    private static func get(
-        _ kms: TestKMS, _ path: String, _ headers: HTTPFields = [:]
-    ) async throws -> (status: Int, headers: HTTPFields, text: String) {
-        try await kms.client.execute(uri: path, method: .get, headers: headers) { response in
-            (response.status.code, response.headers, String(buffer: response.body))
-        }
-    }
-
     @Test("every file is served as it stands in the folder, and may load nothing from elsewhere")
     func files() async throws {
         try await TestKMS.run { kms in
@@ -35,7 +26,7 @@ struct ConsoleTests {
             #expect(names.count > 20)
             for name in names {
                 let path = "/console/" + (name == "index.html" ? "" : name)
-                let answer = try await ConsoleTests.get(kms, path)
+                let answer = try await kms.ask(.get, path)
                 #expect(answer.status == 200, "\(name) is not in console.c")
                 let file = ConsoleTests.folder.appending(path: name)
                 #expect(try answer.text == String(contentsOf: file, encoding: .utf8))
@@ -45,7 +36,7 @@ struct ConsoleTests {
                 #expect(answer.headers[.xContentTypeOptions] == "nosniff")
                 var headers: HTTPFields = [:]
                 headers[.ifNoneMatch] = answer.headers[.eTag]
-                let again = try await ConsoleTests.get(kms, path, headers)
+                let again = try await kms.send(.get, path, headers)
                 #expect(again.status == 304 && again.text.isEmpty)
             }
         }
@@ -63,10 +54,10 @@ struct ConsoleTests {
     func redirects() async throws {
         try await TestKMS.run { kms in
             for path in ["/", "/console"] {
-                let answer = try await ConsoleTests.get(kms, path)
+                let answer = try await kms.ask(.get, path)
                 #expect(answer.status == 303 && answer.headers[.location] == "/console/")
             }
-            #expect(try await ConsoleTests.get(kms, "/console/nothing.js").status == 404)
+            #expect(try await kms.ask(.get, "/console/nothing.js").status == 404)
             #expect(try await kms.ask(.post, "/console/", "{}").status == 405)
         }
     }
@@ -89,11 +80,9 @@ struct ConsoleTests {
     private static func signIn(_ kms: TestKMS) async throws -> (Session, cookie: String) {
         var headers: HTTPFields = [:]
         headers[.authorization] = "Basic " + Data("admin@localhost:\(TestKMS.password)".utf8).base64EncodedString()
-        return try await kms.client.execute(uri: "/console/session", method: .post, headers: headers) { response in
-            let session = try JSONDecoder().decode(Session.self, from: Data(response.body.readableBytesView))
-            #expect(response.headers[.cacheControl] == "no-store")
-            return (session, try #require(response.headers[.setCookie]))
-        }
+        let answer = try await kms.send(.post, "/console/session", headers)
+        #expect(answer.headers[.cacheControl] == "no-store")
+        return (try answer.json(Session.self), try #require(answer.headers[.setCookie]))
     }
 
     private static func status(
@@ -102,7 +91,7 @@ struct ConsoleTests {
         var headers: HTTPFields = [:]
         headers[.authorization] = bearer.map { "Bearer \($0)" }
         headers[.cookie] = cookie
-        return try await kms.client.execute(uri: path, method: method, headers: headers) { $0.status.code }
+        return try await kms.send(method, path, headers).status
     }
 
     @Test("a session needs both halves of its token, and signing out ends both")

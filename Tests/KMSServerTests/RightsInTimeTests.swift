@@ -3,9 +3,7 @@ import FortanixAPI
 import HTTPTypes
 import Hummingbird
 import KMSServer
-import Logging
 import NIOCore
-import NIOEmbedded
 import NIOPosix
 import Testing
 
@@ -173,13 +171,6 @@ private final class Gate: Sendable {
 }
 
 extension TestKMS {
-    /// Of a request that comes over no connection. Hummingbird looks for its id among the logger's metadata.
-    fileprivate static func context() -> KMSContext {
-        var logger = Logger(label: "test")
-        logger[metadataKey: "hb.request.id"] = "test"
-        return KMSContext(source: .init(channel: NIOAsyncTestingChannel(), logger: logger))
-    }
-
     /// Performs `action` once the request that `ask` makes has been authenticated for the first time.
     fileprivate func between<Value: Sendable>(
         _ ask: @Sendable @escaping () async throws -> Value, _ action: () async throws -> Void
@@ -196,16 +187,12 @@ extension TestKMS {
         _ method: HTTPRequest.Method, _ path: String, _ body: String, as authorization: String,
         _ action: () async throws -> Void
     ) async throws -> Int {
-        let responder = Routes.router(for: core).buildResponder()
         let (stream, input) = AsyncStream.makeStream(of: ByteBuffer.self)
         // So long that a stranger's would not be awaited.
         let bytes = ByteBuffer(string: body + String(repeating: " ", count: 20_000))
         let headers: HTTPFields = [.authorization: authorization, .contentLength: "\(bytes.readableBytes)"]
-        let head = HTTPRequest(method: method, scheme: nil, authority: nil, path: path, headerFields: headers)
-        let request = Request(head: head, body: RequestBody(asyncSequence: stream))
-        let context = TestKMS.context()
         return try await between {
-            try await responder.respond(to: request, context: context).status.code
+            try await send(method, path, headers, RequestBody(asyncSequence: stream)).status
         } _: {
             try await action()
             input.yield(bytes)

@@ -1,11 +1,9 @@
 import FortanixAPI
 import FoundationEssentials
 import Hummingbird
-import HummingbirdTesting
 import KMSServer
 import KMSSupport
 import Logging
-import NIOCore
 import NIOPosix
 import Testing
 
@@ -15,49 +13,20 @@ struct TestKMS {
 
     let core: KMSCore
     let directory: DataDirectory
-    let client: any TestClientProtocol
+    let responder: RouterResponder<KMSContext>
 
     /// - Parameter blocking: where keys are made and passwords hashed.
     static func run(
         flush: AuditLog.Flush = .soon, blocking: NIOThreadPool = .singleton,
         _ body: @Sendable @escaping (TestKMS) async throws -> Void
     ) async throws {
-        let path = FileManager.default.temporaryDirectory.path + "/kmsd-test-" + newID()
-        defer { try? FileManager.default.removeItem(atPath: path) }
-        let directory = DataDirectory(path)
-        var initialization = Initialization(directory: directory)
-        initialization.adminPassword = Secret(password)
-        _ = try initialization.run()
+        let directory = try TestDirectory.make()
+        defer { try? FileManager.default.removeItem(atPath: directory.path) }
         let store = try DataStore.open(directory, masterKey: MasterKeySource())
         let core = try KMSCore(store: store, flushAudit: flush, logger: Logger(label: "test"), blocking: blocking)
         core.status.become(.serving)
-        let application = Application(router: Routes.router(for: core))
-        try await application.test(.router) { client in
-            try await body(TestKMS(core: core, directory: directory, client: client))
-        }
+        try await body(TestKMS(core: core, directory: directory, responder: Routes.router(for: core).buildResponder()))
         try core.pool.close()
-    }
-
-    struct Answer {
-        var status: Int
-        var body: ByteBuffer
-        var text: String { String(buffer: body) }
-
-        func json<Value: Decodable>(_ type: Value.Type) throws -> Value {
-            try JSONDecoder().decode(type, from: Data(body.readableBytesView))
-        }
-    }
-
-    func ask(_ method: HTTPRequest.Method, _ path: String, _ body: String? = nil, as authorization: String? = nil)
-        async throws -> Answer
-    {
-        var headers: HTTPFields = [:]
-        headers[.authorization] = authorization
-        let buffer = body.map { ByteBuffer(string: $0) }
-        headers[.contentLength] = buffer.map { String($0.readableBytes) }
-        return try await client.execute(uri: path, method: method, headers: headers, body: buffer) { response in
-            Answer(status: response.status.code, body: response.body)
-        }
     }
 
     /// Authorization of the administrator, with the account selected.

@@ -25,6 +25,7 @@ extension TestKMS {
         let made = try await ask(.post, "/sys/v1/users", body, as: admin)
         #expect(made.status == 201, "\(made.text)")
         let id = try made.json(User.self).userID
+        try await core.pool.write { try UserStore.setPassword(of: id, hash: try TestDirectory.cheapHash(), in: $0) }
         return Person(id: id, email: email, authorization: try await login(email))
     }
 

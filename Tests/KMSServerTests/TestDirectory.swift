@@ -1,0 +1,50 @@
+import FoundationEssentials
+import GRDB
+import KMSServer
+import KMSSupport
+import OpenSSLCrypto
+
+/// The data directory of a test: a copy of one that `kmsd init` has made.
+///
+/// scrypt at its real cost would take most of the tests' time. A stored hash names its own cost, so the tests store a
+/// cheap one, and kmsd has no switch for it.
+enum TestDirectory {
+    /// The hash of `TestKMS.password` at the lowest cost that kmsd reads.
+    static func cheapHash() throws -> String {
+        let salt = [UInt8](repeating: 7, count: 16)
+        let hash = try KeyDerivation.scrypt(
+            Secret(TestKMS.password), salt: salt, cost: .init(logN: 10, r: 1, p: 1), in: try ProcessContext.get())
+        let encoded = hash.withBytes { Data($0).base64EncodedString() }
+        return "$scrypt$ln=10,r=1,p=1$\(Data(salt).base64EncodedString())$\(encoded)"
+    }
+
+    private static func newPath() -> String { FileManager.default.temporaryDirectory.path + "/kmsd-test-" + newID() }
+
+    /// The files of an initialised directory, by name.
+    private static let template = Result { () throws -> [String: Data] in
+        let path = newPath()
+        defer { try? FileManager.default.removeItem(atPath: path) }
+        var initialization = Initialization(directory: DataDirectory(path))
+        initialization.adminPassword = Secret(TestKMS.password)
+        _ = try initialization.run()
+        let database = try DatabaseQueue(path: path + "/kmsd.sqlite")
+        try database.write { try $0.execute(sql: "UPDATE user SET password_hash = ?", arguments: [try cheapHash()]) }
+        try database.close()
+        let names = try FileManager.default.contentsOfDirectory(atPath: path)
+        return Dictionary(
+            uniqueKeysWithValues: try names.map { ($0, try Data(contentsOf: URL(filePath: "\(path)/\($0)"))) })
+    }
+
+    /// The caller removes it.
+    static func make() throws -> DataDirectory {
+        let path = newPath()
+        let files = FileManager.default
+        try files.createDirectory(
+            atPath: path, withIntermediateDirectories: false, attributes: [.posixPermissions: 0o700])
+        for (name, content) in try template.get() {
+            try content.write(to: URL(filePath: "\(path)/\(name)"))
+            try files.setAttributes([.posixPermissions: 0o600], ofItemAtPath: "\(path)/\(name)")
+        }
+        return DataDirectory(path)
+    }
+}

@@ -1,0 +1,58 @@
+import FoundationEssentials
+import Hummingbird
+import KMSServer
+import KMSSupport
+import Logging
+import NIOCore
+import NIOEmbedded
+
+/// Requests that go straight to the router, without a connection.
+extension TestKMS {
+    struct Answer {
+        var status: Int
+        var headers: HTTPFields
+        var body: ByteBuffer
+        var text: String { String(buffer: body) }
+
+        func json<Value: Decodable>(_ type: Value.Type) throws -> Value {
+            try JSONDecoder().decode(type, from: Data(body.readableBytesView))
+        }
+    }
+
+    /// The context of such a request. Hummingbird looks for the request's ID in the logger's metadata.
+    static func context() -> KMSContext {
+        var logger = Logger(label: "test")
+        logger[metadataKey: "hb.request.id"] = "\(newID())"
+        return KMSContext(source: .init(channel: NIOAsyncTestingChannel(), logger: logger))
+    }
+
+    func ask(_ method: HTTPRequest.Method, _ path: String, _ body: String? = nil, as authorization: String? = nil)
+        async throws -> Answer
+    {
+        var headers: HTTPFields = [:]
+        headers[.authorization] = authorization
+        let buffer = body.map { ByteBuffer(string: $0) }
+        headers[.contentLength] = buffer.map { String($0.readableBytes) }
+        return try await send(method, path, headers, RequestBody(buffer: buffer ?? ByteBuffer()))
+    }
+
+    func send(
+        _ method: HTTPRequest.Method, _ path: String, _ headers: HTTPFields,
+        _ body: RequestBody = RequestBody(buffer: ByteBuffer())
+    ) async throws -> Answer {
+        let head = HTTPRequest(
+            method: method, scheme: "http", authority: "localhost", path: path, headerFields: headers)
+        let response = try await responder.respond(to: Request(head: head, body: body), context: Self.context())
+        let collector = Collector()
+        try await response.body.write(collector)
+        return Answer(status: response.status.code, headers: response.headers, body: collector.body.withLock { $0 })
+    }
+}
+
+private final class Collector: ResponseBodyWriter, Sendable {
+    let body = Locked(ByteBuffer())
+
+    func write(_ part: ByteBuffer) { body.withLock { _ = $0.writeImmutableBuffer(part) } }
+
+    func finish(_ trailingHeaders: HTTPFields?) {}
+}
