@@ -58,7 +58,9 @@ def record(clone: Path, build: Path, folder: Path):
             facts = {"api_key": kms.api_key, "password": kms.password_file.read_text(), "uses": fill(kms)}
             facts["lists"] = {path: kms.ask("GET", path) for path in LISTS}
             facts["log"] = kms.ask("GET", "/sys/v1/logs")["hits"]
-        facts["files"] = {file.name: file.read_text() for file in kms.data.iterdir() if ".sqlite" not in file.name}
+        # The reserve is 8 MiB of zeros, which kmsd writes again.
+        files = [file for file in kms.data.iterdir() if ".sqlite" not in file.name and file.name != "reserve"]
+        facts["files"] = {file.name: file.read_text() for file in files}
         with closing(sqlite3.connect(kms.data / "kmsd.sqlite")) as database:
             (folder / "kmsd.sql").write_text("\n".join(database.iterdump()) + "\n")
     (folder / "facts.json").write_text(json.dumps(facts, indent=1, sort_keys=True) + "\n")

@@ -18,7 +18,7 @@ from processes import run
 MOVING = {"lastused_at", "last_logged_in_at"}
 
 
-@pytest.fixture(params=["format-1-b111c99"])
+@pytest.fixture(params=sorted(folder.name for folder in Path(__file__).parent.glob("format-*")))
 def release(request) -> Path:
     return Path(__file__).with_name(request.param)
 
