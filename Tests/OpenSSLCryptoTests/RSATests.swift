@@ -10,9 +10,13 @@ struct RSATests {
     let key: PrivateKey
     let publicKey: PublicKey
 
+    private static let generated = Result {
+        try PrivateKey.generateRSA(bits: 2_048, exponent: 65_537, in: try TestContext.get())
+    }
+
     init() throws {
         context = try TestContext.get()
-        key = try PrivateKey.generateRSA(bits: 2_048, exponent: 65_537, in: context)
+        key = try Self.generated.get()
         publicKey = try PublicKey(subjectPublicKeyInfo: key.subjectPublicKeyInfo(), in: context)
     }
 

@@ -2,7 +2,6 @@
 must be said where it cannot be taken.
 """
 
-import json
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
@@ -42,37 +41,10 @@ def text(name: str, change: Callable[[str], str], encoding: str = "utf-8") -> Fo
     return Form(name, lambda source: change(source.clean.read_text()).encode(encoding))
 
 
-def lines(change: Callable[[str], str]) -> Callable[[str], str]:
-    return lambda pem: "".join(change(line) + "\n" for line in pem.splitlines())
-
-
-def between(pem: str) -> list[str]:
-    return pem.strip().splitlines()[1:-1]
-
-
+# KeyFileFormTests.swift has the table of text forms. These show that a place uses that reader: OpenSSL refuses them.
 TEXTS = [
-    text("clean", str),
-    text("indented", lines(lambda line: "    " + line)),
-    text("spaces behind lines", lines(lambda line: line + "  ")),
-    text("blank lines between", lines(lambda line: line + "\n")),
     text("one line", lambda pem: " ".join(pem.split("\n"))),
-    text("one line without spaces", lambda pem: pem.replace("\n", "")),
-    text("written-out line ends", lambda pem: pem.replace("\n", "\\n")),
-    text("JSON", lambda pem: json.dumps({"other": 1, "value": pem}).replace("/", "\\/")),
-    text("source code", lines(lambda line: f'    "{line}\\n"')),
-    text("quoted in a mail", lines(lambda line: "> " + line)),
-    text("a mail", lambda pem: "-----BEGIN FORWARDED MESSAGE-----\n----------\nHere it is:\n" + pem + "-- \nMe\n"),
-    text("borders in small letters", lines(lambda line: line.lower() if "-----" in line else line)),
-    text("dashes of a word processor", lambda pem: pem.replace("-----", "\u2014\u2013")),
-    text("CR LF", lambda pem: pem.replace("\n", "\r\n")),
-    text("CR", lambda pem: pem.replace("\n", "\r")),
-    text("no last line end", str.strip),
-    text("byte order mark", str, "utf-8-sig"),
     text("UTF-16 with a mark", lambda pem: "\ufeff" + pem, "utf-16-le"),
-    text("UTF-16, larger byte first", lambda pem: "\ufeff" + pem, "utf-16-be"),
-    text("UTF-16 without a mark", lambda pem: pem.replace("\n", "\r\n"), "utf-16-le"),
-    text("base64 without borders", lambda pem: "".join(between(pem))),
-    text("wrapped base64 without borders", lambda pem: "\n".join(between(pem)) + "\n"),
 ]
 
 

@@ -15,27 +15,16 @@ def openssl(*arguments, input=None) -> bytes:
 
 @pytest.fixture(scope="module")
 def keys(tmp_path_factory):
-    """One RSA and one EC key, each in every form."""
+    """One RSA and one EC key, in a few forms. KeyFileFormTests.swift has the others."""
     folder = tmp_path_factory.mktemp("keys")
     rsa = openssl("genpkey", "-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:2048")
     ec = openssl("genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-384")
     secret = ("-passout", f"pass:{PASSPHRASE}")
-    parameters = openssl("ecparam", "-name", "secp384r1")
     forms = {
-        "rsa-pkcs8.pem": rsa,
-        "rsa-pkcs1.pem": openssl("rsa", "-traditional", input=rsa),
-        "rsa-pkcs8.der": openssl("pkcs8", "-topk8", "-nocrypt", "-outform", "DER", input=rsa),
         "rsa-pkcs1.der": openssl("rsa", "-traditional", "-outform", "DER", input=rsa),
         "rsa-encrypted.pem": openssl("pkcs8", "-topk8", "-v2", "aes-256-cbc", *secret, input=rsa),
         "rsa-encrypted-pkcs1.pem": openssl("rsa", "-traditional", "-aes128", *secret, input=rsa),
-        "rsa-public.pem": openssl("pkey", "-pubout", input=rsa),
-        "rsa-public.der": openssl("pkey", "-pubout", "-outform", "DER", input=rsa),
-        "ec-pkcs8.pem": ec,
         "ec-sec1.pem": openssl("ec", input=ec),
-        "ec-sec1.der": openssl("ec", "-outform", "DER", input=ec),
-        "ec-parameters.pem": parameters + openssl("ec", input=ec),
-        "ec-text.pem": b"Bag Attributes\n  friendlyName: x\n" + ec + b"trailing text\n",
-        "ec-crlf.pem": ec.replace(b"\n", b"\r\n"),
         "ec-public.pem": openssl("pkey", "-pubout", input=ec),
     }
     for name, content in forms.items():
@@ -46,14 +35,7 @@ def keys(tmp_path_factory):
     return folder, public
 
 
-@pytest.mark.parametrize(
-    "form",
-    [
-        "rsa-pkcs8.pem", "rsa-pkcs1.pem", "rsa-pkcs8.der", "rsa-pkcs1.der", "rsa-encrypted.pem",
-        "rsa-encrypted-pkcs1.pem", "rsa-public.pem", "rsa-public.der", "ec-pkcs8.pem", "ec-sec1.pem", "ec-sec1.der",
-        "ec-parameters.pem", "ec-text.pem", "ec-crlf.pem", "ec-public.pem",
-    ],
-)  # fmt: skip
+@pytest.mark.parametrize("form", ["rsa-pkcs1.der", "rsa-encrypted.pem", "rsa-encrypted-pkcs1.pem", "ec-sec1.pem", "ec-public.pem"])
 def test_forms(admin, kms, keys, name, form):
     folder, public = keys
     arguments = ["--passphrase-file", folder / "passphrase"] if "encrypted" in form else []

@@ -1,0 +1,119 @@
+import KMSSupport
+import OpenSSLCrypto
+import Testing
+
+/// The forms in which people save keys and certificates. The integration tests give a few of them to each program.
+@Suite("Forms of key files")
+struct KeyFileFormTests {
+    /// A way to save a PEM text.
+    struct TextForm: Sendable, CustomTestStringConvertible {
+        let testDescription: String
+        let save: @Sendable (String) -> [UInt8]
+
+        init(_ name: String, bytes: @escaping @Sendable (String) -> [UInt8]) { (testDescription, save) = (name, bytes) }
+
+        init(_ name: String, _ change: @escaping @Sendable (String) -> String) {
+            self.init(name, bytes: { Array(change($0).utf8) })
+        }
+
+        init(_ name: String, eachLine change: @escaping @Sendable (Substring) -> String) {
+            self.init(name) { (pem: String) in pem.split(separator: "\n").map { change($0) + "\n" }.joined() }
+        }
+    }
+
+    private static func base64(_ pem: String) -> [Substring] { pem.split(separator: "\n").dropFirst().dropLast() }
+
+    private static func utf16(_ text: String, isBigEndian: Bool = false) -> [UInt8] {
+        text.utf16.flatMap { unit -> [UInt8] in
+            let bytes = [UInt8(unit & 0xFF), UInt8(unit >> 8)]
+            return isBigEndian ? bytes.reversed() : bytes
+        }
+    }
+
+    static let textForms: [TextForm] = [
+        TextForm("clean") { (pem: String) in pem },
+        TextForm("indented", eachLine: { "    \($0)" }),
+        TextForm("trailing spaces", eachLine: { "\($0)  " }),
+        TextForm("blank lines between", eachLine: { "\($0)\n" }),
+        TextForm("one line") { (pem: String) in pem.replacing("\n", with: " ") },
+        TextForm("one line without spaces") { (pem: String) in pem.replacing("\n", with: "") },
+        TextForm("escaped line ends") { (pem: String) in pem.replacing("\n", with: "\\n") },
+        TextForm("JSON") { (pem: String) in
+            #"{"other": 1, "value": "\#(pem.replacing("\n", with: "\\n").replacing("/", with: "\\/"))"}"#
+        },
+        TextForm("source code", eachLine: { #"    "\#($0)\n""# }),
+        TextForm("quoted in a mail", eachLine: { "> \($0)" }),
+        TextForm("a mail") { (pem: String) in
+            "-----BEGIN FORWARDED MESSAGE-----\n----------\nHere it is:\n\(pem)-- \nMe\n"
+        },
+        TextForm("an export of PKCS #12") { (pem: String) in "Bag Attributes\n  friendlyName: x\n\(pem)trailing text\n"
+        },
+        TextForm("lowercase boundaries", eachLine: { $0.hasPrefix("-----") ? $0.lowercased() : String($0) }),
+        TextForm("dashes of a word processor") { (pem: String) in pem.replacing("-----", with: "\u{2014}\u{2013}") },
+        TextForm("CR LF") { (pem: String) in pem.replacing("\n", with: "\r\n") },
+        TextForm("CR") { (pem: String) in pem.replacing("\n", with: "\r") },
+        TextForm("no last line end") { (pem: String) in String(pem.dropLast()) },
+        TextForm("byte order mark") { (pem: String) in "\u{FEFF}\(pem)" },
+        TextForm("UTF-16 with a mark", bytes: { utf16("\u{FEFF}\($0)") }),
+        TextForm("UTF-16, big-endian", bytes: { utf16("\u{FEFF}\($0)", isBigEndian: true) }),
+        TextForm("UTF-16 without a mark", bytes: { utf16($0.replacing("\n", with: "\r\n")) }),
+        TextForm("base64 without boundaries") { (pem: String) in base64(pem).joined() },
+        TextForm("wrapped base64 without boundaries") { (pem: String) in base64(pem).joined(separator: "\n") + "\n" },
+    ]
+
+    /// PEM files that `openssl` has made: an RSA key, its certificate, and an EC key.
+    private static let samples = Result { () throws -> [String: [UInt8]] in
+        let openssl = try Program()
+        try openssl("req", "-x509", "-newkey", "rsa:2048", "-noenc", "-subj", "/CN=a", "-keyout", "rsa", "-out", "cert")
+        try openssl("genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-384", "-out", "ec")
+        return ["rsa": try openssl.read("rsa"), "cert": try openssl.read("cert"), "ec": try openssl.read("ec")]
+    }
+
+    private static func sample(_ name: String) throws -> [UInt8] { try #require(try samples.get()[name]) }
+
+    /// The output of an `openssl` command for a sample.
+    private static func convert(_ name: String, _ command: String) throws -> [UInt8] {
+        let openssl = try Program()
+        try openssl.write(try sample(name), to: "in")
+        return try openssl(command.split(separator: " ").map(String.init) + ["-in", "in"])
+    }
+
+    private static func read(_ bytes: [UInt8]) throws -> KeyFile {
+        try KeyFile(Secret(bytes), in: try TestContext.get())
+    }
+
+    /// The private keys of a file in PKCS #8, whatever form they had.
+    private static func keys(_ file: KeyFile) throws -> [[UInt8]] {
+        try file.privateKeys.map { try $0.pem(in: try TestContext.get()).bytes }
+    }
+
+    @Test("a key and a certificate are found in each form of their text", arguments: textForms)
+    func text(_ form: TextForm) throws {
+        let (key, certificate) = (try Self.sample("rsa"), try Self.sample("cert"))
+        #expect(try Self.keys(try Self.read(form.save(String(decoding: key, as: UTF8.self)))) == [key])
+        let found = try Self.read(form.save(String(decoding: certificate, as: UTF8.self))).certificates
+        #expect(found == [try Self.convert("cert", "x509 -outform DER")])
+    }
+
+    @Test(
+        "a private key is found in each encoding",
+        arguments: [
+            ("rsa", "rsa -traditional"), ("rsa", "rsa -traditional -outform DER"),
+            ("rsa", "pkcs8 -topk8 -nocrypt -outform DER"), ("ec", "pkey"), ("ec", "ec"), ("ec", "ec -outform DER"),
+        ])
+    func privateKey(_ name: String, _ command: String) throws {
+        #expect(try Self.keys(try Self.read(try Self.convert(name, command))) == [try Self.sample(name)])
+    }
+
+    @Test("the parameters before an EC key are ignored")
+    func parameters() throws {
+        let file = try Self.read(try Self.convert("ec", "ec -param_out") + Self.convert("ec", "ec"))
+        #expect(try Self.keys(file) == [try Self.sample("ec")] && file.others == ["EC PARAMETERS"])
+    }
+
+    @Test("a public key is found in PEM and DER", arguments: ["rsa", "ec"], ["PEM", "DER"])
+    func publicKey(_ name: String, _ encoding: String) throws {
+        let file = try Self.read(try Self.convert(name, "pkey -pubout -outform \(encoding)"))
+        #expect(file.publicKeys == [try Self.convert(name, "pkey -pubout -outform DER")] && file.privateKeys.isEmpty)
+    }
+}
