@@ -10,8 +10,6 @@ from kms import KMS, Binaries, running_kms, write_configuration
 from processes import clean_environment
 from sdkms_client import print_verdicts
 
-pytest_plugins = ["short_tables"]
-
 ROOT = Path(__file__).resolve().parents[2]
 
 
