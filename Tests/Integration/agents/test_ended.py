@@ -3,10 +3,13 @@
 import datetime
 import time
 
+import pytest
 from agent_kms import ZONE, hosts_file
 
 from processes import wait_until
 from tls_material import DAY, NOW, make_key
+
+pytestmark = pytest.mark.slow
 
 
 def test_an_ended_certificate_among_others(agent_kms, agent, api, ca, tmp_path):
@@ -27,12 +30,13 @@ def test_an_ended_certificate_among_others(agent_kms, agent, api, ca, tmp_path):
     assert looks[3] - looks[2] > 2
     assert len(agent.events("failed")) == 1
     assert not [event for event in agent.events("unchanged") if event["host"] == hosts[1]]
-    # It comes back by itself when there is a new one.
+    # It comes back by itself when there is a new one. On a busy machine the first one may have expired before its load.
+    loads = sum(event["host"] == hosts[0] for event in agent.events("loaded"))
     agent_kms.delete(f"{hosts[0]}-cert")
     agent_kms.delete(f"{hosts[0]}-key")
     agent_kms.bring(hosts[0], ca, make_key())
     agent.look_now()
-    agent.wait_for("loaded", count=2, host=hosts[0])
+    agent.wait_for("loaded", count=loads + 1, host=hosts[0])
     assert agent.stop() == 0
 
 
@@ -40,9 +44,7 @@ def test_every_outage_is_told(agent_kms, agent, api, ca):
     """Also the second one with the same words."""
     host = "outages.example"
     agent_kms.bring(host, ca, make_key())
-    agent.watch(
-        "keyval", ZONE, "--host", host, "--key", f"{host}-key", "--certificate", f"{host}-cert", "--timeout", "2"
-    )
+    agent.watch("keyval", ZONE, "--host", host, "--key", f"{host}-key", "--certificate", f"{host}-cert")
     agent.wait_for("loaded")
     for count in (1, 2):
         api.stop()

@@ -11,7 +11,7 @@ from agent_kms import GROUP, ZONE, assert_serves, certificate_of_this_machine, s
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding
 from older_kms import OlderKMS
-from processes import PATIENCE, run, wait_until
+from processes import NEVER, PATIENCE, run, wait_until
 from tls_material import make_ca, written
 
 HOST = "nginx-demo.aserracorp.com"
@@ -43,6 +43,12 @@ def verify(pem: str, ca, directory):
 
 def left_in_kms(agent_kms) -> set[str]:
     return {name for name in agent_kms.names() if name.startswith(HOST)}
+
+
+def deactivate(agent_kms, name: str):
+    """Moves the key's deactivation date to now."""
+    kid = agent_kms.kms.json("key", "show", name)["kid"]
+    agent_kms.kms.ask("POST", f"/crypto/v1/keys/{kid}/revoke", {"code": "Superseded"})
 
 
 def in_seconds(seconds: int) -> str:
@@ -88,15 +94,17 @@ def test_stored_key_is_deleted(agent_kms, agent, api, issuer, tmp_path):
 def test_what_a_killed_agent_left_is_deleted(agent_kms, agent, api, issuer):
     """A stored key of the agents' name and description, past its end; another one is not touched."""
     key = {"obj_type": "EC", "elliptic_curve": "NistP256", "key_ops": ["SIGN", "EXPORT", "APPMANAGEABLE"],
-           "deactivation_date": in_seconds(2)}  # fmt: skip
+           "deactivation_date": in_seconds(NEVER)}  # fmt: skip
     left, other = f"left.example-{uuid.uuid4()}", f"other.example-{uuid.uuid4()}"
     agent_kms.rest("POST", "", key | {"name": left, "description": "TLS key of an agent, to be deleted at once"})
     agent_kms.rest("POST", "", key | {"name": other, "description": "somebody's"})
-    wait_until(lambda: agent_kms.kms.json("key", "show", left)["state"] == "Deactivated", "the key's end")
+    for name in (left, other):
+        deactivate(agent_kms, name)
     assert agent(*ephemeral("--type", "ec"))[0] == 0
     assert left not in agent_kms.names() and other in agent_kms.names()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("step", ["/sys/v1/plugins", "/crypto/v1/keys/export"])
 def test_kill_while_there_is_a_stored_key(agent_kms, agent, api, issuer, tmp_path, step):
     """The key ends in ten minutes by itself; from then on the next agent deletes it."""
@@ -118,8 +126,7 @@ def test_kill_while_there_is_a_stored_key(agent_kms, agent, api, issuer, tmp_pat
     agent.environment = before
     assert agent(*ephemeral("--type", "ec"))[0] == 0
     assert left_in_kms(agent_kms) == {left}
-    agent_kms.rest("PATCH", f"/{kept['kid']}", {"deactivation_date": in_seconds(2)})
-    wait_until(lambda: agent_kms.kms.json("key", "show", left)["state"] == "Deactivated", "the key's end")
+    deactivate(agent_kms, left)
     assert agent(*ephemeral("--type", "ec"))[0] == 0
     assert left_in_kms(agent_kms) == set()
 
@@ -158,21 +165,23 @@ def test_a_stored_key_that_cannot_be_deleted(agent_kms, agent, api, issuer, tmp_
     agent_kms.delete(left)
 
 
-def test_watch_renews_before_the_end(agent_kms, agent, api, issuer, tmp_path):
-    """A lifetime of eight seconds: at no moment is there an entry that has ended."""
+@pytest.mark.slow
+def test_watch_renews_before_the_end(agent_kms, agent, api, issuer, tmp_path, bound):
+    """A lifetime of eight seconds: the renewal comes after about two thirds of it."""
     agent.watch(*ephemeral("--lifetime", "8", "--type", "ec"))
     agent.wait_for("loaded")
     seen = []
     while len(seen) < 2:
-        leaf = split(api.zones[ZONE][HOST])[1][0]
-        assert leaf.not_valid_after_utc > datetime.datetime.now(datetime.timezone.utc)
+        entry = api.zones[ZONE][HOST]
+        leaf = split(entry)[1][0]
+        bound(time.time() - leaf.not_valid_after_utc.timestamp(), 0, "seconds since the entry expired")
         if leaf not in seen:
             seen.append(leaf)
-            verify(api.zones[ZONE][HOST], issuer[0], tmp_path)
-            assert_serves(api.zones[ZONE][HOST], leaf)
+            assert_serves(entry, leaf)
         time.sleep(0.1)
     used = (seen[1].not_valid_before_utc - seen[0].not_valid_before_utc).total_seconds()
-    assert 4 <= used < 8, "not at about two thirds of the lifetime"
+    assert used >= 4
+    bound(used, 7, "seconds until the renewal")
     assert agent.stop() == 0
     assert left_in_kms(agent_kms) == set()
 

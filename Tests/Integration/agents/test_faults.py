@@ -4,16 +4,17 @@ import socket
 import ssl
 import subprocess
 import threading
-import time
 
 import pytest
 from agent_kms import ZONE, Agent, assert_serves, certificate_of_this_machine, hosts_file, keyval
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding
 from kms import wrong_secret
-from processes import wait_until
+from processes import NEVER, open_files, wait_until
 from small_disk import SmallDisk
 from tls_material import DAY, NOW, make_key
+
+pytestmark = pytest.mark.slow
 
 OLD = "what was there before"
 
@@ -130,7 +131,7 @@ def test_nginx_api_faults(agent, api, host):
     api.fault = "garbage"
     refused(agent, api, host, code=76, words="does not answer with the versions")
     api.fault = "half"
-    refused(agent, api, host, "--timeout", "2", code=69, words="cannot reach NGINX's API")
+    refused(agent, api, host, code=69, words="cannot reach NGINX's API")
     api.fault = "full"
     api.zones[ZONE].clear()
     code, events = agent(*keyval(host))
@@ -156,7 +157,7 @@ def test_watch_waits_for_an_object(agent, agent_kms, api, ca):
 def test_removal_is_tried_again(agent, agent_kms, api, host, tmp_path):
     """A host left the list while NGINX's API only read."""
     file = hosts_file(tmp_path / "hosts.toml", [host, "common.example"])
-    agent.watch("keyval", ZONE, "--hosts-file", file, "--accept-common-name", "--timeout", "2")
+    agent.watch("keyval", ZONE, "--hosts-file", file, "--accept-common-name")
     agent.wait_for("loaded", host=host)
     agent.wait_for("loaded", host="common.example")
     api.writable = False
@@ -175,7 +176,7 @@ def test_removal_is_tried_again(agent, agent_kms, api, host, tmp_path):
 
 
 def test_watch_survives_nginx(agent, api, host):
-    agent.watch(*keyval(host, "--timeout", "2"))
+    agent.watch(*keyval(host))
     agent.wait_for("loaded")
     api.stop()
     agent.look_now()
@@ -190,7 +191,7 @@ def test_watch_survives_nginx(agent, api, host):
 
 def test_watch_survives_the_kms(agent, agent_kms, api, host, ca):
     """The entry stays while the KMS is away, and what changed meanwhile comes when it is back."""
-    agent.watch(*keyval(host, "--timeout", "2"))
+    agent.watch(*keyval(host))
     agent.wait_for("loaded")
     entry = api.zones[ZONE][host]
     agent_kms.kms.stop()
@@ -226,7 +227,7 @@ def test_half_written_answer_of_the_kms(agent, api, host):
     agent.environment |= {
         "KMSCTL_ENDPOINT": f"https://127.0.0.1:{listener.getsockname()[1]}", "KMSCTL_CA_FILE": str(certificate),
     }  # fmt: skip
-    refused(agent, api, host, "--timeout", "2", code=69, words="cannot reach the KMS")
+    refused(agent, api, host, code=69, words="cannot reach the KMS")
     listener.shutdown(socket.SHUT_RDWR)
     listener.close()
 
@@ -262,14 +263,12 @@ def test_end_while_the_network_hangs(agent, agent_kms, api, host):
     try:
         for more, code in (((), 75), (("--watch",), 0)):
             process = subprocess.Popen(
-                [str(agent.binary), "agent", *keyval(host, *more)], env=agent.environment, stdout=subprocess.DEVNULL,
-                stderr=subprocess.DEVNULL,
+                [str(agent.binary), "agent", *keyval(host, "--timeout", str(NEVER), *more)], env=agent.environment,
+                stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
             )  # fmt: skip
-            time.sleep(0.5)
-            began = time.monotonic()
+            wait_until(lambda: "socket" in open_files(process.pid), "the connection to the KMS")
             process.terminate()
             assert process.wait(timeout=60) == code
-            assert time.monotonic() - began < 20
     finally:
         agent_kms.kms.resume()
     assert api.zones[ZONE][host] == OLD

@@ -76,6 +76,7 @@ def test_list_of_processes(agent_kms, agent, api, canary, tmp_path, binaries):
     assert re.search(r"^Max core file size +0 +0 ", (process / "limits").read_text(), re.MULTILINE)
 
 
+@pytest.mark.slow
 def test_nothing_is_written(agent_kms, agent, api, canary):
     """It works where every file system is read-only."""
     script = """
@@ -93,6 +94,7 @@ def test_nothing_is_written(agent_kms, agent, api, canary):
     assert "loaded into" in output_of(result)
 
 
+@pytest.mark.slow
 def test_memory_of_a_watching_agent(agent_kms, agent, api, canary):
     """Once it is loaded, the agent has no use for the key: its own copies are zeroed. (Those that the JSON decoder and
     libcurl made are freed, and some of them may still be there.)
@@ -100,7 +102,7 @@ def test_memory_of_a_watching_agent(agent_kms, agent, api, canary):
     agent.watch(*keyval(HOST))
     agent.wait_for("loaded")
     raw = forms(canary)[0]
-    wait_until(lambda: count_in_memory(agent.process.pid, raw) == 0, "zeroing the key itself", timeout=10)
+    wait_until(lambda: count_in_memory(agent.process.pid, raw) == 0, "zeroing the key itself")
 
 
 def count_in_memory(pid: int, needle: bytes) -> int:

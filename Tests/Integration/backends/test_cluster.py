@@ -14,6 +14,8 @@ from processes import clean_environment, wait_until
 from samples import render_openssl_cnf
 from tls_client import Traffic, both_versions
 
+pytestmark = pytest.mark.slow
+
 SECONDS = float(os.environ.get("CLUSTER_SECONDS", "60"))
 # Handshakes while a node is away, and after it has come back.
 ENOUGH = 40
@@ -98,7 +100,7 @@ def wait_for(traffic, count: int, nginx):
     wait_until(lambda: len(traffic.visits) >= enough, f"traffic\n{nginx.error_log()[-3000:]}")
 
 
-def disturb(cluster, nginx, authority, is_over):
+def disturb(cluster, nginx, authority, bound, is_over):
     """Each fault in turn until `is_over()`, and all of them at least once."""
     turn = 0
     with Traffic(nginx.port, both_versions(authority.certificate)) as traffic:
@@ -117,14 +119,14 @@ def disturb(cluster, nginx, authority, is_over):
             turn += 1
     shown = nginx.error_log()[-3000:]
     assert [one.error for one in traffic.failures()] == [], shown
-    assert max(one.seconds for one in traffic.visits) < LONGEST, shown
+    bound(max(one.seconds for one in traffic.visits), LONGEST, "seconds of the longest handshake")
 
 
-def test_no_handshake_fails_while_two_nodes_are_there(cluster, nginx, authority):
-    disturb(cluster, nginx, authority, lambda: True)
+def test_no_handshake_fails_while_two_nodes_are_there(cluster, nginx, authority, bound):
+    disturb(cluster, nginx, authority, bound, lambda: True)
 
 
 @pytest.mark.soak
-def test_for_a_minute(cluster, nginx, authority):
+def test_for_a_minute(cluster, nginx, authority, bound):
     end = time.monotonic() + SECONDS
-    disturb(cluster, nginx, authority, lambda: time.monotonic() > end)
+    disturb(cluster, nginx, authority, bound, lambda: time.monotonic() > end)

@@ -74,7 +74,7 @@ def curl(nginx, authority, *options) -> str:
     return output_of(run("curl", *words, *options, *address))
 
 
-@pytest.mark.parametrize("key", [RSA_KEY, P256_KEY])
+@pytest.mark.parametrize("key", [RSA_KEY, pytest.param(P256_KEY, marks=pytest.mark.slow)])
 def test_published_configuration(nginx, site, authority, key):
     """A thousand visitors with TLS 1.2 and 1.3, before and after reloads: one signature for each. From a worker's first
     handshake on, none fails.
@@ -102,6 +102,7 @@ def test_key_exchange(nginx, authority, group, name):
     assert "Verify return code: 0 (ok)" in shown and re.search(f"Temp Key: .*{name}", shown), shown
 
 
+@pytest.mark.slow
 def test_kms_restarts(nginx, site, authority):
     """Handshakes wait for it, and none fails."""
     nginx.configure_keys(RSA_KEY)

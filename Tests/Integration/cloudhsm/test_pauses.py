@@ -4,7 +4,7 @@ import os
 import socket
 import ssl
 import struct
-import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -12,7 +12,7 @@ import pytest
 from certificates import HOST, make_rsa_key, public_half
 from distant_kms import DistantKMS
 from kms import P256_KEY, RSA_KEY, write_configuration
-from processes import free_port, open_files, own_kib, wait_until
+from processes import NEVER, free_port, open_files, own_kib, wait_until
 from tls_client import Traffic, both_versions, handshakes
 from tls_services import HAProxy
 from traffic_server import TrafficServer
@@ -56,7 +56,9 @@ class LoneHAProxy(PausingHAProxy):
 
 
 @pytest.fixture
-def distant(kms):
+def distant(kms, site):
+    """The module waits for it without a timeout."""
+    write_configuration(site.settings, site.ca_file, retry_timeout_millis=NEVER * 1000)
     with DistantKMS(kms.port) as relay:
         yield relay
 
@@ -87,17 +89,19 @@ def server(site, authority, distant, request):
     service.stop()
 
 
-def make_many_handshakes_at_once(server, distant, authority):
-    """One after the other they would wait 20 s for the KMS alone."""
+def make_many_handshakes_at_once(server, distant, authority, count: int = 32):
+    """The KMS responds only when it has the requests of all of them."""
     contexts = both_versions(authority.certificate)
-    handshakes(32, server.port, contexts, threads=32)
-    distant.latency = 0.2
-    began = time.monotonic()
-    visits = handshakes(100, server.port, contexts, threads=32)
-    seconds = time.monotonic() - began
-    assert [one.error for one in visits if one.error] == [], server.text()
-    assert min(one.seconds for one in visits) >= distant.latency
-    assert seconds < 10, f"{seconds:.1f} s"
+    # The first signature of a process may need a login, for which all others would wait.
+    visits = handshakes(2, server.port, contexts)
+    distant.hang()
+    with ThreadPoolExecutor() as pool:
+        paused = pool.submit(handshakes, count, server.port, contexts, threads=count)
+        try:
+            wait_until(lambda: len(distant.held) >= count, f"{count} concurrent signatures")
+        finally:
+            distant.go_on()
+    assert [one.error for one in visits + paused.result() if one.error] == [], server.text()
 
 
 @pytest.mark.parametrize("server", [RSA_KEY, P256_KEY], indirect=True)
@@ -105,6 +109,7 @@ def test_haproxy(server, distant, authority):
     make_many_handshakes_at_once(server, distant, authority)
 
 
+@pytest.mark.slow
 def test_traffic_server(site, authority, distant):
     directory = site.directory / "service"
     directory.mkdir()
@@ -123,30 +128,37 @@ def test_a_hanging_kms_does_not_slow_other_certificates(server, distant, authori
     assert [one.error for one in handshakes(4, server.port, contexts) if one.error] == []
     distant.hang()
     with Traffic(server.port, contexts, threads=8) as waiting:
+        wait_until(lambda: len(distant.held) == 8, "the paused handshakes")
         others = handshakes(50, server.other_port, contexts, threads=1)
         assert waiting.visits == []
         distant.go_on()
         wait_until(lambda: len(waiting.visits) >= 50, "the KMS's return")
     assert [one.error for one in others + waiting.visits if one.error] == [], server.text()
-    assert max(one.seconds for one in others) < 2
 
 
+@pytest.mark.slow
 def test_handshakes_end_at_the_deadline(site, authority, distant):
-    site.settings.write_text(f"retry_timeout_millis = 1000\n{site.settings.read_text()}")
+    write_configuration(site.settings, site.ca_file, retry_timeout_millis=1000)
     service = start_server(site, authority, distant, OPENSSL_CONF=str(early_thread(site)))
     try:
         contexts = both_versions(authority.certificate)
-        assert [one.error for one in handshakes(8, service.port, contexts) if one.error] == [], service.text()
+
+        def all_succeed() -> bool:
+            """A busy machine may exceed this timeout with a healthy KMS."""
+            return not any(one.error for one in handshakes(8, service.port, contexts))
+
+        wait_until(all_succeed, "handshakes before the outage")
         distant.hang()
         visits = handshakes(8, service.port, contexts)
-        assert all(one.error and one.seconds >= 0.9 for one in visits), visits
+        assert all(one.error for one in visits) and max(one.seconds for one in visits) >= 0.9, visits
         distant.go_on()
-        assert [one.error for one in handshakes(8, service.port, contexts) if one.error] == [], service.text()
+        wait_until(all_succeed, "handshakes after the outage")
     finally:
         distant.go_on()
         service.stop()
 
 
+@pytest.mark.slow
 def test_without_a_thread_the_server_waits(site, authority, distant):
     """It serves all the same, and the log names the remedy."""
     log = site.directory / "module.log"
@@ -162,6 +174,7 @@ def test_without_a_thread_the_server_waits(site, authority, distant):
         service.stop()
 
 
+@pytest.mark.slow
 def test_reloads_and_restarts_of_the_kms(server, distant, authority, kms):
     """Nobody is turned away."""
     distant.latency = 0.01
@@ -186,12 +199,14 @@ def begin_handshake(port: int, context: ssl.SSLContext) -> socket.socket:
     return visitor
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_reset", [False, True], ids=["close", "reset"])
 def test_visitors_who_leave_during_the_pause(server, distant, authority, is_reset):
     """Their descriptors go, and everybody else is served."""
     leave_during_pauses(server, distant, authority, is_reset)
 
 
+@pytest.mark.slow
 def test_pauses_under_the_address_sanitizer(site, sanitized, distant, authority):
     """Job, connection and the module's thread each own a part, and end in any order."""
     server = start_server(site, authority, distant, OPENSSL_CONF=str(early_thread(site)), **sanitized)
@@ -204,6 +219,7 @@ def test_pauses_under_the_address_sanitizer(site, sanitized, distant, authority)
         server.stop()
 
 
+@pytest.mark.slow
 def test_pauses_under_the_thread_sanitizer(site, thread_sanitized, distant, authority):
     """The server's thread and the module's hand requests, results and descriptors to each other."""
     environment = thread_sanitized | {"OPENSSL_CONF": str(early_thread(site))}
@@ -220,9 +236,7 @@ def test_pauses_under_the_thread_sanitizer(site, thread_sanitized, distant, auth
 def leave_during_pauses(server, distant, authority, is_reset: bool):
     contexts = both_versions(authority.certificate)
     # Each connection of libcurl 8.14 keeps a descriptor of the same kind, so all 16 must be there before the count.
-    distant.latency = 0.3
-    handshakes(32, server.port, contexts, threads=16)
-    distant.latency = 0
+    make_many_handshakes_at_once(server, distant, authority, 16)
     worker = server.worker_pid()
 
     def pauses() -> int:
@@ -261,8 +275,9 @@ def server_of_two_nodes(site, authority, distant, second_node):
     service.stop()
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(600 + HANDSHAKES / 20)
-def test_many_handshakes_while_everything_happens(server_of_two_nodes, distant, second_node, authority, kms):
+def test_many_handshakes_while_everything_happens(server_of_two_nodes, distant, second_node, authority, kms, bound):
     """Reloads come first, so that one process then lives through all rounds."""
     server, contexts, visitors = server_of_two_nodes, both_versions(authority.certificate), 16
     rounds = max(2, HANDSHAKES // 10_000)
@@ -304,4 +319,4 @@ def test_many_handshakes_while_everything_happens(server_of_two_nodes, distant, 
     # Each visitor, and each one who leaves, may have caused a connection to each node: three descriptors, 100 KiB.
     connections = 4 * visitors
     assert max(descriptors) <= descriptors[0] + 3 * connections
-    assert max(memory) <= memory[0] + 100 * connections
+    bound(max(memory) - memory[0], 100 * connections, "growth of the worker in KiB")

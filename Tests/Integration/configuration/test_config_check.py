@@ -91,7 +91,7 @@ def test_files_that_cannot_be_read(check, configuration, tmp_path):
     assert check("--nonsense")[0] == 64
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="root reads everything; only root can become somebody else")
+@pytest.mark.slow
 def test_a_file_of_somebody_else(binaries, configuration, tmp_path):
     import subprocess
 

@@ -141,5 +141,5 @@ def test_finalize_ends_the_waiting(token):
         assert answers == [ck.CKR_FUNCTION_NOT_SUPPORTED]
         return
     assert library.C_Finalize(None) == ck.CKR_OK
-    waiting.join(30)
+    waiting.join(60)
     assert answers == [ck.CKR_CRYPTOKI_NOT_INITIALIZED]

@@ -11,6 +11,8 @@ from playwright.sync_api import expect
 from kms import P256_KEY
 from processes import resident_kib, wait_until
 
+pytestmark = pytest.mark.slow
+
 SECONDS = float(os.environ.get("LIVE_LOG_SECONDS", "8"))
 # Rows that the page keeps.
 MOST = 300
@@ -68,7 +70,7 @@ class Memory:
 
 
 @pytest.mark.timeout(SECONDS + 600)
-def test_memory_stays_flat(visitor, signatures):
+def test_memory_stays_flat(visitor, signatures, bound):
     visitor.go("audit", "Audit Log")
     page = visitor.page
     rows = page.locator(".log tbody tr:not(.day)")
@@ -92,8 +94,12 @@ def test_memory_stays_flat(visitor, signatures):
         seen.append(memory.look())
     expect(rows).to_have_count(MOST)
     print(*seen, sep="\n")
+    growth = {name: max(one[name] for one in seen) - seen[0][name] for name in GROWTH}
+    # Rows that the page has just replaced count until the next collection; what leaks stays in all later samples.
+    for name in ("nodes", "listeners"):
+        assert min(one[name] for one in seen[len(seen) // 2 :]) - seen[0][name] <= GROWTH[name], name
     for name, most in GROWTH.items():
-        assert max(one[name] for one in seen) <= seen[0][name] + most, name
+        bound(growth[name], most, f"growth of {name}")
 
 
 def test_the_page_rests_between_new_records(visitor, signatures):

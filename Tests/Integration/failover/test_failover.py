@@ -9,6 +9,8 @@ from processes import wait_until
 from tls_client import Traffic, both_versions
 from web_server import ec_by_label, recipe, rsa_by_label
 
+pytestmark = pytest.mark.slow
+
 # nginx.md, «When the KMS is away»: `failover_timeout_millis` and a second, in seconds.
 FAILOVER = 2.0 + 1.0
 # Handshakes with a node away, and with both there again.
@@ -83,20 +85,20 @@ def disturb(nginx, nodes, authority, is_over):
     return traffic
 
 
-def assert_nobody_noticed(traffic, nginx):
+def assert_nobody_noticed(traffic, nginx, bound):
     shown = nginx.error_log()[-3000:]
     assert [one.error for one in traffic.failures()] == [], shown
     longest = max(one.seconds for one in traffic.visits)
     print(f"{len(traffic.visits)} handshakes, the longest took {longest:.2f} s")
-    assert longest < FAILOVER, shown
+    bound(longest, FAILOVER, "seconds of the longest handshake")
     assert "set aside" in nginx.error_log()
 
 
-def test_no_handshake_fails_while_one_node_is_there(nginx, nodes, authority):
-    assert_nobody_noticed(disturb(nginx, nodes, authority, lambda: True), nginx)
+def test_no_handshake_fails_while_one_node_is_there(nginx, nodes, authority, bound):
+    assert_nobody_noticed(disturb(nginx, nodes, authority, lambda: True), nginx, bound)
 
 
 @pytest.mark.soak
-def test_for_a_minute(nginx, nodes, authority):
+def test_for_a_minute(nginx, nodes, authority, bound):
     end = time.monotonic() + SOAK_SECONDS
-    assert_nobody_noticed(disturb(nginx, nodes, authority, lambda: time.monotonic() > end), nginx)
+    assert_nobody_noticed(disturb(nginx, nodes, authority, lambda: time.monotonic() > end), nginx, bound)

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 from kms import write_configuration
-from processes import clean_environment
+from processes import PATIENCE, clean_environment, wait_until
 
 sys.path.insert(0, str(Path(__file__).parent))
 
@@ -32,7 +32,7 @@ class Answer:
 class Host:
     """A child process with the module (host.py)."""
 
-    def __init__(self, module: Path, pin_file: Path, env: dict[str, str], log: Path):
+    def __init__(self, module: Path, pin_file: Path, env: dict[str, str], log: Path, timeout: float):
         command = [sys.executable, HERE / "host.py", module, pin_file, SIGNING, DECRYPTING]
         env = env | {"PYTHONPATH": str(HERE.parent / "support")}
         with open(log, "ab") as errors:
@@ -40,6 +40,7 @@ class Host:
                 [str(word) for word in command], env=env, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors
             )
         self._log = log
+        self._timeout = timeout
 
     def __call__(self, operation: str) -> Answer:
         self._process.stdin.write(operation.encode() + b"\n")
@@ -48,8 +49,16 @@ class Host:
         assert line, f"the host died in {operation}: {self._process.wait()}\n{self.log()}"
         return Answer(**json.loads(line))
 
+    def has_timed_out(self, answer: Answer) -> bool:
+        """An endpoint that hung a moment ago gets only a quarter of the timeout."""
+        return answer.value == "DEVICE_ERROR" and answer.seconds >= self._timeout / 5
+
+    def in_time(self, operation: str) -> Answer:
+        """The first answer that is no timeout: a busy machine may exceed a short one with a healthy server."""
+        return wait_until(lambda: not self.has_timed_out(answer := self(operation)) and answer, operation)
+
     def must(self, operation: str) -> Answer:
-        answer = self(operation)
+        answer = self.in_time(operation)
         assert answer.value == "OK", f"{operation}: {answer.value}\n{self.log()}"
         return answer
 
@@ -87,14 +96,17 @@ class Site:
         """One that must see nothing."""
         return FaultServer(self.contexts["good"])
 
-    def host(self, name: str, *servers, environment: dict[str, str] | None = None, **configuration) -> Host:
+    def host(
+        self, name: str, *servers, environment: dict[str, str] | None = None, timeout: float = PATIENCE, **configuration
+    ) -> Host:
+        configuration["retry_timeout_millis"] = int(timeout * 1000)
         directory = self.directory / name.replace(" ", "-")
         directory.mkdir(exist_ok=True)
         path = write_configuration(
             directory / "kms-pkcs11.conf", self.ca_file, endpoints=[one.url for one in servers], **configuration
         )
         env = clean_environment(KMS_PKCS11_CONF=str(path)) | (environment or {})
-        return Host(self.module, self.pin_file, env, directory / "log")
+        return Host(self.module, self.pin_file, env, directory / "log", timeout)
 
 
 @pytest.fixture(scope="module")

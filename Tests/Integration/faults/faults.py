@@ -59,18 +59,19 @@ def reset_before_the_answer(exchange):
 
 
 def stay_silent(exchange):
-    exchange.wait(60)
+    exchange.wait()
     exchange.close()
 
 
 def trickle(exchange):
-    """One byte a second."""
+    """One byte a second, and the last one never."""
     answer = exchange.kms_answer()
     head = f"HTTP/1.1 {answer.status} OK\r\nContent-Length: {len(answer.body)}\r\n\r\n".encode()
-    for byte in head + answer.body:
+    for byte in (head + answer.body)[:-1]:
         exchange.write(bytes([byte]))
         if exchange.wait(1):
-            return exchange.close()
+            break
+    stay_silent(exchange)
 
 
 def wrong_type(exchange):
@@ -117,7 +118,7 @@ def huge(exchange):
 
 def announced_huge(exchange):
     exchange.send(200, JSON_TYPE, b"[", length=1 << 40)
-    exchange.wait(60)
+    exchange.wait()
 
 
 def not_http(exchange):
@@ -181,6 +182,8 @@ class Fault:
     lasting: str | dict[str, str] = "DEVICE_ERROR"
     once: str | dict[str, str] | None = None
     is_connection: bool = False
+    # While it lasts, only the module's timeout ends a call.
+    needs_timeout: bool = False
     # What each operation returns while only the first of two endpoints has the fault; None: the same as with one.
     with_another: str | dict[str, str] | None = None
     operations: list[str] = field(default_factory=lambda: list(OPERATIONS))
@@ -206,15 +209,15 @@ REPEATED = per_operation("OK", "OK", "OK", "OK", "DEVICE_ERROR")
 
 FAULTS = {
     "nobody listens": Fault(refuse, is_connection=True, with_another="OK"),
-    "accepts and stays silent": Fault(keep_silent, is_connection=True, with_another="OK"),
+    "accepts and stays silent": Fault(keep_silent, is_connection=True, needs_timeout=True, with_another="OK"),
     "expired certificate": Fault(present("expired"), is_connection=True, with_another="OK"),
     "certificate of another host": Fault(present("other host"), is_connection=True, with_another="OK"),
     "certificate of a foreign authority": Fault(present("foreign"), is_connection=True, with_another="OK"),
     "self-signed certificate": Fault(present("self-signed"), is_connection=True, with_another="OK"),
     "reset in the answer": Fault(reset, once=REPEATED, with_another=REPEATED),
     "reset before the answer": Fault(reset_before_the_answer, once=REPEATED, with_another=REPEATED),
-    "silence after the request": Fault(stay_silent, with_another=REPEATED),
-    "one byte a second": Fault(trickle, with_another=REPEATED),
+    "silence after the request": Fault(stay_silent, needs_timeout=True, with_another=REPEATED),
+    "one byte a second": Fault(trickle, needs_timeout=True, with_another=REPEATED),
     "401": Fault(
         status(401),
         per_operation("PIN_INCORRECT", *["USER_NOT_LOGGED_IN"] * 4),
@@ -233,7 +236,7 @@ FAULTS = {
     ),
     "409": Fault(status(409), per_operation(*["FUNCTION_FAILED"] * 4, "ATTRIBUTE_VALUE_INVALID")),
     "429": Fault(status(429), once="OK"),
-    "429 for a second": Fault(status(429, Retry_After="1"), once="OK"),
+    "429 for a second": Fault(status(429, Retry_After="1"), needs_timeout=True, once="OK"),
     "429 for an hour": Fault(status(429, Retry_After="3600"), with_another="OK"),
     "500": Fault(status(500), with_another=REPEATED),
     "502": Fault(status(502), once=REPEATED, with_another=REPEATED),

@@ -1,21 +1,23 @@
-"""Each fault meets each operation: the right return value in time, no credential to another host, and afterwards
-everything works and is as it was.
+"""Each fault meets each operation: the right return value while the fault lasts, no credential to another host, and
+afterwards everything works and is as it was.
 """
 
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 
 import pytest
 from faults import FAULTS, OPERATIONS, ROUTES, Fault
-from processes import wait_until
+from processes import PATIENCE, wait_until
 
-# retry_timeout_millis, and what the module may take beyond it.
+# retry_timeout_millis for the faults that need it.
 DEADLINE = 1.5
-LIMIT = DEADLINE * 1.1
-# A busy machine may have kept a call waiting; one that the module delays is late each time.
-TRIES = 3
+# The transport also retries an outage for 1.5 s, and may have begun a pause of 0.25 s by then.
+LIMIT = DEADLINE * 1.1 + 0.25
 # What the host may grow by, in kB: caches that are filled once.
 GROWTH = 6_000
+# One of each kind: of TLS, of the connection, of time, of a signature.
+QUICK = ["expired certificate", "reset before the answer", "silence after the request", "a signature by another key"]
 
 
 @dataclass
@@ -32,15 +34,15 @@ class Record:
     over_bad_connections: int = 0
     # Connections to another host.
     elsewhere: int = 0
-    # Before and after.
-    sockets: tuple[int, int] = (0, 0)
-    memory: tuple[int, int] = (0, 0)
+    # The largest growth of a host.
+    sockets: int = 0
+    memory: int = 0
     log: str = ""
 
 
 @dataclass
 class Examination:
-    """One fault, a server that has it, and a host that meets it."""
+    """One fault, a server that has it, and hosts that meet it."""
 
     site: object
     name: str
@@ -50,44 +52,44 @@ class Examination:
     def run(self) -> Record:
         with self.site.nobodys_server() as elsewhere, self.site.server() as self.server:
             self.server.elsewhere = elsewhere
-            self.host = self.site.host(self.name, self.server, retry_timeout_millis=int(DEADLINE * 1000))
-            try:
-                self._meet()
-            finally:
-                self.server.heal()
-                self.host.close()
+            with self._host(DEADLINE if self.fault.needs_timeout else PATIENCE):
+                for operation in self.fault.operations:
+                    self._lasting(operation)
+            if self.fault.once:
+                with self._host(PATIENCE):
+                    for operation in self.fault.operations:
+                        self._once(operation)
             self.record.elsewhere = elsewhere.opened
             self.record.log = self.host.log()
         return self.record
 
-    def _meet(self):
-        for operation in ("login", "prepare", *OPERATIONS[1:], "clean"):
-            self.host.must(operation)
-        before = self.host("state")
-        for operation in self.fault.operations:
-            self._lasting(operation)
-            if self.fault.expected_once(operation):
-                self._once(operation)
-        after = self.host("state")
-        self.record.memory = before.memory, after.memory
-        self.record.sockets = before.sockets, after.sockets
-        # The server learns of the end of a connection a little after the client.
-        wait_until(lambda: len(self.server.connections) <= 1, f"the end of connections\n{self.host.log()}")
+    @contextmanager
+    def _host(self, timeout: float):
+        self.host = self.site.host(self.name, self.server, timeout=timeout)
+        try:
+            for operation in ("login", "prepare", *OPERATIONS[1:], "clean"):
+                self.host.must(operation)
+            before = self.host("state")
+            yield
+            after = self.host("state")
+            self.record.memory = max(self.record.memory, after.memory - before.memory)
+            self.record.sockets = max(self.record.sockets, after.sockets - before.sockets)
+            # The server learns of the end of a connection a little after the client.
+            wait_until(lambda: len(self.server.connections) <= 1, f"the end of connections\n{self.host.log()}")
+        finally:
+            self.server.heal()
+            self.host.close()
 
     def _lasting(self, operation: str):
-        answers = []
-        for _ in range(TRIES):
-            self._ready(operation)
-            self._spoil(operation)
-            seen = len(self.server.requests)
-            answers.append(self.host(operation))
-            if self.fault.is_connection:
-                self.record.over_bad_connections += len(self.server.requests) - seen
-            self.server.heal()
-            self._check_healed(operation)
-            if answers[-1].seconds <= LIMIT:
-                break
-        self.record.lasting[operation] = answers[0].value, min(one.seconds for one in answers)
+        self._ready(operation)
+        self._spoil(operation)
+        seen = len(self.server.requests)
+        answer = self.host(operation)
+        self.record.lasting[operation] = answer.value, answer.seconds
+        if self.fault.is_connection:
+            self.record.over_bad_connections += len(self.server.requests) - seen
+        self.server.heal()
+        self._check_healed(operation)
 
     def _once(self, operation: str):
         self._ready(operation)
@@ -109,38 +111,38 @@ class Examination:
         if operation == "login":
             self.host("logout")
         else:
-            assert self.host("login").value in ("OK", "USER_ALREADY_LOGGED_IN"), self.host.log()
+            assert self.host.in_time("login").value in ("OK", "USER_ALREADY_LOGGED_IN"), self.host.log()
 
     def _check_healed(self, operation: str):
         self._ready(operation)
-        self.record.healed.append((operation, self.host(operation).value))
+        self.record.healed.append((operation, self.host.in_time(operation).value))
         if operation == "generate":
             self.host("clean")
 
 
 @pytest.fixture(scope="module")
-def examinations(site):
-    """All at once: they mostly wait."""
+def examinations(site, request):
+    """Those that were selected, all at once: they mostly wait."""
+    selected = [item.callspec.params["name"] for item in request.session.items if item.module is request.module]
     with ThreadPoolExecutor(max_workers=8) as pool:
-        futures = {name: pool.submit(Examination(site, name, fault).run) for name, fault in FAULTS.items()}
-        yield futures
+        yield {name: pool.submit(Examination(site, name, FAULTS[name]).run) for name in selected}
 
 
-@pytest.mark.parametrize("name", FAULTS)
-def test_fault(examinations, site, name):
+@pytest.mark.parametrize("name", [name if name in QUICK else pytest.param(name, marks=pytest.mark.slow) for name in FAULTS])
+def test_fault(examinations, site, name, bound):
     fault = FAULTS[name]
     record = examinations[name].result()
     shown = record.log[-4000:]
     for operation in fault.operations:
         value, seconds = record.lasting[operation]
         assert value == fault.expected(operation), f"{operation}\n{shown}"
-        assert seconds <= LIMIT, f"{operation} took {seconds:.2f} s\n{shown}"
+        bound(seconds, LIMIT, f"seconds of {operation}")
         if expected := fault.expected_once(operation):
             value, sent = record.once[operation]
             assert value == expected, f"{operation}, once\n{shown}"
             assert expected == "OK" or operation != "generate" or sent == 1, f"{operation} was sent {sent} times"
     assert [one for one in record.healed if one[1] != "OK"] == [], shown
     assert record.elsewhere == record.over_bad_connections == 0
-    assert record.sockets[1] <= record.sockets[0]
-    assert record.memory[1] - record.memory[0] < GROWTH, record.memory
+    assert record.sockets == 0
+    bound(record.memory, GROWTH, "growth of the host in kB")
     assert site.api_key not in record.log

@@ -4,6 +4,8 @@ import pytest
 from faults import FAULTS, ROUTES
 from processes import wait_until
 
+pytestmark = pytest.mark.slow
+
 # Those that end a request at once.
 QUICK = [
     "expired certificate", "401", "404", "500", "429 for an hour", "half the JSON", "the page of a portal", "no HTTP",
@@ -20,7 +22,7 @@ def server(site):
         yield server
 
 
-def test_nothing_is_left(site, server):
+def test_nothing_is_left(site, server, bound):
     host = site.host("leaks", server)
     try:
         host.must("login")
@@ -37,7 +39,7 @@ def test_nothing_is_left(site, server):
         server.heal()
         host.close()
     assert after.sockets <= before.sockets
-    assert after.memory - before.memory < GROWTH, (before.memory, after.memory)
+    bound(after.memory - before.memory, GROWTH, "growth of the host in kB")
 
 
 def test_one_connection_replaces_another(site, server):

@@ -10,7 +10,7 @@
  *     --nested          each child forks a grandchild that does the same
  *     --cold            the parent only loads the module; for the modes threaded, exit, _exit and exec
  *     --locking         C_Initialize with CKF_OS_LOCKING_OK instead of null
- *     --stall S         forks for S seconds while the threads sign, without signing itself (see stall.h)
+ *     --stall N         forks N times while the threads sign, without signing itself (see stall.h)
  *     --end WORD        finalise (default); exit: leave without C_Finalize; orphan: only that case
  *     --deadline S      seconds for the children of a round (default 60)
  *

@@ -4,33 +4,26 @@
 #include "children.h"
 #include "signers.h"
 
-#include <time.h>
+#include <stdio.h>
 #include <unistd.h>
+
+/* By then each thread has its connection. */
+enum { WARM_SIGNATURES = 100 };
 
 static int leave(void *context) {
     (void)context;
     _exit(0);
 }
 
-static long milliseconds(void) {
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
-
-void stall_run(unsigned seconds, unsigned deadline) {
+void stall_run(unsigned forks, unsigned deadline) {
     Child *child = children_shared(1);
-    long longest = 0, end = milliseconds() + (long)seconds * 1000;
-    unsigned forks = 0;
+    while (signers_made() < WARM_SIGNATURES) usleep(1000);
     host_note("ready");
-    while (milliseconds() < end) {
-        usleep(100000);
-        long begin = milliseconds();
+    (void)getchar();
+    for (unsigned made = 0; made < forks; made++) {
+        usleep(10000);
         child_start(child, "_exit", leave, NULL);
-        long took = milliseconds() - begin;
-        if (took > longest) longest = took;
         if (children_await(child, 1, deadline) != 0) return;
-        forks++;
     }
-    host_pass("%u forks, the longest took %ld ms; signatures so far: %lu", forks, longest, signers_made());
+    host_pass("%u forks are done", forks);
 }

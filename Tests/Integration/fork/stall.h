@@ -5,9 +5,9 @@
 #include "host.h"
 
 /*
- * Says "ready" while the threads of signers.h are signing; who started the program stops the KMS then. Forks for
- * so many seconds, ten times a second, and tells how long the longest fork took, in milliseconds.
+ * Says "ready" while the threads of signers.h are signing. The test then suspends the KMS and writes a byte to standard
+ * input. Forks that many times, and says so.
  */
-void stall_run(unsigned seconds, unsigned deadline);
+void stall_run(unsigned forks, unsigned deadline);
 
 #endif

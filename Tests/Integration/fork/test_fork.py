@@ -2,10 +2,11 @@
 
 import os
 import re
-import time
 
 import pytest
 from host_program import host, program_directory  # noqa: F401, fixtures
+from kms import write_configuration
+from processes import NEVER
 
 EVERY_MODE = "reinitialise,finalise,continue,late,threaded,finalise-only,exit,_exit,exec"
 LOCKING = pytest.mark.parametrize("locking", [[], ["--locking"]], ids=["null", "os-locking"])
@@ -20,6 +21,7 @@ def test_a_child(host, mode, locking):
     assert [int(found[1]) > 0 for found in kept if found] == [True]
 
 
+@pytest.mark.slow
 @LOCKING
 def test_200_children_of_a_threaded_parent(host, locking):
     options = ["--threads", 4, "--children", 20, "--rounds", 10, "--modes", EVERY_MODE, *locking]
@@ -33,6 +35,7 @@ def test_grandchildren(host, threads):
     host("fork", "--nested", "--children", 6, "--rounds", 2, "--threads", threads, "--modes", modes)
 
 
+@pytest.mark.slow
 def test_threads_in_children_of_a_parent_that_only_loaded_the_module(host):
     host("fork", "--cold", "--modes", "threaded", "--children", 10, "--rounds", 6)
 
@@ -42,21 +45,24 @@ def test_exit_without_finalize(host, threads):
     host("fork", "--end", "exit", "--threads", threads, "--children", 3)
 
 
-def test_threads_that_wait_for_the_network_do_not_delay_a_fork(host, kms):
-    options = ["--threads", 4, "--stall", 4, "--children", 1, "--modes", "_exit"]
-    with host.popen("fork", *options) as process:
+def test_threads_that_wait_for_the_network_do_not_delay_a_fork(host, kms, module_configuration):
+    """A fork gives up waiting for the module after 5 s. Fifty such forks would outlast the program's watchdog."""
+    write_configuration(module_configuration, kms.ca_file, retry_timeout_millis=NEVER * 1000)
+    with host.popen("fork", "--threads", 4, "--stall", 50, "--children", 1, "--modes", "_exit") as process:
+
+        def read_until(words: str):
+            while words not in (line := process.stdout.readline().decode()):
+                assert line, f"the program ended before it said {words}"
+
         try:
-            while "ready" not in (line := process.stdout.readline().decode()):
-                assert line, "the program ended"
+            read_until("ready")
             kms.suspend()
-            time.sleep(3)
+            os.write(process.stdin.fileno(), b"\n")
+            read_until("50 forks are done")
         finally:
             kms.resume()
         output = process.communicate(timeout=120)[0].decode()
     assert process.returncode == 0, output
-    forks, longest = re.search(r"(\d+) forks, the longest took (\d+) ms", output).groups()
-    # A fork that waited for the network would take as long as the KMS was suspended, 3 s.
-    assert int(forks) > 10 and int(longest) < 2500, output
 
 
 def test_a_child_outlives_its_parent(host):

@@ -7,8 +7,8 @@ program that is compiled with the header tells values, sizes and offsets. The co
 both headers have.
 
 References:
-    p11-kit   libp11-kit-dev, required. Up to version 0.24 it covers 2.40.
-    NSS       libnss3-dev, compared if installed. It covers most of 3.0, with its structures.
+    p11-kit   libp11-kit-dev. Up to version 0.24 it covers 2.40.
+    NSS       libnss3-dev. It covers most of 3.0, with its structures.
 """
 
 import os
@@ -231,7 +231,6 @@ class Reference:
     package: str
     includes: str
     flags: tuple[str, ...]
-    required: bool
     # The comparison is worth something only if it is of at least so many.
     constants: int
     structs: int
@@ -239,8 +238,8 @@ class Reference:
 
 
 REFERENCES = [
-    Reference("p11-kit", "p11-kit-1", "#include <p11-kit/pkcs11.h>\n", (), True, 690, 22, 68),
-    Reference("NSS", "nss", "#include <pkcs11.h>\n", ("-DNSS_PKCS11_3_0_STRICT",), False, 880, 85, 92),
+    Reference("p11-kit", "p11-kit-1", "#include <p11-kit/pkcs11.h>\n", (), 690, 22, 68),
+    Reference("NSS", "nss", "#include <pkcs11.h>\n", ("-DNSS_PKCS11_3_0_STRICT",), 880, 85, 92),
 ]
 
 
@@ -253,10 +252,7 @@ def pkg_config(package: str) -> list[str] | None:
 def reference(request, tmp, ours) -> tuple[Reference, Header]:
     which = request.param
     flags = pkg_config(which.package)
-    if flags is None:
-        if which.required:
-            pytest.fail(f"pkg-config does not know {which.package}")
-        pytest.skip(f"{which.name} is not installed")
+    assert flags is not None, f"pkg-config does not know {which.package}: run `make test-packages`."
     names = frozenset(ours.constants.keys() | ours.structs.keys() | ours.types.keys())
     return which, read(which.includes, (*flags, *which.flags), tmp, names)
 

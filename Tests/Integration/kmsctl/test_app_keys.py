@@ -3,9 +3,9 @@
 import base64
 import re
 import stat
-import time
 
 import pytest
+from processes import wait_until
 
 
 @pytest.fixture
@@ -39,23 +39,26 @@ def test_reset_key(admin, app, tmp_path):
 def test_old_key_works_for_a_while(admin, app, tmp_path):
     old = key_file(tmp_path / "old", admin.done("app", "show-key", app).out)
     new = tmp_path / "new"
-    began = time.monotonic()
-    outcome = admin.done("app", "reset-key", app, "--keep-old", "3s", "--output", new)
+    outcome = admin.done("app", "reset-key", app, "--keep-old", "1h", "--output", new)
     assert "had before works until" in outcome.err
     for key in (old, new):
         admin.done("key", "list", "--api-key-file", key)
     shown = admin.done("app", "show-key", app, "--json").json
     assert re.fullmatch(r"\d{4}-\d\d-\d\dT[\d:]+Z", shown["old_key_valid_until"])
     assert shown["api_key"] == new.read_text().strip()
-    time.sleep(max(0.0, began + 4 - time.monotonic()))
-    assert admin("key", "list", "--api-key-file", old).code == 4
-    admin.done("key", "list", "--api-key-file", new)
-    assert "old_key_valid_until" not in admin.done("app", "show-key", app, "--json").json
     for wrong in ("soon", "3", "-1h", ""):
         assert admin("app", "reset-key", app, "--keep-old", wrong).code == 64
     too_long = admin("app", "reset-key", app, "--keep-old", "31d")
     assert too_long.code == 64 and "--keep-old can be 30d at most" in too_long.err
     assert admin.done("app", "show-key", app).out == new.read_text()
+
+
+def test_old_key_expires(admin, app, tmp_path):
+    old = key_file(tmp_path / "old", admin.done("app", "show-key", app).out)
+    admin.done("app", "reset-key", app, "--keep-old", "1s", "--output", tmp_path / "new")
+    wait_until(lambda: "old_key_valid_until" not in admin.done("app", "show-key", app, "--json").json, "the expiry")
+    assert admin("key", "list", "--api-key-file", old).code == 4
+    admin.done("key", "list", "--api-key-file", tmp_path / "new")
 
 
 def test_a_second_reset_ends_no_key_that_was_promised(admin, app, tmp_path):

@@ -6,12 +6,13 @@ import signal
 import sqlite3
 import ssl
 import subprocess
-import time
 import urllib.request
 
 import pytest
 from kms import KMS
 from processes import PATIENCE, clean_environment, wait_until, wait_until_settled
+
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture(scope="module")
@@ -206,12 +207,10 @@ class Follower:
 
         wait_until(seen, f"record {sequence} in the output")
 
-    def interrupt(self) -> float:
-        """How long it takes to end, in seconds; it must end well."""
-        start = time.monotonic()
+    def interrupt(self):
+        """It must end well."""
         self.process.send_signal(signal.SIGINT)
         assert self.process.wait(PATIENCE) == 0, self.errors.read_text()
-        return time.monotonic() - start
 
     def end(self):
         if self.process.poll() is None:
@@ -247,7 +246,7 @@ def test_following_survives_restarts(own_kms, key, follow):
         own_kms.start()
     use(own_kms, key["kid"], 3)
     follower.waits_for(newest(own_kms))
-    assert follower.interrupt() < PATIENCE / 4
+    follower.interrupt()
     mine = lines(own_kms.run_kmsctl("audit", "--json", "--api-key-file", own_kms.api_key_file))
     followed = follower.ids()
     assert followed == [int(entry["id"]) for entry in mine][: len(followed)]

@@ -2,6 +2,7 @@
 
 import pytest
 from kms import KMS
+from processes import wait_until
 
 
 @pytest.mark.parametrize(
@@ -63,9 +64,8 @@ def test_a_throttled_login_says_so_in_its_own_words(binaries, kmsctl, tmp_path):
         wrong.chmod(0o600)
         login = ("login", "--user", "else@localhost", "--password-file", wrong, "--timeout", "1")
         there = {"KMSCTL_ENDPOINT": server.url, "KMSCTL_CA_FILE": str(server.ca_file)}
-        outcomes = [kmsctl(*login, **there) for _ in range(12)]
-        throttled = [outcome for outcome in outcomes if "429" in outcome.err]
-        assert throttled and all("Try again later" in outcome.err for outcome in throttled)
-        assert not any("kms-pkcs11[" in outcome.all for outcome in outcomes)
+        wait_until(lambda: "429" in kmsctl(*login, **there).err, "a throttled login")
+        assert "Try again later" in kmsctl.outcomes[-1].err
+        assert not any("kms-pkcs11[" in outcome.all for outcome in kmsctl.outcomes)
     finally:
         server.stop()

@@ -43,19 +43,14 @@ def test_pipe_stays_a_pipe(admin, kms, tmp_path):
     assert sorted(entry.name for entry in tmp_path.iterdir() if entry.name != "kmsctl") == ["link", "pipe"]
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root can make a device")
+@pytest.mark.slow
 def test_device_stays_a_device(admin, kms, tmp_path):
     device = tmp_path / "null"
     os.mknod(device, 0o666 | stat.S_IFCHR, os.makedev(1, 3))
     link = tmp_path / "link"
     link.symlink_to("null")
     for path in (device, link):
-        try:
-            admin.done("app", "show-key", kms.app, "--output", path)
-        except AssertionError as error:
-            if "Permission denied" in str(error):
-                pytest.skip("devices cannot be opened in the temporary directory")
-            raise
+        admin.done("app", "show-key", kms.app, "--output", path)
     assert stat.S_ISCHR(os.lstat(device).st_mode) and link.is_symlink()
 
 
@@ -151,6 +146,7 @@ def test_tables_fit_the_terminal(admin, kms):
     assert [line.split()[-1] for line in narrow if line.startswith("NAME ")] == [row.split()[0] for row in wide[1:]]
 
 
+@pytest.mark.slow
 def test_arguments_without_proc(binaries):
     """As in a chroot."""
     for program, words in ((binaries.kmsctl, "key list"), (binaries.kmsd, "verify --data none")):

@@ -11,6 +11,8 @@ import pytest
 from kms import KMS, write_configuration
 from processes import Service, clean_environment, free_port, run, wait_until
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def diagnose(kmsctl, kms, tmp_path):
@@ -118,7 +120,7 @@ def two_addresses():
         with socket.create_server(("::1", 0), family=socket.AF_INET6):
             pass
     except OSError:
-        pytest.skip("this machine has no IPv6")
+        pytest.fail("This test needs the address ::1: enable IPv6 on the loopback device.")
 
 
 def test_every_address_is_tried(binaries, kmsctl, two_addresses, tmp_path):

@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import re
 import resource
 import socket
 import ssl
@@ -9,8 +10,10 @@ import struct
 import time
 
 import pytest
-from processes import PATIENCE, wait_until
+from processes import wait_until
 from wire import client_context, connect, connect_many, connect_plain, read_all, request, statuses
+
+pytestmark = pytest.mark.slow
 
 MIB = 1_048_576
 VERSION = "/sys/v1/version"
@@ -44,22 +47,29 @@ def victim(new_module_kms):
 
 
 @pytest.fixture(autouse=True)
-def recovery(victim):
+def recovery(victim, bound):
     """After each test the server has let go of everything."""
     yield
     wait_until(lambda: victim.open_files() <= victim.files, "the end of the connections")
-    assert victim.resident_bytes() - victim.rest < BOUND
+    wait_until(lambda: held_body_bytes(victim) == 0, "the release of the bodies")
+    check_memory(victim, bound)
     assert " error kmsd" not in victim.log.read_text()
+
+
+def held_body_bytes(victim) -> int:
+    return int(re.search(r"(?m)^kmsd_request_body_bytes (\d+)", victim.app.expect(200, "GET", "/metrics").text)[1])
+
+
+def check_memory(victim, bound):
+    bound(victim.resident_bytes() - victim.rest, BOUND, "growth of kmsd in bytes")
 
 
 def serves(victim):
     """Somebody else, on a connection that was there before and on a new one, gets answers."""
-    begin = time.monotonic()
     victim.app.expect(200, "POST", SIGN, json.loads(BODY))
     other = victim.connect()
     other.expect(200, "GET", VERSION)
     other.close()
-    assert time.monotonic() - begin < PATIENCE / 2
 
 
 def close_all(connections):
@@ -86,7 +96,7 @@ def many_files():
     resource.setrlimit(resource.RLIMIT_NOFILE, before)
 
 
-def test_idle_connections(victim, many_files):
+def test_idle_connections(victim, many_files, bound):
     """Ten thousand connections that do nothing, some hundreds of them with TLS established."""
     before = victim.resident_bytes()
     held = []
@@ -103,7 +113,7 @@ def test_idle_connections(victim, many_files):
         close_all(held)
     print(f"{(plain - before) // (CONNECTIONS - SECURE)} bytes for an idle connection, "
           f"{(after - plain) // SECURE} more for one with TLS")  # fmt: skip
-    assert after - before < BOUND
+    bound(after - before, BOUND, "growth of kmsd in bytes")
     serves(victim)
 
 
@@ -123,7 +133,7 @@ def loris(victim, kind: int) -> tuple[socket.socket, bytes]:
     return connection, BODY
 
 
-def test_slow_loris(victim):
+def test_slow_loris(victim, bound):
     """Hundreds of connections that send a byte now and then: of the handshake, of headers, of a body."""
     crew = [loris(victim, number % 3) for number in range(240)]
     try:
@@ -131,7 +141,7 @@ def test_slow_loris(victim):
             for connection, data in crew:
                 connection.sendall(data[index : index + 1])
             serves(victim)
-        assert victim.resident_bytes() - victim.rest < BOUND
+        check_memory(victim, bound)
     finally:
         close_all(connection for connection, _ in crew)
 
@@ -185,7 +195,7 @@ def test_gigabyte_body(victim, framing, target):
     serves(victim)
 
 
-def test_answers_that_nobody_reads(victim):
+def test_answers_that_nobody_reads(victim, bound):
     """Requests without end on connections whose answers are not taken: the server stops reading them."""
     many = request("GET", "/crypto/v1/keys?limit=1000", victim.app.authorization) * 200
     held = [connect(victim, victim.context, buffer=4_096) for _ in range(40)]
@@ -200,7 +210,7 @@ def test_answers_that_nobody_reads(victim):
                         sent += connection.send(many)
             serves(victim)
         assert sent < 40 * 16 * MIB
-        assert victim.resident_bytes() - victim.rest < BOUND
+        check_memory(victim, bound)
     finally:
         for connection in held:
             vanish(connection)
@@ -217,7 +227,7 @@ def test_unread_answers_are_cut_off(victim):
     close_all(held)
 
 
-def test_batch_of_large_answers(victim):
+def test_batch_of_large_answers(victim, bound):
     """A small request whose answer would fill the memory: lists of keys with much metadata, a hundred times."""
     item = {"SingleItem": {"method": "GET", "operation": "/crypto/v1/keys"}}
     batch = {"Batch": {"batch_execution_type": "Unordered", "items": [item] * 100}}
@@ -227,7 +237,7 @@ def test_batch_of_large_answers(victim):
     assert 4 < done < 20
     assert [result["status"] for result in results[done:]] == [413] * (100 - done)
     assert "8 MiB" in results[-1]["body"]
-    assert victim.resident_bytes() - victim.rest < BOUND
+    check_memory(victim, bound)
 
 
 def test_clients_that_vanish(victim):

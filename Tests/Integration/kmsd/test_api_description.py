@@ -7,7 +7,9 @@ import yaml
 from api_fuzzer import APIFuzzer
 from openapi_spec_validator import validate
 
-# A run of `make test` sends so many requests to each operation for each caller; `make fuzz-api` more.
+pytestmark = pytest.mark.slow
+
+# A run of `make test-all` sends so many requests to each operation for each caller; `make fuzz-api` more.
 PER_OPERATION = int(os.environ.get("FUZZ_API_REQUESTS", "2"))
 SEED = int(os.environ.get("FUZZ_API_SEED", "1"))
 # The plugins that kmsd has need an input, which this request cannot have.
@@ -28,7 +30,7 @@ def fuzzer(server, description):
     return APIFuzzer(description, server, server.make_app("fuzzed"))
 
 
-def test_generated_requests(fuzzer, server):
+def test_generated_requests(fuzzer, server, bound):
     """No 5xx, no undescribed status or content type, no answer of another shape, from app and administrator."""
     before = server.resident_bytes()
     reports = [
@@ -48,4 +50,4 @@ def test_generated_requests(fuzzer, server):
     refused = labels - NEVER_GRANTED - reports[0].granted_operations() - reports[1].granted_operations()
     assert PER_OPERATION < 20 or refused == set()
     fuzzer.admin.expect(200, "GET", "/sys/v1/version")
-    assert server.resident_bytes() - before < 256 * 1024 * 1024
+    bound(server.resident_bytes() - before, 256 * 1024 * 1024, "growth of kmsd in bytes")

@@ -13,7 +13,9 @@ from processes import Service, clean_environment, output_of, run
 from small_disk import FaultyDisk
 from steady_work import KEYS
 
-# Every how manieth call `make test` tries. The rest, and all that chance adds, is for `make soak`.
+pytestmark = pytest.mark.slow
+
+# Every how manieth call `make test-all` tries. The rest, and all that chance adds, is for `make soak`.
 STRIDE = 6
 
 

@@ -581,7 +581,8 @@ def test_refused_logins_are_all_alike(server, connect):
     assert told(answer) == told(connect().ask("POST", "/sys/v1/session/auth/discover", {"user_email": "nobody@localhost"}))
 
 
-def test_the_time_of_a_login_does_not_tell_a_user(server, connect):
+@pytest.mark.slow
+def test_the_time_of_a_login_does_not_tell_a_user(server, connect, bound):
     """Checking a password takes long on purpose, and as long for nobody's: else the quick answer says there is none."""
     rest = connect()
 
@@ -597,4 +598,4 @@ def test_the_time_of_a_login_does_not_tell_a_user(server, connect):
     server.admin_session().close()
     existing, missing = quickest(server.admin), quickest(f"{uuid.uuid4()}@localhost")
     # The password's hash takes tens of milliseconds; everything else takes less than one.
-    assert 0.25 < missing / existing < 4, (missing, existing)
+    bound(max(missing / existing, existing / missing), 4, "ratio of the two times")

@@ -10,6 +10,8 @@ import pytest
 from processes import PATIENCE, wait_until
 from wire import client_context, connect, read_all, request, statuses
 
+pytestmark = pytest.mark.slow
+
 KEYS = "/crypto/v1/keys"
 MIB = 1 << 20
 # The most that an object may have, and so many of them that one list is far longer than what a request may cost.
@@ -17,6 +19,7 @@ METADATA = {f"field {number}": "x" * 4096 for number in range(64)}
 COUNT = 120
 # In bytes. A list of all these objects is three times as long.
 MOST = 10 * MIB
+GROWTH = "growth of kmsd in bytes"
 
 
 @pytest.fixture(scope="module")
@@ -40,21 +43,23 @@ def growth(kms, work) -> int:
     return kms.peak_bytes() - before
 
 
-def test_a_long_list(full):
+def test_a_long_list(full, bound):
     kms, app = full
     names = [f"key {number:03}" for number in range(COUNT)]
 
     def listing():
         answer = app.expect(200, "GET", f"{KEYS}?sort=name")
         assert len(answer.text) > 2.9 * MOST
+        # kmsd does not know the length, because it never holds the whole list.
+        assert {name.lower(): value for name, value in answer.headers.items()}["transfer-encoding"] == "chunked"
         objects = answer.json()
         assert [item["name"] for item in objects] == names
         assert all(item["custom_metadata"] == METADATA for item in objects)
 
-    assert growth(kms, listing) < MOST
+    bound(growth(kms, listing), MOST, GROWTH)
 
 
-def test_clients_that_do_not_take_their_lists(full):
+def test_clients_that_do_not_take_their_lists(full, bound):
     """Each costs a part of its list, and nobody else has to wait."""
     kms, app = full
     connections = []
@@ -73,7 +78,7 @@ def test_clients_that_do_not_take_their_lists(full):
         assert all(response.status == 200 for _, response in connections)
         app.expect(201, "PUT", KEYS, {"name": "meanwhile", "obj_type": "SECRET", "value": "AAAA"})
         app.expect(200, "GET", f"{KEYS}?limit=1")
-        assert kms.peak_bytes() - before < 60 * MIB
+        bound(kms.peak_bytes() - before, 60 * MIB, GROWTH)
         # The first one goes on where it was, and what was made meanwhile is in it or not.
         assert len(json.loads(connections[0][1].read())) in (COUNT, COUNT + 1)
     finally:
@@ -83,7 +88,7 @@ def test_clients_that_do_not_take_their_lists(full):
         app.expect(204, "DELETE", f"{KEYS}/{kid}")
 
 
-def test_lists_in_a_batch(full):
+def test_lists_in_a_batch(full, bound):
     kms, app = full
 
     def item(limit: int) -> dict:
@@ -98,18 +103,18 @@ def test_lists_in_a_batch(full):
         assert "over 8 MiB" in others[-1]["body"]
         assert others[0]["body"][0]["custom_metadata"] == METADATA
 
-    assert growth(kms, batch) < 80 * MIB
+    bound(growth(kms, batch), 80 * MIB, GROWTH)
 
 
 @pytest.mark.parametrize("value", [b"1", b"1.5", b"true", b"null", b"{}", b"[]"])
-def test_many_values(full, value):
+def test_many_values(full, value, bound):
     """The slowest that there is for the decoder: it is refused, or answered within a second."""
     kms, app = full
     for count in (40_000, MIB // (len(value) + 1) - 100):
         body = b'{"SingleItem":{"method":"POST","operation":"/crypto/v1/sign","body":[%s]}}' % b",".join([value] * count)
         before = kms.cpu_seconds()
         answer = app.ask("POST", "/batch/v1", body)
-        assert kms.cpu_seconds() - before < 1
+        bound(kms.cpu_seconds() - before, 1, "CPU seconds of kmsd")
         assert answer.status == 200 if count == 40_000 else (answer.status, "too many values" in answer.text) == (400, True)
 
 
@@ -143,7 +148,7 @@ def send_all(connections, bodies: list[bytes]):
                 del rest[number]
 
 
-def test_bodies_of_strangers(new_kms):
+def test_bodies_of_strangers(new_kms, bound):
     """Nearly all of a long body on many connections, and the end never: refused, and nothing of it is kept."""
     kms = new_kms()
     # They send when all are connected, which takes a busy machine long.
@@ -160,7 +165,7 @@ def test_bodies_of_strangers(new_kms):
             connection.settimeout(PATIENCE)
             answer = read_all(connection)
             assert statuses(answer) in ([401], []) and b"x-request-id" in answer.lower(), answer
-        assert kms.peak_bytes() - before < MOST_OF_STRANGERS
+        bound(kms.peak_bytes() - before, MOST_OF_STRANGERS, GROWTH)
     finally:
         for connection in connections:
             connection.close()
@@ -194,6 +199,7 @@ def test_budget_for_bodies(new_kms):
     app.close()
 
 
+@pytest.mark.soak
 def test_memory_is_given_back(full):
     """A busy moment needs much; some time after it the system has it back."""
     kms, app = full

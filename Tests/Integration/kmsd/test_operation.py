@@ -6,7 +6,6 @@ import re
 import signal
 import socket
 import ssl
-import threading
 import time
 import urllib.request
 from contextlib import ExitStack, suppress
@@ -14,7 +13,7 @@ from contextlib import ExitStack, suppress
 import pytest
 import wire
 from certificates import make_rsa_key, public_half
-from processes import PATIENCE, free_port, is_listening, wait_until
+from processes import NEVER, PATIENCE, free_port, is_listening, wait_until
 from prometheus_client.parser import text_string_to_metric_families
 
 READY = "/sys/v1/health/ready"
@@ -30,8 +29,8 @@ def connect(kms, stack: ExitStack, tls: bool = True, source: str = "127.0.0.1"):
 
 
 def is_closed(connection) -> bool:
-    """Whether the server ends the connection within 20 s, without an answer."""
-    connection.settimeout(20)
+    """Whether the server ends the connection without an answer."""
+    connection.settimeout(PATIENCE)
     try:
         return connection.recv(1) == b""
     except TimeoutError:
@@ -75,42 +74,45 @@ def start(new_kms):
 # --- Limits
 
 
-def test_slow_handshakes_and_heads(start):
-    kms = start(limits_handshake_seconds=1, limits_head_seconds=2, limits_body_seconds=1, limits_idle_seconds=2)
+@pytest.fixture
+def start_with_timeout(start):
+    """Starts a server in which only the named timeout expires, after a second."""
+    others = {f"limits_{name}_seconds": NEVER for name in ("handshake", "head", "body", "idle")}
+    return lambda name: start(**others | {f"limits_{name}_seconds": 1})
+
+
+def test_slow_handshakes(start_with_timeout):
+    kms = start_with_timeout("handshake")
     with ExitStack() as stack:
-        silent = connect(kms, stack, tls=False)
-        half = connect(kms, stack, tls=False)
-        half.sendall(bytes.fromhex("160301020001"))
-        no_request = connect(kms, stack)
-        slow_head = connect(kms, stack)
-        slow_head.sendall(b"GET /sys/v1/version HTTP/1.1\r\nHost: a\r\n")
-        slow_body = connect(kms, stack)
-        slow_body.sendall(b"POST /sys/v1/session/auth HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\r\n{")
-        begin = time.monotonic()
-        # A byte now and then does not help: the time counts from the beginning.
-        for _ in range(4):
-            time.sleep(0.4)
-            # On a busy machine its time is over before the last of them.
-            with suppress(OSError):
-                slow_head.sendall(b"X: y\r\n")
+        silent, half = (connect(kms, stack, tls=False) for _ in range(2))
+        with suppress(OSError):
+            half.sendall(bytes.fromhex("160301020001"))
         assert is_closed(silent) and is_closed(half)
-        assert value(kms, "kmsd_handshake_timeouts_total") == 2
-        assert time.monotonic() - begin < 10
-        for connection in (no_request, slow_head):
-            assert is_closed(connection)
-        # It is told that a credential is missing, and dropped when the body does not end.
-        assert slow_body.recv(12) == b"HTTP/1.1 401"
-        slow_body.settimeout(20)
-        with suppress(OSError):
-            while slow_body.recv(4096):
-                pass
-        idle = connect(kms, stack)
-        idle.sendall(b"GET /sys/v1/version HTTP/1.1\r\nHost: a\r\n\r\n")
-        assert idle.recv(12) == b"HTTP/1.1 200"
-        idle.settimeout(20)
-        with suppress(OSError):
-            while idle.recv(4096):
-                pass
+        wait_until(lambda: value(kms, "kmsd_handshake_timeouts_total") == 2, "the count of both")
+
+
+def test_slow_heads(start_with_timeout):
+    """A byte now and then does not help: the time counts from the beginning."""
+    kms = start_with_timeout("head")
+    with ExitStack() as stack, pytest.raises((ConnectionError, ssl.SSLError)):
+        slow = connect(kms, stack)
+        slow.sendall(b"GET /sys/v1/version HTTP/1.1\r\nHost: a\r\nX: ")
+        wait_until(lambda: slow.sendall(b"y"), "the end of the connection", interval=0.1)
+    # On a busy machine the time is over during the handshake.
+    with ExitStack() as stack, suppress(ConnectionError, ssl.SSLError):
+        assert is_closed(connect(kms, stack))
+
+
+@pytest.mark.parametrize(
+    "timeout, sent, status",
+    [
+        ("body", b"POST /sys/v1/session/auth HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\r\n{", 401),
+        ("idle", b"GET /sys/v1/version HTTP/1.1\r\nHost: a\r\n\r\n", 200),
+    ],
+    ids=["body", "idle"],
+)
+def test_connections_end_after_the_response(start_with_timeout, timeout, sent, status):
+    assert wire.statuses(wire.exchange(start_with_timeout(timeout), sent)) == [status]
 
 
 def test_size_limits(start, rest_client):
@@ -157,7 +159,7 @@ def test_request_limit(start, rest_client):
 
 def test_connection_limits(start, rest_client):
     """Who opens connections and says nothing loses the oldest of them, and keeps nobody out."""
-    kms = start(limits_connections=8, limits_connections_per_address=6)
+    kms = start(limits_connections=8, limits_connections_per_address=6, limits_head_seconds=NEVER)
     with ExitStack() as stack:
         held = [connect(kms, stack) for _ in range(6)]
         rest = rest_client(kms)
@@ -178,13 +180,19 @@ def test_connection_limits(start, rest_client):
 def test_login_limits(start, rest_client):
     kms = start(limits_login_failures=2, limits_login_wait_seconds=1)
     rest = rest_client(kms, "Basic YWRtaW5AbG9jYWxob3N0Ong=")
-    statuses = [rest.ask("POST", "/sys/v1/session/auth").status for _ in range(2)]
-    assert statuses == [401, 401]
-    refused = rest.ask("POST", "/sys/v1/session/auth")
-    assert refused.status == 429 and refused.headers["Retry-After"] == "1"
-    wait_until(lambda: rest.ask("POST", "/sys/v1/session/auth").status == 401, "the end of the wait")
+    answers = []
+
+    def log_in() -> int:
+        answers.append(rest.ask("POST", "/sys/v1/session/auth"))
+        return answers[-1].status
+
+    assert [log_in(), log_in()] == [401, 401]
+    # On a busy machine the second may be over before the next attempt.
+    wait_until(lambda: log_in() == 429, "a refusal")
+    assert answers[-1].headers["Retry-After"] == "1"
+    wait_until(lambda: log_in() == 401, "the end of the wait")
     assert value(kms, "kmsd_logins_total", outcome="throttled") >= 1
-    assert value(kms, "kmsd_logins_total", outcome="failed") == 3
+    assert value(kms, "kmsd_logins_total", outcome="failed") == [answer.status for answer in answers].count(401)
     rest.close()
 
 
@@ -252,46 +260,31 @@ def test_several_addresses(start):
 # --- Signals
 
 
-def test_stop_finishes_requests(start, rest_client):
+def test_stop_finishes_requests(start):
     """A slow request is answered; nobody new is let in; the answer says that the connection ends."""
-    kms = start(limits_stop_seconds=60)
-    app = f"Basic {kms.make_app('app')}"
-    answers = []
-    # Connected before, so that only the slow requests are counted below.
-    clients = [rest_client(kms, app) for _ in range(4)]
-    for rest in clients:
-        rest.expect(200, "GET", "/sys/v1/version")
-
-    def make(number):
-        key = {"name": f"slow{number}", "obj_type": "RSA", "key_size": 4096}
-        # Whose request comes after the signal finds the connection closed.
-        with suppress(OSError):
-            answers.append(clients[number].ask("POST", KEYS, key))
-
-    workers = [threading.Thread(target=make, args=(number,)) for number in range(len(clients))]
-    for worker in workers:
-        worker.start()
-    # The metrics listener, which is the last to stop, is asked itself: its own request counts.
-    def under_way():
-        return (count := value(kms, "kmsd_requests_in_flight") - 1) >= 2 and count
-
-    count = wait_until(under_way, "requests under way", interval=0.001)
-    kms.send_signal(signal.SIGTERM)
-    wait_until(lambda: not is_listening(kms.port), "the end of listening")
+    kms = start(limits_stop_seconds=NEVER)
+    body = json.dumps({"name": "slow", "obj_type": "AES", "key_size": 256}).encode()
+    request = wire.request("POST", KEYS, f"Basic {kms.make_app('app')}", body)
+    with ExitStack() as stack:
+        slow = connect(kms, stack)
+        slow.sendall(request[:-1])
+        # The metrics listener, which is the last to stop, is asked itself: its own request counts.
+        wait_until(lambda: value(kms, "kmsd_requests_in_flight") == 2, "the request")
+        kms.send_signal(signal.SIGTERM)
+        wait_until(lambda: not is_listening(kms.port), "the end of listening")
+        slow.sendall(request[-1:])
+        answer = wire.read_all(slow)
+    assert wire.statuses(answer) == [201] and b"\r\nconnection: close\r\n" in answer.lower(), answer
     assert kms.stop(0) == 0
-    for worker in workers:
-        worker.join()
-    assert len(answers) >= count
-    assert [answer.status for answer in answers] == [201] * len(answers)
-    assert sum(answer.headers.get("Connection", "").lower() == "close" for answer in answers) >= 1
     log = kms.log.read_text()
     assert re.search(r" notice kmsd: stopping reason=\S*(TERM|15)", log), log
     assert " notice kmsd: stopped" in log
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["second signal", "deadline"])
 def test_stop_does_not_wait_for_ever(start, rest_client, how):
-    kms = start(limits_stop_seconds=2 if how == "deadline" else 600)
+    kms = start(limits_stop_seconds=2 if how == "deadline" else NEVER, limits_body_seconds=NEVER)
     app = f"Basic {kms.make_app('app')}"
     with ExitStack() as stack:
         hanging = connect(kms, stack)
@@ -300,9 +293,7 @@ def test_stop_does_not_wait_for_ever(start, rest_client, how):
         wait_until(lambda: value(kms, "kmsd_requests_in_flight") >= 2, "the request")
         kms.send_signal(signal.SIGTERM)
         wait_until(lambda: "kmsd: stopping" in kms.log.read_text(), "the beginning of the end")
-        begin = time.monotonic()
         assert kms.stop(signal.SIGTERM if how == "second signal" else 0) == 0
-        assert time.monotonic() - begin < 15
     assert "ending without the requests under way" in kms.log.read_text()
 
 

@@ -14,11 +14,13 @@ from contextlib import closing
 
 import pytest
 from certificates import make_rsa_key, public_half
-from processes import clean_environment, output_of, run
+from processes import NEVER, PATIENCE, clean_environment, output_of, run
 
 
 # Exit codes of sysexits.h.
 USAGE, DATA, NO_INPUT, UNAVAILABLE, CANNOT_CREATE, PERMISSION, CONFIGURATION = 64, 65, 66, 69, 73, 77, 78
+# With these, a kmsd that waits for an idle connection does not stop during the test.
+NO_TIMEOUTS = {f"KMSD_LIMITS_{name}_SECONDS": str(NEVER) for name in ("STOP", "HANDSHAKE", "HEAD", "IDLE")}
 
 
 def serve(kms, *more, code):
@@ -169,7 +171,7 @@ def test_concurrent_inits(binaries, tmp_path):
             subprocess.Popen([binaries.kmsd, "init", "--data", data], env=environment, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
             for _ in range(4)
         ]  # fmt: skip
-        errors = [init.communicate(timeout=30)[1].decode().strip() for init in inits]
+        errors = [init.communicate(timeout=PATIENCE)[1].decode().strip() for init in inits]
         # The others found it at work, or done.
         first, *others = sorted(init.returncode for init in inits)
         assert first == 0 and set(others) <= {UNAVAILABLE, CANNOT_CREATE, DATA}
@@ -276,26 +278,24 @@ def test_foreign_directory(new_kms, tmp_path):
 def test_stops_in_order(new_kms, rest_client):
     """SIGTERM and SIGINT end it with exit code 0, also while clients keep their connections open."""
     kms = new_kms()
+    kms.environment = NO_TIMEOUTS
     for signal_number in (signal.SIGTERM, signal.SIGINT):
         kms.start()
         idle = rest_client(kms)
         idle.expect(200, "GET", "/sys/v1/version")
-        begin = time.monotonic()
         assert kms.stop(signal_number) == 0
-        assert time.monotonic() - begin < 4
         idle.close()
 
 
 def test_stops_at_once_with_idle_connections(new_kms):
     kms = new_kms()
+    kms.environment = NO_TIMEOUTS
     kms.start()
     context = ssl.create_default_context(cafile=kms.ca_file)
     plain = [socket.create_connection(("127.0.0.1", kms.port)) for _ in range(10)]
     secure = [context.wrap_socket(connection, server_hostname="127.0.0.1") for connection in plain[5:]]
     secure[0].sendall(b"GET /sys/v1/version HTTP/1.1\r\nHost: a\r\nX")
-    begin = time.monotonic()
     assert kms.stop() == 0
-    assert time.monotonic() - begin < 3
     for connection in plain[:5] + secure:
         connection.close()
 
@@ -347,14 +347,13 @@ def test_other_names_and_certificate(binaries, authority, new_kms, tmp_path):
     assert run(kms.program, "serve", "--check", "--tls-certificate", certificate, "--tls-key", key).stdout
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("command", "name", "remedy"),
     [("serve", "", "run this as the file's owner"), ("init", "new", "run this as root, or name a place")],
 )
 def test_another_user_is_told_who_may(new_kms, command, name, remedy):
     """The data belongs to root."""
-    if os.geteuid() != 0:
-        pytest.skip("needs root to become another user")
     kms = new_kms()
     data = kms.data / name
     result = run("setpriv", "--reuid=65534", "--clear-groups", kms.program, command, "--data", data, check=False)

@@ -9,6 +9,8 @@ import pytest
 from processes import PATIENCE
 from wire import client_context, connect, exchange, read_all, request, statuses
 
+pytestmark = pytest.mark.slow
+
 VERSION = "/sys/v1/version"
 DIGEST = "/crypto/v1/digest"
 BODY = b'{"alg":"SHA256","data":"AAAA"}'
@@ -162,7 +164,10 @@ def test_mutated_requests(server, app, context):
     valid = request("POST", DIGEST, app.authorization, BODY, CLOSE)
     odd = [b"\x00", b"\r\n", b"\n", b" ", b":", b"\xff", b"%", b"\r\n\r\n", b"Transfer-Encoding: chunked\r\n", b"0\r\n\r\n"]
     seen = set()
-    for _ in range(120):
+    # A busy machine responds to fewer of them in time.
+    for number in range(2_000):
+        if number >= 120 and {200, 400, 401} <= seen:
+            break
         data = valid
         for _ in range(dice.randint(1, 4)):
             place, length = dice.randrange(len(data)), dice.randint(1, 8)

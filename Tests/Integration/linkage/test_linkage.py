@@ -67,8 +67,6 @@ def test_has_no_executable_stack_and_no_text_relocation(module):
 
 def test_has_no_lazy_global(module):
     """A global that is initialised at its first use can hang in a forked child: swift_once."""
-    if "debug" in module.parts:
-        pytest.skip("only an optimised build has constant globals")
     symbols = lines_of("nm", module)
     own = [line for line in symbols if any(f"{len(name)}{name}" in line for name in OWN_TARGETS)]
     assert len(own) > 100, "the module has been stripped"

@@ -6,8 +6,10 @@ import socket
 import pytest
 from certificates import make_rsa_key, public_half
 from kms import wrong_secret
-from processes import free_port, output_of
+from processes import PATIENCE, free_port, output_of
 from wiretap import Wiretap
+
+pytestmark = pytest.mark.slow
 
 FAILED = re.compile(
     r"error: C_Login: login: 401 .* \[(https://\S+), 1 attempt, \d+ ms, request ([0-9A-Za-z-]+)\]$", re.MULTILINE
@@ -20,7 +22,7 @@ def system_log(tmp_path):
     path = tmp_path / "log.socket"
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as receiver:
         receiver.bind(str(path))
-        receiver.settimeout(5)
+        receiver.settimeout(PATIENCE)
         yield path, receiver
 
 

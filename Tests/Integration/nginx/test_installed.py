@@ -8,6 +8,8 @@ import pytest
 from processes import clean_environment, output_of, wait_until
 from reader import reader_of_the_pages
 
+pytestmark = pytest.mark.slow
+
 # What the documentation promises after a start.
 SECONDS = 15
 UNITS = ("kmsd", "nginx", "kms-agent-files")
@@ -44,26 +46,31 @@ def reader(binaries, tmp_path_factory):
         yield reader
 
 
+def has_tried(machine, unit: str, before: str) -> bool:
+    """Whether a new invocation of the unit runs, or has failed and waits for its restart."""
+    is_new = machine.property(unit, "InvocationID") != before
+    return is_new and machine.property(unit, "SubState") in ("running", "auto-restart", "failed")
+
+
 @pytest.mark.parametrize("order", itertools.permutations(UNITS), ids=" ".join)
-def test_start_in_any_order(reader, order):
+def test_start_in_any_order(reader, order, bound):
     """As after a reboot: nothing is left in /run, and who comes first meets nobody."""
     machine = reader.machine
     machine("systemctl", "stop", *UNITS)
     machine("rm", "-rf", "/run/kms-tls")
     for unit in order:
-        # Long enough for a first try that fails.
-        time.sleep(2)
+        before = machine.property(unit, "InvocationID")
         machine("systemctl", "start", "--no-block", unit)
+        wait_until(lambda: has_tried(machine, unit, before), f"the first attempt of {unit}", interval=0.1)
     began = time.monotonic()
     for site in SITES:
         asked = ("curl", "--silent", "--max-time", "5", "--cacert", "/root/nginx/ca.crt", site)
         try:
-            wait_until(lambda asked=asked: machine(*asked, check=False).returncode == 0, site, SECONDS * 2, 0.2)
+            wait_until(lambda asked=asked: machine(*asked, check=False).returncode == 0, site, interval=0.2)
         except AssertionError as error:
             status = machine("systemctl", "status", "--no-pager", "--full", *UNITS, check=False)
             raise AssertionError(f"{error}\n{output_of(status)}") from None
-    took = time.monotonic() - began
-    assert took < SECONDS, f"{took:.0f} s"
+    bound(time.monotonic() - began, SECONDS, "seconds until both sites are served")
 
 
 def test_commands_of_scripts(reader):

@@ -7,6 +7,8 @@ from kms import RSA_KEY
 from tls_client import both_versions, handshakes
 from web_server import ec_by_label, recipe, rsa_by_label
 
+pytestmark = pytest.mark.slow
+
 # The module believes a listing of all keys for two seconds (functions.md); a lower bound, so sleeping is sound.
 LISTING_SECONDS = 2.5
 
@@ -61,7 +63,7 @@ def test_reload_takes_a_replaced_api_key(binaries, kms, authority, tmp_path, sec
         server.stop()
 
 
-def test_a_hanging_kms_costs_its_deadline_once(binaries, kms, authority, tmp_path):
+def test_a_hanging_kms_costs_its_deadline_once(binaries, kms, authority, tmp_path, bound):
     """libp11 signs ECDSA twice when the first signature fails; the second try must not wait as long again."""
     deadline = 4.0
     server = recipe(binaries, kms, tmp_path, retry_timeout_millis=int(deadline * 1000))
@@ -72,7 +74,7 @@ def test_a_hanging_kms_costs_its_deadline_once(binaries, kms, authority, tmp_pat
         kms.suspend()
         visits = handshakes(2, server.port, both_versions(authority.certificate), threads=1)
         assert len(errors(visits)) == 2
-        assert max(one.seconds for one in visits) < 2 * deadline
+        bound(max(one.seconds for one in visits), 1.5 * deadline, "seconds of the longest handshake")
     finally:
         kms.resume()
         server.stop()

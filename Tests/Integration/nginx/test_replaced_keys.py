@@ -7,13 +7,14 @@ from pathlib import Path
 import pytest
 
 from kms import P256_KEY
-from processes import wait_until
+from processes import NEVER, wait_until
 from tls_client import Traffic, both_versions
 from web_server import ec_by_label, recipe
 
+pytestmark = pytest.mark.slow
+
 # How long clients go on coming after the old key has ended.
 SECONDS = float(os.environ.get("REPLACEMENT_SECONDS", "2"))
-KEEP_SECONDS = 5
 
 
 class Site:
@@ -40,17 +41,21 @@ class Site:
         self.kms.run_kmsctl("app", "create", app, "--group", self.kms.group)
         self.kms.run_kmsctl("app", "show-key", app, "--output", self.key_file)
 
-    def reset(self):
+    def reset(self, traffic: Traffic):
         """As the documentation says it; afterwards the old key has ended."""
         self.old_key.write_bytes(self.key_file.read_bytes())
         self.old_key.chmod(0o600)
-        began = time.monotonic()
-        self.kms.run_kmsctl("app", "reset-key", self.app, "--keep-old", f"{KEEP_SECONDS}s", "--output", self.key_file)
+        self.kms.run_kmsctl("app", "reset-key", self.app, "--keep-old", "1h", "--output", self.key_file)
         assert self.is_accepted(self.old_key)
         self.server.reload()
-        time.sleep(max(0.0, began + KEEP_SECONDS + 1 - time.monotonic()))
+        # Instead of the hour: one more reset ends the oldest key, and a restart the sessions that were begun with it.
+        (app,) = (one["app_id"] for one in self.kms.json("app", "list") if one["name"] == self.app)
+        self.kms.ask("POST", f"/sys/v1/apps/{app}/reset_secret", {"credential_migration_period": NEVER})
+        with traffic.held():
+            self.kms.stop()
+            self.kms.start()
 
-    def change_app(self):
+    def change_app(self, traffic: Traffic):
         self.old_key.write_bytes(self.key_file.read_bytes())
         self.old_key.chmod(0o600)
         self._create(f"{self.app}-second")
@@ -82,7 +87,7 @@ def goes_on(traffic: Traffic, seconds: float = 0):
 def test_no_handshake_fails(site, authority, way):
     with Traffic(site.server.port, both_versions(authority.certificate)) as traffic:
         goes_on(traffic)
-        way(site)
+        way(site, traffic)
         assert not site.is_accepted(site.old_key) and site.is_accepted(site.key_file)
         goes_on(traffic, SECONDS)
     assert [one.error for one in traffic.failures()] == [], site.server.error_log()

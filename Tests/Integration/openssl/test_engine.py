@@ -145,4 +145,4 @@ def test_an_unknown_key_is_refused(engine_env, message, tmp_path):
         "openssl", "dgst", "-sha256", *ENGINE, "-sign", "label_no-such-key", "-out", tmp_path / "signature", message,
         env=engine_env, check=False,
     )  # fmt: skip
-    assert result.returncode != 0
+    assert result.returncode == 1 and b"not found" in result.stderr, result.stderr

@@ -14,7 +14,7 @@ from pages import FOLDER, examples
 from processes import wait_until
 
 # They take some minutes: `make packaging-tests`.
-pytestmark = pytest.mark.soak
+pytestmark = [pytest.mark.slow, pytest.mark.soak]
 
 PAGE = "The private key of this page is in the KMS."
 VISIT = "curl --silent --show-error --fail --max-time 30 --cacert /etc/nginx/www.crt \
@@ -46,17 +46,11 @@ def do(server, section: str) -> str:
     return server.do(steps)
 
 
-def test_from_nothing_to_a_page(server):
+def test_from_nothing_to_a_page(server, bound):
     began = time.monotonic()
     do(server, "Install on Debian and Ubuntu")
     assert PAGE in do(server, "Serve a first page")
-    server.seconds = time.monotonic() - began
-
-
-@pytest.mark.soak
-def test_that_took_less_than_two_minutes(server):
-    """`make test` runs others on the same cores."""
-    assert server.seconds < 120
+    bound(time.monotonic() - began, 120, "seconds from nothing to a page")
 
 
 def test_units(server):

@@ -7,15 +7,14 @@ from processes import wait_until
 from tls_client import Traffic, both_versions
 from web_server import ec_by_label, recipe, rsa_by_label
 
-# The configured limit of one call, in seconds, and what else a handshake may take on a busy machine. A handshake may also
-# wait in the queue of its worker behind others that each use up the deadline.
+# The timeout of one call, in seconds.
 DEADLINE = 2.0
 THREADS = 2
-MARGIN = 8.0
-LONGEST = DEADLINE * THREADS + MARGIN
+# A handshake may wait in the queue of its worker behind others that each use up the timeout.
+LONGEST = DEADLINE * THREADS + 2
 
 
-@pytest.fixture(params=["rsa", "ec"])
+@pytest.fixture(params=[pytest.param("rsa", marks=pytest.mark.slow), "ec"])
 def nginx(request, binaries, kms, tmp_path):
     server = recipe(binaries, kms, tmp_path, retry_timeout_millis=int(DEADLINE * 1000))
     server.configure(rsa=rsa_by_label(kms)) if request.param == "rsa" else server.configure(ec=ec_by_label(kms))
@@ -43,14 +42,17 @@ def disturb(nginx, authority, leave, come_back):
     return traffic, away, back
 
 
-def assert_recovered(traffic, away, back):
-    for failure in traffic.failures():
+def assert_recovered(traffic, away, back, bound):
+    # A busy machine may exceed the timeout with a healthy KMS. One that hung a moment ago gets only a quarter of it.
+    for failure in (one for one in traffic.failures() if one.seconds < DEADLINE / 5):
         assert failure.ended > away, f"failed before the KMS went away: {failure}"
         assert failure.began < back, f"failed after the KMS was back: {failure}"
-    assert max(one.seconds for one in traffic.visits) < LONGEST
+    outside = [one for one in traffic.failures() if one.ended <= away or one.began >= back]
+    bound(len(outside), 0, "timeouts while the KMS was healthy")
+    bound(max(one.seconds for one in traffic.visits), LONGEST, "seconds of the longest handshake")
 
 
-def test_killed_and_restarted(nginx, kms, authority):
+def test_killed_and_restarted(nginx, kms, authority, bound):
     master = nginx.master()
     workers = nginx.workers()
     try:
@@ -59,22 +61,24 @@ def test_killed_and_restarted(nginx, kms, authority):
         kms.kill9()
         kms.start()
         raise
-    assert_recovered(traffic, away, back)
+    assert_recovered(traffic, away, back, bound)
     assert (nginx.master(), nginx.workers()) == (master, workers)
     assert str(kms.port) in nginx.error_log() and "failed to connect" in nginx.error_log().lower(), nginx.error_log()
 
 
-def test_silent_and_awake_again(nginx, kms, authority):
+@pytest.mark.slow
+def test_silent_and_awake_again(nginx, kms, authority, bound):
     """A KMS that keeps its connections open and says nothing: only the deadline ends the wait."""
     try:
         traffic, away, back = disturb(nginx, authority, kms.suspend, kms.resume)
     finally:
         kms.resume()
-    assert_recovered(traffic, away, back)
+    assert_recovered(traffic, away, back, bound)
     assert "time" in nginx.error_log().lower(), nginx.error_log()
 
 
-def test_configuration_check_with_the_kms_away(nginx, kms):
+@pytest.mark.slow
+def test_configuration_check_with_the_kms_away(nginx, kms, bound):
     """`nginx -t` fails in time, with words, and works once the KMS is back."""
     kms.stop()
     try:
@@ -84,6 +88,6 @@ def test_configuration_check_with_the_kms_away(nginx, kms):
     finally:
         kms.start()
     assert result.returncode != 0
-    assert seconds < LONGEST
+    bound(seconds, LONGEST, "seconds of nginx -t")
     assert "failed to connect" in result.stderr.decode().lower(), result.stderr.decode()
     nginx.test()

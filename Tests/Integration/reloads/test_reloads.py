@@ -14,6 +14,8 @@ from processes import free_port, open_files, own_kib, wait_until
 from tls_client import Traffic, both_versions, handshakes
 from web_server import ec_by_label, recipe, rsa_by_label
 
+pytestmark = pytest.mark.slow
+
 WORKERS = 24
 # The order of what happens; traffic between, and for three times as long after the last one.
 EVENTS = ["reload", "restart", "reload", "restart", "reload", "restart", "reload"]
@@ -141,15 +143,15 @@ def assert_nobody_was_refused(story: Story, traffic: Traffic, nginx: Nginx):
     assert unexplained == [], nginx.error_log()[-3000:]
 
 
-def assert_nothing_grew(story: Story):
+def assert_nothing_grew(story: Story, bound):
     # With the first reload NGINX keeps what it needs for a second generation.
     first, last = story.masters[1], story.masters[-1]
     assert last.most_files == first.most_files, "descriptors of the master"
-    assert last.most_memory - first.most_memory < MASTER_GROWTH, "memory of the master"
+    bound(last.most_memory - first.most_memory, MASTER_GROWTH, "growth of the master in KiB")
     for warm, end in zip(story.warm, story.ends, strict=True):
         assert warm.memory.keys() == end.memory.keys(), "workers of the same generation"
         for pid, before in warm.memory.items():
-            assert end.memory[pid] - before < WORKER_GROWTH, f"memory of worker {pid}"
+            bound(end.memory[pid] - before, WORKER_GROWTH, f"growth of worker {pid} in KiB")
         # One connection to the KMS, however often the KMS was away.
         assert end.most_files == warm.most_files, "descriptors of a worker"
     assert story.ends[-1].most_files == story.warm[2].most_files, "descriptors of a later worker"
@@ -178,21 +180,21 @@ def most_growth(story: Story) -> int:
     )
 
 
-def run(nginx: Nginx, kms: KMS, authority, seconds: float):
+def run(nginx: Nginx, kms: KMS, authority, bound, seconds: float):
     story, traffic = tell(nginx, kms, both_versions(authority.certificate), seconds)
     report(story, traffic)
     assert_nobody_was_refused(story, traffic, nginx)
-    assert_nothing_grew(story)
+    assert_nothing_grew(story, bound)
 
 
-def test_reloads_and_restarts_leave_nothing_behind(nginx, observed_kms, authority):
-    run(nginx, observed_kms, authority, seconds=5)
+def test_reloads_and_restarts_leave_nothing_behind(nginx, observed_kms, authority, bound):
+    run(nginx, observed_kms, authority, bound, seconds=5)
 
 
 @pytest.mark.soak
 @pytest.mark.timeout(SOAK_SECONDS + SESSION_IDLE + 600)
-def test_for_ten_minutes(nginx, observed_kms, authority):
-    run(nginx, observed_kms, authority, SOAK_SECONDS)
+def test_for_ten_minutes(nginx, observed_kms, authority, bound):
+    run(nginx, observed_kms, authority, bound, SOAK_SECONDS)
     nginx.stop()
     # Nobody is left who uses a session: all but the administrator's end in their own time.
     began = time.monotonic()

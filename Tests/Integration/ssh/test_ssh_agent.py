@@ -9,6 +9,8 @@ from pathlib import Path
 import pytest
 from processes import Service, output_of, run, wait_until
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def agent_env(token, tmp_path, ssh_env):
@@ -61,7 +63,9 @@ def test_forgets_the_keys(token, pairs, agent_env):
 def test_a_wrong_pin(token, pairs, agent_env):
     agent_env["TOKEN_PIN"] = "wrong-" + token.pin[:8]
     result = run("ssh-add", "-s", token.module, env=agent_env, check=False)
-    assert result.returncode != 0, output_of(result)
+    assert result.returncode == 1 and "Could not add card" in output_of(result), output_of(result)
+    # A helper that had crashed would not take the right PIN now.
+    run("ssh-add", "-s", token.module, env=agent_env | {"TOKEN_PIN": token.pin})
 
 
 def ssh_form(pair) -> str:

@@ -5,6 +5,8 @@ from client_token import make_token
 from processes import output_of, run
 from token_tool import TokenTool
 
+pytestmark = pytest.mark.slow
+
 
 def printed_keys(directory, text: str) -> set[bytes]:
     """What `ssh-keygen -D` printed, in PEM as openssl writes it."""
@@ -48,8 +50,6 @@ def test_needs_no_pin_when_the_configuration_has_the_key(request, tmp_path):
 
 
 def test_a_wrong_pin(request, token, tmp_path, pairs, ssh_env):
-    if "SOFTHSM2_CONF" in token.env:
-        pytest.skip("the stand-in shows public keys to everybody")
     ssh_env["TOKEN_PIN"] = "wrong-" + token.pin[:8]
     result = run("ssh-keygen", "-D", token.module, env=ssh_env, check=False)
     assert not printed_keys(tmp_path, result.stdout.decode())

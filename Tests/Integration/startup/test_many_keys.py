@@ -15,6 +15,8 @@ from module_host import PRIVATE, SECRET, ModuleHost
 from processes import PATIENCE, clean_environment
 from web_server import recipe, rsa_by_label
 
+pytestmark = pytest.mark.slow
+
 KEYS = 10_000
 LIST = "GET /crypto/v1/keys"
 KNOWN, KNOWN_ID = "known-key", b"\xca\xfe"
@@ -71,15 +73,15 @@ def counted(full_kms, binaries, authority, tmp_path):
 
 
 @pytest.mark.parametrize("search", [{"label": RSA_KEY, "kind": PRIVATE}, {"id": KNOWN_ID.hex(), "kind": SECRET}])
-def test_a_known_key_is_one_request(counted, search):
+def test_a_known_key_is_one_request(counted, search, bound):
     server, host = counted
     before, _ = host.memory()
     assert len(host.find(**search)) == 1
     assert server.count(LIST) == 1
-    assert host.memory()[0] - before < MEMORY_OF_ONE
+    bound(host.memory()[0] - before, MEMORY_OF_ONE, "growth of the host in kB")
 
 
-def test_everything(counted, full_kms):
+def test_everything(counted, full_kms, bound):
     """As often as a host lists it, it is held once."""
     server, host = counted
     pin = full_kms.api_key
@@ -95,10 +97,10 @@ def test_everything(counted, full_kms):
         assert len(host.find()) == found
     after, _ = host.memory()
     print(f"{KEYS} keys: {seconds:.2f} s, {(after - before) / 1000:.1f} MB, {server.count(LIST)} requests")
-    assert after - before < MEMORY
+    bound(after - before, MEMORY, "growth of the host in kB")
 
 
-def test_nginx(full_kms, binaries, tmp_path):
+def test_nginx(full_kms, binaries, tmp_path, bound):
     """libp11 0.4.12 reads all private keys before it takes one."""
     server = recipe(binaries, full_kms, tmp_path, retry_timeout_millis=60_000)
     server.configure(rsa=rsa_by_label(full_kms))
@@ -106,4 +108,4 @@ def test_nginx(full_kms, binaries, tmp_path):
     server.test()
     seconds = time.monotonic() - began
     print(f"nginx -t with {KEYS} keys: {seconds:.2f} s")
-    assert seconds < START
+    bound(seconds, START, "seconds of nginx -t")

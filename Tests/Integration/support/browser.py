@@ -20,7 +20,7 @@ FOCUS_IS_VISIBLE = """(() => {
 def chromium():
     """Reaches nothing but this machine, by the name localhost."""
     program = shutil.which("chromium")
-    assert program, "chromium is missing: run `make test-packages`."
+    assert program, "chromium is missing: run `make test-all-packages`."
     expect.set_options(timeout=PATIENCE * 1000)
     with sync_playwright() as playwright:
         browser = playwright.chromium.launch(

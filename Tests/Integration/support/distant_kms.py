@@ -17,6 +17,9 @@ class DistantKMS(Relay):
         self._passes = threading.Event()
         self._passes.set()
         self._requests: set[socket.socket] = set()
+        self._greeted: set[socket.socket] = set()
+        # The connections whose request waits for `go_on`.
+        self.held: set[socket.socket] = set()
 
     @property
     def url(self) -> str:
@@ -27,11 +30,17 @@ class DistantKMS(Relay):
         self.join(peer, socket.create_connection(("127.0.0.1", self.kms_port)))
 
     def passed(self, source: socket.socket, chunk: bytes):
-        self._passes.wait()
-        if source in self._requests:
-            time.sleep(self.latency)
+        if source not in self._requests:
+            return
+        if source in self._greeted and not self._passes.is_set():
+            self.held.add(source)
+            self._passes.wait()
+            self.held.discard(source)
+        self._greeted.add(source)
+        time.sleep(self.latency)
 
     def hang(self):
+        """Holds all requests. A ClientHello still passes, because the module's connect timeout cannot be raised."""
         self._passes.clear()
 
     def go_on(self):

@@ -85,8 +85,8 @@ class Exchange:
         """Ends the connection without a word of TLS."""
         self.handler.hang_up()
 
-    def wait(self, seconds: float) -> bool:
-        """Waits until the server is healed, at most so long; whether it is."""
+    def wait(self, seconds: float | None = None) -> bool:
+        """Waits until the server is healed, or at most so long; whether it is."""
         return self.server.healed.wait(seconds)
 
 

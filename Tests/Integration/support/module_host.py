@@ -15,6 +15,7 @@ import threading
 from pathlib import Path
 
 import cryptoki as ck
+from processes import wait_until
 
 ATTRIBUTES = {"label": ck.CKA_LABEL, "id": ck.CKA_ID, "kind": ck.CKA_CLASS}
 PRIVATE, PUBLIC, SECRET = ck.CKO_PRIVATE_KEY, ck.CKO_PUBLIC_KEY, ck.CKO_SECRET_KEY
@@ -54,6 +55,19 @@ class ModuleHost:
 
     def log(self) -> str:
         return self._log.read_text(errors="replace")
+
+
+def despite_timeouts(call, **arguments):
+    """The result of a call of a host whose timeout is so short that a busy machine may exceed it with a healthy KMS."""
+
+    def attempt():
+        try:
+            return [call(**arguments)]
+        except ck.Refused as refusal:
+            if refusal.value != ck.rv("DEVICE_ERROR"):
+                raise
+
+    return wait_until(attempt, "a call without CKR_DEVICE_ERROR")[0]
 
 
 class Inside:

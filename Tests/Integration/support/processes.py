@@ -12,6 +12,8 @@ from pathlib import Path
 
 # How long anything may take that takes well under a second on an idle machine, in seconds.
 PATIENCE = 60.0
+# A timeout that does not expire during a test, in seconds. A call that returns has not waited for it.
+NEVER = 3600
 
 
 def clean_environment(**values: str) -> dict[str, str]:

@@ -5,7 +5,6 @@ import signal
 import subprocess
 from pathlib import Path
 
-import pytest
 from processes import PATIENCE, clean_environment, output_of, run, wait_until
 
 SCRIPT = Path(__file__).with_suffix(".sh")
@@ -36,11 +35,10 @@ class SystemdMachine:
         self._init = 0
 
     def __enter__(self):
-        assert SYSTEMD.exists(), "systemd is missing: run `make test-packages`."
+        assert SYSTEMD.exists(), "systemd is missing: run `make test-all-packages`."
         assert os.geteuid() == 0, "This test starts a systemd in namespaces, so run the integration tests as root."
         refused = run("unshare", *NAMESPACES, *self._network, "true", check=False)
-        if refused.returncode != 0:
-            pytest.skip(f"the machine allows no namespaces for a systemd: {output_of(refused)}")
+        assert refused.returncode == 0, f"The machine allows no namespaces for a systemd: {output_of(refused)}"
         self.directory.mkdir()
         self._group.mkdir()
         log = self.directory.with_suffix(".log")

@@ -4,7 +4,7 @@ import pytest
 from certificates import Authority, make_rsa_key, public_half
 from fault_server import FaultServer
 from kms import write_configuration
-from module_host import ModuleHost
+from module_host import ModuleHost, despite_timeouts
 from processes import clean_environment
 
 GROUP = APP = "traffic"
@@ -62,7 +62,7 @@ def host(site, server, tmp_path):
         one = ModuleHost(site.module, clean_environment(KMS_PKCS11_CONF=str(path)), tmp_path / "log")
         opened.append(one)
         if is_logged_in:
-            one.login(pin=site.pin)
+            despite_timeouts(one.login, pin=site.pin)
         return one
 
     yield start

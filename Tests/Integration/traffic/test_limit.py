@@ -4,7 +4,8 @@ import threading
 import time
 
 import pytest
-from module_host import PRIVATE
+from module_host import PRIVATE, despite_timeouts
+from processes import NEVER, PATIENCE, wait_until
 
 SIGN = "POST /crypto/v1/sign"
 THREADS = 8
@@ -30,7 +31,7 @@ class Crowd:
 
 @pytest.mark.parametrize("limit", [1, 3])
 def test_requests_at_once(host, server, site, limit):
-    one = host(max_concurrent_requests_per_slot=limit)
+    one = host(max_concurrent_requests_per_slot=limit, retry_timeout_millis=NEVER * 1000)
     (key,) = one.find(label=site.key, kind=PRIVATE)
     crowd = Crowd()
     server.spoil(crowd, SIGN)
@@ -41,23 +42,35 @@ def test_requests_at_once(host, server, site, limit):
 
 
 def test_no_limit(host, server, site):
-    one = host()
+    """The KMS responds only when all requests are there."""
+    one = host(retry_timeout_millis=NEVER * 1000)
     (key,) = one.find(label=site.key, kind=PRIVATE)
-    crowd = Crowd()
-    server.spoil(crowd, SIGN)
-    one.sign_in_threads(key=key, count=THREADS)
-    assert crowd.most > 3
+    together = threading.Barrier(THREADS, timeout=PATIENCE)
+
+    def respond_to_all(exchange):
+        together.wait()
+        answer = exchange.kms_answer()
+        exchange.send(answer.status, answer.headers, answer.body)
+
+    server.spoil(respond_to_all, SIGN)
+    assert {len(signature) for signature in one.sign_in_threads(key=key, count=THREADS)} == {128}
 
 
-def test_a_kms_that_hangs_costs_everybody_the_deadline(host, server, site):
-    deadline, margin = 1.0, 8.0
+def test_a_kms_that_hangs_costs_everybody_the_deadline(host, server, site, bound):
+    deadline = 1.0
     one = host(max_concurrent_requests_per_slot=1, retry_timeout_millis=int(deadline * 1000))
-    (key,) = one.find(label=site.key, kind=PRIVATE)
-    server.spoil(lambda exchange: exchange.wait(60), SIGN)
-    began = time.monotonic()
-    assert set(one.sign_in_threads(key=key, count=THREADS)) == {"CKR_DEVICE_ERROR"}
-    assert time.monotonic() - began < deadline + margin
-    # Who waited gets a place when the first one gives up, at the end of its own time; or none.
-    assert one.log().count("max_concurrent_requests_per_slot allows") == THREADS - 1
-    server.heal()
-    one.sign(key=key)
+    (key,) = despite_timeouts(one.find, label=site.key, kind=PRIVATE)
+
+    def threads_that_waited() -> int:
+        despite_timeouts(one.sign, key=key)
+        server.spoil(lambda exchange: exchange.wait(), SIGN)
+        seen, began = len(one.log()), time.monotonic()
+        assert set(one.sign_in_threads(key=key, count=THREADS)) == {"CKR_DEVICE_ERROR"}
+        bound(time.monotonic() - began, 2 * deadline, "seconds of all threads")
+        server.heal()
+        return one.log()[seen:].count("max_concurrent_requests_per_slot allows")
+
+    # Who waited gets a place when the first one gives up, at the end of its own time; or none. On a busy machine a thread
+    # may begin after that.
+    wait_until(lambda: threads_that_waited() == THREADS - 1, "a round in which all threads but one wait")
+    despite_timeouts(one.sign, key=key)

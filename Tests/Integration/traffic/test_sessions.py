@@ -7,7 +7,7 @@ import pytest
 from kms import write_configuration
 from module_host import PRIVATE
 from pkcs11_tool import PKCS11Tool
-from processes import clean_environment
+from processes import NEVER, clean_environment
 
 LOGIN, REFRESH, END = (f"POST /sys/v1/session/{name}" for name in ("auth", "refresh", "terminate"))
 SIGN = "POST /crypto/v1/sign"
@@ -89,12 +89,13 @@ def test_a_child_that_was_forked_after_the_end(signer, server, site):
     assert (server.count(LOGIN), server.count(END)) == (2, 2)
 
 
-def test_a_silent_kms_does_not_keep_a_host_from_ending(signer, server):
-    one, key = signer
-    server.spoil(lambda exchange: exchange.wait(60))
+def test_a_silent_kms_does_not_keep_a_host_from_ending(host, server, bound):
+    one = host(retry_timeout_millis=NEVER * 1000, **{"log.level": "info"})
+    server.spoil(lambda exchange: exchange.wait())
     began = time.monotonic()
     one.finalise()
-    assert time.monotonic() - began < 5
+    bound(time.monotonic() - began, 2, "seconds of C_Finalize")
+    assert "the session at the KMS was not ended" in one.log()
     server.heal()
 
 

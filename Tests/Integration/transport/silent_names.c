@@ -1,5 +1,5 @@
 /*
- * A name server that hangs: the host names that end with ".silent" have no answer for a minute. To be preloaded.
+ * A name server that hangs: the host names that end with ".silent" never get an answer. To be preloaded.
  *
  * SPDX-License-Identifier: Apache-2.0
  */
@@ -14,6 +14,5 @@ int getaddrinfo(const char *host, const char *service, const struct addrinfo *hi
     int (*real)(const char *, const char *, const struct addrinfo *, struct addrinfo **) = dlsym(RTLD_NEXT, "getaddrinfo");
     size_t length = host ? strlen(host) : 0;
     if (length < 7 || strcmp(host + length - 7, ".silent") != 0) return real(host, service, hints, found);
-    sleep(60);
-    return EAI_AGAIN;
+    for (;;) pause();
 }

@@ -8,6 +8,8 @@ import cryptoki as ck
 from module_host import ModuleHost
 from processes import as_root, clean_environment, output_of, run
 
+pytestmark = pytest.mark.slow
+
 DEADLINE = 2.0
 
 
@@ -25,14 +27,14 @@ def seconds_of_login(host, pin) -> float:
 
 
 @pytest.mark.parametrize("is_old", [False, True], ids=["this libcurl", "libcurl 7.76"])
-def test_a_name_server_that_hangs(binaries, kms, settings, silent_names, old_libcurl, tmp_path, is_old):
+def test_a_name_server_that_hangs(binaries, kms, settings, silent_names, old_libcurl, tmp_path, is_old, bound):
     path = settings("https://kms.silent", retry_timeout_millis=int(DEADLINE * 1000))
     env = clean_environment(KMS_PKCS11_CONF=str(path), **silent_names, **(old_libcurl if is_old else {}))
     with ModuleHost(binaries.module, env, tmp_path / "log") as host:
         # Answers when the process has started.
         host.open()
         for _ in range(2):
-            assert seconds_of_login(host, kms.api_key) < DEADLINE * 1.1
+            bound(seconds_of_login(host, kms.api_key), DEADLINE * 1.1, "seconds of C_Login")
         assert "no name server has told the address of kms.silent in time" in host.log()
 
 

@@ -3,9 +3,13 @@
 import socket
 import time
 
+import pytest
+
 from module_host import ModuleHost
-from processes import clean_environment
+from processes import NEVER, clean_environment
 from tls_front import Relay
+
+pytestmark = pytest.mark.slow
 
 # The module gives up a host that acknowledges nothing after 3 seconds.
 PAUSE = 5.0
@@ -36,7 +40,9 @@ class SlowReader(Relay):
 
 def test_a_closed_window_is_no_dead_host(binaries, kms, settings, tmp_path):
     with SlowReader(kms.port) as relay:
-        path = settings(f"https://127.0.0.1:{relay.port}", ca_certs_file=str(kms.ca_file), retry_timeout_millis=30000)
+        path = settings(
+            f"https://127.0.0.1:{relay.port}", ca_certs_file=str(kms.ca_file), retry_timeout_millis=NEVER * 1000
+        )
         with ModuleHost(binaries.module, clean_environment(KMS_PKCS11_CONF=str(path)), tmp_path / "log") as host:
             host.login(pin=kms.api_key)
             key = host.generate(label="slow-reader")

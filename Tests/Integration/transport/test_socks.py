@@ -5,8 +5,10 @@ import time
 import pytest
 from tls_front import SOCKSProxy
 
-# Of one call, in seconds, and what a busy machine may take on top of that.
-DEADLINE, MARGIN = 2.0, 8.0
+pytestmark = pytest.mark.slow
+
+# Of one call, in seconds.
+DEADLINE = 2.0
 
 
 @pytest.fixture
@@ -46,14 +48,14 @@ def test_a_password(attempt, kms, trusted, canary):
 
 
 @pytest.mark.parametrize("fault", ["refuse", "close", "garbage", "silence"])
-def test_a_proxy_that_fails(attempt, kms, trusted, fault):
+def test_a_proxy_that_fails(attempt, kms, trusted, fault, bound):
     """The call ends within its deadline, and the line says that it is the proxy."""
     with SOCKSProxy(fault=fault) as proxy:
         began = time.monotonic()
         address = f"socks5://127.0.0.1:{proxy.port}"
         result = attempt(kms.url, proxy=address, **trusted | {"retry_timeout_millis": int(DEADLINE * 1000)})
         assert result.failed()
-        assert time.monotonic() - began < DEADLINE + MARGIN
+        bound(time.monotonic() - began, DEADLINE + 1, "seconds of pkcs11-tool")
 
 
 def test_the_certificate_is_verified_behind_a_proxy(attempt, kms, authority):
