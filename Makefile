@@ -1,5 +1,6 @@
 # make demo     NGINX in front of a key in a KMS, from nothing, on this machine (CHECK=1: verify and exit)
-# make test     everything that continuous integration runs
+# make test     lint, build and the quick tests, as continuous integration runs them
+# make test-all also the slow tests: sanitizers, fuzzers, browser, systemd, Debian 13; needs root and namespaces
 # make bench    kmsd beside openssl speed and OpenBao, module and NGINX beside libcurl, key files and SoftHSM
 # make growth   what commands and queries cost with up to 100,000 keys and a million audit records
 # make image    container images of NGINX with a key in the KMS, and of kmsd, with podman or docker
@@ -11,10 +12,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-# Only `test` asks for two targets at once.
-ifndef SIDE_BY_SIDE
 .NOTPARALLEL:
-endif
 
 PREFIX ?= /usr/local
 SWIFT ?= swift
@@ -51,6 +49,10 @@ LIVE_LOG_SECONDS ?= 3600
 PAUSED_HANDSHAKES ?= 100000
 # One more than there are processors: many tests wait.
 TEST_PROCESSES ?= $(shell echo $$(($$(nproc) + 1)))
+PYTEST_ALL := .venv/bin/pytest Tests/Integration --numprocesses=$(TEST_PROCESSES) --dist=loadfile
+# Root runs the quick tier with the capabilities of an unprivileged container, so a test that needs more fails everywhere.
+CAPABILITIES := -all,+chown,+dac_override,+fowner,+fsetid,+kill,+net_bind_service,+setfcap,+setgid,+setpcap,+setuid,+sys_chroot
+UNPRIVILEGED = $(shell setpriv --bounding-set=$(CAPABILITIES) echo setpriv --bounding-set=$(CAPABILITIES) 2>/dev/null)
 DEBIAN13 := Tests/Integration/debian13
 DEBIAN13_TESTS := provider cloudhsm demo/test_demo.py nginx openssl pkcs11-tool p11tool fork faults python transport linkage
 # Followed on a machine with a systemd, which begins with that Debian 13.
@@ -69,22 +71,26 @@ LIBRARIES ?= /usr/lib/x86_64-linux-gnu
 IMAGES := pkcs11-conf/container
 AWS := pkcs11-conf/aws
 
-.PHONY: help packages test-packages lint-packages products build lint format man pictures venv unit-tests integration-tests \
-	whole-tests test beside-build demo image-files image stacks install clean debian13 unit-asan tsan tsan-build asan asan-build \
+.PHONY: help packages test-packages test-all-packages lint-packages products build lint format man pictures venv venv-all \
+	privileges unit-tests integration-tests whole-tests test test-all sanitizer-build bounds \
+	demo image-files image stacks install clean debian13 unit-asan tsan tsan-build asan asan-build \
 	fuzz fuzz-api fork-soak kill-rounds failover cluster reloads pauses live-log verification-cost soak signature-soak log-limit bench \
 	bench-packages bench-programs bench-distance growth
 
 help:
 	@sed -n 's/^# \(make .*\)/\1/p' Makefile
-	@echo 'Also: build lint format man pictures venv clean whole-tests debian13 unit-asan tsan asan fuzz fuzz-api fork-soak' \
-		'kill-rounds failover cluster reloads pauses live-log verification-cost soak signature-soak log-limit packaging-tests'
+	@echo 'Also: build lint format man pictures venv venv-all clean unit-tests integration-tests whole-tests debian13 unit-asan tsan asan fuzz fuzz-api fork-soak' \
+		'kill-rounds failover cluster reloads pauses live-log verification-cost bounds soak signature-soak log-limit packaging-tests'
 
 packages:
 	@pkcs11-conf/demo/packages
 
-# Also the client programs that the integration tests run.
+# Also the programs that `make test` runs, and those of `make test-all`.
 test-packages:
-	@pkcs11-conf/demo/packages tests
+	@pkcs11-conf/demo/packages lint tests
+
+test-all-packages:
+	@pkcs11-conf/demo/packages lint tests slow-tests
 
 # What `make lint` needs beside the Python environment.
 lint-packages:
@@ -121,10 +127,11 @@ man: venv
 		pkcs11-conf/doc $(MAN)
 
 # The pictures of pkcs11-conf/doc/console.md, from a KMS that is filled for them.
-pictures: test-packages products venv
+pictures: test-all-packages products venv-all
 	PYTHONPATH=Tests/Integration/support .venv/bin/python Tests/Integration/console/pictures.py $(BUILT)
 
 venv: .venv/installed
+venv-all: .venv/installed-all
 
 .venv/installed: Tests/Integration/requirements.txt
 	@echo '== Preparing the Python environment of the integration tests (.venv)'
@@ -133,29 +140,38 @@ venv: .venv/installed
 	.venv/bin/pip install --quiet --disable-pip-version-check --no-input -r $<
 	@touch $@
 
+.venv/installed-all: Tests/Integration/requirements-slow.txt .venv/installed
+	@echo '== Adding the Python packages of the slow tests'
+	.venv/bin/pip install --quiet --disable-pip-version-check --no-input -r $< -c Tests/Integration/requirements.txt
+	@touch $@
+
+# Debian's packages come first, because apt may replace headers that the build reads. The build leaves a core idle for
+# minutes, which the targets after its "+" take.
+test:
+	@.ci/test test-packages build+lint unit-tests integration-tests
+
+test-all:
+	@.ci/test privileges test-all-packages venv-all build+lint+sanitizer-build unit-tests whole-tests debian13
+
+privileges:
+	@unshare --mount --net --pid --fork true || { echo 'The slow tests need namespaces and mounts. Run them as root,' \
+		'on a machine or in a privileged container. `make test` needs neither.' >&2; exit 1; }
+
 unit-tests: build
 	@echo '== Unit tests'
-	$(SWIFT) test -c release --skip-build --disable-xctest
+	$(BUILT)/kms-pkcs11PackageTests.xctest --testing-library swift-testing 2>&1 | \
+		awk '{ print } /^➜ .* skipped/ { skipped = 1 } END { if (skipped) print "No unit test may skip."; exit skipped }'
 
-# The second one with all combinations of arguments.
-integration-tests whole-tests: test-packages build tsan-build asan-build venv
-	@echo '== Integration tests with real programs'
-	.venv/bin/pytest Tests/Integration --numprocesses=$(TEST_PROCESSES) --dist=loadfile \
-		$(if $(filter whole-tests,$@),--whole)
+integration-tests: test-packages build venv
+	@echo '== Integration tests of the quick tier'
+	$(UNPRIVILEGED) $(PYTEST_ALL) --quick --junitxml=.build-test/$@.xml
 
-# Debian's packages come first, because apt may replace headers that the build reads.
-test: test-packages lint-packages
-	@$(MAKE) --no-print-directory --jobs=2 SIDE_BY_SIDE=1 build beside-build
-	@$(MAKE) --no-print-directory $(addprefix --old-file=,build tsan-build asan-build) unit-tests integration-tests
-
-# The build leaves a core idle for minutes, while it fetches, compiles the largest module and links. These steps take it.
-beside-build:
-	@log=$$(nice $(MAKE) --no-print-directory SIDE_BY_SIDE= lint tsan-build asan-build 2>&1) || \
-		{ echo "$$log" >&2; exit 1; }
-	@echo '== The sources are checked, and the hosts with sanitizers are built'
+whole-tests: privileges test-all-packages build sanitizer-build venv-all
+	@echo '== All integration tests'
+	$(PYTEST_ALL) --junitxml=.build-test/$@.xml
 
 # The release build, made here, in a Debian 13 with OpenSSL 3.5, libcurl 8.14, NGINX 1.26 and the provider pkcs11.
-debian13: test-packages build venv
+debian13: test-all-packages build venv
 	@echo '== Integration tests in Debian 13'
 	root=$$($(DEBIAN13)/make-root .venv/bin/pip) && $(DEBIAN13)/in-root "$$root" python3 -m pytest -p no:cacheprovider \
 		-m 'not soak' --numprocesses=auto --dist=loadfile $(DEBIAN13_TESTS:%=Tests/Integration/%) \
@@ -194,6 +210,8 @@ demo: products
 	@KMS_PKCS11_BUILD='$(BUILT)' pkcs11-conf/demo/demo
 
 # The module as a plain library in C hosts, under a sanitizer. The module's own build is not touched.
+sanitizer-build: tsan-build asan-build
+
 tsan-build: packages
 	@echo '== Building a threaded host with the thread sanitizer'
 	KMS_PKCS11_SANITIZE=thread $(BUILD) --sanitize=thread --scratch-path .build-tsan --product cryptoki-threads
@@ -217,15 +235,15 @@ unit-asan: packages
 	KMS_PKCS11_SANITIZE=unit $(BUILD) -c release --sanitize=address --scratch-path .build-asan-unit --build-tests
 	ASAN_OPTIONS=detect_leaks=0 .build-asan-unit/release/kms-pkcs11PackageTests.xctest --testing-library swift-testing
 
-# Long runs, not part of `make test`. What the fuzzer finds is kept for its next run.
+# Long runs, in neither tier. What the fuzzer finds is kept for its next run.
 fuzz: build asan-build venv
 	FUZZ_SECONDS=$(FUZZ_SECONDS) FUZZ_CORPUS=$(CURDIR)/.build-asan/fuzz-corpus .venv/bin/pytest -s \
 		Tests/Integration/fuzz
 
 # Requests to kmsd made out of its OpenAPI description, so many to each operation and caller: over 6,000 in all.
-fuzz-api: build venv
+fuzz-api: build venv-all
 	FUZZ_API_REQUESTS=$(FUZZ_API_REQUESTS) .venv/bin/pytest -s -o timeout=3600 \
-		Tests/Integration/kmsd/test_api_description.py
+		Tests/Integration/kmsd/test_api_description.py --bounds
 
 fork-soak: build venv
 	.venv/bin/pytest Tests/Integration/fork -m soak
@@ -254,18 +272,22 @@ reloads: test-packages build venv
 
 # HAProxy pauses so many handshakes while it reloads, nodes of the KMS restart and hang, and visitors leave.
 pauses: test-packages build venv
-	PAUSED_HANDSHAKES=$(PAUSED_HANDSHAKES) .venv/bin/pytest -s Tests/Integration/cloudhsm/test_pauses.py -k everything
+	PAUSED_HANDSHAKES=$(PAUSED_HANDSHAKES) .venv/bin/pytest -s Tests/Integration/cloudhsm/test_pauses.py -k everything --bounds
 
 # The console's audit log is open for so many seconds while keys are used.
-live-log: test-packages build venv
-	LIVE_LOG_SECONDS=$(LIVE_LOG_SECONDS) .venv/bin/pytest -s Tests/Integration/console/test_live_log.py
+live-log: test-all-packages build venv-all
+	LIVE_LOG_SECONDS=$(LIVE_LOG_SECONDS) .venv/bin/pytest -s Tests/Integration/console/test_live_log.py --bounds
 
 # What verify_signatures costs for each kind of key.
 verification-cost: build venv
 	.venv/bin/pytest -s Tests/Integration/faults/test_verification_cost.py -m soak
 
-soak: test-packages build venv
-	.venv/bin/pytest Tests/Integration -m soak
+# The upper bounds on time and resident memory, one test at a time. They need free cores.
+bounds: test-all-packages build venv-all
+	.venv/bin/pytest Tests/Integration -m 'bounded and not soak' --bounds
+
+soak: test-all-packages build venv-all
+	.venv/bin/pytest Tests/Integration -m 'soak or bounded' --bounds
 
 # kmsd's memory and disk during a million signatures over eight connections: the last lines of `make bench` alone.
 signature-soak: products bench-programs
@@ -392,7 +414,7 @@ deb rpm tarball: products
 # The packages in bare roots of Debian 12 and 13, those for rpm, the archive, and what lintian and rpmlint say.
 packaging-tests: build venv
 	@pkcs11-conf/demo/packages packaging-tests
-	.venv/bin/pytest -m 'soak or not soak' Tests/Integration/packages Tests/Integration/container Tests/Integration/stacks
+	.venv/bin/pytest -m 'soak or not soak' --bounds Tests/Integration/packages Tests/Integration/container Tests/Integration/stacks
 
 clean:
-	rm -rf .build .build-tsan .build-asan .venv .venv-aws .venv-bench .bench .demo .pytest_cache
+	rm -rf .build .build-test .build-tsan .build-asan .venv .venv-aws .venv-bench .bench .demo .pytest_cache

@@ -101,6 +101,7 @@ def test_dry_run_changes_nothing(agent_kms, agent, api, ca):
     assert b"exported" not in exports
 
 
+@pytest.mark.slow
 def test_watch_follows_the_kms_and_the_list(agent_kms, agent, api, ca, tmp_path):
     """New versions are loaded; deleted, disabled and no longer listed ones are removed; NGINX's restart is noticed."""
     hosts = [f"watched-{number}.example" for number in range(4)]
@@ -197,6 +198,7 @@ def test_wrong_usage(agent, arguments):
     assert result.returncode == 64, output_of(result)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("method", "path", "body", "words"),
     [

@@ -19,6 +19,8 @@ from processes import Service, output_of, run, wait_until
 from tls_material import make_ca
 from verification import verify_message
 
+pytestmark = pytest.mark.slow
+
 ROOT = make_ca()
 ISSUER = ROOT.intermediate("Issuer")
 

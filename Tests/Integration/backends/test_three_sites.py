@@ -11,6 +11,8 @@ from processes import clean_environment
 from samples import render_openssl_cnf
 from tls_client import both_versions, handshakes
 
+pytestmark = pytest.mark.slow
+
 VISITS = 8
 
 

@@ -10,7 +10,7 @@ from tls_client import both_versions, handshakes
 from tls_services import Apache, HAProxy
 from verification import verify_message
 
-pytestmark = pytest.mark.provider
+pytestmark = [pytest.mark.slow, pytest.mark.provider]
 
 MODULES = Path("/usr/lib/x86_64-linux-gnu/ossl-modules")
 

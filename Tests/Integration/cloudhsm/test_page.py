@@ -7,6 +7,8 @@ import pytest
 from processes import run, wait_until
 from reader import reader_of_the_pages
 
+pytestmark = pytest.mark.slow
+
 PAGE = "The private key of this page is in the KMS."
 PUBLISHED = Path(__file__).with_name("published.conf")
 

@@ -8,6 +8,8 @@ from processes import Service, free_port, is_listening, output_of, run, wait_unt
 from tls_client import Traffic, both_versions, handshakes
 from tls_services import Apache, HAProxy
 
+pytestmark = pytest.mark.slow
+
 
 class ApacheWithEngine(Apache):
     """As the vendor's documentation has it."""

@@ -13,6 +13,8 @@ from kms import P256_KEY, RSA_KEY, wrong_secret
 from processes import output_of, run
 from verification import verify_message
 
+pytestmark = pytest.mark.slow
+
 SOURCES = Path(__file__).resolve().parents[3] / "Sources/OpenSSLProvider"
 SECONDS = int(os.environ.get("FUZZ_SECONDS", "5"))
 

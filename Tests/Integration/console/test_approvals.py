@@ -8,6 +8,8 @@ from playwright.sync_api import expect
 from browser import Visitor, tab_to
 from people import Person
 
+pytestmark = pytest.mark.slow
+
 REASON = "<img src=x onerror=document.title='gotcha'>"
 
 

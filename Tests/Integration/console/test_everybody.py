@@ -7,6 +7,8 @@ from playwright.sync_api import expect
 from browser import Visitor, tab_to
 from kms import P256_KEY, RSA_KEY
 
+pytestmark = pytest.mark.slow
+
 PAGES = {
     "overview": "Overview",
     "keys": "Security Objects",

@@ -7,6 +7,8 @@ from playwright.sync_api import expect
 
 from people import Person
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def make_key(kms):

@@ -2,11 +2,14 @@
 
 import secrets
 
+import pytest
 from playwright.sync_api import expect
 
 from browser import Visitor
 from kms import RSA_KEY
 from people import Person
+
+pytestmark = pytest.mark.slow
 
 
 def make_app(kms) -> tuple[str, str]:

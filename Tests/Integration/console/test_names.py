@@ -7,6 +7,8 @@ import json
 import pytest
 from playwright.sync_api import expect
 
+pytestmark = pytest.mark.slow
+
 NAMES = [
     "<img src=x onerror=document.title='gotcha'>",
     "مفتاح الخادم",

@@ -2,6 +2,7 @@
 
 import re
 
+import pytest
 from playwright.sync_api import expect
 
 from browser import Visitor
@@ -9,6 +10,8 @@ from certificates import make_rsa_key, public_half
 from kms import running_kms
 from tls_client import both_versions, handshakes
 from web_server import recipe
+
+pytestmark = pytest.mark.slow
 
 NAME = "app.aserracorp.com"
 

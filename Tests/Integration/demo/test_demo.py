@@ -37,6 +37,7 @@ def test_twice_in_a_row(root, environment):
         assert run("pgrep", "-f", f"{DIRECTORY}/kms", check=False).returncode == 1, "kmsd was left running"
 
 
+@pytest.mark.slow
 def test_leaves_no_private_key_and_no_readable_secret(root, environment):
     run(root / DEMO, env=environment, cwd=root, timeout=300)
     directory = root / DIRECTORY
@@ -44,6 +45,7 @@ def test_leaves_no_private_key_and_no_readable_secret(root, environment):
     assert not (directory / "rsa.key").exists()
 
 
+@pytest.mark.slow
 def test_stays_until_interrupted(root, environment, tmp_path):
     """Ctrl-C goes to every process of the terminal, as here to every process of the session."""
     del environment["CHECK"]

@@ -14,6 +14,8 @@ from nss_database import NSSDatabase
 from processes import PATIENCE, output_of, run
 from token_tool import TokenTool
 
+pytestmark = pytest.mark.slow
+
 ID = "01"
 
 

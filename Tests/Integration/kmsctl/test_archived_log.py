@@ -2,7 +2,11 @@
 
 import re
 
+import pytest
+
 from audit_archives import archive_log
+
+pytestmark = pytest.mark.slow
 
 NOTE = "are in the archives of the KMS and not shown here"
 

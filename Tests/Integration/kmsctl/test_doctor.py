@@ -104,6 +104,7 @@ def test_tls(doctor, authority):
     failed(doctor("--json", ca_certs_file=authority.certificate), "tls", 3, "ca_certs_file")
 
 
+@pytest.mark.slow
 def test_silent_server(doctor, kms):
     kms.suspend()
     try:
@@ -316,6 +317,7 @@ def test_openssl_cnf(doctor, binaries, kms, tmp_path):
     assert found["state"] == "warning" and "missing: No such file" in found["detail"], found
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("figures", "state"), [("0 0", "warning"), ("1 1", "ok")])
 def test_selinux(binaries, kms, module_configuration, figures, state):
     """In a mount namespace that shows what a system with SELinux shows."""

@@ -10,6 +10,8 @@ from copied_rows import copy_row
 from kms import running_kms
 from processes import PATIENCE
 
+pytestmark = pytest.mark.slow
+
 COUNT = 1_100
 
 

@@ -16,6 +16,8 @@ from audit_archives import archive_log, archives, lines, make_signer, records, s
 from processes import clean_environment, output_of, run, wait_until
 from small_disk import FaultyDisk
 
+pytestmark = pytest.mark.slow
+
 DATA = 65
 DAY = 86_400
 

@@ -12,6 +12,8 @@ import pytest
 from certificates import make_rsa_key, public_half
 from processes import clean_environment, free_port, output_of, run, wait_until
 
+pytestmark = pytest.mark.slow
+
 LOCAL = {"localhost", "127.0.0.1", "0:0:0:0:0:0:0:1"}
 DAY = 86_400
 

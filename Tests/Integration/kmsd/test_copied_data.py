@@ -9,6 +9,8 @@ import pytest
 
 from processes import clean_environment, output_of, run, wait_until
 
+pytestmark = pytest.mark.slow
+
 KEYS = "/crypto/v1/keys"
 DATA = 65
 

@@ -238,6 +238,7 @@ def test_rotation(new_kms, rest_client, tmp_path):
     kmsd(kms, "restore", "--master-key-file", tmp_path / "old.key", tmp_path / "backup", data=tmp_path / "new")
 
 
+@pytest.mark.slow
 def test_key_of_another_kind(new_kms):
     """From a file to a passphrase to another one to a variable and back to a file."""
     kms = new_kms()
@@ -267,6 +268,7 @@ def test_key_of_another_kind(new_kms):
     assert "under no passphrase" in kmsd(kms, "change-passphrase", KMSD_NEW_PASSPHRASE=PASSPHRASE, code=USAGE)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["environment", "passphrase"])
 def test_master_key_without_a_file(binaries, tmp_path, kind):
     """The key or its passphrase comes in a variable, which the running server shows to nobody."""

@@ -57,6 +57,7 @@ def test_a_thousand_fresh_handshakes_over_two_workers(nginx, kms, authority):
     assert_quiet(nginx)
 
 
+@pytest.mark.slow
 def test_recipe_with_the_systems_own_files(binaries, kms, authority, tmp_path):
     """openssl.cnf replaced, the KMS's authority in the system's store, no configuration file, one variable."""
     server = recipe_with_system_files(binaries, kms, tmp_path)
@@ -100,6 +101,7 @@ def test_reload_under_traffic(nginx, kms, authority):
     assert [one.error for one in traffic.failures()] == []
 
 
+@pytest.mark.slow
 def test_new_binary_under_traffic(nginx, kms, authority):
     """Signal USR2: the new master has the variables that the sample's `env` lines name, and no others."""
     nginx.configure(rsa=rsa_by_label(kms), ec=ec_by_label(kms))

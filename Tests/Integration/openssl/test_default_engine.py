@@ -10,6 +10,8 @@ from tls_client import both_versions, handshakes
 from verification import verify_message
 from web_server import ec_by_label, recipe, rsa_by_label
 
+pytestmark = pytest.mark.slow
+
 ENGINE = ("-engine", "pkcs11", "-keyform", "engine")
 
 

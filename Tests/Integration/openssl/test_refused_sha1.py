@@ -9,6 +9,8 @@ from pkcs11_tool import PKCS11Tool
 from processes import output_of, run
 from verification import verify_message
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def tool(binaries, module_env, tmp_path) -> PKCS11Tool:

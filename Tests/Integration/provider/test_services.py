@@ -8,7 +8,7 @@ from processes import wait_until
 from tls_client import Traffic, both_versions, handshakes
 from tls_services import Apache, HAProxy, PostgreSQL, PythonServer, Stunnel
 
-pytestmark = pytest.mark.provider
+pytestmark = [pytest.mark.slow, pytest.mark.provider]
 
 
 @pytest.fixture

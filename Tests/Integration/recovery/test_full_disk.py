@@ -17,6 +17,8 @@ from small_disk import SmallDisk, wait_for_reserve
 from tls_client import Traffic, both_versions
 from web_server import ec_by_label, recipe, rsa_by_label
 
+pytestmark = pytest.mark.slow
+
 
 class Caller:
     """What `sign` wants, for this kind of KMS."""

@@ -7,6 +7,8 @@ from pkcs11_tool import PKCS11Tool
 from processes import clean_environment, output_of, run
 from saved_forms import TEXT_FORMS, WORD_FORMS, WRAPPED_FORMS
 
+pytestmark = pytest.mark.slow
+
 PASSWORD = "Grüße an alle 5 €"
 WINDOWS_1252 = {"windows-1252": lambda text: text.encode("cp1252")}
 
