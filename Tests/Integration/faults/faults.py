@@ -243,7 +243,7 @@ FAULTS = {
     "503": Fault(status(503), once=REPEATED, with_another=REPEATED),
     "503 for an hour": Fault(status(503, Retry_After="3600"), with_another=REPEATED),
     "504": Fault(status(504), once=REPEATED, with_another=REPEATED),
-    "408": Fault(status(408), once=REPEATED, with_another=REPEATED),
+    "408": Fault(status(408), needs_timeout=True, once=REPEATED, with_another=REPEATED),
     "JSON as another type": Fault(wrong_type, with_another=REPEATED),
     "the page of a portal": Fault(portal_page, with_another=REPEATED),
     "truncated": Fault(truncated, once=REPEATED, with_another=REPEATED),

@@ -136,6 +136,7 @@ def test_fault(examinations, site, name, bound):
     for operation in fault.operations:
         value, seconds = record.lasting[operation]
         assert value == fault.expected(operation), f"{operation}\n{shown}"
+        assert seconds < PATIENCE, f"{operation} waited for its timeout\n{shown}"
         bound(seconds, LIMIT, f"seconds of {operation}")
         if expected := fault.expected_once(operation):
             value, sent = record.once[operation]
