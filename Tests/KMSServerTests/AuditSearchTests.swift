@@ -221,7 +221,7 @@ struct AuditSearchTests {
             try await withThrowingTaskGroup(of: Void.self) { group in
                 for _ in 0..<32 {
                     group.addTask {
-                        _ = try? await kms.core.logs.read(limit: .seconds(60)) { db in
+                        _ = try? await kms.core.logs.read(limit: .seconds(3_600)) { db in
                             try Int.fetchOne(db, sql: AuditSearchTests.endless)
                         }
                         ended.withLock { $0 += 1 }
