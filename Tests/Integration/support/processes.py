@@ -6,6 +6,7 @@ import shutil
 import signal
 import socket
 import subprocess
+import threading
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -94,12 +95,14 @@ def own_ports(max_blocks: int = 20) -> Iterator[int]:
 
 
 _PORTS = itertools.cycle(own_ports())
+_PORTS_LOCK = threading.Lock()
 
 
 def free_port() -> int:
     """A port that no other test takes: not at another address, and not while its server is down."""
     while True:
-        port = next(_PORTS)
+        with _PORTS_LOCK:
+            port = next(_PORTS)
         with socket.socket() as probe:
             try:
                 probe.bind(("127.0.0.1", port))

@@ -3,6 +3,8 @@
 import itertools
 import socket
 import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
 from types import SimpleNamespace
 
 import processes
@@ -47,3 +49,11 @@ def test_another_process_gets_other_ports(root):
     printed = run(sys.executable, "-c", "from processes import own_ports; print(*own_ports(2))", env=environment)
     theirs = set(map(int, printed.stdout.split()))
     assert len(ours) == len(theirs) == 100 and not ours & theirs
+
+
+def test_threads_take_ports_concurrently(monkeypatch):
+    """A generator refuses a second thread while the first one claims a block."""
+    ports = [free_port() for _ in range(8)]
+    monkeypatch.setattr(processes, "_PORTS", (time.sleep(0.01) or port for port in ports))
+    with ThreadPoolExecutor(8) as pool:
+        assert sorted(pool.map(lambda _: free_port(), ports)) == sorted(ports)
