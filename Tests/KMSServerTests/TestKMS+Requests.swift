@@ -21,7 +21,7 @@ extension TestKMS {
 
     /// The context of such a request. Hummingbird looks for the request's ID in the logger's metadata.
     static func context() -> KMSContext {
-        var logger = Logger(label: "test")
+        var logger = logger
         logger[metadataKey: "hb.request.id"] = "\(newID())"
         return KMSContext(source: .init(channel: NIOAsyncTestingChannel(), logger: logger))
     }

@@ -1,5 +1,6 @@
 import FortanixAPI
 import FoundationEssentials
+import Glibc
 import Hummingbird
 import KMSServer
 import KMSSupport
@@ -11,6 +12,13 @@ import Testing
 struct TestKMS {
     static let password = "correct horse battery staple"
 
+    /// The tests provoke many notices, which would hide a failure.
+    static var logger: Logger {
+        var logger = Logger(label: "test")
+        logger.logLevel = .error
+        return logger
+    }
+
     let core: KMSCore
     let directory: DataDirectory
     let responder: RouterResponder<KMSContext>
@@ -20,13 +28,23 @@ struct TestKMS {
         flush: AuditLog.Flush = .soon, blocking: NIOThreadPool = .singleton,
         _ body: @Sendable @escaping (TestKMS) async throws -> Void
     ) async throws {
+        raiseFileLimit()
         let directory = try TestDirectory.make()
         defer { try? FileManager.default.removeItem(atPath: directory.path) }
         let store = try DataStore.open(directory, masterKey: MasterKeySource())
-        let core = try KMSCore(store: store, flushAudit: flush, logger: Logger(label: "test"), blocking: blocking)
+        let core = try KMSCore(store: store, flushAudit: flush, logger: logger, blocking: blocking)
         core.status.become(.serving)
         try await body(TestKMS(core: core, directory: directory, responder: Routes.router(for: core).buildResponder()))
         try core.pool.close()
+    }
+
+    /// A router lives as long as its process, and with it about ten open files. All tests need more than the usual 1,024.
+    private static func raiseFileLimit() {
+        var limit = rlimit()
+        let files = __rlimit_resource_t(RLIMIT_NOFILE.rawValue)
+        guard getrlimit(files, &limit) == 0 else { return }
+        limit.rlim_cur = limit.rlim_max
+        _ = setrlimit(files, &limit)
     }
 
     /// Authorization of the administrator, with the account selected.
