@@ -32,7 +32,13 @@ def run_rounds(rounds: int, kms, rest_client):
     chance = random.Random(seed)
     kms.start()
     load = Load(kms, rest_client, seed)
-    for number in range(rounds):
+
+    def has_run() -> bool:
+        """A busy machine needs more rounds for as many requests."""
+        signatures = sum(len(one.things[0].trail) for one in load.clients if isinstance(one, SigningClient) and one.things)
+        return signatures > rounds and sum(client.acknowledged for client in load.clients) > 5 * rounds
+
+    for number in range(20 * rounds):
         print(f"round {number + 1}")
         load.run(chance.uniform(0.0, 0.4))
         # Often the next kill comes while the database is being recovered.
@@ -43,12 +49,12 @@ def run_rounds(rounds: int, kms, rest_client):
         kms.start()
         load.check()
         # Takes the longer, the longer the audit log is.
-        if number % 10 == 0 or number == rounds - 1:
+        is_last = number >= rounds - 1 and has_run()
+        if number % 10 == 0 or is_last:
             assert kms.verify().endswith("all is well")
-    signatures = sum(len(client.things[0].trail) for client in load.clients if isinstance(client, SigningClient))
-    acknowledged = sum(client.acknowledged for client in load.clients)
-    print(f"{rounds} rounds, {acknowledged} acknowledged requests, {signatures} by the two that only sign")
-    assert signatures > rounds and acknowledged > 5 * rounds, "the load hardly ran"
+        if is_last:
+            return print(f"{number + 1} rounds, {sum(one.acknowledged for one in load.clients)} acknowledged requests")
+    pytest.fail("the load hardly ran")
 
 
 class Load:
