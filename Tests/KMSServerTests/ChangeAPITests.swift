@@ -57,6 +57,24 @@ struct ChangeAPITests {
         }
     }
 
+    @Test("a moved and renamed object is listed under its new group and name only")
+    func moved() async throws {
+        try await TestKMS.run { kms in
+            let admin = try await kms.administrator()
+            let (old, new) = (try await kms.app("old"), try await kms.app("new"))
+            let kid = try await ChangeAPITests.makeKey(kms, as: old.authorization)
+            let change = #"{"group_id":"\#(new.group)","name":"moved"}"#
+            #expect(try await kms.ask(.patch, "/crypto/v1/keys/\(kid)", change, as: admin).status == 200)
+            for (query, caller, expected) in [
+                ("", old.authorization, []), ("", new.authorization, [kid]), ("?name=moved", admin, [kid]),
+                ("?group_id=\(old.group)", admin, []), ("?group_id=\(new.group)", admin, [kid]),
+            ] as [(String, String, [String])] {
+                let listed = try await kms.ask(.get, "/crypto/v1/keys" + query, as: caller).json([Sobject].self)
+                #expect(listed.compactMap(\.kid) == expected, "\(query)")
+            }
+        }
+    }
+
     @Test("PATCH refuses what it cannot change")
     func fixed() async throws {
         try await TestKMS.run { kms in

@@ -225,6 +225,23 @@ def test_a_key_is_made_used_and_deleted(aws, tool, tmp_path):
     assert aws.ask("DescribeKey", KeyId="alias/made")["KeyMetadata"]["KeyId"] != key
 
 
+@pytest.mark.parametrize("is_enabled", [True, False], ids=["enabled", "disabled"])
+def test_a_key_keeps_its_alias(aws, tool, program, is_enabled):
+    """Neither a new key nor a renamed one takes it."""
+    label = f"taken-{is_enabled}"
+    owner = aws.make_key("ECC_NIST_P256", label)
+    aws.make_key("ECC_NIST_P256", f"{label}-other")
+    if not is_enabled:
+        aws.ask("DisableKey", KeyId=owner)
+    tool("--login", "--pin", PIN, "--keypairgen", "--key-type", "EC:prime256v1", "--label", label, check=False)
+    host = program(**KEYS)
+    host.login()
+    (other,) = host.find(label=f"{label}-other", kind=PRIVATE)
+    with pytest.raises(ck.Refused, match="CKR_ATTRIBUTE_VALUE_INVALID"):
+        host.relabel(key=other, label=label)
+    assert aws.ask("DescribeKey", KeyId=f"alias/{label}")["KeyMetadata"]["KeyId"] == owner
+
+
 @pytest.mark.parametrize("algorithm", ["RSA", "EC"])
 def test_a_key_is_imported(aws, tool, tmp_path, algorithm):
     options = {"RSA": "rsa_keygen_bits:2048", "EC": "ec_paramgen_curve:P-384"}[algorithm]

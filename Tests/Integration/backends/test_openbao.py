@@ -135,6 +135,18 @@ def test_a_rotation_makes_another_key(host, server):
     assert len({before, host.sign(key=old), host.sign(key=new)}) == 3
 
 
+def test_one_version_of_a_key_is_not_deleted(host, server):
+    """Transit would delete all versions."""
+    server.ask("POST", "transit/keys/versions", {"type": "ecdsa-p256"})
+    server.ask("POST", "transit/keys/versions/rotate")
+    for version in (1, 2):
+        (key,) = host.find(id=f"versions/{version}".encode().hex(), kind=PRIVATE)
+        with pytest.raises(ck.Refused, match="CKR_FUNCTION_NOT_SUPPORTED"):
+            host.destroy(key=key)
+    assert "all its 2 versions" in host.log()
+    assert server.ask("GET", "transit/keys/versions")["data"]["keys"].keys() == {"1", "2"}
+
+
 def test_secret_keys(host, server):
     server.ask("POST", "transit/keys/aes", {"type": "aes256-gcm96"})
     body = {

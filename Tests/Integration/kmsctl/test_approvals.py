@@ -5,8 +5,6 @@ import json
 
 import pytest
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 def people(admin, kms, name, tmp_path):
@@ -76,6 +74,7 @@ def test_a_key_is_deleted_by_three_people(admin, people, name):
     assert asker.done("approval", "result", request, "--json").json == {"status": 204}
 
 
+@pytest.mark.slow
 def test_a_signature_and_a_denial(people, name, tmp_path):
     asker, first, second = people.values()
     body = {"key": {"name": f"{name}-key"}, "hash_alg": "SHA256", "data": base64.b64encode(b"data").decode()}
@@ -95,6 +94,7 @@ def test_a_signature_and_a_denial(people, name, tmp_path):
     assert [view["request_id"] for view in denied] == [request]
 
 
+@pytest.mark.slow
 def test_what_is_approved_and_fails(people, name):
     """The answer of the KMS to the approved request is not that of kmsctl's own."""
     asker, first, second = people.values()
