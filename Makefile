@@ -163,7 +163,7 @@ unit-tests: export NO_COLOR = 1
 unit-tests: build
 	@echo '== Unit tests'
 	@$(BUILT)/kms-pkcs11PackageTests.xctest --testing-library swift-testing 2>&1 | \
-		awk '{ print } /^➜ .* skipped/ { skipped = 1 } END { if (skipped) print "No unit test may skip."; exit skipped }'
+		awk '{ print } /^[^ ]+ (Test|Suite) .* skipped[.:]/ { skipped = 1 } END { if (skipped) print "No unit test may skip."; exit skipped }'
 
 integration-tests: test-packages build venv
 	@echo '== Integration tests of the quick tier'
