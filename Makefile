@@ -50,9 +50,12 @@ PAUSED_HANDSHAKES ?= 100000
 # One more than there are processors: many tests wait.
 TEST_PROCESSES ?= $(shell echo $$(($$(nproc) + 1)))
 PYTEST_ALL := .venv/bin/pytest Tests/Integration --numprocesses=$(TEST_PROCESSES) --dist=loadfile
-# Root runs the quick tier with the capabilities of an unprivileged container, so a test that needs more fails everywhere.
-CAPABILITIES := -all,+chown,+dac_override,+fowner,+fsetid,+kill,+net_bind_service,+setfcap,+setgid,+setpcap,+setuid,+sys_chroot
-UNPRIVILEGED = $(shell setpriv --bounding-set=$(CAPABILITIES) echo setpriv --bounding-set=$(CAPABILITIES) 2>/dev/null)
+# Servers of the tests change their user, which needs root. It leaves no cache in another user's clone.
+AS_ROOT = $(if $(filter 0,$(shell id -u)),,sudo -n env PYTHONDONTWRITEBYTECODE=1 PYTEST_ADDOPTS="-p no:cacheprovider $${PYTEST_ADDOPTS:-}")
+# The quick tier has only the capabilities of an unprivileged container, so a test that needs more fails everywhere.
+CAPABILITIES := chown dac_override fowner fsetid kill net_bind_service setfcap setgid setpcap setuid sys_chroot
+SETPRIV = setpriv --bounding-set=-all$(shell printf ',+%s' $(CAPABILITIES))
+UNPRIVILEGED = $(AS_ROOT) $(shell $(AS_ROOT) $(SETPRIV) echo $(SETPRIV) 2>/dev/null)
 DEBIAN13 := Tests/Integration/debian13
 DEBIAN13_TESTS := provider cloudhsm demo/test_demo.py nginx openssl pkcs11-tool p11tool fork faults python transport linkage
 # Followed on a machine with a systemd, which begins with that Debian 13.
@@ -79,8 +82,9 @@ AWS := pkcs11-conf/aws
 
 help:
 	@sed -n 's/^# \(make .*\)/\1/p' Makefile
-	@echo 'Also: build lint format man pictures venv venv-all clean unit-tests integration-tests whole-tests debian13 unit-asan tsan asan fuzz fuzz-api fork-soak' \
-		'kill-rounds failover cluster reloads pauses live-log verification-cost bounds soak signature-soak log-limit packaging-tests'
+	@echo 'Also: build lint format man pictures venv venv-all clean unit-tests integration-tests whole-tests debian13' \
+		'unit-asan tsan asan fuzz fuzz-api fork-soak kill-rounds failover cluster reloads pauses live-log verification-cost' \
+		'bounds soak signature-soak log-limit packaging-tests'
 
 packages:
 	@pkcs11-conf/demo/packages
@@ -167,7 +171,7 @@ unit-tests: build
 
 integration-tests: test-packages build venv
 	@echo '== Integration tests of the quick tier'
-	$(UNPRIVILEGED) $(PYTEST_ALL) --quick --junitxml=.build-test/$@.xml
+	@$(UNPRIVILEGED) $(PYTEST_ALL) --quick --junitxml=.build-test/$@.xml
 
 whole-tests: privileges test-all-packages build sanitizer-build venv-all
 	@echo '== All integration tests'

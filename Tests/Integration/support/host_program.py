@@ -58,7 +58,8 @@ class HostPrograms:
     def popen(self, program: str, *options) -> subprocess.Popen[bytes]:
         """Starts the program; its standard output and standard error are one stream."""
         command = self.command(program, *options)
-        return subprocess.Popen(command, env=self.env, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
+        return subprocess.Popen(command, env=self.env, **pipes)
 
     def __call__(self, program: str, *options, timeout: float = 300) -> list[str]:
         result = run(*self.command(program, *options), env=self.env, check=False, timeout=timeout)
