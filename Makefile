@@ -20,7 +20,8 @@ PYTHON ?= python3
 CONTAINERS ?= $(shell command -v podman || echo docker)
 INSTALL ?= install
 # Large pages make the compilers about a tenth faster, where Linux gives them only to who asks.
-BUILD := GLIBC_TUNABLES=glibc.malloc.hugetlb=1 $(SWIFT) build
+# SwiftPM orders a package's traits by their hash, and would compile Hummingbird again whenever that order changes.
+BUILD := GLIBC_TUNABLES=glibc.malloc.hugetlb=1 SWIFT_DETERMINISTIC_HASHING=1 $(SWIFT) build
 # `dwarf` for a debugger. Installed programs have none anyway, and names of functions are there without it.
 DEBUG_INFO ?= none
 # The first: code that several files of a module share is made once. The second leaves out a hash that is another one in
@@ -149,8 +150,8 @@ venv-all: .venv/installed-all
 	.venv/bin/pip install --quiet --disable-pip-version-check --no-input -r $< -c Tests/Integration/requirements.txt
 	@touch $@
 
-# Debian's packages come first, because apt may replace headers that the build reads. The build leaves a core idle for
-# minutes, which the targets after its "+" take.
+# Debian's packages come first, because apt may replace headers that the build reads. The build leaves a core idle at
+# times, which the targets after its "+" take.
 test:
 	@.ci/test test-packages build+lint unit-tests integration-tests
 
@@ -171,6 +172,7 @@ unit-tests: build
 
 integration-tests: test-packages build venv
 	@echo '== Integration tests of the quick tier'
+	@mkdir -p .build-test
 	@$(UNPRIVILEGED) $(PYTEST_ALL) --quick --junitxml=.build-test/$@.xml
 
 whole-tests: privileges test-all-packages build sanitizer-build venv-all
