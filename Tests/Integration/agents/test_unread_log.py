@@ -4,6 +4,7 @@ import fcntl
 import os
 import re
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from agent_kms import ZONE, keyval
@@ -80,13 +81,24 @@ def test_a_reader_that_stops_reading(agent, api, more):
             pipe.write(b"x" * 4095 + b"\n")
             watch(agent, more, pipe, pipe)
         load_again(agent, api, 3)
-        reader.readline()
-        del api.zones[ZONE][HOST]
-        agent.look_now()
-        line = reader.readline().decode()
-        assert '"event":"dropped"' in line if more else "not written, because the reader did not take it" in line
-        assert re.search(r"\d+ lines? of this log", line), line
-        assert "loaded" in reader.readline().decode()
+        dropped = '"event":"dropped"' if more else "not written, because the reader did not take it"
+
+        def read_report() -> str:
+            """The agent logs a load after NGINX has it, so the line of an earlier load may come first."""
+            lines = map(bytes.decode, reader)
+            report = next(line for line in lines if dropped in line)
+            next(line for line in lines if "loaded" in line)
+            return report
+
+        with ThreadPoolExecutor() as pool:
+            report = pool.submit(read_report)
+            try:
+                wait_until(lambda: load_again(agent, api, 1) or report.done(), "the count of dropped lines")
+            except AssertionError:
+                # This ends the reader, too.
+                agent.stop(9)
+                raise
+        assert re.search(r"\d+ lines? of this log", report.result()), report.result()
         # Full again: SIGTERM ends it all the same.
         assert agent.stop() == 0
 
