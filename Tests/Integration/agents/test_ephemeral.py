@@ -32,12 +32,12 @@ def ephemeral(*more) -> list:
             "--issuer-certificate", "ca-cert", *more]  # fmt: skip
 
 
-def verify(pem: str, ca, directory):
+def verify(pem: str, ca, directory, *options: str):
     """As a client would, with openssl."""
     leaf = split(pem)[1][0].public_bytes(Encoding.PEM)
     run(
         "openssl", "verify", "-x509_strict", "-CAfile", written(directory / "ca.pem", ca.pem), "-purpose", "sslserver",
-        "-verify_hostname", HOST, written(directory / "leaf.pem", leaf),
+        "-verify_hostname", HOST, *options, written(directory / "leaf.pem", leaf),
     )  # fmt: skip
 
 
@@ -178,6 +178,8 @@ def test_watch_renews_before_the_end(agent_kms, agent, api, issuer, tmp_path, bo
         if leaf not in seen:
             seen.append(leaf)
             assert_serves(entry, leaf)
+            # On a busy machine the certificate can expire before openssl starts.
+            verify(entry, issuer[0], tmp_path, "-no_check_time")
         time.sleep(0.1)
     used = (seen[1].not_valid_before_utc - seen[0].not_valid_before_utc).total_seconds()
     assert used >= 4

@@ -2,7 +2,6 @@
 
 import contextlib
 import json
-import re
 import resource
 import socket
 import ssl
@@ -51,13 +50,9 @@ def recovery(victim, bound):
     """After each test the server has let go of everything."""
     yield
     wait_until(lambda: victim.open_files() <= victim.files, "the end of the connections")
-    wait_until(lambda: held_body_bytes(victim) == 0, "the release of the bodies")
+    wait_until(lambda: victim.app.metric("kmsd_request_body_bytes ") == 0, "the release of the bodies")
     check_memory(victim, bound)
     assert " error kmsd" not in victim.log.read_text()
-
-
-def held_body_bytes(victim) -> int:
-    return int(re.search(r"(?m)^kmsd_request_body_bytes (\d+)", victim.app.expect(200, "GET", "/metrics").text)[1])
 
 
 def check_memory(victim, bound):

@@ -181,8 +181,7 @@ def test_budget_for_bodies(new_kms):
     app = kms.connect(key)
 
     def held() -> int:
-        lines = kms.admin_session().expect(200, "GET", "/metrics").text.splitlines()
-        return next(int(line.split()[1]) for line in lines if line.startswith("kmsd_request_body_bytes "))
+        return kms.admin_session().metric("kmsd_request_body_bytes ")
 
     with connect(kms) as slow:
         slow.sendall(whole[:-100])

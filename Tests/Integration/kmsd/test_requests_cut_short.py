@@ -60,8 +60,8 @@ def test_what_took_effect_is_recorded(kms, abrupt):
                 connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
             connection.close()
     admin = kms.admin_session()
-    wait_until(lambda: figures(admin, "kmsd_requests_in_flight ") == 1, "the end of all other requests")
-    signatures = figures(admin, 'kmsd_crypto_operations_total{operation="sign"')
+    wait_until(lambda: admin.metric("kmsd_requests_in_flight ") == 1, "the end of all other requests")
+    signatures = admin.metric('kmsd_crypto_operations_total{operation="sign"')
     (recorded,) = kms.sql("SELECT count(*) FROM audit WHERE record LIKE '% signed with %'")
     assert recorded == signatures
     assert abrupt or signatures > 0
@@ -76,9 +76,3 @@ def test_what_took_effect_is_recorded(kms, abrupt):
     )
     assert made == objects
     kms.verify()
-
-
-def figures(admin, name: str) -> int:
-    """The sum of the figures of /metrics whose lines begin so."""
-    lines = admin.expect(200, "GET", "/metrics").text.splitlines()
-    return sum(int(float(line.rsplit(" ", 1)[1])) for line in lines if line.startswith(name))

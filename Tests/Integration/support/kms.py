@@ -2,7 +2,6 @@
 
 import base64
 import json
-import re
 import secrets
 import shutil
 from contextlib import closing, contextmanager
@@ -10,7 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from certificates import Authority, make_rsa_key, public_half
-from kmsd_api import Server
+from kmsd_api import Server, sum_metric
 from processes import clean_environment, run
 
 RSA_KEY = "app.aserracorp.com-key"
@@ -137,7 +136,7 @@ class KMS(Server):
 
     def sessions(self) -> int:
         """Sessions that are alive, the administrator's own included."""
-        return int(re.search(rb"^kmsd_sessions (\d+)", self.read("GET", "/metrics"), re.MULTILINE)[1])
+        return sum_metric(self.read("GET", "/metrics").decode(), "kmsd_sessions ")
 
     def public_key_pem(self, name: str) -> str:
         """The public key of a security object, as SubjectPublicKeyInfo in PEM, taken from the KMS itself."""

@@ -54,6 +54,9 @@ class REST:
         assert answer.status == status, f"{method} {path}: {answer.status} {answer.text}"
         return answer
 
+    def metric(self, prefix: str) -> int:
+        return sum_metric(self.expect(200, "GET", "/metrics").text, prefix)
+
     def close(self):
         if self._connection is not None:
             self._connection.close()
@@ -108,6 +111,11 @@ class Server(KmsdProcess):
         secret = admin.expect(200, "GET", f"/sys/v1/apps/{app}/credential").json()["credential"]["secret"]
         admin.close()
         return base64.b64encode(f"{app}:{secret}".encode()).decode()
+
+
+def sum_metric(page: str, prefix: str) -> int:
+    """The sum of the samples of a /metrics page whose lines begin with `prefix`."""
+    return sum(int(float(line.rsplit(" ", 1)[1])) for line in page.splitlines() if line.startswith(prefix))
 
 
 def basic(text: str) -> str:

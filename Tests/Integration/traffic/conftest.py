@@ -5,7 +5,7 @@ from certificates import Authority, make_rsa_key, public_half
 from fault_server import FaultServer
 from kms import write_configuration
 from module_host import ModuleHost, despite_timeouts
-from processes import clean_environment
+from processes import PATIENCE, clean_environment
 
 GROUP = APP = "traffic"
 
@@ -61,8 +61,11 @@ def host(site, server, tmp_path):
         )  # fmt: skip
         one = ModuleHost(site.module, clean_environment(KMS_PKCS11_CONF=str(path)), tmp_path / "log")
         opened.append(one)
-        if is_logged_in:
+        has_short_timeout = configuration.get("retry_timeout_millis", PATIENCE * 1000) < PATIENCE * 1000
+        if is_logged_in and has_short_timeout:
             despite_timeouts(one.login, pin=site.pin)
+        elif is_logged_in:
+            one.login(pin=site.pin)
         return one
 
     yield start
