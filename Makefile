@@ -75,7 +75,7 @@ LIBRARIES ?= /usr/lib/x86_64-linux-gnu
 IMAGES := pkcs11-conf/container
 AWS := pkcs11-conf/aws
 
-.PHONY: help packages test-packages test-all-packages lint-packages products build lint format man pictures venv venv-all \
+.PHONY: help packages test-packages test-all-packages lint-packages products nginx-module build lint format man pictures venv venv-all \
 	privileges unit-tests integration-tests whole-tests test test-all sanitizer-build bounds \
 	demo image-files image stacks install clean debian13 unit-asan tsan tsan-build asan asan-build \
 	fuzz fuzz-api fork-soak kill-rounds failover cluster reloads pauses live-log verification-cost soak signature-soak log-limit bench \
@@ -106,11 +106,15 @@ bench-packages:
 	@pkcs11-conf/demo/packages bench
 
 # What users get. `build` adds the tests, with the same flags, so that one release build serves everything.
-products: packages
+products: packages nginx-module
 	@echo '== Building module, kmsd and kmsctl (the first time takes some minutes)'
 	@$(BUILD) $(RELEASE)
 
-build: packages
+# In .build/nginx/VERSION. Exit code 69: this system has no headers of NGINX, and the other products do not need them.
+nginx-module: packages
+	@Sources/NginxModule/build .build/nginx >/dev/null || [ $$? -eq 69 ]
+
+build: packages nginx-module
 	@echo '== Building module, kmsd, kmsctl and tests (the first time takes some minutes)'
 	@$(BUILD) $(RELEASE) --build-tests
 

@@ -1,0 +1,82 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * An NGINX module that lets a worker serve other connections while a TLS handshake waits for the KMS. It works for
+ * http, stream and mail, and has no directives. Limits, timeouts and retries belong to the PKCS#11 module.
+ *
+ * SSL_MODE_ASYNC stays off. For libssl and NGINX, the signature is an ordinary call that takes long.
+ */
+#include <ngx_config.h>
+#include <ngx_core.h>
+#include <ngx_event.h>
+
+#include <openssl/async.h>
+
+#include "ngx_kms_handshake.h"
+
+/* The PKCS#11 module's limit for concurrent signatures. Each has one connection to the KMS. */
+enum { MAX_KMS_CONNECTIONS = 256 };
+
+static void (*nginx_info_callback)(const SSL *, int, int);
+
+/*
+ * Leaves two kinds of handshakes alone, which therefore block. QUIC runs its handshake in the middle of a packet, on
+ * static buffers. An upstream connection can be closed by its request at any time.
+ */
+static void info_callback(const SSL *ssl, int where, int value) {
+    nginx_info_callback(ssl, where, value);
+    if ((where & SSL_CB_HANDSHAKE_START) == 0 || !SSL_is_server(ssl) || !SSL_in_before(ssl)) return;
+    ngx_connection_t *c = ngx_ssl_get_connection(ssl);
+    if (c != NULL && c->type == SOCK_STREAM) ngx_kms_handshake_adopt(c);
+}
+
+/*
+ * Every SSL_CTX has a cleanup handler in the cycle's pool. Finding them there needs no symbol of the http, stream or
+ * mail module, so the order of the load_module lines does not matter.
+ */
+static ngx_int_t init_module(ngx_cycle_t *cycle) {
+    for (ngx_pool_cleanup_t *cleanup = cycle->pool->cleanup; cleanup != NULL; cleanup = cleanup->next) {
+        if (cleanup->handler != ngx_ssl_cleanup_ctx) continue;
+        SSL_CTX *context = ((ngx_ssl_t *)cleanup->data)->ctx;
+        if (context == NULL) continue;
+        void (*callback)(const SSL *, int, int) = SSL_CTX_get_info_callback(context);
+        if (nginx_info_callback == NULL) nginx_info_callback = callback;
+        if (callback != NULL && callback == nginx_info_callback) SSL_CTX_set_info_callback(context, info_callback);
+    }
+    return NGX_OK;
+}
+
+/* Each connection can need a notifier. worker_rlimit_nofile also sets the hard limit, so it takes precedence. */
+static void raise_open_file_limit(const ngx_cycle_t *cycle) {
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return;
+    rlim_t extra = cycle->connection_n + MAX_KMS_CONNECTIONS;
+    limit.rlim_cur += ngx_min(extra, limit.rlim_max - limit.rlim_cur);
+    setrlimit(RLIMIT_NOFILE, &limit);
+}
+
+static ngx_int_t init_process(ngx_cycle_t *cycle) {
+    if ((ngx_event_flags & NGX_USE_EPOLL_EVENT) == 0 || !ASYNC_is_capable()) {
+        ngx_log_error(
+            NGX_LOG_WARN, cycle->log, 0,
+            "kms_pause: signatures block the worker; pausing needs \"use epoll\" and an OpenSSL with async jobs");
+        return NGX_OK;
+    }
+    raise_open_file_limit(cycle);
+    return ngx_kms_handshake_init(cycle);
+}
+
+static ngx_core_module_t module_context = {ngx_string("kms_pause"), NULL, NULL};
+
+ngx_module_t ngx_kms_pause_module = {
+    NGX_MODULE_V1,
+    &module_context,
+    NULL, /* directives */
+    NGX_CORE_MODULE,
+    NULL, /* init master */
+    init_module,
+    init_process,
+    NULL, /* init thread */
+    NULL, /* exit thread */
+    NULL, /* exit process */
+    NULL, /* exit master */
+    NGX_MODULE_V1_PADDING};
