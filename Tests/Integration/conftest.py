@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from certificates import Authority
 from kms import KMS, Binaries, running_kms, write_configuration
-from processes import clean_environment
+from processes import clean_environment, output_of, run
 from sdkms_client import print_verdicts
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -32,6 +32,15 @@ def binaries() -> Binaries:
         if not path.exists():
             pytest.exit(f"{path} is missing: run `make build` first.", returncode=1)
     return found
+
+
+@pytest.fixture(scope="session")
+def nginx_module() -> Path:
+    """The NGINX module that `make nginx-module` built for the installed NGINX."""
+    version = output_of(run("nginx", "-v")).partition("nginx/")[2].split()[0]
+    path = ROOT / ".build/nginx" / version / "ngx_kms_pause_module.so"
+    assert path.exists(), f"{path} is missing: run `make nginx-module` first."
+    return path
 
 
 @pytest.fixture(scope="session")

@@ -1,10 +1,12 @@
 """A TLS client that counts: every connection is a full handshake with verification, then one request."""
 
+import http.client
 import socket
 import ssl
+import struct
 import threading
 import time
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -57,6 +59,42 @@ def visit(port: int, context: ssl.SSLContext, timeout: float = PATIENCE) -> Visi
     except OSError as problem:
         error = f"{type(problem).__name__}: {problem}"
     return Visit(began, time.monotonic(), error, version)
+
+
+def connect(port: int, context: ssl.SSLContext, name: str = HOST, session: ssl.SSLSession | None = None) -> ssl.SSLSocket:
+    """A connection whose handshake is complete."""
+    plain = socket.create_connection(("127.0.0.1", port), timeout=PATIENCE)
+    return context.wrap_socket(plain, server_hostname=name, session=session)
+
+
+def get(connection: ssl.SSLSocket, path: str = "/") -> str:
+    """The body of a response with status 200. The connection stays open."""
+    connection.sendall(f"GET {path} HTTP/1.1\r\nHost: {connection.server_hostname}\r\n\r\n".encode())
+    with http.client.HTTPResponse(connection) as response:
+        response.begin()
+        body = response.read().decode()
+    assert response.status == 200, f"{response.status} {body}"
+    return body
+
+
+def client_hello(context: ssl.SSLContext) -> bytes:
+    outgoing = ssl.MemoryBIO()
+    with suppress(ssl.SSLWantReadError):
+        context.wrap_bio(ssl.MemoryBIO(), outgoing, server_hostname=HOST).do_handshake()
+    return outgoing.read()
+
+
+def begin_handshake(port: int, context: ssl.SSLContext) -> socket.socket:
+    """Sends a ClientHello and does not wait for the response."""
+    client = socket.create_connection(("127.0.0.1", port), timeout=PATIENCE)
+    client.sendall(client_hello(context))
+    return client
+
+
+def reset(client: socket.socket):
+    """Closes a connection with a TCP reset."""
+    client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+    client.close()
 
 
 def handshakes(count: int, port: int, contexts: list[ssl.SSLContext], threads: int = 8) -> list[Visit]:

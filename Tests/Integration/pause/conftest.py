@@ -1,0 +1,37 @@
+"""Fixtures for the tests of the NGINX module."""
+
+import tempfile
+from pathlib import Path
+
+import pytest
+
+from distant_kms import DistantKMS
+from pausing_nginx import PausingNginx
+from tls_client import both_versions
+
+
+@pytest.fixture
+def distant(kms):
+    with DistantKMS(kms.port) as relay:
+        yield relay
+        relay.go_on()
+
+
+@pytest.fixture
+def contexts(authority):
+    return both_versions(authority.certificate)
+
+
+@pytest.fixture
+def nginx(binaries, nginx_module, kms, distant, authority):
+    """Not started. Its folder is readable for the workers. Pytest shows its log if the test fails."""
+    with tempfile.TemporaryDirectory(prefix="pause-", dir="/tmp") as folder:
+        Path(folder).chmod(0o755)
+        server = PausingNginx(Path(folder) / "nginx", binaries, nginx_module, kms, distant.url, authority)
+        yield server
+        distant.go_on()
+        try:
+            server.stop()
+        finally:
+            print(server.error_log()[-5000:])
+        assert server.crashes() == []
