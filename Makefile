@@ -8,6 +8,7 @@
 # make products module, kmsd and kmsctl, in .build/release
 # make install  module, programs, samples and manual pages (DESTDIR, PREFIX); make uninstall removes them
 # make deb      packages for Debian and Ubuntu, in .build/packages; make rpm and make tarball for other systems
+# make nginx-deb only the package of the NGINX module, for this release of Debian or Ubuntu; needs no Swift
 
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
@@ -195,10 +196,10 @@ debian13: test-all-packages build venv
 image-files:
 	@echo '== Collecting the files of the images'
 	@new=$$(mktemp -d $(IMAGES)/new-XXXXXX) && trap 'rm -rf "$$new"' EXIT && \
-	$(MAKE) --silent install DESTDIR="$$PWD/$$new" && \
+	$(MAKE) --silent install DESTDIR="$$PWD/$$new" PREFIX=/usr/local && \
 	pack() { tar -C "$$new" --sort=name --mtime=@0 --owner=0 --group=0 --numeric-owner -c "$$@"; } && \
-	pack .$(MODULE_DIR) | xz -T0 >"$$new/module" && \
-	pack .$(PREFIX)/bin/kmsd .$(PREFIX)/bin/kmsctl >"$$new/programs" && \
+	pack .$(MODULE_DIR) ./usr/local/share/kms-pkcs11/nginx/module | xz -T0 >"$$new/module" && \
+	pack ./usr/local/bin/kmsd ./usr/local/bin/kmsctl >"$$new/programs" && \
 	mv "$$new/module" $(IMAGES)/nginx/kms-pkcs11.tar.xz && mv "$$new/programs" $(IMAGES)/kmsd/kmsd.tar
 
 # podman keeps the health check only in images of Docker's format.
@@ -348,7 +349,7 @@ growth: bench-packages products .venv-bench/installed
 # Nothing that changes what a program does: configurations are samples, and units are not where systemd looks. Each part is
 # also a package (pkcs11-conf/packaging).
 PARTS := kms-pkcs11 kmsctl kmsd kms-openssl-cloudhsm
-.PHONY: $(PARTS:%=install-%) uninstall deb rpm tarball packaging-tests
+.PHONY: $(PARTS:%=install-%) uninstall deb nginx-deb rpm tarball packaging-tests
 install: $(PARTS:%=install-%)
 	$(INSTALL) -d -m 0755 $(DESTDIR)/etc/kms-pkcs11
 
@@ -359,6 +360,8 @@ install-kms-pkcs11:
 	$(call install-text,$(SAMPLES),pkcs11-conf/openssl.cnf pkcs11-conf/openssl-provider.cnf pkcs11-conf/openssl-cloudhsm.cnf)
 	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES)/nginx pkcs11-conf/nginx/*.conf
 	$(INSTALL) -D -m 0755 -t $(DESTDIR)$(SAMPLES)/nginx pkcs11-conf/nginx/nginx
+	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES)/nginx/module Sources/NginxModule/*.[ch] Sources/NginxModule/config
+	$(INSTALL) -m 0755 -t $(DESTDIR)$(SAMPLES)/nginx/module Sources/NginxModule/build
 	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES)/haproxy pkcs11-conf/haproxy/*
 	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES)/p11-kit pkcs11-conf/p11-kit/kms-pkcs11.module
 	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES)/systemd/nginx.service.d \
@@ -422,6 +425,12 @@ uninstall:
 # The same files in packages, and in an archive with an install script: in .build/packages.
 deb rpm tarball: products
 	@pkcs11-conf/demo/packages packaging
+	pkcs11-conf/packaging/build $@
+	$(if $(filter deb,$@),pkcs11-conf/packaging/build nginx-deb || [ $$? -eq 69 ])
+
+# NGINX only loads a module of its own version, so each release of Debian and Ubuntu needs its own package.
+nginx-deb:
+	@pkcs11-conf/demo/packages nginx-deb
 	pkcs11-conf/packaging/build $@
 
 # The packages in bare roots of Debian 12 and 13, those for rpm, the archive, and what lintian and rpmlint say.

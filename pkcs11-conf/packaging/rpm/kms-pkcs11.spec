@@ -26,6 +26,8 @@ NGINX, OpenSSL, SSH, Java and other programs that speak PKCS#11 sign with
 private keys that never leave a key management service. Each signature is one
 HTTPS request to Fortanix DSM or kmsd.
 
+The package also contains the source of the NGINX module kms_pause.
+
 %package -n kmsctl
 Summary: Set-up and diagnosis of keys in a remote KMS
 Group: System/Configuration
@@ -53,9 +55,11 @@ Requires: kms-pkcs11 = %{version}-%{release}
 Conflicts: cloudhsm-dyn
 
 %description -n kms-openssl-cloudhsm
-Programs that read a private key from a PEM file use one in Fortanix DSM or
-kmsd: the file only names the key. OpenSSL finds provider and engine under the
-name cloudhsm, so that configurations for AWS CloudHSM work unchanged.
+Programs that read a private key from a PEM file can use a key in a KMS: the
+file is only a key reference. OpenSSL finds the provider and the engine under
+the names kms and cloudhsm, and the engine also as
+/usr/lib/engines/engine_pkcs11.so. Configurations for AWS CloudHSM and for
+Fortanix DSM therefore work unchanged.
 
 %install
 cp -a %{staged}/tree/* %{buildroot}
@@ -70,6 +74,21 @@ update-alternatives --install /opt/fortanix/pkcs11/fortanix_pkcs11.so fortanix_p
 if [ "$1" = 0 ]; then
     update-alternatives --remove fortanix_pkcs11.so /usr/lib/kms-pkcs11/kms_pkcs11.so
     rmdir --ignore-fail-on-non-empty /opt/fortanix/pkcs11 /opt/fortanix
+fi
+
+%post -n kms-openssl-cloudhsm
+# The engine's path in Fortanix's openssl.cnf. An existing file or link stays: it may be libp11's engine.
+link=/usr/lib/engines/engine_pkcs11.so
+if [ ! -e $link ] && [ ! -L $link ]; then
+    mkdir -p /usr/lib/engines
+    ln -s /usr/lib/kms-pkcs11/kms_openssl.so $link
+fi
+
+%postun -n kms-openssl-cloudhsm
+link=/usr/lib/engines/engine_pkcs11.so
+if [ "$1" = 0 ] && [ "$(readlink $link)" = /usr/lib/kms-pkcs11/kms_openssl.so ]; then
+    rm $link
+    rmdir /usr/lib/engines 2>/dev/null || :
 fi
 
 %pre -n kmsd
