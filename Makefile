@@ -333,7 +333,7 @@ bench bench-distance: export OPENSSL_CONF := /dev/null
 
 bench-distance: bench-packages products .venv-bench/installed bench-programs
 	.venv-bench/bin/python Benchmarks/distance.py --kmsd $(BUILT)/kmsd --module $(BUILT)/libkms_pkcs11.so \
-		--programs .bench --bao .venv-bench/bin/bao --seconds $(BENCH_SECONDS) --page pkcs11-conf/doc/async.md
+		--nginx-modules .build/nginx --programs .bench --bao .venv-bench/bin/bao --page pkcs11-conf/doc/async.md
 
 # The tables are written to Benchmarks/GROWTH.md. GROWTH_KEYS and GROWTH_RECORDS are the most that there are.
 growth: bench-packages products .venv-bench/installed

@@ -10,6 +10,8 @@ from measures import run
 from servers import Failure, Program
 from tokens import KEY, Token
 
+PATH = f"{os.environ['PATH']}:/usr/sbin"
+
 CONFIGURATION = """
 daemon off;
 user root;
@@ -75,9 +77,9 @@ class Server(Program):
         environment: dict[str, str] | None = None,
     ):  # fmt: skip
         self._name = str(command[0])
-        if not shutil.which(self._name, path=f"{os.environ['PATH']}:/usr/sbin"):
+        if not shutil.which(self._name, path=PATH):
             raise Failure(f"{self._name} is missing: run `make bench-packages`.")
-        environment = {"PATH": f"{os.environ['PATH']}:/usr/sbin"} | (environment or {})
+        environment = {"PATH": PATH} | (environment or {})
         if openssl:
             openssl_cnf = directory / "openssl.cnf"
             openssl_cnf.write_text(openssl)
@@ -99,17 +101,21 @@ class Server(Program):
 
 
 class Nginx(Server):
-    """Full handshakes only: no resumption. `user root`, because SoftHSM's workers must read its tokens."""
+    """Full handshakes only: no resumption. `user root`, because SoftHSM's workers must read its tokens.
+
+    `module` is the NGINX module to load.
+    """
 
     def __init__(
         self, directory: Path, workers: int, key: str | Path, certificate: Path, openssl: str | None = None,
-        environment: dict[str, str] | None = None,
+        environment: dict[str, str] | None = None, module: Path | None = None,
     ):  # fmt: skip
         directory.mkdir()
         port = free_port()
         configuration = directory / "nginx.conf"
         configuration.write_text(
-            CONFIGURATION.format(workers=workers, directory=directory, port=port, certificate=certificate, key=key)
+            (f"load_module {module};" if module else "")
+            + CONFIGURATION.format(workers=workers, directory=directory, port=port, certificate=certificate, key=key)
         )
         super().__init__(["nginx", "-c", configuration, "-p", directory], directory, port, openssl, environment)
 

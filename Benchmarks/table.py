@@ -27,7 +27,11 @@ class Row:
     def cells(self) -> list[str]:
         sign = "≤" if self.at_most else "≥"
         target = "" if self.target is None else f"{sign} {number(self.target)}{self.unit}"
-        return [self.what, number(self.value) + self.unit, target, {None: "", True: "met", False: "MISSED"}[self.is_met]]
+        return [self.what, number(self.value) + self.unit, target, verdict(self.is_met)]
+
+
+def verdict(is_met: bool | None) -> str:
+    return {None: "", True: "met", False: "MISSED"}[is_met]
 
 
 def number(value: float) -> str:

@@ -3,6 +3,7 @@
 import os
 import signal
 import time
+from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor, wait
 
 from measures import Load
@@ -33,3 +34,12 @@ def in_turns(loads: dict[int, Load], seconds: float) -> dict[int, dict[str, floa
             for pid in loads:
                 os.kill(pid, signal.SIGCONT)
     return {pid: run.result() | {"per_second": run.result()["requests"] / running[pid]} for pid, run in runs.items()}
+
+
+def alternating(turns: Mapping[str, Callable[[], float]], rounds: int) -> list[dict[str, float]]:
+    """The result of each turn, for each round. Every second round runs in reverse order, which cancels a drift.
+
+    No server is stopped here: one that waits for a distant KMS would get that wait for free while it is stopped.
+    """
+    orders = [list(turns), list(turns)[::-1]]
+    return [{name: turns[name]() for name in orders[number % 2]} for number in range(rounds)]
