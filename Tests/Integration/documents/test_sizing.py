@@ -30,16 +30,23 @@ def number(cell: str) -> float:
 SIGNATURE = 1 / measured("Module and kmsd, one thread: signatures/s")
 TLS = 1 / measured("NGINX, module and kmsd, one worker: handshakes/s") - SIGNATURE
 KMS = {name: measured(f"{name}: server CPU per request") / 1e6 for name in ("RSA-2048", "P-256", "OpenBao, P-256")}
-SIGNATURES = {"RSA-2048": SIGNATURE, "P-256": SIGNATURE - KMS["RSA-2048"] + KMS["P-256"]}
 CPU = TLS + (measured("Client CPU of bare libcurl") + measured("Client CPU beyond libcurl, instant KMS")) / 1e6
 
 
 def test_workers():
-    for cells in rows("A worker"):
-        trip = number(cells[0]) / 1000
-        for cell, signature in zip(cells[2:4], SIGNATURES.values(), strict=True):
-            assert number(cell) == pytest.approx(1 / (TLS + signature + trip), rel=0.1, abs=1), cells
-        assert number(cells[4]) == pytest.approx((TLS + SIGNATURE + trip) / CPU, rel=0.1, abs=1), cells
+    table = rows("A web server")
+    assert table
+    for trip, _, pausing, blocking in table:
+        wait = SIGNATURE + number(trip) / 1000
+        assert number(pausing) == pytest.approx(min(1 / CPU, 256 / wait), rel=0.1), trip
+        assert number(blocking) == pytest.approx(1 / (TLS + wait), rel=0.1, abs=1), trip
+
+
+def test_example_of_a_server_that_blocks():
+    rate, trip, workers = map(
+        int, re.search(r"(\d+) handshakes per second at (\d+) ms need (\d+) workers", TEXT).groups()
+    )
+    assert workers == pytest.approx(rate * (TLS + SIGNATURE + trip / 1000) / 0.7, abs=1)
 
 
 def test_servers():
