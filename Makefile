@@ -59,7 +59,8 @@ CAPABILITIES := chown dac_override fowner fsetid kill net_bind_service setfcap s
 SETPRIV = setpriv --bounding-set=-all$(shell printf ',+%s' $(CAPABILITIES))
 UNPRIVILEGED = $(AS_ROOT) $(shell $(AS_ROOT) $(SETPRIV) echo $(SETPRIV) 2>/dev/null)
 DEBIAN13 := Tests/Integration/debian13
-DEBIAN13_TESTS := provider cloudhsm demo/test_demo.py nginx openssl pkcs11-tool p11tool fork faults python transport linkage
+DEBIAN13_TESTS := provider cloudhsm demo/test_demo.py nginx pause openssl pkcs11-tool p11tool fork faults python transport \
+	linkage
 # Followed on a machine with a systemd, which begins with that Debian 13.
 DEBIAN13_PAGES := documents/test_provider.py nginx/test_installed.py cloudhsm/test_page.py
 # That Debian 13 has neither Traffic Server nor Swift's libFuzzer.
@@ -79,13 +80,13 @@ AWS := pkcs11-conf/aws
 .PHONY: help packages test-packages test-all-packages lint-packages products nginx-module build lint format man pictures venv venv-all \
 	privileges unit-tests integration-tests whole-tests test test-all sanitizer-build bounds \
 	demo image-files image stacks install clean debian13 unit-asan tsan tsan-build asan asan-build \
-	fuzz fuzz-api fork-soak kill-rounds failover cluster reloads pauses live-log verification-cost soak signature-soak log-limit bench \
+	fuzz fuzz-api fork-soak kill-rounds failover cluster reloads pauses nginx-pauses live-log verification-cost soak signature-soak log-limit bench \
 	bench-packages bench-programs bench-distance growth
 
 help:
 	@sed -n 's/^# \(make .*\)/\1/p' Makefile
 	@echo 'Also: build lint format man pictures venv venv-all clean unit-tests integration-tests whole-tests debian13' \
-		'unit-asan tsan asan fuzz fuzz-api fork-soak kill-rounds failover cluster reloads pauses live-log verification-cost' \
+		'unit-asan tsan asan fuzz fuzz-api fork-soak kill-rounds failover cluster reloads pauses nginx-pauses live-log verification-cost' \
 		'bounds soak signature-soak log-limit packaging-tests'
 
 packages:
@@ -187,7 +188,8 @@ whole-tests: privileges test-all-packages build sanitizer-build venv-all
 # The release build, made here, in a Debian 13 with OpenSSL 3.5, libcurl 8.14, NGINX 1.26 and the provider pkcs11.
 debian13: test-all-packages build venv
 	@echo '== Integration tests in Debian 13'
-	root=$$($(DEBIAN13)/make-root .venv/bin/pip) && $(DEBIAN13)/in-root "$$root" python3 -m pytest -p no:cacheprovider \
+	root=$$($(DEBIAN13)/make-root .venv/bin/pip) && $(DEBIAN13)/in-root "$$root" Sources/NginxModule/build .build/nginx && \
+	$(DEBIAN13)/in-root "$$root" python3 -m pytest -p no:cacheprovider \
 		-m 'not soak' --numprocesses=auto --dist=loadfile $(DEBIAN13_TESTS:%=Tests/Integration/%) \
 		-k 'not ($(DEBIAN13_LACKS))' $(DEBIAN13_PAGES:%=--ignore=Tests/Integration/%) && \
 	DEBIAN13_ROOT="$$root" .venv/bin/pytest -m 'not soak' $(DEBIAN13_PAGES:%=Tests/Integration/%)
@@ -287,6 +289,10 @@ reloads: test-packages build venv
 # HAProxy pauses so many handshakes while it reloads, nodes of the KMS restart and hang, and visitors leave.
 pauses: test-packages build venv
 	PAUSED_HANDSHAKES=$(PAUSED_HANDSHAKES) .venv/bin/pytest -s Tests/Integration/cloudhsm/test_pauses.py -k everything --bounds
+
+# The same with NGINX and its module.
+nginx-pauses: test-packages build venv
+	PAUSED_HANDSHAKES=$(PAUSED_HANDSHAKES) .venv/bin/pytest -s Tests/Integration/pause/test_long_run.py -k nothing_grows --bounds
 
 # The console's audit log is open for so many seconds while keys are used.
 live-log: test-all-packages build venv-all
