@@ -45,6 +45,10 @@ class CustomNginx(Nginx):
         """)
         return self
 
+    def wrap(self, *command: str):
+        """Runs NGINX under a command, such as `prlimit`."""
+        self._wrapper = list(command)
+
     def send_signal(self, number: int):
         os.kill(self.master(), number)
 

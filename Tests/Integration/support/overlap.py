@@ -11,7 +11,7 @@ from functools import partial
 
 from distant_kms import DistantKMS
 from processes import wait_until
-from tls_client import visit
+from tls_client import begin_handshake, visit
 
 
 @contextmanager
@@ -44,3 +44,16 @@ def assert_handshakes_overlap(distant: DistantKMS, port: int, contexts: Sequence
     assert first.error is None, first.error
     visits = overlapping(distant, [partial(visit, port, contexts[number % len(contexts)]) for number in range(count)])
     assert [one.error for one in visits if one.error] == []
+
+
+def pause_handshakes(
+    distant: DistantKMS, port: int, contexts: Sequence[ssl.SSLContext], count: int
+) -> list[ssl.SSLSocket]:
+    """Clients whose signatures the KMS holds until `distant.go_on()`. The server must have signed before."""
+    distant.hang()
+    clients = []
+    for number in range(count):
+        held = len(distant.held)
+        clients.append(begin_handshake(port, contexts[number % len(contexts)]))
+        wait_until(lambda: len(distant.held) > held, f"concurrent signature {number + 1}", interval=0.002)
+    return clients

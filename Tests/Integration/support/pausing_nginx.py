@@ -64,9 +64,14 @@ class PausingNginx(CustomNginx):
         """A server on `file_port` whose key is in a file."""
         return server(self.file_port, *self.file_key(), more)
 
-    def serve(self, *blocks: str, main: str = "", workers: int = 1, events: str = ""):
-        """Starts NGINX with `blocks` in `http`, and `main` in the main context."""
-        self.configure(f"{main}\nuser nobody nogroup;\nssl_engine kms;\n{http(*blocks)}", workers, events).start()
+    def serve(self, *blocks: str, main: str = "", workers: int = 1, events: str = "", engine: str = "kms"):
+        """Starts NGINX with `blocks` in `http`. `main` comes first in the main context."""
+        text = f"{main}\nuser nobody nogroup;\nssl_engine {engine};\n{http(*blocks)}"
+        self.configure(text, workers, events).start()
+
+    def keep_environment(self) -> str:
+        """Directives that pass the paths of this test on to workers and to a new binary."""
+        return "".join(f"env {name};" for name in self.environment)
 
     def descriptors(self) -> list[str]:
         """The open files of the only worker."""

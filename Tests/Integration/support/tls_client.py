@@ -77,17 +77,14 @@ def get(connection: ssl.SSLSocket, path: str = "/") -> str:
     return body
 
 
-def client_hello(context: ssl.SSLContext) -> bytes:
-    outgoing = ssl.MemoryBIO()
+def begin_handshake(port: int, context: ssl.SSLContext) -> ssl.SSLSocket:
+    """Sends a ClientHello and does not wait for the response. `do_handshake` or `get` completes the handshake."""
+    plain = socket.create_connection(("127.0.0.1", port), timeout=PATIENCE)
+    client = context.wrap_socket(plain, server_hostname=HOST, do_handshake_on_connect=False)
+    client.setblocking(False)
     with suppress(ssl.SSLWantReadError):
-        context.wrap_bio(ssl.MemoryBIO(), outgoing, server_hostname=HOST).do_handshake()
-    return outgoing.read()
-
-
-def begin_handshake(port: int, context: ssl.SSLContext) -> socket.socket:
-    """Sends a ClientHello and does not wait for the response."""
-    client = socket.create_connection(("127.0.0.1", port), timeout=PATIENCE)
-    client.sendall(client_hello(context))
+        client.do_handshake()
+    client.settimeout(PATIENCE)
     return client
 
 
