@@ -1,5 +1,6 @@
 """`make install` puts a working module, programs and samples where development.md says."""
 
+import os
 from pathlib import Path
 
 from pkcs11_tool import PKCS11Tool
@@ -28,6 +29,10 @@ def test_install(root, binaries, module_env, kms, tmp_path):
                    "doc/kmsd-openapi.yaml", *(f"doc/{page.name}" for page in (root / "pkcs11-conf/doc").glob("*.md"))):
         text = (root / "pkcs11-conf" / sample).read_text().replace("/usr/local/share/", "/usr/share/")
         assert installed(f"usr/share/kms-pkcs11/{sample}").read_text() == text
+    source = installed("usr/share/kms-pkcs11/nginx/module")
+    run("diff", "--recursive", root / "Sources/NginxModule", source)
+    assert os.access(source / "build", os.X_OK)
+    assert {library.name for library in target.rglob("*.so")} == {"kms_pkcs11.so", "kms_openssl.so"}
     for agent in ("sdkms_agent.sh", "sdkms_get_ephemeral_tls_cert.py"):
         assert f"USAGE: {agent} [<options>] <key-value_store_name> <KMS_URL> " in output_of(run(installed(f"usr/bin/{agent}"), "--help"))
     assert "ExecStart=/usr/bin/kmsctl agent keyval " in installed("usr/share/kms-pkcs11/systemd/kms-agent-keyval.service").read_text()

@@ -1,5 +1,8 @@
 """Packages of the programs under test."""
 
+import os
+import shutil
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -23,3 +26,40 @@ def pack(root, binaries, tmp_path_factory):
         return folder
 
     return pack
+
+
+@pytest.fixture(scope="session")
+def module_package(root, pack, tmp_path_factory):
+    """The NGINX module's package for a Debian release. `later` is as in `pack`."""
+
+    @cache
+    def module_package(suite: str, later: int = 0) -> Path:
+        if suite == "bookworm":
+            # This machine unpacks nginx-dev.
+            folder = pack("nginx-deb", later)
+        else:
+            # That Debian 13 has nginx-dev installed, and no Swift.
+            folder = tmp_path_factory.mktemp(suite)
+            debian13 = root / "Tests/Integration/debian13"
+            system = run(debian13 / "make-root", root / ".venv/bin/pip", env=dict(os.environ), timeout=900).stdout
+            script = f"PACKAGES=/tmp/new SOURCE_DATE_EPOCH={COMMIT + later} make nginx-deb >&2 && tar -C /tmp/new -c ."
+            archive = run(debian13 / "in-root", system.decode().strip(), "sh", "-c", script, cwd=root, timeout=600)
+            run("tar", "-C", folder, "-x", input=archive.stdout)
+        (package,) = folder.iterdir()
+        return package
+
+    return module_package
+
+
+@pytest.fixture(scope="session")
+def debs(pack, module_package, tmp_path_factory):
+    """A folder with all packages for a Debian release. `later` is as in `pack`."""
+    common = cache(lambda later: pack("deb", later))
+
+    def debs(suite: str, later: int = 0) -> Path:
+        folder = tmp_path_factory.mktemp("debs")
+        for package in (*common(later).iterdir(), module_package(suite, later)):
+            shutil.copy(package, folder)
+        return folder
+
+    return debs

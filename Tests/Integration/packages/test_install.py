@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from bare_server import bare_server, put_packages
+from isolated_host import NO_TIMEOUT, IsolatedHost
 from pages import FOLDER, examples
 from processes import wait_until
 
@@ -27,17 +28,22 @@ EXPOSURE = 20
 
 
 @pytest.fixture(scope="module", params=["bookworm", pytest.param("trixie", marks=pytest.mark.soak)])
-def server(request, pack, tmp_path_factory):
-    with bare_server(request.param, tmp_path_factory.mktemp("server") / "machine") as server:
+def suite(request):
+    return request.param
+
+
+@pytest.fixture(scope="module")
+def server(suite, debs, tmp_path_factory):
+    with bare_server(suite, tmp_path_factory.mktemp("server") / "machine") as server:
         # For example those of the commit before.
-        put_packages(server, Path(os.environ.get("OLD_PACKAGES") or pack("deb")))
+        put_packages(server, Path(os.environ.get("OLD_PACKAGES") or debs(suite)))
         yield server
 
 
 @pytest.fixture(scope="module")
-def newer(pack):
+def newer(suite, debs):
     # Twenty years: later than any commit that OLD_PACKAGES may be of.
-    return pack("deb", later=20 * 365 * 86_400)
+    return debs(suite, later=20 * 365 * 86_400)
 
 
 def do(server, section: str) -> str:
@@ -51,6 +57,19 @@ def test_from_nothing_to_a_page(server, bound):
     do(server, "Install on Debian and Ubuntu")
     assert PAGE in do(server, "Serve a first page")
     bound(time.monotonic() - began, 120, "seconds from nothing to a page")
+
+
+def test_the_first_page_does_not_block(server, tmp_path):
+    (tmp_path / "www.crt").write_text(server.machine.read("/etc/nginx/www.crt"))
+    settings = "/etc/kms-pkcs11/kms-pkcs11.conf"
+    original = server.machine.read(settings)
+    host = IsolatedHost(server.machine)
+    with host.distant_kms() as distant:
+        server.machine.write(settings, original.replace("https://localhost:8443", distant.url) + NO_TIMEOUT)
+        server.shell("systemctl restart nginx")
+        host.assert_one_worker_overlaps(distant, tmp_path / "www.crt")
+    server.machine.write(settings, original)
+    server.shell("systemctl restart nginx")
 
 
 def test_units(server):
@@ -88,9 +107,10 @@ def test_upgrade_without_a_failed_handshake(server, newer):
 
 
 @pytest.mark.soak
-def test_openssl_finds_engine_and_provider(server):
-    assert "(cloudhsm)" in server.shell("openssl engine cloudhsm")
-    assert "status: active" in server.shell("openssl list -providers -provider cloudhsm")
+@pytest.mark.parametrize("name", ["cloudhsm", "kms"])
+def test_openssl_finds_engine_and_provider(server, name):
+    assert f"({name})" in server.shell(f"openssl engine {name}")
+    assert "status: active" in server.shell(f"openssl list -providers -provider {name}")
 
 
 def test_who_has_no_data_is_told_what_to_do(server):
@@ -115,6 +135,7 @@ def count_visits(server) -> int:
 def left(server) -> set[str]:
     """The files of ours that are there, but for data."""
     places = "/etc/kms* /opt/fortanix /usr/bin/kms* /usr/lib/kms* /usr/share/kms* /lib/systemd/system/kms*"
+    places += " /usr/lib/engines /usr/lib/*/*/kms.so /usr/lib/nginx/modules/*kms*"
     found = server.machine("sh", "-c", f"find {places} ! -type d 2>/dev/null || :")
     return set(found.stdout.decode().split())
 

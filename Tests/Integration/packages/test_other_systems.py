@@ -20,7 +20,15 @@ curl --fail --cacert /var/lib/kmsd/data/ca.pem https://localhost:8443/sys/v1/hea
 END = """
 (! systemctl is-active kmsd)
 test -e /var/lib/kmsd/data/kmsd.sqlite
-(! find /usr /opt -name 'kms[-cd_]*' -o -name cloudhsm.so -o -name fortanix | grep .)
+(! find /usr /opt -name 'kms[-cd_.]*' -o -name cloudhsm.so -o -name fortanix | grep .)
+(! ls -d /usr/lib/engines)
+"""
+ENGINE = "/usr/lib/engines/engine_pkcs11.so"
+# The NGINX module comes as source only.
+CONTENT = f"""
+test {ENGINE} -ef /usr/lib/kms-pkcs11/kms_openssl.so
+find /usr -path '*/kms-pkcs11/nginx/module/config' | grep .
+(! find /usr -name 'ngx_kms*.so' | grep .)
 """
 
 
@@ -46,16 +54,22 @@ def test_install_upgrade_and_remove(kind, pack, tmp_path):
         server.shell("apt-get install rpm curl libsqlite3-0")
         put_packages(server, pack(kind))
         server.shell(install)
-        server.shell(BEGIN + LOOK)
+        server.shell(BEGIN + LOOK + CONTENT)
         if kind == "rpm":
             server.shell("test /opt/fortanix/pkcs11/fortanix_pkcs11.so -ef /usr/lib/kms-pkcs11/kms_pkcs11.so")
+            server.shell("test /usr/lib64/engines-3/kms.so -ef /usr/lib/kms-pkcs11/kms_openssl.so")
         else:
-            server.shell("openssl engine cloudhsm")
+            server.shell("openssl engine cloudhsm; openssl engine kms")
         began = server.machine.property("kmsd", "ExecMainStartTimestampMonotonic")
         put_packages(server, pack(kind, later=60))
-        server.shell(upgrade + LOOK)
+        server.shell(upgrade + LOOK + CONTENT)
         assert server.machine.property("kmsd", "ExecMainStartTimestampMonotonic") > began
         server.shell(remove + END)
+
+        # An existing link stays, even one whose target is missing.
+        server.shell(f"mkdir /usr/lib/engines; ln -s /usr/lib/libp11.so {ENGINE}")
+        for command in (install, remove):
+            server.shell(f"{command}; test $(readlink {ENGINE}) = /usr/lib/libp11.so")
 
 
 def test_from_the_archive_to_packages(pack, tmp_path):
@@ -66,7 +80,7 @@ def test_from_the_archive_to_packages(pack, tmp_path):
         put_packages(server, pack("deb"))
         server.shell("apt-get install -o Dpkg::Options::=--force-confold ./kms*.deb")
         assert "is from a package" in server.shell("! kms-*/install")
-        server.shell("kms-*/install --remove" + LOOK + "openssl engine cloudhsm")
+        server.shell("kms-*/install --remove" + LOOK + CONTENT + "openssl engine cloudhsm")
         assert "/usr/lib" not in server.shell("dpkg --verify kms-pkcs11 kms-openssl-cloudhsm")
         server.shell("test -e /etc/systemd/system/multi-user.target.wants/kmsd.service")
         server.shell(f"test /proc/{server.machine.property('kmsd', 'MainPID')}/exe -ef /usr/bin/kmsd")

@@ -9,9 +9,33 @@ from processes import output_of, run
 pytestmark = [pytest.mark.slow, pytest.mark.soak]
 
 
-def test_lintian(pack):
-    result = run("lintian", "--fail-on", "error", *pack("deb").glob("*.deb"), check=False, timeout=300)
+def field(package, name: str) -> str:
+    return run("dpkg-deb", "--field", package, name).stdout.decode().strip()
+
+
+def test_lintian(debs, module_package):
+    packages = (*debs("bookworm").iterdir(), module_package("trixie"))
+    result = run("lintian", "--fail-on", "error", *packages, check=False, timeout=300)
     assert result.returncode == 0, output_of(result)
+
+
+def test_the_nginx_module_of_debian_13_upgrades_that_of_12(module_package):
+    """Even if it is of an older commit."""
+    old, new = module_package("bookworm", later=60), module_package("trixie")
+    assert "nginx-abi-1.22.1-" in field(old, "Depends") and "nginx-abi-1.26.3-" in field(new, "Depends")
+    assert "_1.22.1." in old.name and "_1.26.3." in new.name
+    run("dpkg", "--compare-versions", field(old, "Version"), "lt", field(new, "Version"))
+
+
+def test_the_nginx_module_is_independent_of_the_other_packages(debs):
+    folder = debs("bookworm")
+    (module,) = folder.glob("libnginx-mod-kms-pause_*.deb")
+    assert "kms" not in field(module, "Depends")
+    others = list(folder.glob("kms*.deb"))
+    assert len(others) == 4
+    for package in others:
+        assert "nginx" not in field(package, "Depends") + field(package, "Recommends"), package.name
+        assert b"ngx_kms_pause_module.so" not in run("dpkg-deb", "--contents", package).stdout
 
 
 def test_rpmlint(pack, root):
@@ -20,7 +44,7 @@ def test_rpmlint(pack, root):
     assert "0 errors" in output_of(result), output_of(result)
 
 
-@pytest.mark.parametrize("kind", ["deb", "rpm", "tarball"])
+@pytest.mark.parametrize("kind", ["deb", "nginx-deb", "rpm", "tarball"])
 def test_the_same_programs_give_the_same_packages(pack, kind):
     first, second = (
         {file.name: hashlib.sha256(file.read_bytes()).hexdigest() for file in pack(kind).iterdir()} for _ in range(2)
