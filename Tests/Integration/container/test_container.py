@@ -1,10 +1,12 @@
 """The images do what the page of the containers says."""
 
 import re
+import shlex
 from itertools import takewhile
 
 import pytest
 
+from isolated_host import NO_TIMEOUT, IsolatedHost
 from pages import FOLDER, blocks
 from processes import output_of, wait_until
 
@@ -60,6 +62,16 @@ def test_the_log_has_requests_and_no_secrets(site):
     for name in ("CLOUDHSM_PIN", "FAKE_PEM", "SERVER_CERT", "CLUSTER_CERT"):
         lines = [line for line in site.environment[name].splitlines() if not line.startswith("-")]
         assert lines and not any(line in log for line in lines), name
+
+
+def test_handshakes_overlap(site):
+    (site.folder / "kms-pkcs11.conf").write_text(NO_TIMEOUT)
+    settings = "--volume $PWD/kms-pkcs11.conf:/etc/kms-pkcs11/kms-pkcs11.conf"
+    host = IsolatedHost(lambda *command: site.run(shlex.join(command)))
+    with host.distant_kms() as distant:
+        restart(site, f"{settings} --env FORTANIX_API_ENDPOINT={distant.url}")
+        host.assert_one_worker_overlaps(distant, site.folder / "web.crt")
+    restart(site, "")
 
 
 def test_the_log_has_the_messages_of_the_module(site):
@@ -134,3 +146,11 @@ def test_an_elliptic_key_with_its_own_certificate(site):
         SERVER_CERT=$({RUN} --rm kms-nginx {request})
         {RUN} --rm kms-nginx nginx -t
     """)
+
+
+def test_it_starts_while_the_kms_is_unreachable(site):
+    """The last test: a restart of kmsd ends kmsctl's login."""
+    site.shell("podman stop kms")
+    restart(site, "")
+    site.shell("podman start kms")
+    wait_until(lambda: PAGE in output_of(site.run(f"{FETCH} https://localhost/", check=False)), "the page")

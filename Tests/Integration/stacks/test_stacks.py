@@ -113,6 +113,9 @@ def test_the_source_can_be_committed(app):
     files = {file.name: file.stat().st_size for folder in folders for file in (app / "cdk.out" / folder).iterdir()}
     assert {"Dockerfile", "nginx.conf", "run.sh", "kms-pkcs11.tar.xz"} <= set(files)
     assert max(files.values()) < 6_000_000
+    # The pipeline compiles the NGINX module from this archive.
+    (archive,) = [file for folder in folders for file in (app / "cdk.out" / folder).glob("kms-pkcs11.tar.xz")]
+    assert b"/nginx/module/ngx_kms_pause_module.c\n" in run("tar", "--list", "--file", archive).stdout
 
 
 def test_a_stand_in_creates_them(root, copy):

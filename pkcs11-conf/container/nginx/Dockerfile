@@ -1,5 +1,5 @@
 # NGINX with private keys in a KMS. `make image` builds it; pkcs11-conf/doc/container.md says how to run it.
-FROM debian:12-slim
+FROM debian:12-slim AS base
 
 # The module needs libcurl4 and libstdc++6.
 RUN apt-get update \
@@ -8,11 +8,29 @@ RUN apt-get update \
  && rm -rf /var/lib/apt/lists/* \
  && useradd --system --no-create-home --shell /usr/sbin/nologin nginx
 
-# Module and engine, as `make install` installs them.
+# The PKCS#11 module, the engine and the NGINX module's source, as `make install` installs them.
 ADD kms-pkcs11.tar.xz /
+
+# NGINX only loads a module of its own version. The build script downloads this Debian's nginx-dev.
+FROM base AS nginx-module
+RUN apt-get update \
+ && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends \
+        gcc libc6-dev libpcre2-dev libssl-dev make zlib1g-dev \
+ && module=$(/usr/local/share/kms-pkcs11/nginx/module/build /tmp/build) \
+ && strip -o /ngx_kms_pause_module.so "$module"
+
+FROM base
+COPY --from=nginx-module /ngx_kms_pause_module.so /usr/lib/nginx/modules/
+
+# nginx.conf needs a key and a certificate, so a minimal configuration tests that NGINX loads the module.
+RUN echo 'load_module modules/ngx_kms_pause_module.so;' >/etc/nginx/modules-enabled/70-mod-kms-pause.conf \
+ && echo 'include /etc/nginx/modules-enabled/*.conf; pid /dev/null; events {}' >/tmp/test.conf \
+ && nginx -t -c /tmp/test.conf \
+ && rm /tmp/test.conf
 
 # All that changes while the server runs is in /run, so everything else can be read-only.
 RUN ln -s /usr/lib/kms-pkcs11/kms_openssl.so /usr/lib/x86_64-linux-gnu/engines-3/cloudhsm.so \
+ && ln -s /usr/lib/kms-pkcs11/kms_openssl.so /usr/lib/x86_64-linux-gnu/engines-3/kms.so \
  && rm -rf /var/lib/nginx /var/log/nginx/* \
  && install -d /etc/nginx/default.d /etc/pki /opt/cloudhsm \
  && install -d -o nginx /run/kms /run/nginx /run/tls /run/tls/private \
