@@ -84,6 +84,10 @@ static inline CURLMcode CCurl_multi_setopt_events(CURLM *handle, curl_socket_cal
     return code == CURLM_OK ? curl_multi_setopt(handle, CURLMOPT_SOCKETDATA, context) : code;
 }
 
+static inline CURLSHcode CCurl_share(CURLSH *handle, curl_lock_data data) {
+    return curl_share_setopt(handle, CURLSHOPT_SHARE, (long)data);
+}
+
 /* CURLVERSION_NOW is a macro that Swift does not see. */
 static inline const curl_version_info_data *CCurl_version(void) { return curl_version_info(CURLVERSION_NOW); }
 

@@ -11,6 +11,7 @@
 #undef curl_easy_setopt
 #undef curl_easy_getinfo
 #undef curl_multi_setopt
+#undef curl_share_setopt
 
 /* libcurl and the host must not take these functions for libcurl's. */
 #define HIDDEN __attribute__((visibility("hidden")))
@@ -34,6 +35,8 @@
     DO(CURLMcode, curl_multi_timeout, (CURLM *multi, long *milliseconds), (multi, milliseconds)) \
     DO(CURLMsg *, curl_multi_info_read, (CURLM *multi, int *left), (multi, left)) \
     DO(CURLMcode, curl_multi_cleanup, (CURLM *multi), (multi)) \
+    DO(CURLSH *, curl_share_init, (void), ()) \
+    DO(CURLSHcode, curl_share_cleanup, (CURLSH *share), (share)) \
     DO(CURLU *, curl_url, (void), ()) \
     DO(CURLUcode, curl_url_set, (CURLU *url, CURLUPart part, const char *text, unsigned flags), (url, part, text, flags)) \
     DO(struct curl_slist *, curl_slist_append, (struct curl_slist *list, const char *text), (list, text))
@@ -47,7 +50,8 @@
 #define VARIADIC(DO) \
     DO(CURLcode, curl_easy_setopt, CURL *, CURLoption) \
     DO(CURLcode, curl_easy_getinfo, CURL *, CURLINFO) \
-    DO(CURLMcode, curl_multi_setopt, CURLM *, CURLMoption)
+    DO(CURLMcode, curl_multi_setopt, CURLM *, CURLMoption) \
+    DO(CURLSHcode, curl_share_setopt, CURLSH *, CURLSHoption)
 
 _Static_assert(sizeof(long) == sizeof(void *) && sizeof(curl_off_t) == sizeof(void *), "an argument is a machine word");
 

@@ -73,6 +73,12 @@ bool task_is_current(void) { return current != NULL; }
 
 uint64_t task_began(void) { return current != NULL ? current->order.began : 0; }
 
+void *task_self(void) { return current; }
+
+void task_wake(void *task) {
+    if (task != NULL) ((struct task *)task)->until = 0;
+}
+
 int task_poll(struct pollfd *descriptors, nfds_t count, int milliseconds) {
     struct task *task = current;
     if (task == NULL) return poll(descriptors, count, milliseconds);

@@ -32,8 +32,8 @@ struct AddressLookup {
     func entry(for endpoint: String, before deadline: Deadline) throws(TransportError) -> String {
         let pipe = name_lookup(host)
         guard pipe >= 0 else {
-            throw TransportError(
-                .refused, "\(endpoint): no descriptor or no memory is left to look up \(host)", wasNeverSent: true)
+            throw TransportError(openFiles: errno, endpoint: endpoint)
+                ?? TransportError(.refused, "\(endpoint): no memory is left to look up \(host)", wasNeverSent: true)
         }
         defer { close(pipe) }
         var waiting = pollfd(fd: pipe, events: Int16(POLLIN), revents: 0)

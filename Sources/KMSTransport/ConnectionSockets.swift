@@ -14,6 +14,8 @@ internal import KMSSupport
 final class ConnectionSockets {
     private let registry: SocketRegistry
     @exclusivity(unchecked) private var descriptors: [Int32] = []
+    /// The errno of a socket(2) that failed, else 0.
+    @exclusivity(unchecked) var openError: Int32 = 0
 
     init(_ registry: SocketRegistry) { self.registry = registry }
 
@@ -24,24 +26,32 @@ final class ConnectionSockets {
 
     fileprivate func open(_ address: curl_sockaddr) -> Int32 {
         let descriptor = registry.open(family: address.family, type: address.socktype, protocol: address.protocol)
-        if descriptor >= 0 { descriptors.append(descriptor) }
+        guard descriptor >= 0 else {
+            openError = errno
+            return descriptor
+        }
+        descriptors.append(descriptor)
+        // The multi handle of the tasks can close a socket after its handle has been freed.
+        _ = Unmanaged.passRetained(self)
         return descriptor
     }
 
     fileprivate func close(_ descriptor: Int32) -> Int32 {
-        descriptors.removeAll { $0 == descriptor }
-        return registry.close(descriptor)
+        let result = registry.close(descriptor)
+        guard let index = descriptors.firstIndex(of: descriptor) else { return result }
+        descriptors.remove(at: index)
+        Unmanaged.passUnretained(self).release()
+        return result
     }
 
-    /// Ends all connections but one, of which nobody reads any more; whether there were any. libcurl closes their sockets
-    /// when it looks at them next.
-    func shutDown(except kept: Int32) -> Bool {
-        var isOther = false
+    /// Ends all connections but one, and returns their sockets. libcurl closes them when it checks them next.
+    func shutDown(except kept: Int32) -> [Int32] {
+        var ended: [Int32] = []
         for descriptor in descriptors where descriptor != kept {
             shutdown(descriptor, Int32(SHUT_RDWR))
-            isOther = true
+            ended.append(descriptor)
         }
-        return isOther
+        return ended
     }
 
     /// How long the other end may acknowledge nothing of what was sent, in milliseconds.
@@ -87,5 +97,6 @@ func openSocketCallback(
 /// CURLOPT_CLOSESOCKETFUNCTION; the context is the `ConnectionSockets`.
 func closeSocketCallback(context: UnsafeMutableRawPointer?, descriptor: curl_socket_t) -> Int32 {
     guard let context else { return close(descriptor) }
-    return Unmanaged<ConnectionSockets>.fromOpaque(context).takeUnretainedValue().close(descriptor)
+    let sockets = Unmanaged<ConnectionSockets>.fromOpaque(context).takeUnretainedValue()
+    return withExtendedLifetime(sockets) { sockets.close(descriptor) }
 }

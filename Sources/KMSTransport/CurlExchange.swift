@@ -109,19 +109,18 @@ struct CurlExchange {
     }
 
     private func transfer(since began: UInt64) -> CURLcode {
-        guard let transfer = handle.beginTransfer() else { return CURLE_OUT_OF_MEMORY }
-        guard curl_multi_add_handle(handle.multi, handle.easy) == CURLM_OK else { return CURLE_OUT_OF_MEMORY }
-        defer { curl_multi_remove_handle(handle.multi, handle.easy) }
-        var running: Int32 = 0
+        let driver = handle.driver
+        handle.sockets.openError = 0
+        guard driver.begin() else { return CURLE_OUT_OF_MEMORY }
+        defer { driver.end() }
         while true {
-            guard transfer.advance(&running) == CURLM_OK else { return CURLE_OUT_OF_MEMORY }
-            guard running > 0 else {
-                defer { endUnusedConnections() }
+            if let result = driver.advance() {
+                endUnusedConnections()
                 return result
             }
             let remaining = limits.deadline.remaining
             guard remaining > 0 else { return CURLE_OPERATION_TIMEDOUT }
-            let events = transfer.wait(milliseconds: min(remaining, ConnectionSockets.lookMilliseconds))
+            let events = driver.wait(milliseconds: min(remaining, ConnectionSockets.lookMilliseconds))
             if events == 0, handle.sockets.isSilent(since: began) {
                 strcpy(handle.errorText, "the other end acknowledges nothing")
                 return number(CURLINFO_REQUEST_SIZE) == 0 ? CURLE_COULDNT_CONNECT : CURLE_SEND_ERROR
@@ -134,20 +133,9 @@ struct CurlExchange {
     private func endUnusedConnections() {
         guard CurlLibrary.keepsEndedSockets else { return }
         var kept = curl_socket_t(-1)
-        let code = CCurl_getinfo_socket(handle.easy, &kept)
-        guard code == CURLE_OK, handle.sockets.shutDown(except: kept) else { return }
-        var running: Int32 = 0
-        curl_multi_perform(handle.multi, &running)
-    }
-
-    private var result: CURLcode {
-        var left: Int32 = 0
-        while let message = curl_multi_info_read(handle.multi, &left) {
-            if message.pointee.msg == CURLMSG_DONE, message.pointee.easy_handle == handle.easy {
-                return message.pointee.data.result
-            }
-        }
-        return CURLE_RECV_ERROR
+        guard CCurl_getinfo_socket(handle.easy, &kept) == CURLE_OK else { return }
+        let ended = handle.sockets.shutDown(except: kept)
+        if !ended.isEmpty { handle.driver.close(ended) }
     }
 
     private func answer(to request: HTTPRequest, since began: UInt64) -> HTTPResponse {
@@ -181,6 +169,9 @@ struct CurlExchange {
 
     private func failure(_ code: CURLcode) -> Failure {
         let wasNeverSent = number(CURLINFO_REQUEST_SIZE) == 0
+        if wasNeverSent, let error = TransportError(openFiles: handle.sockets.openError, endpoint: settings.address) {
+            return Failure(error: error, isStaleConnection: false)
+        }
         let isAnswered = number(CURLINFO_HEADER_SIZE) > 0 || handle.receiver.count > 0
         var error = TransportError(
             code: code, detail: String(cString: handle.errorText), endpoint: settings.address,

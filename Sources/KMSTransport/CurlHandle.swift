@@ -1,12 +1,12 @@
 internal import CCurl
 internal import KMSSupport
 
-/// One connection to the endpoint: a CURLM, which keeps the connection between requests, and the CURL that uses it.
+/// One connection to the endpoint: a driver, which keeps the connection between requests, and the CURL that uses it.
 ///
-/// Used by one thread at a time, which took it out of the pool.
+/// Used by one thread at a time, which took it out of the pool. A handle that a task created serves only tasks.
 final class CurlHandle: @unchecked Sendable {
     // @unchecked: the pool gives a handle to one thread at a time.
-    let multi: UnsafeMutableRawPointer
+    let driver: any TransferDriver
     let easy: UnsafeMutableRawPointer
     /// CURLOPT_CURLU: taken apart once, not for each request.
     let url: OpaquePointer
@@ -28,19 +28,19 @@ final class CurlHandle: @unchecked Sendable {
     @exclusivity(unchecked) var bodySize = -1
     /// CURLOPT_RESOLVE.
     @exclusivity(unchecked) private var addresses: StringList?
-    /// Of transfers that a task makes; nil before the first one.
-    @exclusivity(unchecked) private var events: SocketEvents?
     private let generation: UInt64
     private let settings: CurlSettings
 
     /// Inside `CurlScope`.
     init(_ settings: CurlSettings) throws(TransportError) {
-        guard let multi = curl_multi_init() else { throw CurlHandle.outOfMemory }
-        guard let easy = curl_easy_init(), let url = curl_url() else {
-            curl_multi_cleanup(multi)
+        guard let easy = curl_easy_init() else { throw CurlHandle.outOfMemory }
+        let driver: (any TransferDriver)? = Gate.isTask ? TaskDriver(easy) : ThreadDriver(easy)
+        guard let driver, let url = curl_url() else {
+            curl_easy_cleanup(easy)
+            driver?.destroy()
             throw CurlHandle.outOfMemory
         }
-        self.multi = multi
+        self.driver = driver
         self.easy = easy
         self.url = url
         self.settings = settings
@@ -50,8 +50,6 @@ final class CurlHandle: @unchecked Sendable {
         sockets = ConnectionSockets(settings.sockets)
         headers = HeaderList(settings.headers)
         generation = Gate.generation
-        // One connection per handle: a new one replaces the old one instead of joining it.
-        _ = CCurl_multi_setopt_long(multi, CURLMOPT_MAXCONNECTS, 1)
         try settings.apply(to: easy, errorText: errorText)
         let option = OptionSetter(easy: easy)
         try option.set(CURLOPT_CURLU, pointer: UnsafeRawPointer(url))
@@ -67,10 +65,9 @@ final class CurlHandle: @unchecked Sendable {
     /// the connection that the parent still uses. `SocketRegistry` has closed its socket.
     deinit {
         guard generation == Gate.generation else { return }
-        curl_multi_remove_handle(multi, easy)
         curl_easy_cleanup(easy)
         curl_url_cleanup(url)
-        curl_multi_cleanup(multi)
+        driver.destroy()
         errorText.deallocate()
     }
 
@@ -105,46 +102,6 @@ final class CurlHandle: @unchecked Sendable {
         let list = try StringList(entries)
         try OptionSetter(easy: easy).set(CURLOPT_RESOLVE, pointer: list.pointer)
         addresses = list
-    }
-
-    // MARK: The two ways to wait
-
-    /// How the transfer that begins now waits for its sockets: a thread in libcurl, a task by itself.
-    ///
-    /// - Returns: nil when there is no memory for it.
-    func beginTransfer() -> Transfer? {
-        guard Gate.isTask else { return .thread(multi) }
-        if events == nil { events = SocketEvents(multi) }
-        events?.begin()
-        return events.map { .task($0) }
-    }
-
-    enum Transfer {
-        case thread(UnsafeMutableRawPointer)
-        case task(SocketEvents)
-
-        /// Does what can be done without waiting.
-        func advance(_ running: inout Int32) -> CURLMcode {
-            switch self {
-            case .thread(let multi): curl_multi_perform(multi, &running)
-            case .task(let events): events.advance(&running)
-            }
-        }
-
-        /// Waits outside the fork gate, and no longer than until libcurl's own next timeout.
-        ///
-        /// - Returns: at how many sockets something happened.
-        func wait(milliseconds: Int) -> Int32 {
-            switch self {
-            case .thread(let multi):
-                var count: Int32 = 0
-                // libcurl runs only code that reads this handle's own state, so a fork by another thread finds nothing of it
-                // half-done.
-                Gate.outside { _ = curl_multi_poll(multi, nil, 0, Int32(clamping: milliseconds), &count) }
-                return count
-            case .task(let events): return events.wait(milliseconds: milliseconds)
-            }
-        }
     }
 
     private static var outOfMemory: TransportError {

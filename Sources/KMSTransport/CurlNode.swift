@@ -3,17 +3,22 @@ internal import KMSSupport
 /// One endpoint as libcurl sees it: its settings and the connections to it.
 final class CurlNode: Sendable {
     let url: EndpointURL
-    private let pool: CurlPool<CurlHandle>
+    private let threadPool: CurlPool<CurlHandle>
+    private let taskPool: CurlPool<CurlHandle>
     /// Made at the first request.
     let settings = Locked<CurlSettings?>(nil)
 
     init(_ url: EndpointURL, maximumIdleSeconds: Int) {
         self.url = url
-        pool = CurlPool(maximumIdleSeconds: maximumIdleSeconds)
+        threadPool = CurlPool(maximumIdleSeconds: maximumIdleSeconds)
+        taskPool = CurlPool(maximumIdleSeconds: maximumIdleSeconds)
     }
 
     /// Inside `CurlScope`: ends all idle connections.
-    func close() { pool.removeAll() }
+    func close() {
+        threadPool.removeAll()
+        taskPool.removeAll()
+    }
 
     /// One try, or two when a kept connection was closed by the server meanwhile. Inside `CurlScope`.
     func attempt(
@@ -37,6 +42,7 @@ final class CurlNode: Sendable {
         _ request: HTTPRequest, _ settings: CurlSettings, _ limits: Endpoints.Limits, isFresh: Bool
     ) throws(CurlExchange.Failure) -> HTTPResponse {
         let began = Deadline.now
+        let pool = Gate.isTask ? taskPool : threadPool
         let handle: CurlHandle
         do throws(TransportError) {
             if let idle = pool.take(now: began) { handle = idle } else { handle = try CurlHandle(settings) }

@@ -40,6 +40,12 @@ bool task_is_current(void);
  */
 uint64_t task_began(void);
 
+/* The calling task, for task_wake; NULL if the caller is no task. */
+void *task_self(void);
+
+/* Makes the task_poll of another task return as if it had timed out. Only a task can call this. */
+void task_wake(void *task);
+
 /* poll(2), for tasks and for others. A task may wait for eight descriptors at most. */
 int task_poll(struct pollfd *descriptors, nfds_t count, int milliseconds);
 
