@@ -45,6 +45,7 @@ final class FakeBackend: Backend {
         /// nil: the keys really sign.
         var signature: [UInt8]?
         var pageSize = 1_000
+        var keyNames: (any KeyNameListing)?
         /// Runs within a call: what another thread does in the meantime.
         var meanwhile: (@Sendable (Call) -> Void)?
     }
@@ -59,6 +60,7 @@ final class FakeBackend: Backend {
     }
 
     var keys: [KeyDescription] { state.withLock { $0.keys } }
+    var keyNames: (any KeyNameListing)? { state.withLock { $0.keyNames } }
     var calls: [Call] { state.withLock { $0.calls } }
 
     func forgetCalls() {

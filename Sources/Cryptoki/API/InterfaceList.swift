@@ -1,13 +1,14 @@
 public import CPKCS11
 
-// The interfaces of section 5.4 (C_GetInterfaceList, C_GetInterface): the standard's own, in two versions, and one of ours
-// for who knows its name. Programs that show or try what the list has get the standard's.
+// The interfaces of section 5.4 (C_GetInterfaceList, C_GetInterface): the standard's own, in two versions, and two of ours
+// for who knows their names. Programs that show or try what the list has get the standard's.
 
 /// Filled at each call with the same values: the addresses are not constants, and a lazy initialiser could hang in a
 /// forked child.
 private nonisolated(unsafe) var interface30 = CK_INTERFACE(pInterfaceName: nil, pFunctionList: nil, flags: 0)
 private nonisolated(unsafe) var interface240 = CK_INTERFACE(pInterfaceName: nil, pFunctionList: nil, flags: 0)
 private nonisolated(unsafe) var interfaceOfTasks = CK_INTERFACE(pInterfaceName: nil, pFunctionList: nil, flags: 0)
+private nonisolated(unsafe) var interfaceOfLoading = CK_INTERFACE(pInterfaceName: nil, pFunctionList: nil, flags: 0)
 
 private struct Interface {
     let name: StaticString
@@ -27,6 +28,14 @@ private struct Interface {
             name: "Vendor kms-pkcs11 tasks", version: FunctionTables.tasks.pointee.version,
             table: UnsafeMutableRawPointer(FunctionTables.tasks),
             address: withUnsafeMutablePointer(to: &interfaceOfTasks) { $0 })
+    }
+
+    /// `Include/kms_loading.h`.
+    static var loading: Interface {
+        Interface(
+            name: "Vendor kms-pkcs11 loading", version: FunctionTables.loading.pointee.version,
+            table: UnsafeMutableRawPointer(FunctionTables.loading),
+            address: withUnsafeMutablePointer(to: &interfaceOfLoading) { $0 })
     }
 
     /// The newest first: that is the default.
@@ -59,7 +68,7 @@ public func C_GetInterface(
     report("C_GetInterface") { () throws(CKError) in
         guard let ppInterface else { throw CKError(CKR_ARGUMENTS_BAD) }
         let name = pInterfaceName.map { String(cString: $0) }
-        let known = name == nil ? Interface.listed : Interface.listed + [Interface.tasks]
+        let known = name == nil ? Interface.listed : Interface.listed + [Interface.tasks, Interface.loading]
         let match = known.first { interface in
             (name == nil || name == "\(interface.name)")
                 && (pVersion == nil

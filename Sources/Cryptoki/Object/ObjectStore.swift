@@ -84,6 +84,7 @@ final class ObjectStore: Sendable {
         do throws(BackendError) {
             try login.renewing(deadline) { () throws(BackendError) in try refresh(scope) }
         } catch {
+            login.noteFailure(error)
             let isTemporary =
                 switch error.kind {
                 case .unavailable, .timedOut, .throttled: true

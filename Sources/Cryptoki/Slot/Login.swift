@@ -32,6 +32,10 @@ package final class Login: Sendable {
         var refusals = 0
         /// How many logouts have ended. One that ends during a login may have taken that login's credential.
         var logouts: UInt64 = 0
+        /// When a login or search last failed because of an outage, on the clock of `Deadline.now`.
+        var lastOutage: UInt64?
+        /// What a file or variable held when an outage prevented the login. A forked worker cannot read it any more.
+        var unverified: (reference: Secret, credential: Secret)?
     }
 
     /// What the KMS has accepted.
@@ -59,6 +63,11 @@ package final class Login: Sendable {
     var hasConfiguredCredential: Bool { configured != nil }
     /// The KMS has refused a PIN since it last accepted one.
     var wasRefused: Bool { state.withLock { $0.refusals > 0 } }
+
+    var lastOutage: UInt64? { state.withLock { $0.lastOutage } }
+
+    /// Records a failed login or search, for `lastOutage`.
+    func noteFailure(_ error: BackendError) { if error.isOutage { state.withLock { $0.lastOutage = Deadline.now } } }
 
     /// C_Finalize, C_Initialize in a child, the last session closed: out, with what was accepted remembered.
     ///
@@ -161,7 +170,7 @@ package final class Login: Sendable {
     private func loginAsConfigured(hasPIN: Bool, deadline: Deadline) throws(CKError) -> Bool {
         guard let configured else { throw CKError(hasPIN ? CKR_PIN_INCORRECT : CKR_ARGUMENTS_BAD) }
         guard !state.withLock({ $0.isConfiguredAccepted }) else { return credential.follow(deadline) }
-        let current = configuredReference.flatMap { try? RenewedCredential.resolve($0) } ?? configured
+        let current = configuredReference.flatMap { try? resolve($0) } ?? configured
         try accept(current, from: configuredReference, pin: nil, deadline: deadline)
         return true
     }
@@ -176,13 +185,22 @@ package final class Login: Sendable {
         }
         let named: Secret
         do throws(CredentialError) {
-            named = try RenewedCredential.resolve(pin)
+            named = try resolve(pin)
         } catch {
             Log.error("C_Login: \(error.description)")
             throw CKError(CKR_PIN_INCORRECT)
         }
         try accept(named, from: CredentialSource.isReference(pin.text) ? pin : nil, pin: pin, deadline: deadline)
         return true
+    }
+
+    private func resolve(_ text: Secret) throws(CredentialError) -> Secret {
+        do throws(CredentialError) {
+            return try RenewedCredential.resolve(text)
+        } catch {
+            guard let kept = state.withLock({ $0.unverified }), kept.reference.equals(text) else { throw error }
+            return kept.credential
+        }
     }
 
     /// Logs in at the KMS, and remembers that, unless a logout has ended meanwhile.
@@ -199,8 +217,14 @@ package final class Login: Sendable {
     private func authenticate(_ new: Secret, from reference: Secret?, deadline: Deadline) throws(CKError) {
         do throws(BackendError) {
             try credential.authenticate(new, from: reference, deadline: deadline)
-            state.withLock { $0.refusals = 0 }
+            state.withLock { state in
+                state.refusals = 0
+                state.lastOutage = nil
+                state.unverified = nil
+            }
         } catch {
+            noteFailure(error)
+            if error.isOutage, let reference { state.withLock { $0.unverified = (reference, new) } }
             switch error.kind {
             case .unauthenticated, .forbidden, .invalid:
                 Log.error("C_Login: \(error.message)")

@@ -23,6 +23,8 @@ package final class Token: Sendable {
     let signatureCheck: SignatureCheck
     /// Where the keys live that a session generates.
     let sessionKeyResidence: Residence
+    private let keyLoader = KeyLoader()
+    private let taskLogins = SingleFlight<Int, CKError>()
     /// Said once.
     private let hasAdvised = Atomic(false)
 
@@ -65,6 +67,21 @@ package final class Token: Sendable {
     }
 
     package func login(_ userType: CK_USER_TYPE, pin: Input) throws(CKError) {
+        guard Gate.isTask, userType == CKU_USER, !login.isLoggedIn else { return try performLogin(userType, pin: pin) }
+        // After an outage, every waiting handshake of a server logs in. One request serves all that have the same PIN.
+        var hasher = Hasher()
+        hasher.combine(bytes: try pin.bytes())
+        let (outcome, isOwn) = taskLogins.run(hasher.finalize(), deadline: deadline()) { () throws(CKError) in
+            try performLogin(userType, pin: pin)
+        }
+        switch outcome {
+        case .done: if !isOwn { try performLogin(userType, pin: pin) }
+        case .failed(let error): throw error
+        case .waitedInVain: throw CKError(CKR_DEVICE_ERROR)
+        }
+    }
+
+    private func performLogin(_ userType: CK_USER_TYPE, pin: Input) throws(CKError) {
         let isFresh = try login.login(userType, pin: pin, deadline: deadline())
         // Another credential sees other objects.
         if isFresh { store.invalidate() }
@@ -77,6 +94,9 @@ package final class Token: Sendable {
     }
 
     // MARK: Objects
+
+    /// Returns the public key of a private key whose search the program can postpone until it uses the key.
+    package func postpone(_ load: KeyLoader.Load) -> [UInt8]? { keyLoader.postpone(load, on: self) }
 
     /// Handles of the visible objects that match. Goes to the network only when the directory does not know.
     ///

@@ -122,19 +122,26 @@ extension AWSKMS {
     /// - Parameter key: nil: of all keys.
     func aliases(of key: String?, deadline: Deadline) throws(BackendError) -> [AWSAlias] {
         var found: [AWSAlias] = []
-        var next: String?
+        var page: PageToken?
         repeat {
-            let answer = try call(
-                AWSCall("ListAliases", doing: "list aliases"), as: AWSAliasList.self, deadline: deadline
-            ) {
-                $0.add("Limit", 100)
-                if let key { $0.add("KeyId", key) }
-                if let next { $0.add("Marker", next) }
-            }
+            let answer = try aliases(of: key, page: page, deadline: deadline)
             found += answer.aliases
-            next = answer.isTruncated == true ? answer.next : nil
-        } while next != nil
+            page = answer.next
+        } while page != nil
         return found
+    }
+
+    /// One page of ListAliases, which has at most 100.
+    func aliases(
+        of key: String?, page: PageToken?, deadline: Deadline
+    ) throws(BackendError) -> (aliases: [AWSAlias], next: PageToken?) {
+        let answer = try call(AWSCall("ListAliases", doing: "list aliases"), as: AWSAliasList.self, deadline: deadline)
+        {
+            $0.add("Limit", 100)
+            if let key { $0.add("KeyId", key) }
+            if let page { $0.add("Marker", page.text) }
+        }
+        return (answer.aliases, answer.isTruncated == true ? answer.next.map { PageToken($0) } : nil)
     }
 
     /// `KeyUsage` is one for each key.

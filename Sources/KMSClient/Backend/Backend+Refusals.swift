@@ -17,6 +17,8 @@ extension Backend {
 
     package func health(deadline: Deadline) throws(BackendError) { throw refusal("be asked for its health") }
 
+    package var keyNames: (any KeyNameListing)? { nil }
+
     package func describe(_ key: KeyID, deadline: Deadline) throws(BackendError) -> KeyDescription {
         throw refusal("describe a single key")
     }

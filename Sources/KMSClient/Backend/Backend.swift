@@ -43,6 +43,9 @@ package protocol Backend: AnyObject, Sendable {
         matching query: KeyQuery, page: PageToken?, deadline: Deadline
     ) throws(BackendError) -> KeyPage
 
+    /// The names of the private keys, for a program that loads many; nil if the KMS has no such listing.
+    var keyNames: (any KeyNameListing)? { get }
+
     /// The key as it is now.
     func describe(_ key: KeyID, deadline: Deadline) throws(BackendError) -> KeyDescription
 

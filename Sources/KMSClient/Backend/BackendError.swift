@@ -25,11 +25,16 @@ package struct BackendError: Error, Sendable, CustomStringConvertible {
 
     package var kind: Kind
     package var message: String
+    /// The connection failed because of the configuration or of this process, such as a CA that is not trusted.
+    package var isLocalFailure = false
 
     package init(_ kind: Kind, _ message: String) {
         self.kind = kind
         self.message = message
     }
+
+    /// The KMS cannot serve now, and the same request is likely to succeed later.
+    package var isOutage: Bool { !isLocalFailure && (kind == .unavailable || kind == .timedOut || kind == .throttled) }
 
     package var description: String { message }
 }

@@ -13,18 +13,24 @@ enum Crew {
         let count: Int
         let body: @Sendable (Int) -> Void
         private let next = Locked(0)
+        private let finished = Locked(0)
 
         init(_ count: Int, _ body: @escaping @Sendable (Int) -> Void) {
             self.count = count
             self.body = body
         }
 
+        var isDone: Bool { finished.withLock { $0 >= count } }
+
         func run() {
             while let index = next.withLock({ next -> Int? in
                 guard next < count else { return nil }
                 defer { next += 1 }
                 return next
-            }) { body(index) }
+            }) {
+                body(index)
+                finished.withLock { $0 += 1 }
+            }
         }
     }
 
@@ -57,6 +63,8 @@ enum Crew {
         }
         pthread_sigmask(SIG_SETMASK, &before, nil)
         job.run()
+        // A task must not block the thread that it shares with other tasks.
+        while Gate.isTask, !job.isDone { Gate.pause(milliseconds: 2) }
         for thread in others { Gate.outside { _ = pthread_join(thread, nil) } }
     }
 

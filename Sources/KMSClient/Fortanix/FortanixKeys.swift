@@ -42,7 +42,8 @@ extension FortanixDSM {
     }
 
     /// In the order of `kid`, so that a page can begin after the last key of the one before.
-    private func listPage(_ filter: String, page: PageToken?, deadline: Deadline) throws(BackendError) -> KeyPage {
+    func entries(_ filter: String, page: PageToken?, deadline: Deadline) throws(BackendError) -> [FortanixKeyList.Entry]
+    {
         var path =
             "/crypto/v1/keys?limit=\(FortanixDSM.pageSize)&sort=kid:asc&show_pub_key=true&show_kcv=true" + filter
         if let page { path += "&start=" + PercentCoding.encode(page.text.utf8) }
@@ -51,8 +52,13 @@ extension FortanixDSM {
         let entries = try WireJSON.decode(FortanixKeyList.self, response, doing: "list keys").entries
         if let page, let first = entries.first?.kid, first.lowercased() <= page.text.lowercased() {
             Log.warning("the KMS ignores where a page begins; only the first page of its keys is used")
-            return KeyPage(keys: [], next: nil)
+            return []
         }
+        return entries
+    }
+
+    private func listPage(_ filter: String, page: PageToken?, deadline: Deadline) throws(BackendError) -> KeyPage {
+        let entries = try entries(filter, page: page, deadline: deadline)
         var keys: [KeyDescription] = []
         keys.reserveCapacity(entries.count)
         for entry in entries {

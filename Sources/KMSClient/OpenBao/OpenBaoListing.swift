@@ -14,7 +14,7 @@ extension OpenBaoTransit {
             let name = OpenBaoKeyID.isName(label) ? label : OpenBaoKeyID(label)?.name
             return KeyPage(keys: try keys(name, deadline), next: nil)
         }
-        let names = try names(after: page?.text ?? "", deadline)
+        let names = try names(after: page?.text ?? "", limit: OpenBaoTransit.pageSize, deadline)
         let known = names.filter { OpenBaoKeyID.isName($0) }
         let keys = try Crew.map(known, threads: OpenBaoTransit.crewSize) { name throws(BackendError) in
             try self.listed(name, deadline)
@@ -53,8 +53,7 @@ extension OpenBaoTransit {
     }
 
     /// In the order of their bytes.
-    private func names(after name: String, _ deadline: Deadline) throws(BackendError) -> [String] {
-        let size = OpenBaoTransit.pageSize
+    func names(after name: String, limit size: Int, _ deadline: Deadline) throws(BackendError) -> [String] {
         do throws(BackendError) {
             let names = try call(
                 "keys?list=true&limit=\(size)&after=" + PercentCoding.encode(name.utf8), method: .get,

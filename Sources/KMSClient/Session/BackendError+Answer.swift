@@ -11,6 +11,7 @@ extension BackendError {
             case .noMemory: .noMemory
             }
         self.init(kind, error.message + BackendError.note(error.trace))
+        isLocalFailure = error.kind == .tls || error.kind == .refused
     }
 
     /// Where, how often and how long was asked, for the log.

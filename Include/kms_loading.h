@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#ifndef KMS_LOADING_H
+#define KMS_LOADING_H
+
+/*
+ * A vendor interface of kms_pkcs11.so for programs that load private keys by name, such as a web server that reads its
+ * configuration. It lets them start without one request for each key, and without a reachable KMS.
+ *
+ *     CK_INTERFACE *interface;
+ *     C_GetInterface((CK_UTF8CHAR *)KMS_LOADING_INTERFACE, NULL, &interface, 0);
+ *     const struct kms_loading *loading = interface->pFunctionList;
+ */
+
+#include "pkcs11.h"
+
+#define KMS_LOADING_INTERFACE "Vendor kms-pkcs11 loading"
+
+/* The name may have moved to a new key since the last configuration was read, so older answers must not be used. */
+#define KMS_LOAD_LATEST 1UL
+
+struct kms_key_load {
+    /* CKA_LABEL and CKA_ID; either may be NULL. */
+    const char *label;
+    const CK_BYTE *id;
+    CK_ULONG id_length;
+    /* The DER SubjectPublicKeyInfo, or NULL if the caller does not know it. */
+    const CK_BYTE *public_key;
+    CK_ULONG public_key_length;
+    CK_FLAGS flags;
+    /* If public_key is NULL: a buffer for it. found_length has the size of the buffer, and gets the length. */
+    CK_BYTE *found;
+    CK_ULONG found_length;
+};
+
+struct kms_loading {
+    CK_VERSION version;
+    /*
+     * Returns CK_TRUE if the caller should postpone C_Login and C_FindObjects until it uses the key: either a listing
+     * of the KMS has the key, or the KMS is unreachable. Call it before the login and search for each key, and again
+     * if they fail.
+     */
+    CK_BBOOL (*can_postpone)(CK_SLOT_ID slot, struct kms_key_load *load);
+};
+
+#endif

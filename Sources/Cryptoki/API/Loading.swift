@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+internal import CPKCS11
+internal import KMSClient
+internal import KMSSupport
+
+// The interface of Include/kms_loading.h.
+
+/// A constant that callers keep for the life of the process, like `functionList`.
+private nonisolated(unsafe) var loading = kms_loading(
+    version: CK_VERSION(major: 1, minor: 0), can_postpone: canPostpone)
+
+extension FunctionTables {
+    static var loading: UnsafeMutablePointer<kms_loading> { withUnsafeMutablePointer(to: &Cryptoki.loading) { $0 } }
+}
+
+@c(kms_loading_can_postpone)
+func canPostpone(slot: CK_SLOT_ID, load: UnsafeMutablePointer<kms_key_load>?) -> CK_BBOOL {
+    var canPostpone = false
+    _ = entry("can_postpone") { library throws(CKError) in
+        guard let load else { throw CKError(CKR_ARGUMENTS_BAD) }
+        guard let publicKey = try library.token(slot).postpone(try KeyLoader.Load(load.pointee)) else { return }
+        if load.pointee.public_key == nil {
+            guard let buffer = load.pointee.found, CK_ULONG(publicKey.count) <= load.pointee.found_length else {
+                throw CKError(CKR_BUFFER_TOO_SMALL)
+            }
+            buffer.update(from: publicKey, count: publicKey.count)
+            load.pointee.found_length = CK_ULONG(publicKey.count)
+        }
+        canPostpone = true
+    }
+    return canPostpone ? 1 : 0
+}
+
+extension KeyLoader.Load {
+    fileprivate init(_ load: kms_key_load) throws(CKError) {
+        func bytes(_ address: UnsafePointer<CK_BYTE>?, _ length: CK_ULONG) throws(CKError) -> [UInt8]? {
+            address == nil ? nil : try Input(raw: address, length).copy(atMost: 65_536, or: CKR_ARGUMENTS_BAD)
+        }
+        self.init(
+            KeyQuery(label: load.label.map { String(cString: $0) }, storedID: try bytes(load.id, load.id_length)),
+            publicKey: try bytes(load.public_key, load.public_key_length),
+            wantsLatest: load.flags & CK_FLAGS(KMS_LOAD_LATEST) != 0)
+    }
+}

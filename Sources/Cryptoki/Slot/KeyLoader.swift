@@ -1,0 +1,174 @@
+// SPDX-License-Identifier: Apache-2.0
+package import KMSClient
+internal import KMSSupport
+
+/// Decides which searches a program can postpone while it loads its private keys (`Include/kms_loading.h`).
+///
+/// Loads that follow each other closely form a batch, such as one reading of nginx.conf. A batch searches its first keys
+/// one by one, which is cheapest if the KMS has far more keys than the program. Then it also lists the names, a page at a
+/// time, and never spends more time on the listing than on searches. After an outage it stops asking the KMS.
+package final class KeyLoader: Sendable {
+    package struct Load: Sendable {
+        package var query: KeyQuery
+        /// DER SubjectPublicKeyInfo; nil if the program needs it from the KMS.
+        package var publicKey: [UInt8]?
+        /// The name may have moved to another key since the last batch.
+        package var wantsLatest: Bool
+
+        package init(_ query: KeyQuery, publicKey: [UInt8]?, wantsLatest: Bool = false) {
+            self.query = query
+            self.publicKey = publicKey
+            self.wantsLatest = wantsLatest
+        }
+    }
+
+    /// All times are nanoseconds of `Deadline.now`.
+    private struct Batch {
+        let began: UInt64
+        var lastLoad: UInt64
+        let forks = Gate.forks
+        let generation = Gate.generation
+        var names: [String: [UInt8]] = [:]
+        var canList = true
+        var nextPage: PageToken?
+        var searched: Set<KeyQuery> = []
+        /// The last load was left to the program, so the time since then was spent on a search.
+        var isSearching = false
+        var searchTime: UInt64 = 0
+        var listingTime: UInt64 = 0
+        var hasLatest = false
+        var isOutage = false
+        var hasWarned = false
+
+        /// A server forks its workers when it has read its configuration.
+        func continues(at now: UInt64) -> Bool {
+            now &- lastLoad < KeyLoader.maxPause && now &- began < KeyLoader.maxDuration
+                && forks == Gate.forks && generation == Gate.generation
+        }
+    }
+
+    private struct State {
+        var batch: Batch?
+        /// The listing of an earlier batch, for a reload during an outage.
+        var earlierNames: [String: [UInt8]] = [:]
+    }
+
+    /// A batch searches this many keys before it lists any.
+    package static var maxSingleSearches: Int { 8 }
+    private static var maxPause: UInt64 { 2_000_000_000 }
+    private static var maxDuration: UInt64 { 60_000_000_000 }
+
+    private let state = Locked(State())
+
+    /// Returns the key's public key if its search can be postponed.
+    func postpone(_ load: Load, on token: Token) -> [UInt8]? {
+        let (isNewBatch, needsLatest) = state.withLock { KeyLoader.note(load, in: &$0) }
+        // A program that reads its configuration again must get a replaced API key, although it is still logged in.
+        let hasNewCredential = isNewBatch && token.login.credential.follow(token.deadline())
+        if hasNewCredential || needsLatest { token.invalidateObjects() }
+
+        let listing = token.backend.keyNames
+        let name = listing?.listedName(for: load.query)
+        if !isOutage(token), let listing, let name, token.login.isLoggedIn,
+            load.publicKey != nil || (listing.hasPublicKeys && load.query.storedID == nil)
+        {
+            if listed(name, for: load) == nil { listNextPage(of: listing, on: token) }
+            if let publicKey = listed(name, for: load) { return publicKey }
+        }
+        if isOutage(token), let publicKey = load.publicKey ?? lastKnownKey(name, for: load) {
+            warnOnce(token)
+            return publicKey
+        }
+        update { batch in
+            if batch.searched.count < KeyLoader.maxSingleSearches { batch.searched.insert(load.query) }
+            batch.isSearching = true
+        }
+        return nil
+    }
+
+    private static func note(_ load: Load, in state: inout State) -> (isNewBatch: Bool, needsLatest: Bool) {
+        let now = Deadline.now
+        let previous = state.batch.take()
+        let isNew = previous?.continues(at: now) != true
+        if isNew, let names = previous?.names, !names.isEmpty { state.earlierNames = names }
+        var batch = (isNew ? nil : previous) ?? Batch(began: now, lastLoad: now)
+        if batch.isSearching { batch.searchTime &+= now &- batch.lastLoad }
+        let needsLatest = load.wantsLatest && !batch.hasLatest
+        batch.lastLoad = now
+        batch.isSearching = false
+        if needsLatest { batch.hasLatest = true }
+        state.batch = batch
+        return (isNew, needsLatest)
+    }
+
+    @discardableResult
+    private func update<Result>(_ body: (inout Batch) -> Result) -> Result? {
+        state.withLock { state in
+            guard var batch = state.batch.take() else { return nil }
+            defer { state.batch = batch }
+            return body(&batch)
+        }
+    }
+
+    // MARK: Listing
+
+    /// A listing without public keys confirms only the name.
+    private func listed(_ name: String, for load: Load) -> [UInt8]? {
+        guard let listed = state.withLock({ $0.batch?.names[name] }) else { return nil }
+        guard let publicKey = load.publicKey else { return listed }
+        return listed.isEmpty || listed == publicKey ? publicKey : nil
+    }
+
+    private func listNextPage(of listing: any KeyNameListing, on token: Token) {
+        // `canList` stays false during the request, which keeps other threads from repeating it, and after a failure.
+        let batch = update { batch -> Batch? in
+            guard batch.canList, batch.searched.count >= KeyLoader.maxSingleSearches,
+                batch.searchTime >= batch.listingTime
+            else { return nil }
+            batch.canList = false
+            return batch
+        }
+        guard let (began, next) = batch?.map({ ($0.began, $0.nextPage) }) else { return }
+        let start = Deadline.now
+        defer { update { $0.lastLoad = Deadline.now } }
+        do throws(BackendError) {
+            let page = try listing.listNames(page: next, deadline: token.deadline())
+            update { batch in
+                guard batch.began == began else { return }
+                batch.names.merge(page.keys) { _, new in new }
+                batch.canList = page.next != nil
+                batch.nextPage = page.next
+                batch.listingTime &+= Deadline.now &- start
+            }
+        } catch {
+            token.login.noteFailure(error)
+            Log.info("the keys are searched one by one, because the listing failed: \(error.message)")
+        }
+    }
+
+    // MARK: Outages
+
+    private func isOutage(_ token: Token) -> Bool {
+        let isRecent = token.login.lastOutage.map { Deadline.now &- $0 < KeyLoader.maxPause } ?? false
+        return update { batch in
+            batch.isOutage = batch.isOutage || isRecent
+            return batch.isOutage
+        } ?? false
+    }
+
+    private func lastKnownKey(_ name: String?, for load: Load) -> [UInt8]? {
+        guard let name, load.query.storedID == nil else { return nil }
+        return state.withLock { $0.batch?.names[name] ?? $0.earlierNames[name] }.flatMap { $0.isEmpty ? nil : $0 }
+    }
+
+    private func warnOnce(_ token: Token) {
+        let isFirst = update { batch in
+            defer { batch.hasWarned = true }
+            return !batch.hasWarned
+        }
+        guard isFirst == true else { return }
+        Log.warning(
+            "the KMS of the token \"\(token.label)\" is unreachable, so its keys are loaded without a check; their"
+                + " signatures fail until it is back")
+    }
+}

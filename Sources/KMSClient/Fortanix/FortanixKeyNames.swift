@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: Apache-2.0
+internal import FortanixAPI
+internal import FoundationEssentials
+internal import KMSModel
+package import KMSSupport
+
+extension FortanixDSM: KeyNameListing {
+    package var keyNames: (any KeyNameListing)? { self }
+
+    package var hasPublicKeys: Bool { true }
+
+    /// Leaves out keys whose label is not their name: only names are unique.
+    package func listNames(page: PageToken?, deadline: Deadline) throws(BackendError) -> KeyNamePage {
+        let entries = try entries("", page: page, deadline: deadline)
+        var names = KeyNamePage(next: entries.last?.kid.map { PageToken($0) })
+        for case .readable(let sobject) in entries where sobject.objType == .rsa || sobject.objType == .ec {
+            let key = KeyDescription(sobject, id: KeyID(sobject.kid ?? ""), certificate: nil)
+            if !key.isPublicOnly, key.isUsable, key.label == Array(key.name.utf8) {
+                names.keys[key.name] = key.publicKey
+            }
+        }
+        return names
+    }
+}

@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: Apache-2.0
+package import KMSSupport
+
+extension OpenBaoTransit: KeyNameListing {
+    package var keyNames: (any KeyNameListing)? { self }
+
+    package var hasPublicKeys: Bool { false }
+
+    /// An id, and the label of an older version, have the form NAME/VERSION.
+    package func listedName(for query: KeyQuery) -> String? {
+        let text = query.storedID.map { String(decoding: $0, as: UTF8.self) } ?? query.label
+        return text.map { OpenBaoKeyID($0)?.name ?? $0 }
+    }
+
+    package func listNames(page: PageToken?, deadline: Deadline) throws(BackendError) -> KeyNamePage {
+        let limit = 10_000
+        let names = try names(after: page?.text ?? "", limit: limit, deadline)
+        return KeyNamePage(names: names, next: names.count < limit ? nil : names.last.map { PageToken($0) })
+    }
+}
