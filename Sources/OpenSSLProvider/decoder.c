@@ -59,7 +59,7 @@ static void read_block(const struct provider *provider, OSSL_CORE_BIO *input, st
         if (header[0] == '\0') {
             block->kind = reference_read_block(provider->library, label, der, (size_t)length, &block->reference);
         }
-        if (block->reference.public_half != NULL) {
+        if (block->reference.public_half != NULL && block->reference.name.public_key == NULL) {
             block->der = reference_write(block->reference.public_half, &block->length);
         } else if (block->kind == REFERENCE_READ) {
             block->der = OPENSSL_memdup(der, (size_t)length);

@@ -1,16 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * An engine without methods of its own: it activates the provider of this file, for programs that are configured with
- * the name of an engine (`ssl_engine cloudhsm;`). Systems without engines have none of it.
+ * An engine without methods of its own, for programs that are configured with the name of an engine. It activates the
+ * provider of this file (`ssl_engine cloudhsm;`), and loads the provider's keys by libp11's key IDs
+ * (`engine:pkcs11:label_NAME`). Systems without engines have none of it.
  */
+#define _GNU_SOURCE
 #define OPENSSL_SUPPRESS_DEPRECATED
 #include <openssl/opensslconf.h>
 
 #ifndef OPENSSL_NO_ENGINE
+#include <dlfcn.h>
 #include <openssl/engine.h>
 #include <openssl/provider.h>
+#include <openssl/store.h>
+#include <string.h>
 
 #include "kms_openssl.h"
+#include "module.h"
+#include "store.h"
+
+/* MARK: The provider */
 
 static const char provider_name[] = "kms-engine";
 
@@ -31,10 +40,110 @@ static int activate_provider(void) {
         OSSL_PROVIDER_load(NULL, provider_name) != NULL;
 }
 
+/* MARK: Commands of openssl.cnf */
+
+enum { COMMAND_MODULE_PATH = ENGINE_CMD_BASE, COMMAND_PIN, COMMAND_IGNORED };
+
+static const ENGINE_CMD_DEFN commands[] = {
+    {COMMAND_MODULE_PATH, "MODULE_PATH", "The path of kms_pkcs11.so", ENGINE_CMD_FLAG_STRING},
+    {COMMAND_PIN, "PIN", "The API key, file:/path or env:NAME", ENGINE_CMD_FLAG_STRING},
+    {COMMAND_IGNORED, "FORCE_LOGIN", "Ignored; the engine always logs in", ENGINE_CMD_FLAG_NO_INPUT},
+    {COMMAND_IGNORED + 1, "VERBOSE", "Ignored; the module has its own log settings", ENGINE_CMD_FLAG_NO_INPUT},
+    {COMMAND_IGNORED + 2, "QUIET", "Ignored; the module has its own log settings", ENGINE_CMD_FLAG_NO_INPUT},
+    {0, NULL, NULL, 0}};
+
+static const char libp11_id[] = "pkcs11";
+
+/* The id of an engine that `dynamic_path` loads: OpenSSL does not pass on `engine_id`. */
+static const char default_id[] = "kms";
+
+/* Set while the program is configured, before it has threads that load keys. */
+static char *pin;
+
+static int set_pin(const char *text) {
+    if (pin != NULL) OPENSSL_clear_free(pin, strlen(pin));
+    pin = OPENSSL_strdup(text);
+    return pin != NULL;
+}
+
+static int control(ENGINE *engine, int command, long number, void *text, void (*function)(void)) {
+    (void)number, (void)function;
+    if (command >= COMMAND_IGNORED && command <= COMMAND_IGNORED + 2) return 1;
+    if (text == NULL || (command != COMMAND_MODULE_PATH && command != COMMAND_PIN)) return 0;
+    /* A section with libp11's commands is written for libp11's id. */
+    if (ENGINE_get_id(engine) == default_id && !ENGINE_set_id(engine, libp11_id)) return 0;
+    return command == COMMAND_PIN ? set_pin(text) : module_set_path(text);
+}
+
+/* MARK: Keys */
+
+static EVP_PKEY *load_key(ENGINE *engine, const char *key_id, UI_METHOD *method, void *data) {
+    (void)engine, (void)method, (void)data;
+    const OSSL_PARAM parameters[] = {
+        OSSL_PARAM_construct_utf8_string(STORE_ENGINE_KEY, (char *)(key_id != NULL ? key_id : ""), 0),
+        OSSL_PARAM_construct_utf8_string(STORE_ENGINE_PIN, pin != NULL ? pin : "", 0), OSSL_PARAM_END};
+    OSSL_STORE_CTX *store = OSSL_STORE_open_ex("kms:engine", NULL, NULL, NULL, NULL, parameters, NULL, NULL);
+    if (store == NULL) return NULL;
+    OSSL_STORE_INFO *found = OSSL_STORE_load(store);
+    EVP_PKEY *key = found != NULL ? OSSL_STORE_INFO_get1_PKEY(found) : NULL;
+    OSSL_STORE_INFO_free(found);
+    OSSL_STORE_close(store);
+    return key;
+}
+
+static EVP_PKEY *generate_key(ENGINE *engine, const char *key_id, UI_METHOD *method, void *data) {
+    (void)engine, (void)key_id, (void)method, (void)data;
+    return EVP_PKEY_Q_keygen(NULL, "provider!=kms", "EC", "P-256");
+}
+
+/*
+ * In OpenSSL 3.0.12, 3.0.13 and 3.1.4, ENGINE_load_private_key converts a key into a legacy key, which fails or crashes
+ * for a key in a KMS (openssl#22945). Distributions backport the fix, so this tries it with a throwaway key.
+ */
+static int converts_keys(void) {
+    static _Atomic int is_safe;
+    if (is_safe) return 0;
+    ENGINE *probe = ENGINE_new();
+    EVP_PKEY *key = NULL;
+    ERR_set_mark();
+    if (probe != NULL && ENGINE_set_load_privkey_function(probe, generate_key) && ENGINE_init(probe)) {
+        key = ENGINE_load_private_key(probe, "", NULL, NULL);
+        ENGINE_finish(probe);
+    }
+    ERR_pop_to_mark();
+    int converts = key != NULL && EVP_PKEY_get0_provider(key) == NULL;
+    is_safe = key != NULL && !converts;
+    EVP_PKEY_free(key);
+    ENGINE_free(probe);
+    return converts;
+}
+
+static EVP_PKEY *load_private_key(ENGINE *engine, const char *key_id, UI_METHOD *method, void *data) {
+    if (!converts_keys()) return load_key(engine, key_id, method, data);
+    ERR_raise_data(
+        ERR_LIB_ENGINE, ENGINE_R_NOT_LOADED,
+        "OpenSSL %s cannot load a key of the KMS through an engine; use a key reference file (`kmsctl key reference"
+        " NAME`), or libp11's engine",
+        OpenSSL_version(OPENSSL_VERSION_STRING));
+    return NULL;
+}
+
+/* MARK: The engine */
+
+/* Whether this file was loaded by a name of libp11's engine, such as engine_pkcs11.so. */
+static int has_libp11_name(void) {
+    Dl_info own;
+    const char *name = dladdr(default_id, &own) != 0 && own.dli_fname != NULL ? strrchr(own.dli_fname, '/') : NULL;
+    return name != NULL && (strcmp(name, "/engine_pkcs11.so") == 0 || strcmp(name, "/pkcs11.so") == 0);
+}
+
 /* `id` is the name by which the file was found, so one file serves every link to it. */
 static int bind(ENGINE *engine, const char *id) {
-    return activate_provider() && ENGINE_set_id(engine, id != NULL ? id : "kms") &&
-        ENGINE_set_name(engine, "Keys in a KMS, of kms-pkcs11");
+    if (id == NULL) id = has_libp11_name() ? libp11_id : default_id;
+    return activate_provider() && ENGINE_set_id(engine, id) &&
+        ENGINE_set_name(engine, "Keys in a KMS, of kms-pkcs11") && ENGINE_set_cmd_defns(engine, commands) &&
+        ENGINE_set_ctrl_function(engine, control) && ENGINE_set_load_privkey_function(engine, load_private_key) &&
+        ENGINE_set_load_pubkey_function(engine, load_key);
 }
 
 IMPLEMENT_DYNAMIC_BIND_FN(bind)

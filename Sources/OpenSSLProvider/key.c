@@ -51,7 +51,7 @@ struct key *key_find(const struct provider *provider, struct reference *referenc
     key->name = reference->name;
     key->public_half = reference->public_half;
     *reference = (struct reference){0};
-    key->is_private = token_find(provider, &key->name, &key->public_half, &key->private_half);
+    key->is_private = token_load(provider, &key->name, &key->public_half, &key->private_half);
     if (key->is_private) {
         for (size_t kind = 0; kind < sizeof names / sizeof *names; kind++) {
             key->kind = (enum key_kind)kind;

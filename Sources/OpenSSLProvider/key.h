@@ -33,8 +33,8 @@ void key_release(struct key *key);
 int key_kind_matches(enum key_kind kind, const EVP_PKEY *public_half);
 
 /*
- * A private key of the KMS, looked up now, so that programs which check their configuration find a wrong name, API key
- * or authority. Takes over what the reference holds, also when this fails.
+ * A private key of the KMS. It is checked now if the KMS is reachable, so that programs which test their configuration
+ * find a wrong name, API key or CA. Takes over what the reference holds, also when this fails.
  */
 struct key *key_find(const struct provider *provider, struct reference *reference);
 

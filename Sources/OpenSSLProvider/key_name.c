@@ -1,15 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "key_name.h"
 
+#include <limits.h>
 #include <openssl/crypto.h>
+#include <openssl/evp.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 void key_name_clear(struct key_name *name) {
     OPENSSL_free(name->token);
     OPENSSL_free(name->label);
     OPENSSL_free(name->id);
+    OPENSSL_free(name->public_key);
+    if (name->pin != NULL) OPENSSL_clear_free(name->pin, strlen(name->pin));
     *name = (struct key_name){0};
 }
+
+/* MARK: URIs */
 
 /* A value with its %XX replaced, and a zero byte behind it. NULL: it is wrong, or memory is short. */
 static unsigned char *decode(const char *text, size_t length, size_t *decoded_length) {
@@ -21,7 +29,7 @@ static unsigned char *decode(const char *text, size_t length, size_t *decoded_le
             int high = length - index > 2 ? OPENSSL_hexchar2int((unsigned char)text[index + 1]) : -1;
             int low = high >= 0 ? OPENSSL_hexchar2int((unsigned char)text[index + 2]) : -1;
             if (low < 0) {
-                OPENSSL_free(decoded);
+                OPENSSL_clear_free(decoded, count);
                 return NULL;
             }
             byte = (unsigned char)(high << 4 | low);
@@ -38,44 +46,120 @@ static int has_name(const char *attribute, size_t length, const char *name) {
     return length > strlen(name) && memcmp(attribute, name, strlen(name)) == 0;
 }
 
-/* `token=…`, `object=…`, `id=…` or `type=…`; the rest says nothing about the key. */
-static int take(const char *attribute, size_t length, struct key_name *name) {
-    if (has_name(attribute, length, "type=")) {
+/* Sets a text that is not set yet to the value of an attribute, after a prefix. */
+static int take_text(const char *attribute, size_t length, const char *prefix, char **text) {
+    if (*text != NULL) return 0;
+    const char *value = (const char *)memchr(attribute, '=', length) + 1;
+    size_t count = 0;
+    char *decoded = (char *)decode(value, length - (size_t)(value - attribute), &count);
+    size_t size = strlen(prefix) + count + 1;
+    /* A zero byte would make it another key's name. */
+    if (decoded != NULL && strlen(decoded) == count) *text = OPENSSL_malloc(size);
+    if (*text != NULL) snprintf(*text, size, "%s%s", prefix, decoded);
+    OPENSSL_clear_free(decoded, count);
+    return *text != NULL;
+}
+
+static int take_public_key(const char *attribute, size_t length, struct key_name *name) {
+    char *base64 = NULL;
+    if (name->public_key != NULL || length > INT_MAX || !take_text(attribute, length, "", &base64)) return 0;
+    size_t count = strlen(base64);
+    name->public_key = OPENSSL_malloc(count);
+    int size = name->public_key != NULL ? EVP_DecodeBlock(name->public_key, (unsigned char *)base64, (int)count) : -1;
+    /* EVP_DecodeBlock counts the padding as bytes. */
+    while (size > 0 && count > 0 && base64[--count] == '=') size--;
+    OPENSSL_free(base64);
+    name->public_key_length = size > 0 ? (size_t)size : 0;
+    return size > 0;
+}
+
+/* Attributes that are not named here say nothing about the key. Like libp11, the engine ignores `type`. */
+static int take_path_attribute(const char *attribute, size_t length, struct key_name *name) {
+    if (has_name(attribute, length, "type=") && !name->is_for_engine) {
         return length == strlen("type=private") && memcmp(attribute, "type=private", length) == 0;
     }
-    size_t count = 0;
     if (has_name(attribute, length, "id=")) {
         if (name->id != NULL) return 0;
         name->id = decode(attribute + 3, length - 3, &name->id_length);
         return name->id != NULL;
     }
-    char **text = NULL;
-    if (has_name(attribute, length, "token=")) text = &name->token;
-    if (has_name(attribute, length, "object=")) text = &name->label;
-    if (text == NULL) return 1;
-    if (*text != NULL) return 0;
-    const char *value = memchr(attribute, '=', length);
-    *text = (char *)decode(value + 1, length - (size_t)(value + 1 - attribute), &count);
-    /* A zero byte would make it another key's name. */
-    return *text != NULL && strlen(*text) == count;
+    if (has_name(attribute, length, "token=")) return take_text(attribute, length, "", &name->token);
+    if (has_name(attribute, length, "object=")) return take_text(attribute, length, "", &name->label);
+    return 1;
+}
+
+/* libp11 accepts these in the path and in the query. The module reads the file of a PIN itself. */
+static int take_pin(const char *attribute, size_t length, struct key_name *name) {
+    if (has_name(attribute, length, "pin-value=") || has_name(attribute, length, "pin-source=file:")) {
+        return take_text(attribute, length, "", &name->pin);
+    }
+    return !has_name(attribute, length, "pin-source=") || take_text(attribute, length, "file:", &name->pin);
+}
+
+static int take(const char *attribute, size_t length, int is_query, struct key_name *name) {
+    if (!is_query && !take_path_attribute(attribute, length, name)) return 0;
+    if (name->is_for_engine) return take_pin(attribute, length, name);
+    return !is_query || !has_name(attribute, length, "x-public-key=") || take_public_key(attribute, length, name);
+}
+
+static int parse_uri(const char *uri, size_t length, struct key_name *name) {
+    if (!has_name(uri, length, "pkcs11:")) return 0;
+    int is_query = 0;
+    for (size_t start = strlen("pkcs11:"), end = start; start < length; start = ++end) {
+        while (end < length && uri[end] != ';' && uri[end] != (is_query ? '&' : '?')) end++;
+        if (!take(uri + start, end - start, is_query, name)) return 0;
+        if (end < length && uri[end] == '?') is_query = 1;
+    }
+    return 1;
+}
+
+static int finish(int is_parsed, struct key_name *name) {
+    if (is_parsed && (name->label != NULL || name->id != NULL)) return 1;
+    key_name_clear(name);
+    return 0;
 }
 
 int key_name_parse(const char *uri, size_t length, struct key_name *name) {
     *name = (struct key_name){0};
-    const char *end = uri + length;
-    if (!has_name(uri, length, "pkcs11:")) return 0;
-    const char *query = memchr(uri, '?', length);
-    if (query != NULL) end = query;
-    for (const char *attribute = uri + strlen("pkcs11:"); attribute < end;) {
-        const char *next = memchr(attribute, ';', (size_t)(end - attribute));
-        if (next == NULL) next = end;
-        if (!take(attribute, (size_t)(next - attribute), name)) {
-            key_name_clear(name);
-            return 0;
-        }
-        attribute = next + 1;
-    }
-    if (name->label != NULL || name->id != NULL) return 1;
-    key_name_clear(name);
-    return 0;
+    return finish(parse_uri(uri, length, name), name);
+}
+
+/* MARK: libp11's other forms */
+
+/* Moves `*text` past the prefix if it has it. */
+static int skip(const char **text, const char *prefix) {
+    if (strncmp(*text, prefix, strlen(prefix)) != 0) return 0;
+    *text += strlen(prefix);
+    return 1;
+}
+
+/* A slot ID and the separator after it. The module's slot IDs begin at 1, so 0 is an error. */
+static int take_slot(const char **text, char separator, struct key_name *name) {
+    size_t digits = strspn(*text, "0123456789");
+    if (digits > 9 || (*text)[digits] != separator) return 0;
+    name->slot = strtoul(*text, NULL, 10);
+    *text += digits + 1;
+    return name->slot != 0;
+}
+
+static int take_hexadecimal_id(const char *text, struct key_name *name) {
+    size_t digits = strlen(text);
+    if (digits == 0 || digits % 2 != 0 || strspn(text, "0123456789abcdefABCDEF") != digits) return 0;
+    name->id = OPENSSL_malloc(digits / 2);
+    return name->id != NULL && OPENSSL_hexstr2buf_ex(name->id, digits / 2, &name->id_length, text, '\0');
+}
+
+static int parse_libp11(const char *text, struct key_name *name) {
+    if (has_name(text, strlen(text), "pkcs11:")) return parse_uri(text, strlen(text), name);
+    int has_slot = skip(&text, "slot_");
+    if (has_slot && !take_slot(&text, '-', name)) return 0;
+    if (skip(&text, "label_")) return text[0] != '\0' && (name->label = OPENSSL_strdup(text)) != NULL;
+    if (skip(&text, "id_")) return take_hexadecimal_id(text, name);
+    if (has_slot || (strchr(text, ':') != NULL && !take_slot(&text, ':', name))) return 0;
+    return take_hexadecimal_id(text, name);
+}
+
+int key_name_parse_for_engine(const char *text, struct key_name *name) {
+    *name = (struct key_name){.is_for_engine = 1};
+    return finish(parse_libp11(text, name), name);
 }

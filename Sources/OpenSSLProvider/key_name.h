@@ -4,16 +4,32 @@
 
 #include <stddef.h>
 
-/* How a pkcs11: URI names a private key. What it leaves out is NULL. */
+/* How a program names a private key. What it leaves out is NULL or 0. */
 struct key_name {
     char *token;
     char *label;
     unsigned char *id;
     size_t id_length;
+    /* The DER SubjectPublicKeyInfo that a key reference carries. */
+    unsigned char *public_key;
+    size_t public_key_length;
+    /* The name was given to the engine. Only such a name has a slot ID or a PIN. */
+    int is_for_engine;
+    unsigned long slot;
+    char *pin;
 };
 
-/* RFC 7512. Returns 0 when the text is no such URI, names no private key, or memory is short. */
+/*
+ * Parses the URI of a key reference (RFC 7512). Returns 0 when the text is no such URI, names no private key, or memory
+ * is short.
+ */
 int key_name_parse(const char *uri, size_t length, struct key_name *name);
+
+/*
+ * Parses a key ID of libp11's engine: label_NAME, id_HEX, HEX, SLOT:HEX, slot_SLOT-label_NAME, slot_SLOT-id_HEX, or a
+ * URI, which can have pin-value or pin-source. Returns 0 like key_name_parse.
+ */
+int key_name_parse_for_engine(const char *text, struct key_name *name);
 
 void key_name_clear(struct key_name *name);
 

@@ -33,31 +33,48 @@ static const char *find_module(char *beside) {
     return installed;
 }
 
-int module_initialise(const struct provider *provider, CK_FUNCTION_LIST *functions) {
+static _Atomic(char *) engine_path;
+
+/* A replaced path is not freed: another thread may be loading it. */
+int module_set_path(const char *path) {
+    char *copy = strdup(path);
+    if (copy != NULL) atomic_store(&engine_path, copy);
+    return copy != NULL;
+}
+
+CK_RV module_initialise(CK_FUNCTION_LIST *functions) {
     CK_C_INITIALIZE_ARGS arguments = {.flags = CKF_OS_LOCKING_OK};
     CK_RV result = functions->C_Initialize(&arguments);
-    if (result == CKR_OK || result == CKR_CRYPTOKI_ALREADY_INITIALIZED) return 1;
-    return raise_error(
-        provider, ERROR_MODULE,
-        "the PKCS#11 module does not accept its configuration (0x%lx): `kmsctl config check` names the mistake",
-        result);
+    return result == CKR_CRYPTOKI_ALREADY_INITIALIZED ? CKR_OK : result;
 }
 
 static _Atomic(const struct kms_tasks *) tasks;
+static _Atomic(const struct kms_loading *) loading;
 
 const struct kms_tasks *module_tasks(void) { return atomic_load(&tasks); }
 
-static int find_tasks(const struct provider *provider, void *library) {
+const struct kms_loading *module_loading(void) { return atomic_load(&loading); }
+
+static const void *find_interface(void *library, const char *name) {
     CK_C_GetInterface get_interface = (CK_C_GetInterface)dlsym(library, "C_GetInterface");
     CK_INTERFACE *found = NULL;
-    if (get_interface != NULL &&
-        get_interface((CK_UTF8CHAR *)KMS_TASKS_INTERFACE, NULL, &found, 0) == CKR_OK && found != NULL) {
-        const struct kms_tasks *offered = found->pFunctionList;
-        atomic_store(&tasks, offered);
-        if (!provider->starts_early || offered->prepare() == CKR_OK) return 1;
-        return raise_error(provider, ERROR_MODULE, "openssl.cnf says `thread = early`, but no thread can start");
+    if (get_interface == NULL || get_interface((CK_UTF8CHAR *)name, NULL, &found, 0) != CKR_OK) return NULL;
+    return found != NULL ? found->pFunctionList : NULL;
+}
+
+static int start(const struct provider *provider, void *library, CK_FUNCTION_LIST *functions) {
+    CK_RV result = module_initialise(functions);
+    if (result != CKR_OK) {
+        return raise_error(
+            provider, ERROR_MODULE,
+            "the PKCS#11 module does not accept its configuration (0x%lx): `kmsctl config check` names the mistake",
+            result);
     }
-    return 1;
+    const struct kms_tasks *offered = find_interface(library, KMS_TASKS_INTERFACE);
+    atomic_store(&tasks, offered);
+    atomic_store(&loading, find_interface(library, KMS_LOADING_INTERFACE));
+    if (offered == NULL || !provider->starts_early || offered->prepare() == CKR_OK) return 1;
+    return raise_error(provider, ERROR_MODULE, "openssl.cnf says `thread = early`, but no thread can start");
 }
 
 /* Needs no lock: what two threads do at once here has one result, and the loader counts. */
@@ -67,22 +84,30 @@ CK_FUNCTION_LIST *module_functions(const struct provider *provider) {
     if (functions != NULL) return functions;
 
     char beside[PATH_MAX];
-    const char *path = find_module(beside);
+    const char *chosen = atomic_load(&engine_path);
+    const char *path = chosen != NULL ? chosen : find_module(beside);
+    const char *setting = chosen != NULL ? "MODULE_PATH" : "KMS_PKCS11_MODULE";
     void *library = dlopen(path, RTLD_NOW | RTLD_LOCAL);
     if (library == NULL) {
         const char *cause = dlerror();
         raise_error(
-            provider, ERROR_MODULE, "%s; install kms-pkcs11, or name its module in KMS_PKCS11_MODULE",
-            cause != NULL ? cause : path);
+            provider, ERROR_MODULE, "%s; install kms-pkcs11, or name its module in %s", cause != NULL ? cause : path,
+            setting);
         return NULL;
     }
     CK_C_GetFunctionList get_list = (CK_C_GetFunctionList)dlsym(library, "C_GetFunctionList");
     if (get_list == NULL || get_list(&functions) != CKR_OK || functions == NULL) {
-        raise_error(provider, ERROR_MODULE, "%s is no PKCS#11 module; correct KMS_PKCS11_MODULE", path);
+        raise_error(provider, ERROR_MODULE, "%s is no PKCS#11 module; correct %s", path, setting);
         return NULL;
     }
-    if (!module_initialise(provider, functions)) return NULL;
-    if (!find_tasks(provider, library)) return NULL;
+    if (chosen != NULL && find_interface(library, KMS_TASKS_INTERFACE) == NULL) {
+        raise_error(
+            provider, ERROR_MODULE,
+            "%s is not the module of kms-pkcs11; set MODULE_PATH to %s, or use libp11's engine in dynamic_path", path,
+            installed);
+        return NULL;
+    }
+    if (!start(provider, library, functions)) return NULL;
     atomic_store(&loaded, functions);
     return functions;
 }

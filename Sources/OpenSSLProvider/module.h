@@ -2,6 +2,7 @@
 #ifndef KMS_MODULE_H
 #define KMS_MODULE_H
 
+#include "../../Include/kms_loading.h"
 #include "../../Include/kms_tasks.h"
 #include "provider.h"
 
@@ -14,7 +15,13 @@ CK_FUNCTION_LIST *module_functions(const struct provider *provider);
 /* Those that do not wait, of the loaded module; NULL when it is of a version that has none. */
 const struct kms_tasks *module_tasks(void);
 
+/* The functions for loading keys; NULL when the loaded module has none. */
+const struct kms_loading *module_loading(void);
+
 /* After somebody else in the process called C_Finalize. */
-int module_initialise(const struct provider *provider, CK_FUNCTION_LIST *functions);
+CK_RV module_initialise(CK_FUNCTION_LIST *functions);
+
+/* Sets the engine's MODULE_PATH, which is used unless a module is loaded already. Returns 0 without memory. */
+int module_set_path(const char *path);
 
 #endif

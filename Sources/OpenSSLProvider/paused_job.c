@@ -8,6 +8,7 @@
  */
 #include "paused_job.h"
 
+#include <errno.h>
 #include <openssl/async.h>
 #include <openssl/crypto.h>
 #include <openssl/err.h>
@@ -136,6 +137,7 @@ void paused_job_sign(const struct signing_request *request, struct signing_resul
     struct errand *errand = bell != NULL ? new_errand(request, bell) : NULL;
     if (errand == NULL) {
         result->code = CKR_HOST_MEMORY;
+        result->system_error = bell == NULL ? errno : 0;
         return;
     }
     bell->errand = errand;

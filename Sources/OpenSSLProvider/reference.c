@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "hardware_reference.h"
+#include "public_key.h"
 #include "sequence.h"
 
 static const char label_of_uri[] = "PKCS#11 PROVIDER URI";
@@ -31,12 +32,17 @@ static int read_parts(OSSL_LIB_CTX *library, const ASN1_SEQUENCE_ANY *parts, str
     const ASN1_STRING *info = sequence_part(parts, 1, V_ASN1_SEQUENCE);
     if (uri != NULL && is_text(version, version_of_uri)) {
         const char *text = (const char *)ASN1_STRING_get0_data(uri);
-        return key_name_parse(text, (size_t)ASN1_STRING_length(uri), &reference->name);
+        struct key_name *name = &reference->name;
+        if (!key_name_parse(text, (size_t)ASN1_STRING_length(uri), name)) return 0;
+        if (name->public_key == NULL) return 1;
+        reference->public_half = public_key_read(library, name->public_key, name->public_key_length);
+    } else if (info != NULL && is_text(version, version_of_public_half)) {
+        reference->public_half =
+            public_key_read(library, ASN1_STRING_get0_data(info), (size_t)ASN1_STRING_length(info));
     }
-    if (info == NULL || !is_text(version, version_of_public_half)) return 0;
-    const unsigned char *der = ASN1_STRING_get0_data(info);
-    reference->public_half = d2i_PUBKEY_ex(NULL, &der, ASN1_STRING_length(info), library, NULL);
-    return reference->public_half != NULL;
+    if (reference->public_half != NULL) return 1;
+    reference_clear(reference);
+    return 0;
 }
 
 enum reference_kind reference_read(

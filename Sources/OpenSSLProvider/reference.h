@@ -7,7 +7,7 @@
 
 #include "key_name.h"
 
-/* What a key file says of a private key that it does not hold: a name, or the public half. */
+/* What a key file says of a private key that it does not hold: a name, the public half, or both. */
 struct reference {
     struct key_name name;
     EVP_PKEY *public_half;

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "signing.h"
 
+#include <errno.h>
 #include <openssl/async.h>
+#include <sys/resource.h>
 
 #include "errors.h"
 #include "module.h"
@@ -32,7 +34,7 @@ static CK_RV sign(CK_FUNCTION_LIST *functions, const struct signing_request *req
     if (session != CK_INVALID_HANDLE) code = sign_in(functions, session, request, result);
     /* There was none, or somebody else in the process has closed all. */
     if (code == CKR_SESSION_HANDLE_INVALID) {
-        code = functions->C_OpenSession(key->slot, CKF_SERIAL_SESSION, NULL, NULL, &session);
+        code = functions->C_OpenSession(atomic_load(&key->slot), CKF_SERIAL_SESSION, NULL, NULL, &session);
         if (code != CKR_OK) return code;
         code = sign_in(functions, session, request, result);
     }
@@ -50,10 +52,12 @@ static CK_RV sign_logged_in(const struct signing_request *request, struct signin
     struct key *key = request->key;
     CK_FUNCTION_LIST *functions = module_functions(key->provider);
     if (functions == NULL) return CKR_CRYPTOKI_NOT_INITIALIZED;
-    CK_RV code = sign(functions, request, result);
+    int is_postponed = atomic_load(&key->private_half.object) == CK_INVALID_HANDLE;
+    CK_RV code = is_postponed ? CKR_KEY_HANDLE_INVALID : sign(functions, request, result);
     if (!is_forgotten(code)) return code;
-    if (!token_renew(key->provider, &key->name, key->public_half, &key->private_half)) return code;
-    return sign(functions, request, result);
+    struct token_status lookup = token_find(key->provider, functions, &key->name, key->public_half, &key->private_half);
+    if (is_postponed) result->lookup = lookup;
+    return lookup.kind == TOKEN_OK ? sign(functions, request, result) : code;
 }
 
 void signing_wait(const struct signing_request *request, struct signing_result *result) {
@@ -72,8 +76,24 @@ void signing_perform(const struct signing_request *request, struct signing_resul
     }
 }
 
+static int explain_open_files(const struct provider *provider, int error) {
+    struct rlimit limit;
+    if (error == ENFILE || getrlimit(RLIMIT_NOFILE, &limit) != 0) {
+        return raise_error(
+            provider, ERROR_SIGNATURE, "the system has reached its limit of open files; raise fs.file-max");
+    }
+    return raise_error(
+        provider, ERROR_SIGNATURE,
+        "the process has reached its limit of %llu open files; raise RLIMIT_NOFILE (NGINX: worker_rlimit_nofile)",
+        (unsigned long long)limit.rlim_cur);
+}
+
 int signing_explain(const struct signing_request *request, const struct signing_result *result) {
     const struct provider *provider = request->key->provider;
+    if (result->lookup.kind != TOKEN_OK) return token_status_explain(provider, &request->key->name, result->lookup);
+    if (result->system_error == EMFILE || result->system_error == ENFILE) {
+        return explain_open_files(provider, result->system_error);
+    }
     switch (result->code) {
         case CKR_KEY_FUNCTION_NOT_PERMITTED:
             return raise_error(
@@ -88,7 +108,8 @@ int signing_explain(const struct signing_request *request, const struct signing_
         case CKR_KMS_TOO_MANY_TASKS:
             return raise_error(
                 provider, ERROR_SIGNATURE,
-                "more signatures wait for the KMS than it makes in time; `kmsctl doctor` measures how long one takes");
+                "more signatures wait for the KMS than it makes in time (limits: 256 in progress, 4096 queued, 3 s in"
+                " the queue); `kmsctl doctor` measures how long one takes");
         case CKR_FUNCTION_NOT_SUPPORTED:
             return raise_error(
                 provider, ERROR_MODULE,

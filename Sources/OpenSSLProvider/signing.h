@@ -23,6 +23,10 @@ struct signing_request {
 
 struct signing_result {
     CK_RV code;
+    /* Why a postponed lookup of the key failed. */
+    struct token_status lookup;
+    /* The errno of a failed eventfd(). */
+    int system_error;
     size_t length;
     /* In the token's form: that of ECDSA is no DER. */
     unsigned char bytes[LONGEST_SIGNATURE];

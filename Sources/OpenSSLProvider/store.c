@@ -6,13 +6,15 @@
 
 #include "errors.h"
 #include "key.h"
+#include "store.h"
 
 static const char scheme[] = "kms:";
 
 struct address {
     const struct provider *provider;
     int is_loaded;
-    char name[];
+    /* Has neither label nor id if the engine's key ID is invalid. */
+    struct key_name name;
 };
 
 static void *open_address(void *provider, const char *uri) {
@@ -20,12 +22,13 @@ static void *open_address(void *provider, const char *uri) {
         raise_error(provider, ERROR_KEY, "write kms: and the name of a key");
         return NULL;
     }
-    const char *name = uri + strlen(scheme);
-    struct address *address = OPENSSL_zalloc(sizeof *address + strlen(name) + 1);
+    struct address *address = OPENSSL_zalloc(sizeof *address);
     if (address == NULL) return NULL;
     address->provider = provider;
-    strcpy(address->name, name);
-    return address;
+    address->name.label = OPENSSL_strdup(uri + strlen(scheme));
+    if (address->name.label != NULL) return address;
+    OPENSSL_free(address);
+    return NULL;
 }
 
 static int load(
@@ -34,7 +37,15 @@ static int load(
     (void)passphrase, (void)passphrase_argument;
     struct address *address = data;
     address->is_loaded = 1;
-    struct reference reference = {.name.label = OPENSSL_strdup(address->name)};
+    if (address->name.label == NULL && address->name.id == NULL) {
+        /* The key ID can contain a PIN, so the message does not repeat it. */
+        return raise_error(
+            address->provider, ERROR_KEY,
+            "the engine's key ID is invalid; write label_NAME, id_HEX, slot_1-label_NAME or a pkcs11: URI with object"
+            " or id, as `kmsctl key show NAME` prints it");
+    }
+    struct reference reference = {.name = address->name};
+    address->name = (struct key_name){0};
     struct key *key = key_find(address->provider, &reference);
     return key != NULL && key_hand_over(key, callback, argument);
 }
@@ -42,6 +53,7 @@ static int load(
 static int is_at_end(void *data) { return ((const struct address *)data)->is_loaded; }
 
 static int close_address(void *address) {
+    key_name_clear(&((struct address *)address)->name);
     OPENSSL_free(address);
     return 1;
 }
@@ -49,13 +61,27 @@ static int close_address(void *address) {
 /* OpenSSL says what it expects; there is a private key, whatever it is. */
 static const OSSL_PARAM *settable(void *provider) {
     (void)provider;
-    static const OSSL_PARAM none[] = {OSSL_PARAM_END};
-    return none;
+    static const OSSL_PARAM parameters[] = {
+        OSSL_PARAM_utf8_string(STORE_ENGINE_KEY, NULL, 0), OSSL_PARAM_utf8_string(STORE_ENGINE_PIN, NULL, 0),
+        OSSL_PARAM_END};
+    return parameters;
 }
 
+static const char *text_of(const OSSL_PARAM parameters[], const char *name) {
+    const OSSL_PARAM *parameter = OSSL_PARAM_locate_const(parameters, name);
+    const char *text = NULL;
+    return parameter != NULL && OSSL_PARAM_get_utf8_string_ptr(parameter, &text) ? text : NULL;
+}
+
+/* A PIN in the key's URI takes precedence over the engine's. */
 static int set_parameters(void *address, const OSSL_PARAM parameters[]) {
-    (void)address, (void)parameters;
-    return 1;
+    struct key_name *name = &((struct address *)address)->name;
+    const char *key_id = text_of(parameters, STORE_ENGINE_KEY), *pin = text_of(parameters, STORE_ENGINE_PIN);
+    if (key_id == NULL) return 1;
+    key_name_clear(name);
+    if (!key_name_parse_for_engine(key_id, name) || name->pin != NULL || pin == NULL || pin[0] == '\0') return 1;
+    name->pin = OPENSSL_strdup(pin);
+    return name->pin != NULL;
 }
 
 const OSSL_DISPATCH key_store[] = {

@@ -10,7 +10,7 @@ extension KeyCommand {
                 discussion: """
                     For programs that want the path of a private key, as NGINX, Apache, HAProxy and PostgreSQL. They use \
                     the key in the KMS where OpenSSL has the provider of kms-pkcs11 or the provider pkcs11. The file holds \
-                    the key's pkcs11: URI and no secret:
+                    the key's pkcs11: URI and its public key, and no secret:
 
                       kmsctl key reference www-key --output www-key.pem
                     """)
@@ -31,7 +31,8 @@ extension KeyCommand {
                     .refused, "\"\(name)\" is no private key",
                     remedy: "Name an RSA or EC key with its private half; kmsctl key list shows the types.")
             }
-            let pem = try KeyReference.pem(uri: uri)
+            // RFC 7512 allows vendor attributes in the query, and Base64 needs no escaping there.
+            let pem = try KeyReference.pem(uri: uri + (key.pub_key.map { "?x-public-key=" + $0 } ?? ""))
             guard let file = try place.file() else {
                 return try Output.show(["pem": pem], asJSON: options.json) { String(pem.dropLast()) }
             }

@@ -44,6 +44,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct key_name name;
     key_name_parse((const char *)data, size, &name);
     key_name_clear(&name);
+    char *key_id = OPENSSL_strndup((const char *)data, size);
+    if (key_id != NULL) key_name_parse_for_engine(key_id, &name);
+    key_name_clear(&name);
+    OPENSSL_free(key_id);
     ERR_clear_error();
     return 0;
 }

@@ -58,7 +58,7 @@ def test_damaged_file(site):
 
 def test_authority_and_address(site, authority):
     file = site.reference(RSA_KEY)
-    assert "kmsctl doctor" in error(site, file, FORTANIX_API_ENDPOINT="https://127.0.0.1:1")
+    assert "kmsctl doctor" in error(site, f"kms:{RSA_KEY}", FORTANIX_API_ENDPOINT="https://127.0.0.1:1")
     write_configuration(site.settings, authority.certificate)
     assert "not trusted" in error(site, file)
 

@@ -194,7 +194,8 @@ def test_key_file_that_names_a_key(admin, kms, name, tmp_path):
     assert reference.out.startswith("-----BEGIN PKCS#11 PROVIDER URI-----\n")
     structure = run("openssl", "asn1parse", input=reference.out.encode()).stdout.decode()
     assert re.findall(r"prim: +(\S+) +:(.+)", structure) == [
-        ("VISIBLESTRING", "PKCS#11 Provider URI v1.0"), ("UTF8STRING", key["pkcs11_uri"])]  # fmt: skip
+        ("VISIBLESTRING", "PKCS#11 Provider URI v1.0"),
+        ("UTF8STRING", f'{key["pkcs11_uri"]}?x-public-key={key["pub_key"]}')]  # fmt: skip
     assert admin.done("key", "reference", key["kid"], "--json").json == {"pem": reference.out}
     file = tmp_path / "web.key"
     assert admin.done("key", "reference", key["kid"], "--output", file, "--json").json == {"output": str(file)}

@@ -1,7 +1,9 @@
-"""Key files that only name a key, in the form that the engines of hardware modules have: a private key with the true
-public half and no usable private one.
+"""Key references that kmsctl does not write: with any URI, and in the form that the engines of hardware modules have,
+a private key with the true public half and no usable private one.
 """
 
+import re
+from base64 import encodebytes
 from pathlib import Path
 
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
@@ -52,3 +54,17 @@ def write_hardware_reference(public_key: str, path: Path) -> Path:
     base64 = run("openssl", "base64", "-in", der).stdout.decode()
     path.write_text(f"-----BEGIN {label}-----\n{base64}-----END {label}-----\n")
     return path
+
+
+def write_reference(uri: str, path: Path) -> Path:
+    """In the form of `kmsctl key reference`."""
+    source = path.with_suffix(".asn1")
+    source.write_text(f'asn1 = SEQUENCE:a\n[a]\nb = "VISIBLE:PKCS#11 Provider URI v1.0"\nc = "UTF8:{uri}"\n')
+    run("openssl", "asn1parse", "-genconf", source, "-noout", "-out", path)
+    text = encodebytes(path.read_bytes()).decode()
+    path.write_text(f"-----BEGIN PKCS#11 PROVIDER URI-----\n{text}-----END PKCS#11 PROVIDER URI-----\n")
+    return path
+
+
+def reference_uri(path: Path) -> str:
+    return re.search(r"UTF8STRING +:(.+)", run("openssl", "asn1parse", "-in", path).stdout.decode())[1]

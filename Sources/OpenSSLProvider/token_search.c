@@ -1,0 +1,110 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "token_search.h"
+
+#include <openssl/bn.h>
+#include <openssl/core_names.h>
+#include <openssl/crypto.h>
+#include <openssl/evp.h>
+#include <string.h>
+
+#include "public_key.h"
+
+enum { MOST_OF_ONE_NAME = 64 };
+
+/* Private keys with one or two further attributes. */
+static CK_ULONG find_objects(
+    CK_FUNCTION_LIST *functions, CK_SESSION_HANDLE session, const CK_ATTRIBUTE *attributes, CK_ULONG attribute_count,
+    CK_OBJECT_HANDLE *objects, CK_ULONG most, CK_RV *result) {
+    CK_OBJECT_CLASS private_key = CKO_PRIVATE_KEY;
+    CK_ATTRIBUTE template[3] = {{CKA_CLASS, &private_key, sizeof private_key}};
+    memcpy(template + 1, attributes, attribute_count * sizeof *attributes);
+    CK_ULONG count = 0;
+    *result = functions->C_FindObjectsInit(session, template, 1 + attribute_count);
+    if (*result != CKR_OK) return 0;
+    *result = functions->C_FindObjects(session, objects, most, &count);
+    functions->C_FindObjectsFinal(session);
+    return *result == CKR_OK ? count : 0;
+}
+
+static EVP_PKEY *read_public_half(
+    const struct provider *provider, CK_FUNCTION_LIST *functions, CK_SESSION_HANDLE session, CK_OBJECT_HANDLE object) {
+    CK_ATTRIBUTE info = {CKA_PUBLIC_KEY_INFO, NULL, 0};
+    if (functions->C_GetAttributeValue(session, object, &info, 1) != CKR_OK) return NULL;
+    if (info.ulValueLen == 0 || info.ulValueLen > 1 << 16) return NULL;
+    info.pValue = OPENSSL_malloc(info.ulValueLen);
+    if (info.pValue == NULL) return NULL;
+    EVP_PKEY *key = NULL;
+    if (functions->C_GetAttributeValue(session, object, &info, 1) == CKR_OK) {
+        key = public_key_read(provider->library, info.pValue, info.ulValueLen);
+    }
+    OPENSSL_free(info.pValue);
+    return key;
+}
+
+/* One request, however many keys the KMS has. */
+static CK_OBJECT_HANDLE find_by_name(
+    const struct provider *provider, CK_FUNCTION_LIST *functions, CK_SESSION_HANDLE session,
+    const struct key_name *name, EVP_PKEY **public_half, CK_RV *result) {
+    CK_OBJECT_HANDLE objects[MOST_OF_ONE_NAME];
+    CK_ATTRIBUTE attributes[2];
+    CK_ULONG count = 0;
+    if (name->label != NULL) attributes[count++] = (CK_ATTRIBUTE){CKA_LABEL, name->label, strlen(name->label)};
+    if (name->id != NULL) attributes[count++] = (CK_ATTRIBUTE){CKA_ID, name->id, name->id_length};
+    count = find_objects(functions, session, attributes, count, objects, MOST_OF_ONE_NAME, result);
+    for (CK_ULONG index = 0; index < count; index++) {
+        EVP_PKEY *key = read_public_half(provider, functions, session, objects[index]);
+        if (key == NULL) continue;
+        if (*public_half == NULL) {
+            *public_half = key;
+            return objects[index];
+        }
+        int is_wanted = EVP_PKEY_eq(key, *public_half) == 1;
+        EVP_PKEY_free(key);
+        if (is_wanted) return objects[index];
+    }
+    return CK_INVALID_HANDLE;
+}
+
+/*
+ * The module lists all keys for this. RSA goes by the modulus, as not every KMS writes the rest of the structure
+ * alike.
+ */
+static CK_OBJECT_HANDLE find_by_public_half(
+    CK_FUNCTION_LIST *functions, CK_SESSION_HANDLE session, EVP_PKEY *public_half, CK_RV *result) {
+    CK_OBJECT_HANDLE object = CK_INVALID_HANDLE;
+    unsigned char *value = NULL;
+    CK_ATTRIBUTE attribute = {CKA_PUBLIC_KEY_INFO, NULL, 0};
+    BIGNUM *modulus = NULL;
+    int length = -1;
+    if (EVP_PKEY_get_bn_param(public_half, OSSL_PKEY_PARAM_RSA_N, &modulus)) {
+        attribute.type = CKA_MODULUS;
+        value = OPENSSL_malloc((size_t)BN_num_bytes(modulus));
+        if (value != NULL) length = BN_bn2bin(modulus, value);
+    } else {
+        length = i2d_PUBKEY(public_half, &value);
+    }
+    BN_free(modulus);
+    if (length > 0) {
+        attribute.pValue = value;
+        attribute.ulValueLen = (CK_ULONG)length;
+        if (find_objects(functions, session, &attribute, 1, &object, 1, result) == 0) object = CK_INVALID_HANDLE;
+    } else {
+        *result = CKR_HOST_MEMORY;
+    }
+    OPENSSL_free(value);
+    return object;
+}
+
+CK_RV token_search(
+    const struct provider *provider, CK_FUNCTION_LIST *functions, CK_SESSION_HANDLE session,
+    const struct key_name *name, EVP_PKEY **public_half, CK_OBJECT_HANDLE *object) {
+    CK_RV result = CKR_OK;
+    *object = CK_INVALID_HANDLE;
+    if (name->label != NULL || name->id != NULL) {
+        *object = find_by_name(provider, functions, session, name, public_half, &result);
+    }
+    if (*object == CK_INVALID_HANDLE && result == CKR_OK && *public_half != NULL) {
+        *object = find_by_public_half(functions, session, *public_half, &result);
+    }
+    return result;
+}

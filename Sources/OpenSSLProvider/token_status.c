@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "token_status.h"
+
+#include "errors.h"
+
+static int explain_request(const struct provider *provider, const char *pin_setting, CK_RV code) {
+    switch (code) {
+        case CKR_PIN_INCORRECT:
+        case CKR_PIN_LEN_RANGE:
+            return raise_error(
+                provider, ERROR_LOGIN,
+                "the KMS does not accept the API key; correct %s, or api_key in the module's configuration",
+                pin_setting);
+        case CKR_PIN_LOCKED:
+            return raise_error(
+                provider, ERROR_LOGIN, "the KMS makes this app wait after wrong API keys; correct %s", pin_setting);
+        default:
+            return raise_error(
+                provider, ERROR_LOGIN,
+                "the KMS cannot be reached or is not trusted (0x%lx); `kmsctl doctor` finds the cause", code);
+    }
+}
+
+static int explain_missing_key(const struct provider *provider, const struct key_name *name) {
+    if (name->label == NULL && name->id == NULL) {
+        return raise_error(
+            provider, ERROR_KEY,
+            "the app sees no private key with the public half that the key file names; import the key, or let key and"
+            " app share a group");
+    }
+    return raise_error(
+        provider, ERROR_KEY,
+        "the app sees no private key \"%s\"%s; `kmsctl key list` shows the names, and key and app must share a group",
+        name->label != NULL ? name->label : "with this id",
+        name->public_key != NULL ? " with the public key of the key reference" : "");
+}
+
+static int explain_missing_slot(const struct provider *provider, const struct key_name *name) {
+    if (name->token == NULL) {
+        return raise_error(
+            provider, ERROR_KEY, "the module has no slot %lu; `kmsctl key show NAME` prints the key's URI", name->slot);
+    }
+    return raise_error(
+        provider, ERROR_KEY, "no slot of the module has the label \"%.64s\"; %s", name->token,
+        name->is_for_engine ? "`kmsctl key show NAME` prints the key's URI"
+                            : "write the key file anew with `kmsctl key reference NAME`");
+}
+
+int token_status_explain(const struct provider *provider, const struct key_name *name, struct token_status status) {
+    const char *pin_setting = name->pin != NULL ? "the engine's PIN" : "CLOUDHSM_PIN";
+    switch (status.kind) {
+        case TOKEN_OK: break;
+        case TOKEN_NO_KEY: return explain_missing_key(provider, name);
+        case TOKEN_NO_SLOT: return explain_missing_slot(provider, name);
+        case TOKEN_REQUEST_FAILED: return explain_request(provider, pin_setting, status.code);
+        case TOKEN_NO_ENDPOINT:
+            return raise_error(
+                provider, ERROR_MODULE,
+                "the module does not know the address of the KMS; set api_endpoint in /etc/kms-pkcs11/kms-pkcs11.conf,"
+                " or FORTANIX_API_ENDPOINT");
+        case TOKEN_NO_PIN:
+            return raise_error(
+                provider, ERROR_LOGIN, "there is no API key; set %s, or api_key in the module's configuration",
+                name->is_for_engine ? "PIN in the engine's section of openssl.cnf"
+                                    : "CLOUDHSM_PIN (NGINX: also write `env CLOUDHSM_PIN;`)");
+        case TOKEN_HSM_PIN:
+            return raise_error(
+                provider, ERROR_LOGIN,
+                "CLOUDHSM_PIN holds user:password of an HSM; set it to the API key of an app (`kmsctl app show-key"
+                " APP`) or to file:/path/of/the/key, which also takes credentials of OpenBao and AWS");
+        case TOKEN_MODULE_FAILED:
+            return raise_error(
+                provider, ERROR_MODULE, "the module returned 0x%lx; `kmsctl config check` tests its configuration",
+                status.code);
+    }
+    return 0;
+}
