@@ -10,9 +10,10 @@ struct DoctorCommand: ParsableCommand {
             discussion: """
                 Tests each step with the module's own configuration and code: configuration, DNS, TCP or proxy, TLS and
                 the certificate, clock, authentication, list of keys, test signature. It names the step that fails and a
-                remedy. It also checks whether OPENSSL_CONF names a file that loads the module by engine or provider, and
-                whether SELinux lets web servers connect. With counters_dir in the configuration it adds up the counters
-                of all processes that use the module. The exit code is 0 if no step fails; warnings (!) do not change it.
+                remedy. It also checks whether OPENSSL_CONF names a file that loads the module by engine or provider, whether
+                NGINX can serve other clients during a signature, and whether SELinux lets web servers connect. With
+                counters_dir in the configuration it adds up the counters of all processes that use the module. The exit
+                code is 0 if no step fails; warnings (!) do not change it.
                 Run it as the user, and with the environment, of the program that uses the module.
                 """)
     }
@@ -23,6 +24,11 @@ struct DoctorCommand: ParsableCommand {
         help: ArgumentHelp(
             "Sign with this key only; repeat for several. Default: every key that signs.", valueName: "name"))
     var keys: [String] = []
+    @Option(
+        name: .customLong("nginx-conf"),
+        help: ArgumentHelp("NGINX's main configuration file. Default: /etc/nginx/nginx.conf.", valueName: "file"),
+        completion: .file())
+    var nginxConfiguration: String?
 
     func run() throws {
         let isUTF8 = Environment.isUTF8
@@ -40,6 +46,7 @@ struct DoctorCommand: ParsableCommand {
         walk(&diagnosis)
         diagnosis.openSSL()
         diagnosis.keyFiles()
+        diagnosis.nginx(nginxConfiguration)
         diagnosis.seLinux()
         if options.json { try Output.json(Result(diagnosis)) }
         if let code = diagnosis.failure { throw ExitCode(code.rawValue) }

@@ -143,7 +143,7 @@ struct OwnProvider {
         }
     }
 
-    private static func isOwn(_ path: String) -> Bool {
+    static func isOwn(_ path: String) -> Bool {
         guard let real = realpath(path, nil) else { return false }
         defer { free(real) }
         return ["kms_openssl.so", "libkms_openssl.so"].contains(String(cString: real).split(separator: "/").last ?? "")

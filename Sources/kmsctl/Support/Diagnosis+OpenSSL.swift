@@ -134,9 +134,10 @@ private struct OpenSSLLoader {
         let (libraryKey, moduleKey, option) =
             kind == .engine ? ("dynamic_path", "MODULE_PATH", "-e") : ("module", "pkcs11-module-path", "-m")
         if let problem = OpenSSLLoader.absence(of: library, kind, name) {
+            let isOwn = library == "/usr/lib/engines/engine_pkcs11.so"
             return (
                 problem,
-                "Install \(OpenSSLLoader.package(kind)), or correct \(libraryKey): openssl version \(option) prints the"
+                "Install \(isOwn ? "kms-openssl-cloudhsm" : OpenSSLLoader.package(kind)), or correct \(libraryKey): openssl version \(option) prints the"
                     + " folder."
             )
         }

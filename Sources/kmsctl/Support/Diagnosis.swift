@@ -8,7 +8,8 @@ import OpenSSLCrypto
 struct Diagnosis {
     struct Step: Encodable {
         enum Name: String, Encodable, CaseIterable {
-            case configuration, dns, tcp, proxy, tls, clock, authentication, list, signature, counters, openssl, selinux
+            case configuration, dns, tcp, proxy, tls, clock, authentication, list, signature, counters, openssl, nginx,
+                selinux
 
             /// Those on the way of every signature.
             static var usual: [Name] { [.configuration, .dns, .tcp, .tls, .clock, .authentication, .list, .signature] }
