@@ -40,9 +40,21 @@ def test_kmsd(reader):
 
 
 def test_nginx(reader):
-    assert "The private key of this page is in the KMS." in reader.follow("nginx")
+    reader.install_for_nginx()
+    text = reader.follow("nginx")
+    for seen in ("The private key of this page is in the KMS.", "NGINX starts without the KMS", "All steps pass."):
+        assert seen in text, text
     assert "www-key" in reader.shell("kmsctl audit --app www --object www-key")
-    # As the package does it when it is upgraded.
+    assert_upgrade_works(reader)
+
+
+def test_fortanix(reader):
+    assert "The private key of this page is in the KMS." in reader.follow("fortanix")
+    assert_upgrade_works(reader)
+
+
+def assert_upgrade_works(reader):
+    """As the package does it when it is upgraded."""
     master = reader.machine.read("/run/nginx.pid")
     reader.shell("service nginx upgrade")
     assert reader.machine.read("/run/nginx.pid") != master

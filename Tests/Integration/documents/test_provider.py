@@ -15,6 +15,7 @@ def haproxy_workers(reader) -> set[bytes]:
 
 def test_provider(reader):
     reader.follow("kmsd")
+    reader.install_for_nginx()
     assert PAGE in reader.follow("nginx")
     # HAProxy's unit needs the log, which no other test does.
     reader.shell("systemctl stop nginx; systemctl start systemd-journald-dev-log.socket")

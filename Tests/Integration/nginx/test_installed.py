@@ -40,7 +40,9 @@ MODULE = "/usr/lib/kms-pkcs11/kms_pkcs11.so"
 def reader(binaries, tmp_path_factory):
     with reader_of_the_pages(binaries, tmp_path_factory.mktemp("installed")) as reader:
         reader.follow("kmsd")
+        reader.install_for_nginx()
         reader.follow("nginx")
+        reader.follow("fortanix")
         reader.machine.write("/etc/kms-pkcs11/agent-hosts.toml", HOSTS)
         reader.shell(AGENT, "/root/nginx")
         yield reader

@@ -91,6 +91,14 @@ class Reader(Operator):
         with zipfile.ZipFile(self.site / "app.jar", "w") as archive:
             archive.writestr("hello.txt", "Hello.\n")
 
+    def install_for_nginx(self):
+        """What the packages add to `make install`: the link for `ssl_engine kms;`, and the NGINX module."""
+        version = output_of(self.machine("nginx", "-v")).strip().rpartition("/")[2]
+        module = "/usr/local/lib/ngx_kms_pause_module.so"
+        self.machine.write(module, (ROOT / ".build/nginx" / version / Path(module).name).read_bytes())
+        self.machine.write("/etc/nginx/modules-enabled/50-mod-kms-pause.conf", f"load_module {module};\n")
+        self.machine("ln", "-s", "/usr/lib/kms-pkcs11/kms_openssl.so", "/usr/lib/x86_64-linux-gnu/engines-3/kms.so")
+
     def follow(self, page: str, **environment: str) -> str:
         """Does all that a page says, in its order, in a folder with the site's files."""
         folder = f"/root/{page}"
