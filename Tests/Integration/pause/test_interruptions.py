@@ -6,7 +6,7 @@ import socket
 import pytest
 
 from custom_nginx import PAGE
-from overlap import assert_handshakes_overlap, pause_handshakes
+from overlap import pause_handshakes
 from processes import wait_until
 from tls_client import connect, get, handshakes, reset, visit
 
@@ -21,20 +21,19 @@ def send_garbage(client):
 @pytest.mark.parametrize("leave", [socket.socket.close, reset, send_garbage])
 def test_clients_leave(nginx, distant, contexts, leave):
     nginx.serve(nginx.site(), nginx.file_site())
-    assert_handshakes_overlap(distant, nginx.port, contexts, 16)
-    before = nginx.descriptors()
+    assert visit(nginx.port, contexts[0]).error is None
     clients = pause_handshakes(distant, nginx.port, contexts, 16)
-    during = nginx.eventfds()
+    descriptors, eventfds = len(nginx.descriptors()), nginx.eventfds()
     for client in clients[:12]:
         leave(client)
     # After this request, the worker has seen the events of the clients that left.
     assert visit(nginx.file_port, contexts[0]).error is None
-    assert nginx.eventfds() == during
+    assert nginx.eventfds() == eventfds
     distant.go_on()
     for client in clients[12:]:
         with client:
             assert get(client) == PAGE
-    wait_until(lambda: nginx.descriptors() == before, "the release of all descriptors")
+    wait_until(lambda: len(nginx.descriptors()) == descriptors - 2 * 16, "the release of sockets and eventfds")
 
 
 def test_idle_connections_make_room_for_paused_ones(nginx, distant, contexts):

@@ -45,10 +45,10 @@ def test_300_concurrent_signatures_with_a_hard_limit_of_1024(nginx, distant, con
     """256 have a connection to the KMS, and the others are queued."""
     nginx.serve(nginx.site(), main="worker_rlimit_nofile 1024;", events="worker_connections 768;")
     assert visit(nginx.port, contexts[0]).error is None
-    before = nginx.eventfds()
     clients = pause_handshakes(distant, nginx.port, contexts, 256)
+    before = nginx.eventfds()
     clients += [begin_handshake(nginx.port, context) for context in contexts * 22]
-    wait_until(lambda: nginx.eventfds() == before + 300, "300 paused handshakes")
+    wait_until(lambda: nginx.eventfds() == before + 44, "300 paused handshakes")
     distant.go_on()
     assert [get(client) for client in clients] == [PAGE] * 300
 

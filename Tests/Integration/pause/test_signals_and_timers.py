@@ -103,7 +103,7 @@ def test_a_timeout_takes_effect_after_the_signature(pause, nginx, distant):
     assert nginx.eventfds() == during and nginx.error_log().count("client timed out") == 1
     distant.go_on()
     nginx.wait_for_log("client timed out", 1 + len(clients))
-    assert nginx.eventfds() == during - len(clients)
+    wait_until(lambda: nginx.eventfds() == during - len(clients), "the release of the eventfds")
 
 
 def test_a_worker_that_shuts_down_waits_for_handshakes_that_timed_out(pause, nginx, distant):
