@@ -36,6 +36,9 @@ class Kms(ABC):
         self._directory = directory / f"{self.backend}-sites"
         self._directory.mkdir()
         self._direct = self._token(server.port)
+        self._credential_file = self._directory / "api-key"
+        self._credential_file.touch(0o600)
+        self._credential_file.write_text(credential)
 
     @abstractmethod
     def _generate(self, name: str, kind: str) -> PublicKeyTypes:
@@ -64,8 +67,8 @@ class Kms(ABC):
         )  # fmt: skip
 
     def _write_reference(self, name: str, site: Site) -> None:
-        environment = os.environ | self._direct.environment | {"FORTANIX_API_KEY": self._credential}
-        run([self._build.module.with_name("kmsctl"), "key", "reference", name, "--output", site.key], environment)
+        kmsctl, options = self._build.module.with_name("kmsctl"), ["--api-key-file", self._credential_file]
+        run([kmsctl, "key", "reference", name, "--output", site.key, *options], os.environ | self._direct.environment)
 
 
 class KmsdKms(Kms):
