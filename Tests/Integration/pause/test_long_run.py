@@ -124,11 +124,12 @@ def test_no_handshake_fails_and_nothing_grows(nginx, relays, contexts, bound):
     print(f"{len(long_run.traffic.visits):,} handshakes; KiB and descriptors: master {of_master}, worker {of_worker}")
     assert long_run.failures() == []
     assert nginx.workers() == [worker]
-    # Each client that stays or leaves can cause a connection to each node: one descriptor and 100 KiB.
-    for usage, connections in ((of_master, 2), (of_worker, 4 * clients)):
+    # Each client that stays or leaves can cause a connection to each node: one descriptor and 100 KiB. The master can
+    # connect to each node, too. It does not pause, so libcurl takes up to three descriptors for that.
+    for usage, spare in ((of_master, 6), (of_worker, 4 * clients)):
         memory, descriptors = zip(*usage, strict=True)
-        assert max(descriptors) <= descriptors[0] + connections
-        bound(max(memory) - memory[0], 1024 + 100 * connections, "growth in KiB")
+        assert max(descriptors) <= descriptors[0] + spare
+        bound(max(memory) - memory[0], 1024 + 100 * spare, "growth in KiB")
 
 
 def run_briefly(nginx, relays, contexts, **options):
@@ -160,7 +161,8 @@ def test_address_sanitizer(nginx, relays, contexts, root, tmp_path):
 def test_valgrind(nginx, relays, contexts):
     """Under valgrind a healthy node can exceed any failover timeout, so there is none."""
     nginx.wrap(
-        "valgrind", "--trace-children=yes", "--vgdb=no", f"--log-file={nginx.directory}/valgrind.%p",
+        "valgrind", "--trace-children=yes", "--vgdb=no", "--show-error-list=yes",
+        f"--log-file={nginx.directory}/valgrind.%p",
         "--leak-check=full", "--show-leak-kinds=definite", "--errors-for-leak-kinds=definite", "--num-callers=100",
         f"--suppressions={Path(__file__).with_name('valgrind.supp')}",
         # A larger jump of the stack pointer is a switch to another stack.

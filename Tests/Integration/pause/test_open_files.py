@@ -75,8 +75,8 @@ def limited(nginx, distant, contexts):
 @pytest.mark.parametrize("free", [1, 2], ids=["eventfd", "KMS socket"])
 def test_the_log_names_the_limit(limited, nginx, distant, contexts, free):
     others = fill(nginx, contexts, free)
-    with begin_handshake(nginx.port, contexts[0]):
-        nginx.wait_for_log(MESSAGE)
+    assert "alert internal error" in visit(nginx.port, contexts[0]).error
+    nginx.wait_for_log(MESSAGE)
     (line, *_) = (line for line in nginx.error_log().splitlines() if MESSAGE in line)
     assert (str(distant.port) if free == 2 else "SSL_do_handshake() failed") in line
 
@@ -92,10 +92,9 @@ def test_restarts_of_the_kms_and_failed_requests_leak_nothing(nginx, distant, co
     nginx.serve(nginx.site())
     assert visit(nginx.port, contexts[0]).error is None
     before = count_during_signatures(nginx, distant, contexts, 8)
-    for fail, recover in (
-        (kms.stop, kms.start),
-        (partial(kms.run_kmsctl, "key", "disable", P256_KEY), partial(kms.run_kmsctl, "key", "enable", P256_KEY)),
-    ):
+    update_key = partial(kms.ask, "PATCH", f"/crypto/v1/keys/{kms.json('key', 'show', P256_KEY)['kid']}")
+    disable, enable = (partial(update_key, {"enabled": value}) for value in (False, True))
+    for fail, recover in ((kms.stop, kms.start), (disable, enable)):
         fail()
         try:
             assert all(one.error for one in handshakes(32, nginx.port, contexts))
