@@ -36,6 +36,7 @@ class PublishedNginx(Nginx):
         for old, new in {
             "ssl_engine cloudhsm;": engine,
             "user nginx;": "",
+            "include /etc/nginx/modules-enabled/*.conf;": "",
             "/run/nginx.pid": str(self._pid_file),
             "error_log stderr;": f"error_log {self.directory}/error.log;",
             "listen 443 ssl http2 default_server;": f"listen 127.0.0.1:{self.port} ssl http2;",

@@ -160,11 +160,15 @@ def test_address_sanitizer(nginx, relays, contexts, root, tmp_path):
 
 def test_valgrind(nginx, relays, contexts):
     """Under valgrind a healthy node can exceed any failover timeout, so there is none."""
+    files = ["valgrind.supp"]
+    # Older versions lack the check of sizes, and refuse its suppression.
+    if int(run("valgrind", "--version").stdout.split(b".")[1]) >= 22:
+        files.append("valgrind-3.22.supp")
     nginx.wrap(
         "valgrind", "--trace-children=yes", "--vgdb=no", "--show-error-list=yes",
         f"--log-file={nginx.directory}/valgrind.%p",
         "--leak-check=full", "--show-leak-kinds=definite", "--errors-for-leak-kinds=definite", "--num-callers=100",
-        f"--suppressions={Path(__file__).with_name('valgrind.supp')}",
+        *(f"--suppressions={Path(__file__).with_name(name)}" for name in files),
         # A larger jump of the stack pointer is a switch to another stack.
         "--max-stackframe=200000",
     )  # fmt: skip
