@@ -41,9 +41,10 @@ package final class KeyLoader: Sendable {
         var hasWarned = false
 
         /// A server forks its workers when it has read its configuration.
+        var hasForked: Bool { forks != Gate.forks || generation != Gate.generation }
+
         func continues(at now: UInt64) -> Bool {
-            now &- lastLoad < KeyLoader.maxPause && now &- began < KeyLoader.maxDuration
-                && forks == Gate.forks && generation == Gate.generation
+            now &- lastLoad < KeyLoader.maxPause && now &- began < KeyLoader.maxDuration && !hasForked
         }
     }
 
@@ -62,6 +63,8 @@ package final class KeyLoader: Sendable {
 
     /// Returns the key's public key if its search can be postponed.
     func postpone(_ load: Load, on token: Token) -> [UInt8]? {
+        // A reload must try the KMS again, however recent the outage at the last start was.
+        if state.withLock({ $0.batch?.hasForked == true }) { token.login.forgetOutage() }
         let (isNewBatch, needsLatest) = state.withLock { KeyLoader.note(load, in: &$0) }
         // A program that reads its configuration again must get a replaced API key, although it is still logged in.
         let hasNewCredential = isNewBatch && token.login.credential.follow(token.deadline())

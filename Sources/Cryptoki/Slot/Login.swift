@@ -66,6 +66,8 @@ package final class Login: Sendable {
 
     var lastOutage: UInt64? { state.withLock { $0.lastOutage } }
 
+    func forgetOutage() { state.withLock { $0.lastOutage = nil } }
+
     /// Records a failed login or search, for `lastOutage`.
     func noteFailure(_ error: BackendError) { if error.isOutage { state.withLock { $0.lastOutage = Deadline.now } } }
 

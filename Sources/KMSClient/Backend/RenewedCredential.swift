@@ -18,6 +18,8 @@ package final class RenewedCredential: Sendable {
         /// Who could read that.
         let user: uid_t
         var refused: Refused?
+        /// A newer credential that an outage kept from being verified. A forked worker cannot read it from the file.
+        var unverified: Secret?
     }
 
     /// What the reference led to later, and the KMS did not take.
@@ -69,6 +71,10 @@ package final class RenewedCredential: Sendable {
     package func follow(_ deadline: Deadline) -> Bool {
         do throws(BackendError) {
             return try replace(deadline)
+        } catch let error where error.isOutage {
+            Log.warning(
+                "a new API key cannot be verified now, and is used when the old one is refused: \(error.message)")
+            return false
         } catch {
             Log.error("a new API key is not used, and the one before goes on: \(error.message)")
             return false
@@ -93,6 +99,7 @@ package final class RenewedCredential: Sendable {
                 let next = Refused(credential: credential, count: count + 1, until: Deadline.now &+ pause)
                 held.withLock { if $0?.credential === old.credential { $0?.refused = next } }
             }
+            if error.isOutage { held.withLock { if $0?.credential === old.credential { $0?.unverified = credential } } }
             throw error
         }
         let new = Held(credential: credential, reference: old.reference, user: geteuid())
@@ -107,6 +114,7 @@ package final class RenewedCredential: Sendable {
         do throws(CredentialError) {
             return try RenewedCredential.resolve(reference)
         } catch {
+            if let unverified = old.unverified { return unverified }
             // Workers are other users than the master that read the file, and have other variables.
             let isExpected = old.user != geteuid() || reference.text.hasPrefix("env:")
             let line = "\(error.description); the API key that was there before goes on"

@@ -151,17 +151,26 @@ def test_a_key_that_was_deleted_during_the_outage(nginx, kms, authority, context
 
 
 @pytest.mark.slow
-def test_reload_takes_a_new_api_key(nginx, kms, contexts):
-    """Only the master can read the file, and it is still logged in with the old key."""
-    file = nginx.directory / "own-api-key"
-    kms.run_kmsctl("app", "create", "replaced", "--group", kms.group)
-    kms.run_kmsctl("app", "show-key", "replaced", "--output", file)
+@pytest.mark.parametrize("during", ["nothing", "start", "reload"], ids=lambda name: f"outage during {name}")
+def test_reload_takes_a_new_api_key(nginx, kms, contexts, outage, during):
+    """Only the master can read the file."""
+    app, file = f"replaced-{during}", nginx.directory / "own-api-key"
+    kms.run_kmsctl("app", "create", app, "--group", kms.group)
+    kms.run_kmsctl("app", "show-key", app, "--output", file)
     nginx.configure_kms(api_key=f"file:{file}")
-    nginx.serve(nginx.site())
-    kms.run_kmsctl("app", "reset-key", "replaced", "--output", file)
-    assert visit(nginx.port, contexts[0]).error is not None
-    nginx.reload()
-    assert failures(nginx.port, contexts) == []
+    site = nginx.site()
+    if during == "start":
+        outage()
+    nginx.serve(site)
+    if during == "start":
+        kms.start()
+    kms.run_kmsctl("app", "reset-key", app, "--output", file)
+    if during == "reload":
+        outage()
+    nginx.reload(by_signal=True)
+    if during == "reload":
+        kms.start()
+    assert failures(nginx.port, contexts, 1) == failures(nginx.port, contexts) == []
 
 
 @pytest.mark.slow
