@@ -57,6 +57,22 @@ static const char libp11_id[] = "pkcs11";
 /* The id of an engine that `dynamic_path` loads: OpenSSL does not pass on `engine_id`. */
 static const char default_id[] = "kms";
 
+static const char engine_name[] = "Keys in a KMS, of kms-pkcs11";
+
+/*
+ * OpenSSL binds only one engine for each file. So the engine `pkcs11` also lists an empty engine `kms`, which keeps
+ * `ssl_engine kms;` working beside it.
+ */
+static int take_libp11_id(ENGINE *engine) {
+    if (!ENGINE_set_id(engine, libp11_id)) return 0;
+    ENGINE *alias = ENGINE_new();
+    ERR_set_mark();
+    if (alias != NULL && ENGINE_set_id(alias, default_id) && ENGINE_set_name(alias, engine_name)) ENGINE_add(alias);
+    ERR_pop_to_mark();
+    ENGINE_free(alias);
+    return 1;
+}
+
 /* Set while the program is configured, before it has threads that load keys. */
 static char *pin;
 
@@ -71,7 +87,7 @@ static int control(ENGINE *engine, int command, long number, void *text, void (*
     if (command >= COMMAND_IGNORED && command <= COMMAND_IGNORED + 2) return 1;
     if (text == NULL || (command != COMMAND_MODULE_PATH && command != COMMAND_PIN)) return 0;
     /* A section with libp11's commands is written for libp11's id. */
-    if (ENGINE_get_id(engine) == default_id && !ENGINE_set_id(engine, libp11_id)) return 0;
+    if (ENGINE_get_id(engine) == default_id && !take_libp11_id(engine)) return 0;
     return command == COMMAND_PIN ? set_pin(text) : module_set_path(text);
 }
 
@@ -139,11 +155,11 @@ static int has_libp11_name(void) {
 
 /* `id` is the name by which the file was found, so one file serves every link to it. */
 static int bind(ENGINE *engine, const char *id) {
-    if (id == NULL) id = has_libp11_name() ? libp11_id : default_id;
-    return activate_provider() && ENGINE_set_id(engine, id) &&
-        ENGINE_set_name(engine, "Keys in a KMS, of kms-pkcs11") && ENGINE_set_cmd_defns(engine, commands) &&
+    int is_libp11 = id != NULL ? strcmp(id, libp11_id) == 0 : has_libp11_name();
+    return activate_provider() && ENGINE_set_name(engine, engine_name) && ENGINE_set_cmd_defns(engine, commands) &&
         ENGINE_set_ctrl_function(engine, control) && ENGINE_set_load_privkey_function(engine, load_private_key) &&
-        ENGINE_set_load_pubkey_function(engine, load_key);
+        ENGINE_set_load_pubkey_function(engine, load_key) &&
+        (is_libp11 ? take_libp11_id(engine) : ENGINE_set_id(engine, id != NULL ? id : default_id));
 }
 
 IMPLEMENT_DYNAMIC_BIND_FN(bind)

@@ -167,3 +167,12 @@ def test_an_openssl_that_converts_engine_keys_is_refused(engine, nginx, tmp_path
     run("cc", "-shared", "-fPIC", "-o", mock, Path(__file__).with_name("legacy_engine_keys.c"), "-lcrypto")
     nginx.environment["LD_PRELOAD"] = str(mock)
     assert "use a key reference file (`kmsctl key reference NAME`)" in engine.error(f"label_{P256_KEY}")
+
+
+@pytest.mark.slow
+def test_beside_the_recommended_set_up(engine, nginx, contexts):
+    """A site moves to key references one server at a time."""
+    old = server(nginx.file_port, f"engine:pkcs11:label_{RSA_KEY}", nginx.kms_key(RSA_KEY)[1])
+    nginx.configure_kms()
+    nginx.serve(nginx.site(), old)
+    assert visit(nginx.port, contexts[0]).error is visit(nginx.file_port, contexts[0]).error is None
