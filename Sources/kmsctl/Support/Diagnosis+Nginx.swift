@@ -43,7 +43,19 @@ extension Diagnosis {
                 "HTTP/3 handshakes cannot pause, and block all clients of the worker",
                 remedy: "Remove quic from the listen lines, unless the KMS is near.")
         }
-        if hasModule { nginxOpenFiles(nginx) }
+        if keys.allSatisfy({ $0.kind == .variable }) {
+            warn(
+                .nginx, slot: nil, subject: file,
+                "only variables choose keys, so the workers must read the API key and the module's configuration",
+                remedy: "Give one server a fixed key reference. The master then reads them as root.")
+        }
+        guard hasModule else { return }
+        nginxOpenFiles(nginx)
+        if let method = nginx.values(of: "use").first(where: { $0 == "select" || $0 == "poll" }) {
+            warn(
+                .nginx, slot: nil, subject: method, "signatures block with the event method \(method)",
+                remedy: "Remove `use \(method);`, so that NGINX uses epoll.")
+        }
     }
 
     private static func keys(
@@ -101,7 +113,7 @@ extension Diagnosis {
                     "no provider is loaded for these key references",
                     "Add `ssl_engine kms;` to nginx.conf, or run doctor with the OPENSSL_CONF of NGINX."
                 )
-            case .unreadable: ("cannot read these key files", "Run doctor as root, or correct the paths.")
+            case .unreadable: ("cannot read a key from these files", "Run doctor as root, or correct the files.")
             }
         guard let remedy else { return pass(.nginx, subject: names, "\(detail): \(names)") }
         warn(.nginx, slot: nil, subject: names, "\(detail): \(names)", remedy: remedy)

@@ -11,7 +11,7 @@ enum NginxKey: CaseIterable {
     case nameReference
     /// `engine:` or `store:` with the engine or provider of kms-pkcs11.
     case ownName
-    /// A PEM private key while the provider is active: either a real key or the reference of a hardware module.
+    /// A PKCS #1 or SEC 1 key while the provider is active: either a real key or the reference of a hardware module.
     case keyFile
     case variable
     /// libp11's engine or pkcs11-provider.
@@ -53,7 +53,9 @@ enum NginxKey: CaseIterable {
             self = parts[1] == "kms" ? .ownName : .otherLoader
         case "data": return nil
         default:
-            let kind = value.contains("$") ? .variable : Self.kind(ofFile: nginx.resolve(value))
+            guard let kind = value.contains("$") ? .variable : Self.kind(ofFile: nginx.resolve(value)) else {
+                return nil
+            }
             if loaders.hasOwnProvider {
                 self = kind
             } else if kind == .reference || kind == .nameReference {
@@ -64,13 +66,17 @@ enum NginxKey: CaseIterable {
         }
     }
 
-    /// The file can hold a private key, so its bytes are zeroed.
-    private static func kind(ofFile path: String) -> NginxKey {
+    /// Returns nil for a private key in PKCS #8. The bytes of the file are zeroed.
+    private static func kind(ofFile path: String) -> NginxKey? {
         guard var file = try? GivenFile(path: path) else { return .unreadable }
-        return Secret(copying: &file.bytes).withBytes { bytes in
-            let lines = bytes.split { $0 == UInt8(ascii: "\n") || $0 == UInt8(ascii: "\r") }
+        return Secret(copying: &file.bytes).withBytes { bytes -> NginxKey? in
+            let lines = bytes.split(separator: UInt8(ascii: "\n"))
+            func has(_ label: String) -> Bool { lines.contains { $0.starts(with: "-----END \(label)-----".utf8) } }
             let block = lines.drop { !$0.starts(with: "-----BEGIN PKCS#11 PROVIDER URI-----".utf8) }
-            guard !block.isEmpty else { return .keyFile }
+            guard !block.isEmpty, has("PKCS#11 PROVIDER URI") else {
+                if has("PRIVATE KEY") || has("ENCRYPTED PRIVATE KEY") { return nil }
+                return has("RSA PRIVATE KEY") || has("EC PRIVATE KEY") ? .keyFile : .unreadable
+            }
             let base64 = block.dropFirst().prefix { $0.first != UInt8(ascii: "-") }.joined()
             let der = Data(base64Encoded: Data(base64), options: .ignoreUnknownCharacters) ?? Data()
             return String(decoding: der, as: UTF8.self).contains("?x-public-key=") ? .reference : .nameReference

@@ -47,20 +47,30 @@ def test_each_spelling(doctor, nginx, canary):
     old, certificate = nginx.kms_key(RSA_KEY)
     write_reference(reference_uri(old).partition("?")[0], old)
     keys = (old.name, "engine:kms:label_own", f'"engine:pkcs11:pkcs11:object=a;pin-value={canary}"', "store:kms:b")
-    keys += ("/keys/${name}.key", "missing.key", "store:pkcs11:object=c")
+    keys += ("/keys/${name}.key", "missing.key", "nginx.conf", nginx.file_key()[0], "store:pkcs11:object=c")
     (nginx.directory / "sites").mkdir()
     for number, key in enumerate(keys):
         (nginx.directory / f"sites/{number}.conf").write_text(server(443, key, certificate))
     more = f"listen 443 quic; proxy_ssl_certificate_key {nginx.kms_key()[0]}; include nginx.conf;"
-    nginx.configure(f"ssl_engine kms; worker_rlimit_nofile 1024;\n{http('include sites/*.conf;', more)}")
+    nginx.configure(
+        f"ssl_engine kms; worker_rlimit_nofile 1024;\n{http('include sites/*.conf;', more)}", events="use poll;"
+    )
     steps = doctor()
     assert state_of(steps, "can pause, but NGINX needs the KMS", old.name) == "warning"
     assert state_of(steps, "can pause, but NGINX needs the KMS", "label_own, store:kms:b") == "ok"
     assert state_of(steps, "block the worker", "object=a;pin-value=<redacted>, store:pkcs11:object=c") == "warning"
     assert state_of(steps, "chosen by a variable", "/keys/${name}.key") == "ok"
-    for words in ("cannot read these key files: missing.key", "HTTP/3", "upstream", "worker_rlimit_nofile 1024"):
+    for words in (
+        "cannot read a key from these files: missing.key, nginx.conf",
+        "method poll",
+        "HTTP/3",
+        "upstream",
+        "worker_rlimit_nofile 1024",
+    ):
         assert state_of(steps, words) == "warning"
-    assert canary not in str(steps)
+    assert canary not in str(steps) and "file.key" not in str(steps)
+    nginx.configure(f"ssl_engine kms;\n{http(server(443, '$name.key', certificate))}")
+    assert state_of(doctor(), "only variables choose keys") == "warning"
 
 
 @pytest.mark.slow
