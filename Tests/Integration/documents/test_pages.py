@@ -25,6 +25,11 @@ API = """server {
 }
 """
 
+LIBP11_BLOCKS = (
+    "nginx           these keys block the worker, because libp11 or pkcs11-provider loads them: "
+    "engine:pkcs11:label_www-key"
+)
+
 PLUS = """
 import plus_api, threading
 api = plus_api.PlusAPI("sdkms_ssl_pem", port=8443)
@@ -71,7 +76,8 @@ def test_configuration(reader):
 
 def test_kmsctl(reader):
     text = reader.follow("kmsctl")
-    assert "All steps pass." in text
+    # NGINX has the set-up of fortanix.md, with libp11.
+    assert re.findall(r"(?m)^(?:warn|!) +(.*)", text) == [LIBP11_BLOCKS] and "No step fails" in text
     listed = reader.shell("kmsctl key list")
     assert re.search(r"(?m)^site-key +RSA ", listed) and re.search(r"(?m)^site-cert +CERTIFICATE ", listed)
 

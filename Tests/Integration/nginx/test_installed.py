@@ -114,7 +114,8 @@ def test_the_vendors_configuration_is_not_hidden(reader, left):
     machine = reader.machine
     machine("systemctl", "start", "kmsd")
     ours, vendors = "/etc/kms-pkcs11/kms-pkcs11.conf", "/etc/fortanix/pkcs11.conf"
-    machine.write(vendors, machine.read(ours))
+    # Only root can read the file that `api_key` names.
+    machine.write(vendors, machine.read(ours).replace("api_key =", "#api_key ="))
     machine("mv", ours, "/root/ours")
     try:
         if left:
