@@ -169,8 +169,9 @@ def test_valgrind(nginx, relays, contexts):
         f"--log-file={nginx.directory}/valgrind.%p",
         "--leak-check=full", "--show-leak-kinds=definite", "--errors-for-leak-kinds=definite", "--num-callers=100",
         *(f"--suppressions={Path(__file__).with_name(name)}" for name in files),
-        # A larger jump of the stack pointer is a switch to another stack.
-        "--max-stackframe=200000",
+        # A larger jump of the stack pointer is a switch to another stack. A job's stack has 32 KiB, and can lie
+        # directly above the module's stack.
+        "--max-stackframe=28000",
     )  # fmt: skip
     # A process under valgrind cannot change its title.
     nginx.workers = lambda: list(nginx._children())
