@@ -34,8 +34,6 @@ package final class Login: Sendable {
         var logouts: UInt64 = 0
         /// When a login or search last failed because of an outage, on the clock of `Deadline.now`.
         var lastOutage: UInt64?
-        /// What a file or variable held when an outage prevented the login. A forked worker cannot read it any more.
-        var unverified: (reference: Secret, credential: Secret)?
     }
 
     /// What the KMS has accepted.
@@ -172,7 +170,7 @@ package final class Login: Sendable {
     private func loginAsConfigured(hasPIN: Bool, deadline: Deadline) throws(CKError) -> Bool {
         guard let configured else { throw CKError(hasPIN ? CKR_PIN_INCORRECT : CKR_ARGUMENTS_BAD) }
         guard !state.withLock({ $0.isConfiguredAccepted }) else { return credential.follow(deadline) }
-        let current = configuredReference.flatMap { try? resolve($0) } ?? configured
+        let current = configuredReference.flatMap { try? credential.resolve($0) } ?? configured
         try accept(current, from: configuredReference, pin: nil, deadline: deadline)
         return true
     }
@@ -187,22 +185,13 @@ package final class Login: Sendable {
         }
         let named: Secret
         do throws(CredentialError) {
-            named = try resolve(pin)
+            named = try credential.resolve(pin)
         } catch {
             Log.error("C_Login: \(error.description)")
             throw CKError(CKR_PIN_INCORRECT)
         }
         try accept(named, from: CredentialSource.isReference(pin.text) ? pin : nil, pin: pin, deadline: deadline)
         return true
-    }
-
-    private func resolve(_ text: Secret) throws(CredentialError) -> Secret {
-        do throws(CredentialError) {
-            return try RenewedCredential.resolve(text)
-        } catch {
-            guard let kept = state.withLock({ $0.unverified }), kept.reference.equals(text) else { throw error }
-            return kept.credential
-        }
     }
 
     /// Logs in at the KMS, and remembers that, unless a logout has ended meanwhile.
@@ -222,11 +211,9 @@ package final class Login: Sendable {
             state.withLock { state in
                 state.refusals = 0
                 state.lastOutage = nil
-                state.unverified = nil
             }
         } catch {
             noteFailure(error)
-            if error.isOutage, let reference { state.withLock { $0.unverified = (reference, new) } }
             switch error.kind {
             case .unauthenticated, .forbidden, .invalid:
                 Log.error("C_Login: \(error.message)")

@@ -18,8 +18,6 @@ package final class RenewedCredential: Sendable {
         /// Who could read that.
         let user: uid_t
         var refused: Refused?
-        /// A newer credential that an outage kept from being verified. A forked worker cannot read it from the file.
-        var unverified: Secret?
     }
 
     /// What the reference led to later, and the KMS did not take.
@@ -32,12 +30,19 @@ package final class RenewedCredential: Sendable {
 
     private let backend: any Backend
     private let held = Locked<Held?>(nil)
+    /// What a file or variable held when an outage prevented its verification. A forked worker cannot read it any more.
+    private let unverified = Locked<(reference: Secret, credential: Secret)?>(nil)
 
     package init(_ backend: any Backend) { self.backend = backend }
 
     /// The credential that a text is, or whose file or variable it names.
-    package static func resolve(_ text: Secret) throws(CredentialError) -> Secret {
-        try CredentialSource.resolve(text.text) { name in getenv(name).map { String(cString: $0) } }
+    package func resolve(_ text: Secret) throws(CredentialError) -> Secret {
+        do throws(CredentialError) {
+            return try CredentialSource.resolve(text.text) { name in getenv(name).map { String(cString: $0) } }
+        } catch {
+            guard let kept = unverified.withLock({ $0 }), kept.reference.equals(text) else { throw error }
+            return kept.credential
+        }
     }
 
     /// Logs in.
@@ -46,11 +51,14 @@ package final class RenewedCredential: Sendable {
     package func authenticate(
         _ credential: Secret, from reference: Secret?, deadline: Deadline
     ) throws(BackendError) {
-        try backend.authenticate(credential, deadline: deadline)
+        try verify(credential, from: reference, deadline)
         held.withLock { $0 = Held(credential: credential, reference: reference, user: geteuid()) }
     }
 
-    package func forget() { held.withLock { $0 = nil } }
+    package func forget() {
+        held.withLock { $0 = nil }
+        unverified.withLock { $0 = nil }
+    }
 
     package func equals(_ credential: Secret) -> Bool {
         held.withLock { $0?.credential }?.equals(credential) ?? false
@@ -83,6 +91,16 @@ package final class RenewedCredential: Sendable {
 
     // MARK: -
 
+    private func verify(_ credential: Secret, from reference: Secret?, _ deadline: Deadline) throws(BackendError) {
+        do throws(BackendError) {
+            try backend.authenticate(credential, deadline: deadline)
+            unverified.withLock { $0 = nil }
+        } catch {
+            if error.isOutage, let reference { unverified.withLock { $0 = (reference, credential) } }
+            throw error
+        }
+    }
+
     private func replace(_ deadline: Deadline) throws(BackendError) -> Bool {
         guard let old = held.withLock({ $0 }), let credential = replacement(of: old),
             !credential.equals(old.credential)
@@ -90,7 +108,7 @@ package final class RenewedCredential: Sendable {
         let refused = old.refused.flatMap { $0.credential.equals(credential) ? $0 : nil }
         guard Deadline.now >= refused?.until ?? 0 else { return false }
         do throws(BackendError) {
-            try backend.authenticate(credential, deadline: deadline)
+            try verify(credential, from: old.reference, deadline)
         } catch {
             if [.unauthenticated, .forbidden, .invalid].contains(error.kind) {
                 let count = refused?.count ?? 0
@@ -99,7 +117,6 @@ package final class RenewedCredential: Sendable {
                 let next = Refused(credential: credential, count: count + 1, until: Deadline.now &+ pause)
                 held.withLock { if $0?.credential === old.credential { $0?.refused = next } }
             }
-            if error.isOutage { held.withLock { if $0?.credential === old.credential { $0?.unverified = credential } } }
             throw error
         }
         let new = Held(credential: credential, reference: old.reference, user: geteuid())
@@ -112,9 +129,8 @@ package final class RenewedCredential: Sendable {
     private func replacement(of old: Held) -> Secret? {
         guard let reference = old.reference else { return nil }
         do throws(CredentialError) {
-            return try RenewedCredential.resolve(reference)
+            return try resolve(reference)
         } catch {
-            if let unverified = old.unverified { return unverified }
             // Workers are other users than the master that read the file, and have other variables.
             let isExpected = old.user != geteuid() || reference.text.hasPrefix("env:")
             let line = "\(error.description); the API key that was there before goes on"
