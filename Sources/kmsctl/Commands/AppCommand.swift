@@ -22,7 +22,9 @@ struct AppCommand: ParsableCommand {
         @Option(
             name: .customLong("group"),
             help: ArgumentHelp(
-                "Group whose keys the app may use; repeat for several. The first is its default.", valueName: "group"))
+                "Group whose keys the app may use, with permissions such as web=SIGN; a group without permissions "
+                    + "grants all of them. Repeat for several; the first is the app's default group.",
+                valueName: "name[=permissions]"))
         var groups: [String]
         @Option(help: "What the app is for.")
         var description: String?
@@ -34,17 +36,31 @@ struct AppCommand: ParsableCommand {
         func run() throws {
             let client = try AdminClient.connect(options)
             defer { client.close() }
-            let ids = try groups.map { try client.groupID($0) }
+            let grants = try GroupPermissions(try groups.map { try grant($0, client) }, client)
             var request = AppRequest(name: name)
             request.description = description
             request.interface = "PKCS11"
-            request.addGroups = .list(ids)
-            request.defaultGroup = ids.first
+            request.addGroups = grants.unrestricted ?? grants.restricted
+            request.modGroups = grants.unrestricted == nil ? nil : grants.restricted
+            request.defaultGroup = grants.firstGroup
             request.secretSize = AppCommand.secretSize
             let app = try client.send(
                 .post, "/sys/v1/apps", body: request, doing: "making app \"\(name)\"", as: App.self)
             try Output.show(AppView(app, nil), asJSON: options.json) {
                 "App \(app.name) has id \(app.appID). Its API key: kmsctl app show-key \(app.name) --output FILE."
+            }
+        }
+
+        /// A group's name may contain `=`, so a group with the whole argument as its name takes precedence.
+        private func grant(_ argument: String, _ client: AdminClient) throws -> PermissionGrant {
+            guard argument.contains("=") else { return PermissionGrant(group: argument) }
+            do {
+                return PermissionGrant(group: try client.groupID(argument))
+            } catch let failure as CommandFailure where failure.code == .notFound {
+                if let grant = PermissionGrant(argument: argument) { return grant }
+                throw CommandFailure(
+                    .notFound, "there is no group \"\(argument)\"",
+                    remedy: "To grant permissions, write both sides of the =, as in --group web=SIGN.")
             }
         }
     }
@@ -65,7 +81,7 @@ struct AppCommand: ParsableCommand {
                         app.name, app.app_id, GroupReference.list(app.groups),
                         app.enabled ? "yes" : "no", app.created_at)
                 }
-                return table.text(empty: "There is no app. Make one: kmsctl app create NAME --group GROUP.")
+                return table.text(empty: "There is no app. Make one: kmsctl app create NAME --group GROUP=SIGN.")
             }
         }
     }

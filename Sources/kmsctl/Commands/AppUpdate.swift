@@ -51,13 +51,9 @@ extension AppCommand {
             defer { client.close() }
             let app = try client.app(name)
             var request = AppRequest()
-            let ids = try groups.map { (try client.groupID($0.group), $0.permissions) }
-            // The two forms of the API grant named permissions and all of them; each has a field of its own here.
-            let named = ids.filter { $0.1 != nil }.map { ($0.0, $0.1 ?? []) }
-            let whole = ids.filter { $0.1 == nil }.map { $0.0 }
-            request.modGroups =
-                named.isEmpty ? nil : .permissions(Dictionary(named, uniquingKeysWith: { $0 + $1 }))
-            request.addGroups = whole.isEmpty ? nil : .list(whole)
+            let grants = try GroupPermissions(groups, client)
+            request.modGroups = grants.restricted
+            request.addGroups = grants.unrestricted
             request.delGroups = removeGroup.isEmpty ? nil : .list(try removeGroup.map { try client.groupID($0) })
             request.defaultGroup = try defaultGroup.map { try client.groupID($0) }
             request.description = description

@@ -46,6 +46,8 @@ struct PermissionGrant: ExpressibleByArgument {
     /// nil: everything.
     var permissions: [String]?
 
+    init(group: String) { self.group = group }
+
     init?(argument: String) {
         guard let sign = argument.lastIndex(of: "=") else {
             group = argument
@@ -54,6 +56,25 @@ struct PermissionGrant: ExpressibleByArgument {
         group = String(argument[..<sign])
         permissions = argument[argument.index(after: sign)...].split(separator: ",").map { $0.uppercased() }
         if group.isEmpty || permissions?.isEmpty ?? false { return nil }
+    }
+}
+
+/// An app's grants in the two forms of the API. A field of a request takes only one form.
+struct GroupPermissions {
+    /// The groups in which the app gets every permission.
+    let unrestricted: AppGroups?
+    /// The groups in which the app gets the named permissions.
+    let restricted: AppGroups?
+    /// The ID of the first grant's group.
+    let firstGroup: String?
+
+    init(_ grants: [PermissionGrant], _ client: AdminClient) throws {
+        let resolved = try grants.map { (id: try client.groupID($0.group), permissions: $0.permissions) }
+        let whole = resolved.filter { $0.permissions == nil }.map(\.id)
+        let named = resolved.compactMap { grant in grant.permissions.map { (grant.id, $0) } }
+        unrestricted = whole.isEmpty ? nil : .list(whole)
+        restricted = named.isEmpty ? nil : .permissions(Dictionary(named, uniquingKeysWith: { $0 + $1 }))
+        firstGroup = resolved.first?.id
     }
 }
 
