@@ -63,7 +63,7 @@ package struct ConfigurationDocument {
         } catch {
             throw SyntaxError(line: error.line, reason: error.reason, remedy: error.remedy)
         }
-        let lines = ConfigurationLines(text)
+        let lines = try ConfigurationLines(text)
         let table: TOMLTable
         do {
             table = try TOMLTable(string: String(decoding: text, as: UTF8.self))

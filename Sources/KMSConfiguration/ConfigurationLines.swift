@@ -2,16 +2,20 @@
 ///
 /// Not a parser: it only finds where statements begin, which takes knowing comments, strings (also multi-line ones) and
 /// brackets. A text that the parser refuses never gets here with its lines used.
+///
+/// It also refuses deep nesting before the parser sees it. The parser recurses for each level, and would overflow the stack
+/// of the program that loaded the module.
 struct ConfigurationLines {
     private let bytes: [UInt8]
     private var lines: [String: Int] = [:]
 
-    init(_ bytes: [UInt8]) {
+    init(_ bytes: [UInt8]) throws(ConfigurationDocument.SyntaxError) {
         self.bytes = bytes
         var scanner = Scanner(bytes: bytes)
         var table = ""
         var counts: [String: Int] = [:]
         while let statement = scanner.next() {
+            if let excess = scanner.excess { throw .init(line: statement.line, reason: excess) }
             switch statement.kind {
             case .table: table = statement.path
             case .arrayElement:
@@ -62,7 +66,26 @@ private struct Scanner {
     private var index = 0
     private var line = 1
 
-    init(bytes: [UInt8]) { self.bytes = bytes }
+    /// The limit that a statement exceeded, as a reason for an error.
+    private(set) var excess: String?
+
+    /// The most parts of a key, and the most levels of arrays and inline tables. No setting needs more than half of it.
+    private static var maxDepth: Int { 8 }
+    private static var maxKeyBytes: Int { 256 }
+
+    init(bytes: [UInt8]) {
+        self.bytes = bytes
+        // The parser skips a byte order mark, too.
+        if bytes.starts(with: [0xEF, 0xBB, 0xBF]) { index = 3 }
+    }
+
+    private mutating func check(key: [UInt8]) {
+        if key.count(where: { $0 == UInt8(ascii: ".") }) >= Scanner.maxDepth {
+            excess = "a key has more than \(Scanner.maxDepth) dotted parts"
+        } else if key.count(where: { $0 > UInt8(ascii: " ") }) > Scanner.maxKeyBytes {
+            excess = "a key is longer than \(Scanner.maxKeyBytes) bytes"
+        }
+    }
 
     /// The next header or key; the value of a key is skipped.
     mutating func next() -> Statement? {
@@ -119,12 +142,15 @@ private struct Scanner {
                 advance()
             }
         }
+        check(key: text)
         return String(decoding: text, as: UTF8.self)
     }
 
     /// Up to the end of the line, or further when a string or a bracket is still open there.
     private mutating func skipValue() {
         var depth = 0
+        // Where a key of an inline table would begin.
+        var keyStart = index
         while let byte = peek() {
             switch byte {
             case UInt8(ascii: "\n") where depth <= 0: return
@@ -132,7 +158,15 @@ private struct Scanner {
             case UInt8(ascii: "\""), UInt8(ascii: "'"): skipString(byte)
             case UInt8(ascii: "["), UInt8(ascii: "{"):
                 depth += 1
+                if depth > Scanner.maxDepth {
+                    excess = "arrays and inline tables are nested more than \(Scanner.maxDepth) levels deep"
+                }
                 advance()
+                keyStart = index
+            case UInt8(ascii: ","), UInt8(ascii: "="):
+                if byte == UInt8(ascii: "="), depth > 0 { check(key: Array(bytes[keyStart..<index])) }
+                advance()
+                keyStart = index
             case UInt8(ascii: "]"), UInt8(ascii: "}"):
                 depth -= 1
                 advance()

@@ -24,6 +24,29 @@ struct SettingsTests {
         }
     }
 
+    @Test(
+        "nesting that would overflow the parser's stack is refused with its line",
+        arguments: [
+            ("KEY = 1", "dotted parts"), ("[KEY]", "dotted parts"), ("[[KEY]]", "dotted parts"),
+            ("'KEY' = 1", "dotted parts"), ("a = { KEY = 1 }", "dotted parts"),
+            ("a = [{ b = '#', KEY = 1 }]", "dotted parts"), ("a = ARRAYS", "levels deep"),
+            ("a = TABLES", "levels deep"), ("[LONG]", "longer than 256 bytes"),
+        ])
+    func nesting(form: String, reason: String) {
+        var line = form
+        for (name, part) in [("KEY", "a . "), ("ARRAYS", "["), ("TABLES", "{a="), ("LONG", "a")] {
+            line = line.replacing(name, with: String(repeating: part, count: 30_000) + "a")
+        }
+        let complaint = SettingsTests.complaint("# it's the first line\n\(line)\n")
+        #expect(complaint.contains(".conf:2: ") && complaint.contains(reason))
+    }
+
+    @Test("dots and brackets in values and comments are no nesting")
+    func flat() throws {
+        let text = String(repeating: "a.[{=", count: 100)
+        #expect(try SettingsTests.load("# \(text)\ndata = \"/\(text)\" # \(text)\n").data == "/" + text)
+    }
+
     @Test("flags come before the environment, that before the file, that before the defaults")
     func layers() throws {
         let file = "listen = \"127.0.0.1:1\"\n[limits]\nrequests = 7\nidle_seconds = 8\n[log]\nlevel = \"error\"\n"

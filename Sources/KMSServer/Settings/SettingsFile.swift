@@ -20,6 +20,9 @@ struct SettingsFile {
                 "\(path): cannot read the configuration file: \(error.reason); correct --config or the file's permissions"
             )
         }
+        guard !file.isWorldWritable else {
+            throw SettingError("\(path): every user of this machine can change the configuration file; chmod o-w it")
+        }
         let document: ConfigurationDocument
         do {
             document = try ConfigurationDocument(file.bytes)

@@ -60,6 +60,7 @@ def test_what_check_prints_is_a_configuration_file(check, tmp_path):
         ("[limits]\nrequest = 5\n", ':2: unknown key "request" in [limits]; known keys: body_bytes'),
         ("\n\nlisten = 5\n", ":3: listen must be HOST:PORT"),
         ("data = \n", ":1: "),
+        pytest.param("\n" + "a." * 30_000 + "a = 1\n", ":2: a key has more than 8 dotted parts", id="deep"),
         ('[limits]\nrequests = "many"\n', ":2: limits.requests must be an integer from 1"),
     ],
 )
@@ -73,6 +74,10 @@ def test_mistakes_in_the_file(check, tmp_path, text, part):
 def test_other_mistakes(check, tmp_path):
     assert "No such file" in complaint(check("--config", tmp_path / "missing"))
     assert "is a directory" in complaint(check("--config", tmp_path))
+    writable = tmp_path / "kmsd.conf"
+    writable.touch()
+    writable.chmod(0o646)
+    assert "chmod o-w" in complaint(check("--config", writable))
     assert "KMSD_LIMITS_REQUESTS" in complaint(check(KMSD_LIMITS_REQUESTS="-1"))
     assert "there is no such setting" in complaint(check(KMSD_LIMITS_REQUEST="1"))
     for arguments in (["--set", "nothing=1"], ["--set", "limits.requests"], ["--log-format", "xml"]):
