@@ -19,6 +19,7 @@ struct KMSD: AsyncParsableCommand {
     static func main() async {
         // Whatever this process creates is for its user alone.
         umask(0o077)
+        CoreDumps.disable()
         do {
             var command = try parseAsRoot(Array(arguments.dropFirst()))
             if var asynchronous = command as? any AsyncParsableCommand {

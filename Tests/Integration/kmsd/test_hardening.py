@@ -1,6 +1,8 @@
 """What attacks on kmsd found once."""
 
 import base64
+import resource
+from pathlib import Path
 
 PRIME = (1 << 11213) - 1  # a Mersenne prime, so that nothing small divides the modulus
 
@@ -53,3 +55,15 @@ def test_names_are_limited_in_code_points(app):
     assert "longer than 4096" in app.expect(400, "PUT", "/crypto/v1/keys", body).text
     body = {"name": "short", "description": name, "obj_type": "SECRET", "value": "AAAA"}
     assert "longer than 4096" in app.expect(400, "PUT", "/crypto/v1/keys", body).text
+
+
+def test_no_core_dump_holds_keys(new_kms):
+    kms = new_kms()
+    before = resource.getrlimit(resource.RLIMIT_CORE)
+    resource.setrlimit(resource.RLIMIT_CORE, (before[1], before[1]))
+    try:
+        kms.start()
+    finally:
+        resource.setrlimit(resource.RLIMIT_CORE, before)
+    assert resource.prlimit(kms.pid, resource.RLIMIT_CORE) == (0, 0)
+    assert int(Path(f"/proc/{kms.pid}/coredump_filter").read_text(), 16) == 0
