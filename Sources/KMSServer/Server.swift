@@ -41,6 +41,7 @@ package struct Server: Sendable {
         await AuthorityFile(directory: directory, core: core, logger: logger).lookAfter(isNeeded: settings.tls == nil)
         Request.limitBodies(to: limits.bodyBytes)
         let housekeeping = Housekeeping(core: core, retention: settings.retention, logger: logger)
+        await housekeeping.recordLimits()
         let certificate = try await CertificateWatch(settings, core: core, logger: logger)
         let bound = Locked<[Place: ListenAddress]>([:])
         let begin: @Sendable (Place, ListenAddress) -> Void = { place, address in
@@ -64,7 +65,7 @@ package struct Server: Sendable {
             try await service.run {
                 let new = onReload()
                 await certificate.reload(new)
-                if let new { housekeeping.reload(new.retention) }
+                if let new { await housekeeping.reload(new.retention) }
                 guard let new, case let names = settings.needingRestart(for: new), !names.isEmpty else { return }
                 logger.warning("restart kmsd for the new values of \(names.joined(separator: ", "))")
             }

@@ -35,6 +35,9 @@ struct RestoreCommand: ParsableCommand {
         if let archives = result.archives {
             Output.line("not restored:   archives of the audit log; copy them to \(archives)")
         }
+        for leftover in result.leftovers {
+            Output.line("left over:      \(leftover), from an interrupted restore; it may hold a master key")
+        }
         Output.line(result.verification.summary)
     }
 }

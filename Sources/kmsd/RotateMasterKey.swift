@@ -28,13 +28,15 @@ struct RotateMasterKey: ParsableCommand {
                 passphraseFile: ("--new-passphrase-file", newPassphraseFile),
                 passphraseVariable: "KMSD_NEW_PASSPHRASE")
         }
-        switch try rotation.run() {
+        let result = try rotation.run()
+        switch result.newKey {
         case .file(let path, let isWrapped):
             let form = isWrapped ? ", under the new passphrase" : ""
             Output.line("new master key: \(path)\(form) (keep a copy elsewhere)")
         case .variable:
             Output.line("new master key: the one in KMSD_NEW_MASTER_KEY; start kmsd with it in KMSD_MASTER_KEY")
         }
+        if let file = result.oldKeyFile { Output.line("old master key: \(file) (move it off this machine)") }
         Output.line("older backups:  need the old master key, so keep it as long as you keep them")
     }
 

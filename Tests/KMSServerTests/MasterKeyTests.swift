@@ -86,13 +86,52 @@ struct MasterKeyTests {
                 try rotation.close()
             }
             let source = source(MasterKeyTests.passphrase)
-            #expect(try isWhole(directory, source))
+            var notes = 0
+            #expect(try Verification.run(directory, masterKey: source) { _ in notes += 1 }.findings == 0)
+            #expect(notes == (steps == 2 ? 1 : 0))
             try DataStore.open(directory, masterKey: source).pool.close()
-            // What was left is gone, and only the right key is there.
-            #expect(!exists(directory.masterKeyFile + ".new"))
+            #expect(try keys(beside: directory.masterKeyFile) == (steps < 2 ? [] : [old]))
             let now = try Data(contentsOf: URL(filePath: directory.masterKeyFile))
             #expect((now == old) == (steps < 2))
             #expect(try isWhole(directory, source))
+        }
+    }
+
+    /// The contents of the files whose names extend that of `file`.
+    private func keys(beside file: String) throws -> [Data] {
+        let folder = URL(filePath: file).deletingLastPathComponent().path
+        return try FileManager.default.contentsOfDirectory(atPath: folder).map { folder + "/" + $0 }
+            .filter { $0.hasPrefix(file + ".") }.map { try Data(contentsOf: URL(filePath: $0)) }
+    }
+
+    @Test("a copy of the database from before the commit does not remove the key that the original needs")
+    func copied() throws {
+        try directory(.file) { directory in
+            let copy = DataDirectory(directory.path + "-copy")
+            defer { try? FileManager.default.removeItem(atPath: copy.path) }
+            let rotation = try MasterKeyRotation(directory, from: MasterKeySource()) { _ in .file }
+            try rotation.steps[0]()
+            try FileManager.default.copyItem(atPath: directory.path, toPath: copy.path)
+            try rotation.steps[1]()
+            try rotation.close()
+            try DataStore.open(copy, masterKey: MasterKeySource(file: directory.masterKeyFile)).pool.close()
+            try DataStore.open(directory, masterKey: MasterKeySource()).pool.close()
+            #expect(try isWhole(directory, MasterKeySource()))
+        }
+    }
+
+    @Test("an interrupted rotation does not replace a key that the operator put there since")
+    func exchanged() throws {
+        try directory(.file) { directory in
+            let rotation = try MasterKeyRotation(directory, from: MasterKeySource()) { _ in .file }
+            for step in rotation.steps.prefix(2) { try step() }
+            try rotation.close()
+            let (file, other) = (URL(filePath: directory.masterKeyFile), Data(MasterKeyTests.digits.utf8))
+            try other.write(to: file)
+            var notices: [String] = []
+            try DataStore.open(directory, masterKey: MasterKeySource()) { notices.append($0) }.pool.close()
+            #expect(try Data(contentsOf: file) == other)
+            #expect(notices.count == 1 && notices.allSatisfy { $0.contains("not in \(directory.masterKeyFile)") })
         }
     }
 

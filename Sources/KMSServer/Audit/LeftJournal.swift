@@ -12,12 +12,15 @@ internal import KMSModel
 /// the one into the other.
 struct JournalFiles {
     let contents: [[UInt8]]
+    /// Whether all its files exist.
+    let isComplete: Bool
 
     /// - Throws: `StartError` when there are files that cannot be read.
     init(in directory: String) throws(StartError) {
         var contents: [[UInt8]] = []
         for path in AuditJournal.paths(in: directory) { contents.append(try JournalFiles.bytes(path)) }
         self.contents = contents
+        isComplete = AuditJournal.paths(in: directory).allSatisfy { access($0, F_OK) == 0 }
     }
 
     private static func bytes(_ path: String) throws(StartError) -> [UInt8] {
@@ -51,10 +54,12 @@ struct LeftJournal {
     private(set) var sizes: [off_t] = []
     /// Records that the log in the database had, at least.
     private(set) var count: Int64 = 0
+    private let isComplete: Bool
 
     /// - Parameter position: up to which the database has the journal's records.
     init(_ files: JournalFiles, _ chain: AuditChain, after position: Int64) {
         self.position = position
+        isComplete = files.isComplete
         var found: [Int64: UnsettledRecord] = [:]
         for bytes in files.contents {
             let end = bytes.lastIndex(of: UInt8(ascii: "\n")).map { $0 + 1 } ?? 0
@@ -86,11 +91,16 @@ struct LeftJournal {
             + "database was copied without its file kmsd.sqlite-wal"
     }
 
-    /// For the log, where lines of the journal are lost.
+    /// For the log, where files or lines of the journal are lost.
     var event: AuditEvent? {
-        guard damaged > 0 || missing > 0 else { return nil }
-        let what = damaged > 0 ? "\(damaged) of its lines" : "\(missing) of its records"
-        var event = AuditEvent(system: "The audit log's journal was damaged: \(what) are lost")
+        guard damaged > 0 || missing > 0 || !isComplete else { return nil }
+        var problems: [String] = []
+        if !isComplete { problems.append("missing at the start: the database may be an older copy") }
+        if damaged > 0 || missing > 0 {
+            problems.append(
+                "damaged: \(damaged > 0 ? "\(damaged) of its lines" : "\(missing) of its records") are lost")
+        }
+        var event = AuditEvent(system: "The audit log's journal was " + problems.joined(separator: "; it was "))
         event.severity = .error
         return event
     }

@@ -46,10 +46,9 @@ struct AuthorityFile {
 
     private func write(_ certificate: Certificate) throws {
         // Half a file would count as there at the next start.
-        let temporary = file + ".new"
-        unlink(temporary)
-        defer { unlink(temporary) }
+        let temporary = "\(file).unfinished-\(newID())"
         try directory.write(Secret(try certificate.pem()), to: temporary, mode: 0o644)
+        defer { unlink(temporary) }
         guard rename(temporary, file) == 0 else { throw FileCheck.failure("write", file, errno) }
         logger.notice("wrote the missing CA certificate", metadata: ["file": "\(file)"])
     }

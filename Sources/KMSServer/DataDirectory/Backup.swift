@@ -44,6 +44,7 @@ package struct Backup: Sendable {
         try directory.checkModes()
         let place = try OutputFile.place(file, outsideOf: directory)
         guard overwrites || access(place, F_OK) != 0 else { throw exists }
+        try refuseIrreplaceable(place)
         let temporary = try makeTemporary(beside: place)
         defer { for suffix in ["", "-journal", "-wal", "-shm"] { unlink(temporary + suffix) } }
         let result: Result
@@ -62,6 +63,15 @@ package struct Backup: Sendable {
         StartError("\(file) exists and was not changed; name another file, or add --force", .cannotCreate)
     }
 
+    /// `--force` is for older backups. A mistyped name must not destroy a key or the database behind a symbolic link.
+    private func refuseIrreplaceable(_ place: String) throws(StartError) {
+        let isDatabase = FileIdentity(of: place) == FileIdentity(of: directory.databaseFile)
+        guard isDatabase || MasterKeyFile.mayBe(at: place) else { return }
+        throw StartError(
+            "\(file) \(isDatabase ? "is the database" : "may hold a master key") and was not changed; name another file",
+            .cannotCreate)
+    }
+
     /// Beside the file, so that it can be renamed; mode 0600, and of the owner of the directory that it is in.
     private func makeTemporary(beside place: String) throws(StartError) -> String {
         guard let made = TemporaryPath.makeFile(place + ".unfinished-") else { throw failure(errno) }
@@ -72,7 +82,8 @@ package struct Backup: Sendable {
     }
 
     private func fill(_ temporary: String) throws -> Result {
-        let source = try KMSDatabase.openForReading(directory.databaseFile)
+        let source = try KMSDatabase.openWithoutTrace(directory.databaseFile)
+        defer { try? source.close() }
         var configuration = Configuration()
         configuration.label = "kmsd backup"
         let copy = try DatabaseQueue(path: temporary, configuration: configuration)

@@ -16,8 +16,6 @@ package struct DataDirectory: Sendable {
     package var masterKeyFile: String { path + "/master.key" }
     package var databaseFile: String { path + "/kmsd.sqlite" }
     package var authorityFile: String { path + "/ca.pem" }
-    /// There while `kmsd init` fills the directory; stays when that is killed.
-    var unfinishedFile: String { path + "/init.unfinished" }
     var lockFile: String { path + "/kmsd.lock" }
 
     func checkName() throws(StartError) {
@@ -36,15 +34,25 @@ package struct DataDirectory: Sendable {
         guard descriptor >= 0 else { throw StartError(cannot: "write \(file)", errno, otherwise: .cannotCreate) }
         defer { close(descriptor) }
         let elsewhere = former.flatMap { FileCheck.parent(of: $0) == path ? nil : FileOwner(of: $0) }
-        guard (elsewhere ?? FileOwner(of: path))?.take(descriptor) ?? true else {
-            let number = errno
+        do throws(StartError) {
+            guard (elsewhere ?? FileOwner(of: path))?.take(descriptor) ?? true else {
+                throw StartError(cannot: "change the owner of \(file)", errno)
+            }
+            let written = content.withBytes { Glibc.write(descriptor, $0.baseAddress, $0.count) }
+            guard written < 0 || written == content.count else { throw StartError(cannot: "write \(file)", ENOSPC) }
+            guard written >= 0, fchmod(descriptor, mode) == 0, fsync(descriptor) == 0 else {
+                throw StartError(cannot: "write \(file)", errno)
+            }
+        } catch {
             unlink(file)
-            throw StartError(cannot: "change the owner of \(file)", number)
+            throw error
         }
-        let written = content.withBytes { Glibc.write(descriptor, $0.baseAddress, $0.count) }
-        guard written < 0 || written == content.count else { throw StartError(cannot: "write \(file)", ENOSPC) }
-        guard written >= 0, fchmod(descriptor, mode) == 0, fsync(descriptor) == 0 else {
-            throw StartError(cannot: "write \(file)", errno)
+    }
+
+    /// Creates the files of the audit journal, so that a start notices if they are removed.
+    func makeJournal(_ content: [UInt8] = []) throws(StartError) {
+        for (file, content) in zip(AuditJournal.paths(in: path), [content, []]) {
+            try write(Secret(content), to: file, mode: 0o600)
         }
     }
 
@@ -62,7 +70,8 @@ package struct DataDirectory: Sendable {
         let name = "--data names a directory that kmsd init made"
         let make = canBeNew ? "make it with: kmsd init --data \(path)" : name
         // A directory of something else needs no other mode.
-        let isForeign = [unfinishedFile, masterKeyFile, databaseFile].allSatisfy { (file: String) in
+        let markers = DirectoryClaim.Command.allCases.map { $0.marker(in: self) }
+        let isForeign = (markers + [masterKeyFile, databaseFile]).allSatisfy { (file: String) in
             access(file, F_OK) != 0 && errno == ENOENT
         }
         guard !isForeign || access(path, F_OK) != 0 else {
@@ -72,16 +81,12 @@ package struct DataDirectory: Sendable {
                 "there is no data of kmsd in the directory \(path); \(isEmpty ? make : name)", .data)
         }
         try FileCheck.check(path, .directory, remedy: "chmod 700 \(path)", missing: make)
-        guard access(unfinishedFile, F_OK) != 0 else { throw unfinished }
+        if let command = DirectoryClaim.Command.unfinished(in: self) { throw command.failure(in: self) }
         let size = try FileCheck.check(
             databaseFile, .file, remedy: "chmod 600 \(databaseFile)", missing: "restore it from a backup")
         guard size > 0 else {
             throw StartError("the database \(databaseFile) is empty; restore it from a backup", .data)
         }
-    }
-
-    var unfinished: StartError {
-        StartError("init did not finish in \(path); remove that directory and run kmsd init again", .data)
     }
 
     /// Takes the directory for this process; the lock goes with the process, however that ends.

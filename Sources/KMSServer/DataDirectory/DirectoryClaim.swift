@@ -6,9 +6,28 @@ internal import FoundationEssentials
     internal import Musl
 #endif
 
-/// A directory that this process's `kmsd init` fills: no other one does meanwhile, and when the process ends early a
-/// marker tells so.
+/// A directory that this process fills with a new database. It is locked meanwhile, and a marker file stays in it if the
+/// process is killed.
 struct DirectoryClaim {
+    enum Command: String, CaseIterable {
+        case initialize = "init"
+        case restore
+
+        static func unfinished(in directory: DataDirectory) -> Command? {
+            allCases.first { access($0.marker(in: directory), F_OK) == 0 }
+        }
+
+        func marker(in directory: DataDirectory) -> String { "\(directory.path)/\(rawValue).unfinished" }
+
+        /// The error for a directory with this command's marker.
+        func failure(in directory: DataDirectory) -> StartError {
+            let remedy = self == .restore ? "" : "remove that directory and "
+            return StartError(
+                "\(rawValue) did not finish in \(directory.path); \(remedy)run kmsd \(rawValue) again", .data)
+        }
+    }
+
+    private let command: Command
     private let directory: DataDirectory
     /// The locked directory itself; the lock goes with the process, however that ends.
     private let descriptor: Int32
@@ -16,8 +35,9 @@ struct DirectoryClaim {
 
     /// Makes the directory, or takes an empty one that exists, with mode 0700.
     ///
-    /// - Throws: `StartError` when there is something in it or another init is at work; nothing is touched then.
-    init(_ directory: DataDirectory) throws(StartError) {
+    /// - Throws: `StartError` when there is something in it or another command fills it; nothing is touched then.
+    init(_ directory: DataDirectory, for command: Command) throws(StartError) {
+        self.command = command
         self.directory = directory
         let path = directory.path
         isOurs = mkdir(path, 0o700) == 0
@@ -39,15 +59,21 @@ struct DirectoryClaim {
         let path = directory.path
         guard flock(descriptor, LOCK_EX | LOCK_NB) == 0 else {
             guard errno == EWOULDBLOCK else { throw failure("lock", path) }
-            throw StartError("another kmsd init is running in \(path); nothing was changed", .unavailable)
+            throw StartError("another kmsd init or restore is running in \(path); nothing was changed", .unavailable)
         }
         guard let entries = try? FileManager.default.contentsOfDirectory(atPath: path) else {
             throw StartError("cannot list the directory \(path)", .permission)
         }
-        if entries.contains(where: { directory.unfinishedFile == path + "/" + $0 }) { throw directory.unfinished }
-        guard entries.isEmpty else {
+        // The root of a new file system has lost+found.
+        let files = entries.filter { $0 != "lost+found" }.map { path + "/" + $0 }
+        if let unfinished = Command.unfinished(in: directory) {
+            guard unfinished == .restore, command == .restore else { throw unfinished.failure(in: directory) }
+            return try resume(files)
+        }
+        guard files.isEmpty else {
+            let state = command == .restore ? "not an empty directory" : "not empty"
             throw StartError(
-                "\(path) is not empty; nothing was changed. Name a new directory. If a KMS is in that one, its keys are"
+                "\(path) is \(state); nothing was changed. Name a new directory. If a KMS is in that one, its keys are"
                     + " lost when you remove it", .cannotCreate)
         }
         guard fchmod(descriptor, 0o700) == 0 else { throw failure("set the mode of", path) }
@@ -55,26 +81,53 @@ struct DirectoryClaim {
         guard !isOurs || FileOwner(of: FileCheck.parent(of: path))?.take(descriptor) ?? true else {
             throw failure("change the owner of", path)
         }
-        let marker = open(directory.unfinishedFile, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
-        guard marker >= 0 else { throw failure("write", directory.unfinishedFile) }
-        close(marker)
+        let file = open(marker, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
+        guard file >= 0 else { throw failure("write", marker) }
+        close(file)
+        fsync(descriptor)
     }
 
-    /// All is written.
-    func finish() throws(StartError) {
-        guard unlink(directory.unfinishedFile) == 0 else { throw failure("remove", directory.unfinishedFile) }
+    private var marker: String { command.marker(in: directory) }
+
+    /// The files that a command writes before the master key. A key file is never removed: it may be the only copy.
+    private var ownFiles: [String] {
+        ["", "-wal", "-shm", "-journal"].map { directory.databaseFile + $0 } + [directory.authorityFile]
+            + AuditJournal.paths(in: directory.path)
+    }
+
+    /// Removes what an interrupted restore wrote.
+    private func resume(_ files: [String]) throws(StartError) {
+        if let other = files.sorted().first(where: { $0 != marker && !ownFiles.contains($0) }) {
+            throw StartError(
+                "restore did not finish in \(directory.path), and kmsd does not remove \(other); move that file away "
+                    + "and run kmsd restore again", .cannotCreate)
+        }
+        for file in ownFiles { unlink(file) }
+    }
+
+    /// Runs `body` and ends the claim. If that fails, its files are removed.
+    func fill<Value>(_ body: () throws -> Value) throws -> Value {
+        do {
+            let value = try body()
+            try finish()
+            return value
+        } catch {
+            discard()
+            throw error
+        }
+    }
+
+    private func finish() throws(StartError) {
+        try FileCheck.sync(directory: directory.path)
+        guard unlink(marker) == 0 else { throw failure("remove", marker) }
         fsync(descriptor)
         close(descriptor)
+        if isOurs { try? FileCheck.sync(directory: FileCheck.parent(of: directory.path)) }
     }
 
     /// Removes what was written, and the directory if it was made here.
     func discard() {
-        for file in [
-            directory.masterKeyFile, directory.databaseFile, directory.databaseFile + "-wal",
-            directory.databaseFile + "-shm", directory.authorityFile, directory.unfinishedFile,
-        ] {
-            unlink(file)
-        }
+        for file in ownFiles + [marker] { unlink(file) }
         if isOurs { rmdir(directory.path) }
         close(descriptor)
     }

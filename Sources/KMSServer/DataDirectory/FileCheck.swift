@@ -80,6 +80,26 @@ enum FileCheck {
         guard fsync(descriptor) == 0 else { throw StartError(cannot: "flush \(file)", errno) }
     }
 
+    /// Whether anything has this name, a dangling symbolic link included.
+    static func isTaken(_ path: String) -> Bool {
+        var status = stat()
+        return lstat(path, &status) == 0
+    }
+
+    /// The path that a chain of symbolic links ends at, whether it exists or not. Any other path is returned as it is.
+    static func target(of path: String) -> String {
+        var path = path
+        var buffer = [CChar](repeating: 0, count: Int(PATH_MAX))
+        // Linux follows at most 40 links.
+        for _ in 0..<40 {
+            let count = readlink(path, &buffer, buffer.count)
+            guard count > 0 else { break }
+            let next = String(decoding: buffer[..<count].map { UInt8(bitPattern: $0) }, as: UTF8.self)
+            path = next.hasPrefix("/") ? next : parent(of: path) + "/" + next
+        }
+        return path
+    }
+
     /// The directory that a path is in.
     static func parent(of path: String) -> String {
         guard let slash = path.lastIndex(of: "/") else { return "." }

@@ -33,18 +33,11 @@ package struct Initialization: Sendable {
 
     package func run() throws -> Result {
         try check()
-        let claim = try DirectoryClaim(directory)
         do {
-            let result = try fill()
-            try claim.finish()
-            return result
+            return try DirectoryClaim(directory, for: .initialize).fill(fill)
         } catch let error as DatabaseError {
-            claim.discard()
             throw StartError(
                 cannotWrite: "the database \(directory.databaseFile)", error, at: directory.databaseFile)
-        } catch {
-            claim.discard()
-            throw error
         }
     }
 
@@ -90,6 +83,7 @@ package struct Initialization: Sendable {
             try SettingStore.set(.hosts, Array(names.all.joined(separator: "\n").utf8), in: db)
             try TLSIdentityStore.set(.authority, try authority.identity.sealed(.authority, by: engine), in: db)
             try TLSIdentityStore.set(.server, try server.sealed(.server, by: engine), in: db)
+            _ = try AuditRetention().store(in: db)
             try AccountStore.insert(account, in: db)
             try UserStore.insert(user, in: db)
             let message = "Account \(account.name.quoted) and administrator \(user.email.quoted) created"
@@ -100,8 +94,11 @@ package struct Initialization: Sendable {
         try pool.writeWithoutTransaction { db in _ = try db.checkpoint(.truncate) }
         try pool.close()
         try directory.write(Secret(try authority.identity.certificate.pem()), to: directory.authorityFile, mode: 0o644)
+        try directory.makeJournal()
         if let text = try newMasterKey.text(of: masterKey, in: context) {
-            try directory.write(text, to: masterKeyFile ?? directory.masterKeyFile, mode: 0o600)
+            let file = masterKeyFile ?? directory.masterKeyFile
+            try directory.write(text, to: file, mode: 0o600)
+            try? FileCheck.sync(directory: FileCheck.parent(of: file))
         }
         return Result(generatedPassword: generated, accountID: account.acctID, hosts: names.all)
     }

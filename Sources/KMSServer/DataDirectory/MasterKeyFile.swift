@@ -18,15 +18,31 @@ enum MasterKeyFile {
     /// - Throws: `StartError` when it cannot be read, others can read it, or it holds no key.
     static func read(_ file: String) throws -> MasterKeyFile? {
         guard let content = try content(file) else { return nil }
+        guard let key = try parse(content) else {
+            throw StartError(
+                "the master key \(file) is damaged: expected 64 hexadecimal digits, or a line beginning scrypt$; "
+                    + "put a copy of it back", .data)
+        }
+        return key
+    }
+
+    private static func parse(_ content: Secret) throws -> MasterKeyFile? {
         let text = (try? SecretText.word(content)) ?? content
-        return try text.withBytes { bytes in
+        return try text.withBytes { bytes -> MasterKeyFile? in
             if let wrapped = WrappedMasterKey(text: bytes) { return .wrapped(wrapped) }
-            guard let key = MasterKey(text: bytes) else {
-                throw StartError(
-                    "the master key \(file) is damaged: expected 64 hexadecimal digits, or a line beginning scrypt$; "
-                        + "put a copy of it back", .data)
-            }
-            return .plain(key, id: try key.id(in: try ProcessContext.get()))
+            return try MasterKey(text: bytes).map { .plain($0, id: try $0.id(in: try ProcessContext.get())) }
+        }
+    }
+
+    /// Whether a file holds a master key, whatever its mode, or is small enough for one and cannot be read.
+    static func mayBe(at file: String) -> Bool {
+        var status = stat()
+        guard stat(file, &status) == 0, (1...4_096).contains(status.st_size) else { return false }
+        do {
+            var given = try GivenFile(path: file)
+            return try parse(Secret(copying: &given.bytes)) != nil
+        } catch {
+            return true
         }
     }
 
@@ -57,11 +73,5 @@ enum MasterKeyFile {
             throw StartError(
                 "the passphrase does not open the master key \(file); give the one that was set last", .permission)
         }
-    }
-
-    /// Puts a file in the place of another, for good.
-    static func replace(_ file: String, with successor: String) throws(StartError) {
-        guard rename(successor, file) == 0 else { throw StartError(cannot: "rename \(successor) to \(file)", errno) }
-        try FileCheck.sync(directory: FileCheck.parent(of: file))
     }
 }

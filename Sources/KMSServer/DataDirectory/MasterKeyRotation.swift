@@ -1,18 +1,19 @@
 internal import GRDB
 internal import KMSSupport
 
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
-
 /// `kmsd rotate-master-key`: seals everything under a new master key.
 ///
 /// Killed after any step, and within one, the directory opens: with the old key until the database is re-sealed, which
 /// is one transaction, and with the new one from then on, because the database names its key and the new key was on the
-/// disk before.
+/// disk before. The old key file is kept under a dated name, because older backups need it.
 package struct MasterKeyRotation {
+    package struct Result: Sendable {
+        package var newKey: FoundMasterKey.Place
+        /// nil if the old key was in a variable.
+        package var oldKeyFile: String?
+    }
+
+    private let replacement: KeyReplacement
     private let directory: DataDirectory
     private let store: DataStore
     private let newKey: MasterKey
@@ -27,10 +28,9 @@ package struct MasterKeyRotation {
     package init(
         _ directory: DataDirectory, from source: MasterKeySource, to new: (FoundMasterKey.Place) throws -> NewMasterKey
     ) throws {
-        try directory.checkModes()
-        try directory.lock()
         self.directory = directory
-        store = try DataStore.open(directory, masterKey: source)
+        store = try MasterKeyRotation.open(directory, source)
+        replacement = try KeyReplacement(of: store.masterKey.key, in: directory)
         let context = try ProcessContext.get()
         let kind = try new(store.masterKey.place)
         newKey = try kind.key(in: context)
@@ -38,7 +38,7 @@ package struct MasterKeyRotation {
             throw StartError("the new master key is the old one; nothing was changed", .usage)
         }
         newText = try kind.text(of: newKey, in: context)
-        if newText != nil, case .variable(let name) = store.masterKey.place, access(directory.masterKeyFile, F_OK) == 0
+        if newText != nil, case .variable(let name) = store.masterKey.place, FileCheck.isTaken(directory.masterKeyFile)
         {
             throw StartError(
                 "\(directory.masterKeyFile) is there, though the master key is in \(name), and nothing was changed; move "
@@ -56,26 +56,36 @@ package struct MasterKeyRotation {
     /// In this order; a test stops after each.
     package var steps: [() throws -> Void] { [writeSuccessor, reseal, replaceFile, emptyLog] }
 
-    /// - Returns: where the new key is.
-    package func run() throws -> FoundMasterKey.Place {
+    private static func open(_ directory: DataDirectory, _ source: MasterKeySource) throws -> DataStore {
+        try directory.checkModes()
+        try directory.lock()
+        let store = try DataStore.open(directory, masterKey: source)
+        // Another attempt would replace the record by which that key is found.
+        if case .pending? = store.masterKey.fallback, let notice = store.masterKey.fallbackNotice {
+            throw StartError(notice, .cannotCreate)
+        }
+        return store
+    }
+
+    package func run() throws -> Result {
         do {
             for step in steps { try step() }
         } catch let error as DatabaseError {
             throw StartError(cannotWrite: "the database", error, at: directory.databaseFile)
         }
         try store.pool.close()
-        return newPlace
+        guard case .file = store.masterKey.place else { return Result(newKey: newPlace) }
+        let kept = replacement.oldFile(for: file)
+        return Result(newKey: newPlace, oldKeyFile: FileCheck.isTaken(kept) ? kept : file)
     }
 
-    /// Writes the same master key under another passphrase; the database stays as it is.
+    /// Writes the same master key under another passphrase; nothing is encrypted again.
     ///
     /// - Returns: the file.
     package static func rewrap(
         _ directory: DataDirectory, from source: MasterKeySource, to new: () throws -> NewMasterKey
     ) throws -> String {
-        try directory.checkModes()
-        try directory.lock()
-        let store = try DataStore.open(directory, masterKey: source)
+        let store = try MasterKeyRotation.open(directory, source)
         defer { try? store.pool.close() }
         guard case .file(let file, true) = store.masterKey.place else {
             throw StartError(
@@ -83,23 +93,20 @@ package struct MasterKeyRotation {
                     + "makes one that is", .usage)
         }
         guard let text = try new().text(of: store.masterKey.key, in: try ProcessContext.get()) else { return file }
-        let successor = DataDirectory.successor(of: file)
-        try directory.write(text, to: successor, mode: 0o600, replacing: file)
-        try MasterKeyFile.replace(file, with: successor)
+        let replacement = try KeyReplacement(of: store.masterKey.key, in: directory)
+        do {
+            try replacement.begin(text, for: file, in: directory, store.pool)
+        } catch let error as DatabaseError {
+            throw StartError(cannotWrite: "the database", error, at: directory.databaseFile)
+        }
+        try replacement.install(at: file, keepingOld: false)
         return file
     }
 
     package func close() throws { try store.pool.close() }
 
-    private var successor: String { DataDirectory.successor(of: file) }
-
     /// The new key is on the disk before anything depends on it.
-    private func writeSuccessor() throws {
-        guard let newText else { return }
-        unlink(successor)
-        try directory.write(newText, to: successor, mode: 0o600, replacing: file)
-        try FileCheck.sync(directory: FileCheck.parent(of: successor))
-    }
+    private func writeSuccessor() throws { try replacement.begin(newText, for: file, in: directory, store.pool) }
 
     private func reseal() throws {
         let old = store.keys.engine
@@ -113,9 +120,14 @@ package struct MasterKeyRotation {
 
     private func replaceFile() throws {
         if newText != nil {
-            try MasterKeyFile.replace(file, with: successor)
-        } else if case .file = store.masterKey.place, unlink(file) == 0 {
-            try FileCheck.sync(directory: FileCheck.parent(of: file))
+            do {
+                try replacement.install(at: file, keepingOld: true)
+            } catch let error as StartError {
+                throw StartError("the database now needs the new master key, but: \(error)", error.cause)
+            }
+        } else if case .file = store.masterKey.place {
+            // The rotation is complete even if the old key cannot be moved.
+            try? replacement.retire(file)
         }
     }
 

@@ -1,3 +1,4 @@
+internal import GRDB
 package import KMSSupport
 internal import OpenSSLCrypto
 
@@ -34,6 +35,15 @@ package struct MasterKeySource: Sendable {
 package struct FoundMasterKey: Sendable {
     package var key: MasterKey
     package var place: Place
+    /// Set if the key is not in the file that was named, but beside it.
+    var fallback: Fallback?
+
+    enum Fallback: Sendable {
+        /// An interrupted rotation has not moved the key to `file` yet.
+        case pending(file: String)
+        /// The key is in `FILE.new`, where a rotation of an earlier version or the operator put it.
+        case unrecorded(file: String)
+    }
 
     package enum Place: Sendable, Equatable {
         case variable(String)
@@ -51,20 +61,26 @@ package struct FoundMasterKey: Sendable {
     /// For messages.
     package var name: String { FoundMasterKey.name(place) }
 
+    /// Tells the operator that the named file is not the one to keep a copy of.
+    var fallbackNotice: String? {
+        switch fallback {
+        case .pending(let file)?, .unrecorded(let file)?:
+            "the master key of this data directory is in \(place.description), not in \(file); keep the old key "
+                + "elsewhere, then move the new one to \(FileCheck.target(of: file))"
+        case nil: nil
+        }
+    }
+
     static func name(_ place: Place) -> String { "the master key \(place.description)" }
 }
 
 extension DataDirectory {
-    /// What a rotation writes before it re-seals the database; afterwards it takes the place of the other.
-    static func successor(of file: String) -> String { file + ".new" }
-
     /// Finds the master key that belongs to the database: in the file or the variable that the operator named, else in
     /// the directory's own file.
     ///
     /// A rotation that was interrupted leaves two keys, of which the database knows one.
-    ///
-    /// - Parameter id: which key the database names; nil for one that an older kmsd wrote, which names none.
-    package func masterKey(from source: MasterKeySource, id: String?) throws -> FoundMasterKey {
+    func masterKey(from source: MasterKeySource, in db: Database) throws -> FoundMasterKey {
+        let id = try DataStore.masterKeyID(in: db)
         let context = try ProcessContext.get()
         if source.file == nil, let variable = source.variable {
             guard let key = variable.withBytes({ MasterKey(text: $0) }) else {
@@ -82,10 +98,18 @@ extension DataDirectory {
             if id == nil || content.id == id { return try content.unlock(file, source, context) }
             isForeign = true
         }
-        // Killed in the middle of writing, it is no key at all; the database does not name it then.
-        let successor = DataDirectory.successor(of: file)
-        if id != nil, let content = try? MasterKeyFile.read(successor), content.id == id {
-            return try content.unlock(successor, source, context)
+        let replacement = try KeyReplacement.latest(in: db)
+        let unrecorded = file + ".new"
+        let candidates: [(path: String?, fallback: FoundMasterKey.Fallback)] = [
+            (replacement?.newFile(for: file), .pending(file: file)), (unrecorded, .unrecorded(file: file)),
+            (replacement?.newFile(for: unrecorded), .pending(file: unrecorded)),
+        ]
+        for (path, fallback) in candidates {
+            // A file that was only partly written is no key, and the database does not name it.
+            guard let path, let content = try? MasterKeyFile.read(path), content.id == id else { continue }
+            var found = try content.unlock(path, source, context)
+            found.fallback = fallback
+            return found
         }
         guard isForeign else {
             throw StartError(
@@ -104,19 +128,21 @@ extension DataDirectory {
         return StartError("\(FoundMasterKey.name(place)) does not belong to this data directory; \(remedy)")
     }
 
-    /// After the database has been opened with the key: ends what an interrupted rotation left.
-    package func settle(_ found: FoundMasterKey) throws -> FoundMasterKey {
-        guard case .file(let path, let isWrapped) = found.place else {
-            unlink(DataDirectory.successor(of: masterKeyFile))
-            return found
+    /// Completes or undoes an interrupted rotation, once the key has opened the database.
+    ///
+    /// If the new key cannot be moved, as on a read-only disk, it is used where it is.
+    func settle(
+        _ found: FoundMasterKey, after replacement: KeyReplacement?, tell: (String) -> Void
+    ) throws -> FoundMasterKey {
+        switch (found.place, found.fallback) {
+        case (.file(_, let isWrapped), .pending(let file)?):
+            guard (try? replacement?.install(at: file, keepingOld: true)) != nil else { break }
+            tell("completed an interrupted rotation; keep a copy of the new master key \(file)")
+            return FoundMasterKey(key: found.key, place: .file(file, isWrapped: isWrapped))
+        case (.file(let file, _), _): try replacement?.discardUnused(for: file, in: self, currentKey: found.key)
+        case (.variable, _): try replacement?.discardUnused(for: masterKeyFile, in: self, currentKey: found.key)
         }
-        let suffix = DataDirectory.successor(of: "")
-        guard path.hasSuffix(suffix) else {
-            unlink(DataDirectory.successor(of: path))
-            return found
-        }
-        let file = String(path.dropLast(suffix.count))
-        try MasterKeyFile.replace(file, with: path)
-        return FoundMasterKey(key: found.key, place: .file(file, isWrapped: isWrapped))
+        if let notice = found.fallbackNotice { tell(notice) }
+        return found
     }
 }

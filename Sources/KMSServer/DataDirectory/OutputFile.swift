@@ -41,14 +41,12 @@ enum OutputFile {
     /// Whether one of the directories above the place is this one. Compared by identity: there may be other ways to it,
     /// such as bind mounts.
     private static func isInside(_ place: String, _ directory: String) throws(StartError) -> Bool {
-        var wanted = stat()
-        guard stat(directory, &wanted) == 0 else { return false }
+        guard let wanted = FileIdentity(of: directory) else { return false }
         var above = place
         while above != "/" {
             above = FileCheck.parent(of: above)
-            var status = stat()
-            guard stat(above, &status) == 0 else { throw failure(above) }
-            if status.st_dev == wanted.st_dev, status.st_ino == wanted.st_ino { return true }
+            guard let identity = FileIdentity(of: above) else { throw failure(above) }
+            if identity == wanted { return true }
         }
         return false
     }

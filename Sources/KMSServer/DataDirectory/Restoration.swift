@@ -10,7 +10,7 @@ internal import KMSSupport
 
 /// `kmsd restore`: a data directory from a backup and the master key.
 ///
-/// The directory is made under another name, verified, and gets its own name when all is well.
+/// No other command opens the directory before it is verified.
 package struct Restoration: Sendable {
     package var file: String
     package var directory: DataDirectory
@@ -30,6 +30,8 @@ package struct Restoration: Sendable {
         package var masterKeyFile: String?
         /// The folder into which the archives of the audit log belong, if the log has any: they are not in a backup.
         package var archives: String?
+        /// Directories that an interrupted restore left and that were not removed. They may hold a master key.
+        package var leftovers: [String] = []
     }
 
     /// - Parameters:
@@ -38,38 +40,20 @@ package struct Restoration: Sendable {
     package func run(
         progress: @escaping (String) -> Void = { _ in }, tell: @escaping (String) -> Void
     ) throws -> Result {
-        try checkTarget()
+        let target = try RestoreTarget(directory)
         let manifest = try manifest()
         if masterKey.file == nil, masterKey.variable == nil {
             throw StartError(
                 "a backup does not hold the master key; name it with --master-key-file FILE or in KMSD_MASTER_KEY",
                 .noInput)
         }
-        let temporary = try makeTemporary()
+        let leftovers = target.removeLeftovers()
         do {
-            var result = try fill(temporary, manifest, progress, tell)
-            guard rename(temporary.path, directory.path) == 0 else {
-                throw StartError(cannot: "make \(directory.path)", errno, otherwise: .cannotCreate)
-            }
-            try FileCheck.sync(directory: FileCheck.parent(of: directory.path))
-            result.masterKeyFile = result.masterKeyFile.map { _ in directory.masterKeyFile }
+            var result = try target.fill { try fill($0, manifest, progress, tell) }
+            result.leftovers = leftovers
             return result
-        } catch {
-            try? FileManager.default.removeItem(atPath: temporary.path)
-            guard let error = error as? DatabaseError else { throw error }
+        } catch let error as DatabaseError {
             throw StartError(cannotWrite: "the database", error, at: directory.path)
-        }
-    }
-
-    /// What is there is never touched; an empty directory is taken.
-    private func checkTarget() throws(StartError) {
-        try directory.checkName()
-        var status = stat()
-        guard lstat(directory.path, &status) == 0 else { return }
-        let isEmpty = (try? FileManager.default.contentsOfDirectory(atPath: directory.path))?.isEmpty ?? false
-        guard status.st_mode & S_IFMT == S_IFDIR, isEmpty else {
-            let what = status.st_mode & S_IFMT == S_IFLNK ? "a symbolic link" : "not an empty directory"
-            throw StartError("\(directory.path) is \(what); nothing was changed. Name a new directory", .cannotCreate)
         }
     }
 
@@ -123,33 +107,14 @@ package struct Restoration: Sendable {
 
     // MARK: The directory
 
-    private func makeTemporary() throws(StartError) -> DataDirectory {
-        // Taken before: an empty directory that is there tells for whom the new one is.
-        let owner = FileOwner(of: directory.path) ?? FileOwner(of: FileCheck.parent(of: directory.path))
-        guard let path = TemporaryPath.makeFolder(directory.path + ".unfinished-") else {
-            throw StartError(cannot: "make \(directory.path)", errno, otherwise: .cannotCreate)
-        }
-        let descriptor = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
-        defer { close(descriptor) }
-        guard owner?.take(descriptor) ?? true else {
-            let number = errno
-            rmdir(path)
-            throw StartError(cannot: "change the owner of \(directory.path)", number)
-        }
-        return DataDirectory(path)
-    }
-
     private func fill(
         _ temporary: DataDirectory, _ manifest: Backup.Manifest, _ progress: @escaping (String) -> Void,
         _ tell: @escaping (String) -> Void
     ) throws -> Result {
         try copyDatabase(to: temporary, progress)
         let found = try DataStore.masterKey(of: temporary, from: masterKey)
-        var isFile = false
-        if case .file(let path, _) = found.place, let text = try MasterKeyFile.content(path) {
-            try temporary.write(text, to: temporary.masterKeyFile, mode: 0o600)
-            isFile = true
-        }
+        var keyText: Secret?
+        if case .file(let path, _) = found.place { keyText = try MasterKeyFile.content(path) }
         // The key itself, so that nobody is asked for its passphrase again.
         let store = try DataStore.open(temporary, masterKey: MasterKeySource(variable: found.key.text), tell: progress)
         let verification = try store.pool.read { db in
@@ -160,9 +125,7 @@ package struct Restoration: Sendable {
         }
         let authority = try store.pool.write { db in
             try SettingStore.remove(.backup, in: db)
-            if let journal = try SettingStore.value(.journal, in: db), !journal.isEmpty {
-                try temporary.write(Secret(journal), to: AuditJournal.paths(in: temporary.path)[0], mode: 0o600)
-            }
+            try temporary.makeJournal(try SettingStore.value(.journal, in: db) ?? [])
             try SettingStore.remove(.journal, in: db)
             try store.keys.chain.append(
                 [AuditEvent(system: "Restored from a backup of \(manifest.time)")], in: db)
@@ -176,10 +139,11 @@ package struct Restoration: Sendable {
         try store.pool.writeWithoutTransaction { db in _ = try db.checkpoint(.truncate) }
         try store.pool.close()
         try FileCheck.sync(file: temporary.databaseFile)
-        try FileCheck.sync(directory: temporary.path)
+        // The key is written last, so that an interrupted restore rarely leaves a copy of it.
+        if let keyText { try temporary.write(keyText, to: temporary.masterKeyFile, mode: 0o600) }
         return Result(
             time: manifest.time, verification: verification,
-            masterKeyFile: isFile ? temporary.masterKeyFile : nil,
+            masterKeyFile: keyText == nil ? nil : directory.masterKeyFile,
             archives: link.archived.sequence > link.deleted.sequence ? ArchiveFolder(of: directory).path : nil)
     }
 

@@ -24,19 +24,32 @@ struct Housekeeping: Sendable {
     }
 
     /// Takes the limits of settings that were read again.
-    func reload(_ new: AuditRetention) {
+    func reload(_ new: AuditRetention) async {
         let old = retention.withLock { retention in
             defer { retention = new }
             return retention
         }
         guard new != old else { return }
-        func shown(_ limit: Int?) -> Logger.MetadataValue { limit.map { "\($0)" } ?? "none" }
+        func shown(_ limit: Int?) -> Logger.MetadataValue { .string(AuditRetention.text(limit)) }
         logger.notice(
             "the audit log has new limits",
             metadata: [
                 "keep_days": shown(new.keepDays), "database_megabytes": shown(new.databaseMegabytes),
                 "archive_days": shown(new.archiveDays), "archive_megabytes": shown(new.archiveMegabytes),
             ])
+        await recordLimits()
+    }
+
+    /// Audits changed limits immediately. If that fails, as on a full disk, `archive` retries before it applies them.
+    func recordLimits() async { _ = try? await recordedLimits() }
+
+    private func recordedLimits() async throws -> AuditRetention {
+        try await core.pool.writeWithoutTransaction { db in
+            try core.audit.transaction(in: db) { db in
+                let limits = retention.withLock { $0 }
+                return (limits, try limits.store(in: db))
+            }
+        }
     }
 
     func run() async {
@@ -73,6 +86,7 @@ struct Housekeeping: Sendable {
         let thread = NIOThreadPool(numberOfThreads: 1)
         thread.start()
         var last: (retention: AuditRetention, time: ContinuousClock.Instant)?
+        var recorded: AuditRetention?
         var complaint = ""
         var pace: Int64 = 0
         while !Task.isCancelled {
@@ -81,6 +95,9 @@ struct Housekeeping: Sendable {
                 last.map { $0.retention != retention || .now - $0.time > Housekeeping.archiveInterval } ?? true
             var isMore = false
             do {
+                if recorded != retention { recorded = try await recordedLimits() }
+                // The settings were reloaded meanwhile.
+                guard recorded == retention else { continue }
                 isMore = try await thread.runIfActive { [core, pace, logger] in
                     try core.archiver.keep(to: retention, pace: pace, isThorough: isThorough, logger: logger)
                 }

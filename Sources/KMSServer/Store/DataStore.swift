@@ -9,7 +9,7 @@ package struct DataStore: Sendable {
     /// Opens a data directory, whose modes and lock the caller has seen to, and ends what an interrupted rotation of the
     /// master key left.
     ///
-    /// - Parameter tell: as in `KMSDatabase.open`.
+    /// - Parameter tell: as in `KMSDatabase.open`, and with what is left of an interrupted rotation.
     /// - Throws: `StartError` for a missing or wrong master key and a database that does not open.
     package static func open(
         _ directory: DataDirectory, masterKey source: MasterKeySource, tell: (String) -> Void = { _ in }
@@ -27,14 +27,15 @@ package struct DataStore: Sendable {
             }
             return keys
         }
-        return DataStore(pool: pool, masterKey: try directory.settle(found), keys: keys)
+        let replacement = try pool.read { db in try KeyReplacement.latest(in: db) }
+        return DataStore(pool: pool, masterKey: try directory.settle(found, after: replacement, tell: tell), keys: keys)
     }
 
     /// Finds the master key, and proves that it is the database's. Nothing is written.
     static func masterKey(of directory: DataDirectory, from source: MasterKeySource) throws -> FoundMasterKey {
         let journal = try JournalFiles(in: directory.path)
         return try KMSDatabase.openForReading(directory.databaseFile).read { db in
-            let found = try directory.masterKey(from: source, id: try masterKeyID(in: db))
+            let found = try directory.masterKey(from: source, in: db)
             try refuseGap(in: db, of: directory, try engine(directory, found, in: db), journal)
             return found
         }

@@ -34,9 +34,22 @@ package enum KMSDatabase {
     package static func openForReading(
         _ path: String, remedy: String = "restore it from a backup"
     ) throws -> DatabaseQueue {
+        try queue(path, isReadOnly: true, remedy)
+    }
+
+    /// Opens it to read, and leaves the directory as it was once the caller closes the connection.
+    ///
+    /// SQLite creates the write-ahead log and its index for a reader too, but only a connection that could write removes
+    /// them. Such a connection would also merge a log that is already there, so it is used only if there is none.
+    static func openWithoutTrace(_ path: String) throws -> DatabaseQueue {
+        let hasLog = FileCheck.isTaken(FileCheck.target(of: path) + "-wal")
+        return try queue(path, isReadOnly: hasLog || !FileCheck.isTaken(path), "restore it from a backup")
+    }
+
+    private static func queue(_ path: String, isReadOnly: Bool, _ remedy: String) throws -> DatabaseQueue {
         try describingFailure(path, remedy) {
             var configuration = configuration()
-            configuration.readonly = true
+            configuration.readonly = isReadOnly
             let queue = try DatabaseQueue(path: path, configuration: configuration)
             try queue.read { db in try refuseNewer(db, path) }
             return queue

@@ -15,7 +15,7 @@ package enum Migrations {
         migrator.registerMigration("5: head of the audit log", migrate: Migrations.storage)
         migrator.registerMigration("6: journal of the audit log", migrate: Migrations.journal)
         // The database itself stays as it is: an older kmsd, which cannot read the journal, shall refuse it.
-        migrator.registerMigration("7: several records in a line of the journal") { _ in }
+        migrator.registerMigration(firstRelease) { _ in }
         migrator.registerMigration("8: index of the audit log", migrate: Migrations.auditIndex)
         migrator.registerMigration("9: archives of the audit log", migrate: Migrations.archives)
         migrator.registerMigration(usageName, migrate: Migrations.usage)
@@ -27,6 +27,9 @@ package enum Migrations {
         migrator.registerMigration("14: ends of objects", migrate: Migrations.ends)
         return migrator
     }
+
+    /// The last migration of the first release. `kmsd verify` reads every schema from there on.
+    static var firstRelease: String { "7: several records in a line of the journal" }
 
     private static var usageName: String { "10: tally of uses" }
 

@@ -8,6 +8,10 @@ package enum SettingStore {
         case masterKeyCheck = "master-key-check"
         /// Which master key the boxes are sealed under (`MasterKey.id`).
         case masterKeyID = "master-key-id"
+        /// The latest attempt to replace the master key file (`KeyReplacement`).
+        case keyReplacement = "master-key-replacement"
+        /// The limits of the audit log that were last in force (`AuditRetention`).
+        case auditLimits = "audit-limits"
         /// The sealed key of the audit log's chain.
         case auditKey = "audit-key"
         /// The sealed key of transient keys.

@@ -17,10 +17,10 @@ enum DatabaseCheck {
         return false
     }
 
-    /// Compares with what the migrations make: a dropped trigger would let the audit log be changed.
+    /// Compares with what its migrations make: a dropped trigger would let the audit log be changed.
     private static func schema(_ db: Database, _ findings: Findings) throws {
         let wanted = try DatabaseQueue()
-        try Migrations.all.migrate(wanted)
+        if let last = try Migrations.all.completedMigrations(db).last { try Migrations.all.migrate(wanted, upTo: last) }
         let expected = try wanted.read(entries)
         let found = try entries(db)
         for (name, sql) in expected.sorted(by: { $0.key < $1.key }) where found[name] != sql {

@@ -24,7 +24,9 @@ package struct SealedPlace: Sendable {
             case .auditKey: .auditKey
             case .transientKey: .transientKey
             // A new check is written with each master key.
-            case .masterKeyCheck, .masterKeyID, .hosts, .writeProbe, .backup, .journal, nil: nil
+            case .masterKeyCheck, .masterKeyID, .keyReplacement, .auditLimits, .hosts, .writeProbe, .backup, .journal,
+                nil:
+                nil
             }
         }
     }

@@ -5,7 +5,8 @@ internal import KMSModel
 
 /// `kmsd verify`: whether everything in the database is whole, belongs together and opens under the master key.
 ///
-/// It reads one snapshot, so a server may go on with its work meanwhile.
+/// It reads one snapshot, so a server may go on with its work meanwhile. It does not migrate the schema of an
+/// earlier release, and skips the checks of tables that this schema lacks.
 package struct Verification {
     package struct Result: Sendable {
         package var objects = 0
@@ -39,16 +40,19 @@ package struct Verification {
         progress: @escaping (String) -> Void = { _ in }, tell: @escaping (String) -> Void
     ) throws -> Result {
         let journal = try JournalFiles(in: directory.path)
-        let queue = try KMSDatabase.openForReading(directory.databaseFile)
+        let queue = try KMSDatabase.openWithoutTrace(directory.databaseFile)
+        defer { try? queue.close() }
         do {
             let (whole, chain) = try queue.read { db -> (Result, AuditChain?) in
-                let found = try directory.masterKey(from: source, id: try DataStore.masterKeyID(in: db))
+                let found = try directory.masterKey(from: source, in: db)
                 let engine = try DataStore.engine(directory, found, in: db)
-                guard try Migrations.all.hasCompletedMigrations(db), try StoreKeys.check(engine, in: db) == .whole
+                guard try Migrations.all.appliedIdentifiers(db).contains(Migrations.firstRelease),
+                    try StoreKeys.check(engine, in: db) == .whole
                 else {
                     throw StartError(
                         "an older kmsd wrote \(directory.path) last; start kmsd serve on it once, and verify it then")
                 }
+                if let notice = found.fallbackNotice { tell(notice) }
                 var result = try run(db, engine, progress: progress, tell: tell)
                 guard let chain = try? StoreKeys.open(engine, in: db).chain, let head = try? AuditStore.head(in: db)
                 else {
@@ -105,8 +109,10 @@ package struct Verification {
             if let keys = keys(engine, db, findings) {
                 let before = findings.count
                 result.auditRecords = try AuditCheck(chain: keys.chain, findings: findings).run(in: db)
-                if findings.count == before { try UsageCheck(findings: findings).run(in: db) }
-                try AuditIndexCheck(findings: findings).run(in: db)
+                if findings.count == before, try db.tableExists("usage_total") {
+                    try UsageCheck(findings: findings).run(in: db)
+                }
+                if try db.tableExists("audit_block") { try AuditIndexCheck(findings: findings).run(in: db) }
             }
         }
         result.findings = findings.count

@@ -1,5 +1,6 @@
 """What a copy of the data directory has, and what kmsd says of one that lacks something."""
 
+import errno
 import os
 import shutil
 import sqlite3
@@ -8,6 +9,7 @@ from contextlib import closing
 import pytest
 
 from processes import clean_environment, output_of, run, wait_until
+from small_disk import FaultyDisk
 
 pytestmark = pytest.mark.slow
 
@@ -46,9 +48,9 @@ def test_the_database_alone_has_everything_after_a_stop(new_kms, rest_client):
     rest.close()
 
 
-def test_only_a_missing_ca_certificate_is_written(new_kms):
+def test_only_a_missing_ca_certificate_is_written(new_kms, tmp_path):
     kms = new_kms()
-    certificate, unfinished = kms.ca_file.read_bytes(), kms.data / "ca.pem.new"
+    certificate = kms.ca_file.read_bytes()
 
     def serve():
         kms.start()
@@ -60,14 +62,14 @@ def test_only_a_missing_ca_certificate_is_written(new_kms):
     assert "CA certificate" not in kms.log.read_text()
     # What cannot be written does not keep kmsd from serving.
     kms.ca_file.unlink()
-    unfinished.mkdir()
+    disk = FaultyDisk(tmp_path, kms.ca_file)
+    disk.fail("write", errno.EIO)
+    kms.environment = disk.environment
     serve()
-    assert "cannot write the CA certificate" in kms.log.read_text() and not kms.ca_file.exists()
-    # As after a crash during the writing.
-    unfinished.rmdir()
-    unfinished.write_bytes(certificate[:100])
+    assert "cannot write the CA certificate" in kms.log.read_text() and list(kms.data.glob("ca.pem*")) == []
+    disk.repair()
     serve()
-    assert kms.ca_file.read_bytes() == certificate and not unfinished.exists()
+    assert kms.ca_file.read_bytes() == certificate and list(kms.data.glob("ca.pem*")) == [kms.ca_file]
 
 
 def test_a_wrong_ca_certificate_is_told(new_kms, authority):
@@ -137,6 +139,7 @@ def test_a_database_without_its_latest_changes(new_kms, rest_client):
 def test_a_journal_that_is_a_folder(new_kms):
     kms = new_kms()
     journal = kms.data / "audit.journal-0"
+    journal.unlink()
     journal.mkdir()
     for command in (["serve", "--listen", "127.0.0.1:0"], ["verify"]):
         text = kmsd(kms, *command, code=DATA)

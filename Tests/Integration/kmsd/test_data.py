@@ -223,7 +223,7 @@ def test_rotation(new_kms, rest_client, tmp_path):
     kmsd(kms, "backup", tmp_path / "backup")
     assert "keep a copy" in kmsd(kms, "rotate-master-key")
     assert (kms.data / "master.key").read_bytes() != old
-    assert not (kms.data / "master.key.new").exists()
+    assert [file.read_bytes() for file in kms.data.glob("master.key.*")] == [old]
     assert "all is well" in kmsd(kms, "verify")
     kms.start()
     sign(rest, "key")

@@ -4,6 +4,7 @@ record.py has made a folder for each release. Its keys and passwords protect not
 """
 
 import json
+import shutil
 import sqlite3
 from contextlib import closing
 from pathlib import Path
@@ -12,7 +13,7 @@ import pytest
 
 from interface import interface
 from kms import KMS
-from processes import run
+from processes import clean_environment, output_of, run
 
 # Use changes them.
 MOVING = {"lastused_at", "last_logged_in_at"}
@@ -29,19 +30,26 @@ def facts(release) -> dict:
 
 
 @pytest.fixture
-def upgraded(binaries, release, facts, tmp_path):
+def old(binaries, release, facts, tmp_path):
+    """A data directory as the release left it."""
     kms = KMS(binaries, tmp_path)
     kms.data.mkdir(mode=0o700)
     with closing(sqlite3.connect(kms.data / "kmsd.sqlite")) as database:
         database.executescript((release / "kmsd.sql").read_text())
+        database.execute("PRAGMA journal_mode = WAL")
     for name, text in facts["files"].items():
         (kms.data / name).write_text(text)
     kms.password_file.write_text(facts["password"])
     for file in (kms.password_file, *kms.data.iterdir()):
         file.chmod(0o600)
-    kms.start()
-    yield kms
-    kms.stop()
+    return kms
+
+
+@pytest.fixture
+def upgraded(old):
+    old.start()
+    yield old
+    old.stop()
 
 
 def assert_kept(old, new, place: str):
@@ -71,3 +79,48 @@ def test_data(binaries, upgraded, facts):
     upgraded.stop()
     run(binaries.kmsd, "rotate-master-key", "--data", upgraded.data)
     assert b"all is well" in run(binaries.kmsd, "verify", "--data", upgraded.data).stdout
+
+
+def test_verify_and_backup_change_nothing(binaries, old, facts, tmp_path):
+    def state():
+        return {file.name: (file.stat().st_mtime_ns, file.read_bytes()) for file in old.data.iterdir()}
+
+    before = state()
+    summary = output_of(run(binaries.kmsd, "verify", "--data", old.data)).strip()
+    assert summary.startswith(f"verified {len(facts['lists']['/crypto/v1/keys'])} objects")
+    assert summary.endswith("all is well")
+    run(binaries.kmsd, "backup", "--data", old.data, tmp_path / "backup")
+    assert state() == before
+    key = ("--master-key-file", old.data / "master.key")
+    assert summary in output_of(run(binaries.kmsd, "restore", "--data", tmp_path / "new", *key, tmp_path / "backup"))
+
+
+@pytest.mark.parametrize(
+    "change,finding",
+    [
+        ("UPDATE sobject SET sealed_value = zeroblob(99) WHERE name = 'aes'", "its value does not open"),
+        ("DROP TRIGGER audit_no_delete", "trigger audit_no_delete is missing"),
+        ("UPDATE audit_head SET count = 1", "its head was changed"),
+    ],
+)
+def test_verify_finds_damage(binaries, old, change, finding):
+    with closing(sqlite3.connect(old.data / "kmsd.sqlite")) as database, database:
+        database.execute(change)
+    result = run(binaries.kmsd, "verify", "--data", old.data, check=False)
+    assert result.returncode == 65 and finding in output_of(result)
+
+
+@pytest.mark.slow
+def test_commands_need_no_earlier_start(binaries, old, release, tmp_path):
+    """Each command of the release gets the directory as the release left it."""
+    offered = {line.split()[1] for line in (release / "interface.txt").read_text().splitlines() if line[:5] == "kmsd "}
+    tested_above = {"serve", "verify", "backup", "restore"}
+    commands = {word for word in offered if word[0] != "-"} - tested_above - {"init", "help"}
+    assert "rotate-master-key" in commands
+    environment = clean_environment(KMSD_NEW_PASSPHRASE="a rather long passphrase")
+    for command in sorted(commands):
+        data = shutil.copytree(old.data, tmp_path / command)
+        result = run(binaries.kmsd, command, "--data", data, env=environment, check=False)
+        # The recorded keys have no passphrase. That is noticed after the directory was opened.
+        assert result.returncode == 0 or "is under no passphrase" in output_of(result), output_of(result)
+        run(binaries.kmsd, "verify", "--data", data)

@@ -25,7 +25,7 @@ final class ArchiveWriter {
     init(_ path: String, after begin: AuditLink.Mark) throws(StartError) {
         self.path = path
         end = begin
-        descriptor = FileOwner.open(path, O_WRONLY | O_TRUNC)
+        descriptor = FileOwner.open(path, O_WRONLY | O_TRUNC | O_NOFOLLOW)
         guard descriptor >= 0 else { throw FileCheck.failure("write", path, errno) }
         // It takes what it closes; the other one is for the flush.
         stream = gzdopen(dup(descriptor), "wb3")

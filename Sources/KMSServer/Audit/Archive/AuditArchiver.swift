@@ -79,8 +79,8 @@ struct AuditArchiver {
         _ path: String, after begin: AuditLink.Mark, through last: Int64
     ) throws -> AuditLink.Mark? {
         let temporary = path + ".unfinished"
-        defer { unlink(temporary) }
         let writer = try ArchiveWriter(temporary, after: begin)
+        defer { unlink(temporary) }
         var end = begin
         while end.sequence < last {
             try database.read { db in
