@@ -50,6 +50,19 @@ extension Certificate {
         }
     }
 
+    /// The two figures, in bits of security, that libssl compares with its security level. The signature is nil for a
+    /// self-signed certificate, because libssl ignores it. An unknown algorithm has 0 bits.
+    package func securityBits(in context: LibraryContext) throws(CryptoError) -> (key: Int, signature: Int?) {
+        try Certificate.withParsed(der, in: context) { (certificate) throws(CryptoError) in
+            context.asDefault { () -> (key: Int, signature: Int?) in
+                let key = X509_get0_pubkey(certificate).map { Int(EVP_PKEY_get_security_bits($0)) } ?? 0
+                guard X509_get_extension_flags(certificate) & UInt32(EXFLAG_SS) == 0 else { return (key, nil) }
+                var bits: Int32 = 0
+                return (key, X509_get_signature_info(certificate, nil, nil, &bits, nil) == 1 ? Int(bits) : 0)
+            }
+        }
+    }
+
     private static func seconds(_ time: UnsafePointer<ASN1_TIME>?) -> Int64? {
         var parts = tm()
         guard let time, ASN1_TIME_to_tm(time, &parts) == 1 else { return nil }

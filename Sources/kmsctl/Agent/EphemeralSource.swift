@@ -53,6 +53,10 @@ final class EphemeralSource: EntrySource {
         {
             return .keep
         }
+        // Clients have the root themselves.
+        let others = issuers.prefix { $0.subject != $0.issuer }
+        // Checked here as well, so that the CA issues no certificate that cannot be loaded.
+        for issuer in others { try rules.checkStrength(issuer, "an intermediate CA certificate") }
         let plugin = try order.pluginID(client)
         return .replace { [self] in
             sweep(client)
@@ -72,8 +76,6 @@ final class EphemeralSource: EntrySource {
                     .data, "the certificate that the plugin issued is not signed by \"\(order.issuerCertificate)\"",
                     remedy: "Name the certificate of the issuer's key.")
             }
-            // Clients have the root themselves.
-            let others = issuers.prefix { $0.subject != $0.issuer }
             var entry = try TLSEntry(
                 host: host, key: made.key, certificate: try ServerCertificate([certificate] + others, rules: rules))
             entry.advice = Self.advice(spare: issuers.count - max(1, others.count))

@@ -37,12 +37,12 @@ struct ServerCertificate {
 
     func isSame(as other: ServerCertificate) -> Bool { chain.map(\.der) == other.chain.map(\.der) }
 
-    /// Whether clients would accept it for `host` now.
+    /// Whether NGINX would load it, and clients would accept it for `host` now.
     ///
     /// - Throws: `AgentFailure` that says why not.
     func check(host: String) throws {
         for (index, certificate) in chain.enumerated() {
-            let name = index == 0 ? "the certificate" : "certificate \(index + 1) of the chain"
+            let name = Self.name(index)
             let validity = try certificate.validity(in: rules.context)
             if rules.now > validity.upperBound {
                 throw AgentFailure(
@@ -61,6 +61,7 @@ struct ServerCertificate {
                 remedy: "Name the host's own certificate, or have one issued with this name.")
         }
         try checkKey()
+        for (index, certificate) in chain.enumerated() { try rules.checkStrength(certificate, Self.name(index)) }
         guard try chain[0].isForServers(in: rules.context) else {
             throw AgentFailure(
                 .data, "the certificate is not for TLS servers: its (extended) key usage forbids it",
@@ -73,6 +74,10 @@ struct ServerCertificate {
                     remedy: "Name the server's certificate first, then the one that issued it, and so on.")
             }
         }
+    }
+
+    private static func name(_ index: Int) -> String {
+        index == 0 ? "the certificate" : "certificate \(index + 1) of the chain"
     }
 
     /// The curves for which TLS has signatures that servers offer.
@@ -117,4 +122,23 @@ struct CertificateRules {
 
     /// Seconds since 1970.
     var now: Int64 { Timestamp.now.seconds }
+
+    /// OpenSSL's security level 2, the default of Debian, Ubuntu and RHEL.
+    private static var minSecurityBits: Int { 112 }
+
+    /// - Parameter name: what the error calls the certificate.
+    /// - Throws: `AgentFailure` if NGINX or its clients would refuse the certificate.
+    func checkStrength(_ certificate: Certificate, _ name: String) throws {
+        let bits = try certificate.securityBits(in: context)
+        guard bits.key >= Self.minSecurityBits else {
+            throw AgentFailure(
+                .data, "\(name) has a weak key, which NGINX refuses",
+                remedy: "Replace it with a certificate for an RSA key of at least 2048 bits, or for a P-256 key.")
+        }
+        if let signature = bits.signature, signature < Self.minSecurityBits {
+            throw AgentFailure(
+                .data, "\(name) has a weak signature, such as SHA-1 or MD5, which NGINX or its clients refuse",
+                remedy: "Replace it with a certificate that is signed with SHA-256 or stronger.")
+        }
+    }
 }

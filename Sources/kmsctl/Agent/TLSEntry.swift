@@ -32,12 +32,18 @@ struct TLSEntry {
     /// Key and certificates in one text, as `ssl_certificate data:` and `ssl_certificate_key data:` take it.
     var pem: Secret { chain.withUnsafeBytes { Self.text(key, $0) } }
 
-    /// Both PEM.
+    /// The longest line of NGINX's error log (NGX_MAX_ERROR_STR). NGINX logs the start of a `data:` value if it cannot
+    /// use the value, and always at the level `debug`.
+    static var maxLogLine: Int { 2048 }
+
+    /// The chain, then padding up to `maxLogLine`, then the key. OpenSSL ignores text between PEM blocks.
     static func text(_ key: Secret, _ chain: UnsafeRawBufferPointer) -> Secret {
+        let padding = "# This padding keeps the private key out of NGINX's error log.\n".utf8
         var bytes: [UInt8] = []
-        bytes.reserveCapacity(key.count + chain.count)
-        key.withBytes { bytes.append(contentsOf: $0) }
+        bytes.reserveCapacity(max(chain.count, maxLogLine + padding.count) + key.count)
         bytes.append(contentsOf: chain)
+        while bytes.count < maxLogLine { bytes.append(contentsOf: padding) }
+        key.withBytes { bytes.append(contentsOf: $0) }
         return Secret(copying: &bytes)
     }
 }
@@ -46,9 +52,10 @@ struct TLSEntry {
 struct HeldEntry {
     let certificate: ServerCertificate
 
-    /// nil: no key, no certificate, or they do not belong together.
+    /// nil: no key, no certificate, they do not belong together, or NGINX could log the key.
     init?(_ pem: Secret, rules: CertificateRules) {
-        guard let file = try? KeyFile(pem, in: rules.context) else { return nil }
+        let start = pem.withBytes { $0.prefix(TLSEntry.maxLogLine).firstRange(of: "PRIVATE KEY-----".utf8) }
+        guard start == nil, let file = try? KeyFile(pem, in: rules.context) else { return nil }
         let chain = file.certificates.compactMap { try? Certificate(der: $0, in: rules.context) }
         guard let key = try? file.privateKeys.first?.privateKey(in: rules.context),
             let info = try? key.subjectPublicKeyInfo(),

@@ -164,8 +164,8 @@ def hosts_file(path: Path, hosts: list[str], **keys: str) -> Path:
 
 def split(pem: str) -> tuple[object, list[x509.Certificate]]:
     """Private key and certificates of an entry."""
-    key, rest = re.fullmatch(
-        r"(?s)(-----BEGIN (?:RSA |EC |)PRIVATE KEY-----\n.*?-----END (?:RSA |EC |)PRIVATE KEY-----\n)(.*)", pem
+    rest, key = re.fullmatch(
+        r"(?s)(.*)(-----BEGIN (?:RSA |EC |)PRIVATE KEY-----\n.*?-----END (?:RSA |EC |)PRIVATE KEY-----\n)", pem
     ).groups()
     return load_pem_private_key(key.encode(), None), x509.load_pem_x509_certificates(rest.encode())
 

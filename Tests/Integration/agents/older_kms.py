@@ -15,7 +15,8 @@ class OlderKMS:
     """Usable with `with`. `refused` counts the requests for transient keys.
 
     Requests of a path that begins with `hang_at` are not passed on and not answered until the end; `hanging` is set by
-    the first of them. Requests with the method `broken` are answered with 500.
+    the first of them. Requests with the method `broken` are answered with 500. `replacements` change the text
+    of responses.
     """
 
     def __init__(self, kms, certificate: Path, key: Path):
@@ -23,6 +24,7 @@ class OlderKMS:
         self.refused = 0
         self.hang_at: str | None = None
         self.broken: str | None = None
+        self.replacements: dict[bytes, bytes] = {}
         self.hanging = threading.Event()
         self._end = threading.Event()
         handler = type("Handler", (Handler,), {"front": self})
@@ -74,6 +76,8 @@ class Handler(BaseHTTPRequestHandler):
     do_GET = do_POST = do_PUT = do_PATCH = do_DELETE = _pass_on
 
     def _answer(self, status: int, kind: str | None, body: bytes):
+        for old, new in self.front.replacements.items():
+            body = body.replace(b"\\/", b"/").replace(old, new)
         self.send_response(status)
         if kind:
             self.send_header("Content-Type", kind)

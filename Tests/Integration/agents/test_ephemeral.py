@@ -71,7 +71,7 @@ def test_published_walk_through(root, agent_kms, agent, api, issuer, tmp_path, b
     run(*command, ZONE, agent_kms.kms.url, agent_kms.api_key, plugin, HOST, "ca-key", "ca-cert",
         env=agent.environment | {"FORTANIX_API_KEY": ""})  # fmt: skip
     answer = json.loads(run("curl", "--silent", f"http://127.0.0.1:{api.port}/api/6/http/keyvals/{ZONE}").stdout)
-    assert answer[HOST].startswith("-----BEGIN RSA PRIVATE KEY-----\n")
+    assert answer[HOST].endswith("-----END RSA PRIVATE KEY-----\n")
     verify(answer[HOST], ca, tmp_path)
     key, (leaf,) = split(answer[HOST])
     assert key.key_size == 2048
@@ -84,7 +84,7 @@ def test_stored_key_is_deleted(agent_kms, agent, api, issuer, tmp_path):
     """As with a KMS or plugin that knows no transient keys."""
     code, events = agent(*ephemeral("--stored-key", "--type", "ec"))
     assert (code, events[0]["event"]) == (0, "loaded")
-    assert api.zones[ZONE][HOST].startswith("-----BEGIN EC PRIVATE KEY-----\n")
+    assert api.zones[ZONE][HOST].endswith("-----END EC PRIVATE KEY-----\n")
     verify(api.zones[ZONE][HOST], issuer[0], tmp_path)
     history = agent_kms.kms.run_kmsctl("audit", "--limit", "20", "--json").stdout.decode()
     assert f'deleted \\"{HOST}-' in history, history

@@ -31,9 +31,8 @@ def test_published_walk_through(agent_kms, agent, api, ca, tmp_path):
     answer = run("curl", "--silent", "--show-error", f"http://127.0.0.1:{api.port}/api/6/http/keyvals/{ZONE}").stdout
     values = json.loads(answer)
     assert list(values) == [host]
-    assert values[host].startswith("-----BEGIN RSA PRIVATE KEY-----\n")
-    assert "-----END RSA PRIVATE KEY-----\n-----BEGIN CERTIFICATE-----\n" in values[host]
-    assert values[host].endswith("-----END CERTIFICATE-----\n")
+    assert values[host].startswith("-----BEGIN CERTIFICATE-----\n")
+    assert values[host].endswith("-----END RSA PRIVATE KEY-----\n")
     assert_serves(values[host], certificate)
 
 
@@ -62,8 +61,9 @@ def test_an_entry_that_does_not_work_is_replaced(agent_kms, agent, api, ca):
     good = api.zones[ZONE][host]
     other = agent_kms.bring("other-entry.example", ca, make_key())
     agent(*keyval("other-entry.example"))
-    wrong_key = api.zones[ZONE]["other-entry.example"].partition("-----BEGIN CERTIFICATE-----")[0]
-    api.zones[ZONE][host] = wrong_key + good[good.index("-----BEGIN CERTIFICATE-----") :]
+    begin = "-----BEGIN EC PRIVATE KEY-----"
+    wrong_key = api.zones[ZONE]["other-entry.example"].partition(begin)[2]
+    api.zones[ZONE][host] = good[: good.index(begin)] + begin + wrong_key
     assert agent(*keyval(host))[1][0]["event"] == "loaded"
     assert_serves(api.zones[ZONE][host], certificate)
     assert other != certificate

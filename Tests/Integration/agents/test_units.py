@@ -109,7 +109,7 @@ def test_ephemeral(machine, unit_api, started):
     unit = "kms-agent-ephemeral.service"
     started(unit)
     first = wait_for_entry(machine, unit_api)
-    assert first.startswith("-----BEGIN RSA PRIVATE KEY-----")
+    assert first.endswith("-----END RSA PRIVATE KEY-----\n")
     assert user_of(machine, unit) not in ("root", "nobody")
     unit_api.zones[ZONE].clear()
     machine.systemctl("reload", unit)
@@ -122,7 +122,7 @@ def test_files(machine, started, certificate):
     started(unit)
     key, chain = f"/run/kms-tls/current/{HOST}.key", f"/run/kms-tls/current/{HOST}.crt"
     wait_until(lambda: machine("test", "-e", chain, check=False).returncode == 0, "the files")
-    assert_serves(machine.read(key) + machine.read(chain), certificate)
+    assert_serves(machine.read(chain) + machine.read(key), certificate)
     assert user_of(machine, unit) == "kms-agent"
     for user, code in (("www-data", 0), ("nobody", 1)):
         assert machine("runuser", "-u", user, "--", "cat", key, check=False).returncode == code
