@@ -15,6 +15,7 @@
 #include <openssl/store.h>
 #include <string.h>
 
+#include "key_generation.h"
 #include "kms_openssl.h"
 #include "module.h"
 #include "store.h"
@@ -44,13 +45,22 @@ static int activate_provider(void) {
 
 enum { COMMAND_MODULE_PATH = ENGINE_CMD_BASE, COMMAND_PIN, COMMAND_IGNORED };
 
+/* openssl(1) sends this to the engine of its option -engine, and not to those that only openssl.cnf loads. */
+enum { COMMAND_USER_INTERFACE = COMMAND_IGNORED + 3 };
+#define USER_INTERFACE {COMMAND_USER_INTERFACE, "SET_USER_INTERFACE", "Ignored", ENGINE_CMD_FLAG_INTERNAL}
+
 static const ENGINE_CMD_DEFN commands[] = {
     {COMMAND_MODULE_PATH, "MODULE_PATH", "The path of kms_pkcs11.so", ENGINE_CMD_FLAG_STRING},
     {COMMAND_PIN, "PIN", "The API key, file:/path or env:NAME", ENGINE_CMD_FLAG_STRING},
     {COMMAND_IGNORED, "FORCE_LOGIN", "Ignored; the engine always logs in", ENGINE_CMD_FLAG_NO_INPUT},
     {COMMAND_IGNORED + 1, "VERBOSE", "Ignored; the module has its own log settings", ENGINE_CMD_FLAG_NO_INPUT},
     {COMMAND_IGNORED + 2, "QUIET", "Ignored; the module has its own log settings", ENGINE_CMD_FLAG_NO_INPUT},
+    USER_INTERFACE,
     {0, NULL, NULL, 0}};
+
+static const ENGINE_CMD_DEFN alias_commands[] = {USER_INTERFACE, {0, NULL, NULL, 0}};
+
+static int control(ENGINE *engine, int command, long number, void *text, void (*function)(void));
 
 static const char libp11_id[] = "pkcs11";
 
@@ -67,7 +77,10 @@ static int take_libp11_id(ENGINE *engine) {
     if (!ENGINE_set_id(engine, libp11_id)) return 0;
     ENGINE *alias = ENGINE_new();
     ERR_set_mark();
-    if (alias != NULL && ENGINE_set_id(alias, default_id) && ENGINE_set_name(alias, engine_name)) ENGINE_add(alias);
+    if (alias != NULL && ENGINE_set_id(alias, default_id) && ENGINE_set_name(alias, engine_name) &&
+        ENGINE_set_cmd_defns(alias, alias_commands) && ENGINE_set_ctrl_function(alias, control)) {
+        ENGINE_add(alias);
+    }
     ERR_pop_to_mark();
     ENGINE_free(alias);
     return 1;
@@ -84,7 +97,8 @@ static int set_pin(const char *text) {
 
 static int control(ENGINE *engine, int command, long number, void *text, void (*function)(void)) {
     (void)number, (void)function;
-    if (command >= COMMAND_IGNORED && command <= COMMAND_IGNORED + 2) return 1;
+    if (command == COMMAND_USER_INTERFACE) key_generation_refuse(ENGINE_get_id(engine));
+    if (command >= COMMAND_IGNORED && command <= COMMAND_USER_INTERFACE) return 1;
     if (text == NULL || (command != COMMAND_MODULE_PATH && command != COMMAND_PIN)) return 0;
     /* A section with libp11's commands is written for libp11's id. */
     if (ENGINE_get_id(engine) == default_id && !take_libp11_id(engine)) return 0;
