@@ -14,11 +14,15 @@
 #include <string.h>
 
 #include "errors.h"
+#include "hardware_reference.h"
 #include "key.h"
 #include "reference.h"
 
-/* The name of our DER between the two steps. */
-#define STRUCTURE "kms-reference"
+/*
+ * The name of our DER between the two steps. It is OpenSSL's name for PKCS #1 and SEC 1, so that one decoder serves
+ * both: each further decoder slows down the loading of every key.
+ */
+#define STRUCTURE "type-specific"
 
 /* A file that is longer holds no reference. */
 enum { LONGEST_REFERENCE = 1 << 16 };
@@ -49,14 +53,18 @@ struct block {
     size_t length;
 };
 
-static void read_block(const struct provider *provider, OSSL_CORE_BIO *input, struct block *block) {
+/*
+ * An HSM's reference is read here only for OpenSSL's loader for files, which has no selection and reports an error of
+ * this step. For other callers decode_der reads it.
+ */
+static void read_block(const struct provider *provider, OSSL_CORE_BIO *input, int selection, struct block *block) {
     char *label = NULL, *header = NULL;
     unsigned char *der = NULL;
     long length = 0;
     BIO *bio = BIO_new_from_core_bio(provider->library, input);
     if (bio != NULL && PEM_read_bio(bio, &label, &header, &der, &length)) {
         /* With a header it is encrypted. */
-        if (header[0] == '\0') {
+        if (header[0] == '\0' && (selection == 0 || strcmp(label, REFERENCE_LABEL) == 0)) {
             block->kind = reference_read_block(provider->library, label, der, (size_t)length, &block->reference);
         }
         if (block->reference.public_half != NULL && block->reference.name.public_key == NULL) {
@@ -80,11 +88,11 @@ static void read_block(const struct provider *provider, OSSL_CORE_BIO *input, st
 static int decode_pem(
     void *context, OSSL_CORE_BIO *input, int selection, OSSL_CALLBACK *callback, void *argument,
     OSSL_PASSPHRASE_CALLBACK *passphrase, void *passphrase_argument) {
-    (void)selection, (void)passphrase, (void)passphrase_argument;
+    (void)passphrase, (void)passphrase_argument;
     const struct provider *provider = context;
     struct block block = {0};
     errors_mark(provider);
-    read_block(provider, input, &block);
+    read_block(provider, input, selection, &block);
     errors_drop(provider);
     if (block.kind == REFERENCE_NONE) return 1;
     if (block.kind == REFERENCE_UNKNOWN) return explain_damage(provider);
@@ -120,20 +128,26 @@ static int read_all(const struct provider *provider, OSSL_CORE_BIO *input, BUF_M
 }
 
 static int decode_der(
-    const struct provider *provider, enum key_kind kind, OSSL_CORE_BIO *input, OSSL_CALLBACK *callback,
-    void *argument) {
+    const struct provider *provider, enum key_kind kind, enum key_encoding encoding, OSSL_CORE_BIO *input,
+    OSSL_CALLBACK *callback, void *argument) {
     struct reference reference = {0};
     enum reference_kind found = REFERENCE_NONE;
+    EVP_PKEY *of_hardware = NULL;
     BUF_MEM *buffer = BUF_MEM_new();
     errors_mark(provider);
     if (buffer != NULL && read_all(provider, input, buffer)) {
-        found = reference_read(provider->library, (const unsigned char *)buffer->data, buffer->length, &reference);
+        const unsigned char *der = (const unsigned char *)buffer->data;
+        size_t length = buffer->length;
+        if (encoding == ENCODING_TRADITIONAL) found = reference_read(provider->library, der, length, &reference);
+        if (found != REFERENCE_READ) {
+            of_hardware = hardware_reference_read(provider->library, key_kind_name(kind), encoding, der, length);
+        }
         OPENSSL_cleanse(buffer->data, buffer->max);
     }
     BUF_MEM_free(buffer);
     errors_drop(provider);
-    if (found != REFERENCE_READ) return 1;
-    struct key *key = key_find(provider, &reference);
+    if (found != REFERENCE_READ && of_hardware == NULL) return 1;
+    struct key *key = of_hardware != NULL ? key_claim(provider, kind, of_hardware) : key_find(provider, &reference);
     if (key == NULL) return 0;
     if (key->kind == kind) return key_hand_over(key, callback, argument);
     /* Another decoder's. */
@@ -141,18 +155,20 @@ static int decode_der(
     return 1;
 }
 
-#define DER_DECODER(name, kind) \
+#define DER_DECODER(name, kind, encoding) \
     static int name( \
         void *provider, OSSL_CORE_BIO *input, int selection, OSSL_CALLBACK *callback, void *argument, \
         OSSL_PASSPHRASE_CALLBACK *passphrase, void *passphrase_argument) { \
         (void)selection, (void)passphrase, (void)passphrase_argument; \
-        return decode_der(provider, kind, input, callback, argument); \
+        return decode_der(provider, kind, encoding, input, callback, argument); \
     }
 
-DER_DECODER(decode_rsa, KEY_RSA)
-DER_DECODER(decode_ec, KEY_EC)
-DER_DECODER(decode_ed25519, KEY_ED25519)
-DER_DECODER(decode_ed448, KEY_ED448)
+DER_DECODER(decode_rsa, KEY_RSA, ENCODING_TRADITIONAL)
+DER_DECODER(decode_ec, KEY_EC, ENCODING_TRADITIONAL)
+DER_DECODER(decode_ed25519, KEY_ED25519, ENCODING_TRADITIONAL)
+DER_DECODER(decode_ed448, KEY_ED448, ENCODING_TRADITIONAL)
+DER_DECODER(decode_rsa_pkcs8, KEY_RSA, ENCODING_PKCS8)
+DER_DECODER(decode_ec_pkcs8, KEY_EC, ENCODING_PKCS8)
 
 #define DECODER(decode) \
     {DISPATCH(OSSL_FUNC_DECODER_NEWCTX, new_decoder), DISPATCH(OSSL_FUNC_DECODER_FREECTX, free_decoder), \
@@ -164,3 +180,5 @@ const OSSL_DISPATCH rsa_decoder[] = DECODER(decode_rsa);
 const OSSL_DISPATCH ec_decoder[] = DECODER(decode_ec);
 const OSSL_DISPATCH ed25519_decoder[] = DECODER(decode_ed25519);
 const OSSL_DISPATCH ed448_decoder[] = DECODER(decode_ed448);
+const OSSL_DISPATCH rsa_pkcs8_decoder[] = DECODER(decode_rsa_pkcs8);
+const OSSL_DISPATCH ec_pkcs8_decoder[] = DECODER(decode_ec_pkcs8);

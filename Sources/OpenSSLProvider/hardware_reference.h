@@ -5,11 +5,16 @@
 #include <openssl/types.h>
 #include <stddef.h>
 
+/* The traditional encodings are PKCS #1 for RSA, and SEC 1 for EC. */
+enum key_encoding { ENCODING_TRADITIONAL, ENCODING_PKCS8 };
+
 /*
- * The public half in a reference to a key of a hardware module, as its engine takes it: a PEM block with a private key
- * of PKCS #1 or SEC 1, whose private half does not belong to its public one. NULL for all else, such as real private
- * keys.
+ * The public key of an HSM's key reference: the DER of a private key whose private part does not belong to its public
+ * key. Returns NULL for everything else, such as a real private key.
+ *
+ * `type` is "RSA" or "EC", or NULL for both.
  */
-EVP_PKEY *hardware_reference_read(OSSL_LIB_CTX *library, const char *label, const unsigned char *der, size_t length);
+EVP_PKEY *hardware_reference_read(
+    OSSL_LIB_CTX *library, const char *type, enum key_encoding encoding, const unsigned char *der, size_t length);
 
 #endif

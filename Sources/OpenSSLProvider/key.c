@@ -63,6 +63,24 @@ struct key *key_find(const struct provider *provider, struct reference *referenc
     return NULL;
 }
 
+struct key *key_claim(const struct provider *provider, enum key_kind kind, EVP_PKEY *public_half) {
+    struct key *key = key_new(provider, kind);
+    if (key == NULL) {
+        EVP_PKEY_free(public_half);
+        return NULL;
+    }
+    key->public_half = public_half;
+    key->is_private = 1;
+    errors_mark(provider);
+    key->is_missing = !token_load(provider, &key->name, &key->public_half, &key->private_half);
+    errors_drop(provider);
+    return key;
+}
+
+int key_is_found(struct key *key) {
+    return !key->is_missing || token_load(key->provider, &key->name, &key->public_half, &key->private_half);
+}
+
 int key_hand_over(struct key *key, OSSL_CALLBACK *callback, void *argument) {
     int type = OSSL_OBJECT_PKEY;
     const char *kind = key_kind_name(key->kind);

@@ -19,6 +19,8 @@ struct key {
     EVP_PKEY *public_half;
     struct patterns patterns;
     int is_private;
+    /* The lookup failed when the key was loaded; see key_claim. */
+    int is_missing;
     struct token_key private_half;
     /* By which the key was found, or empty. */
     struct key_name name;
@@ -37,6 +39,16 @@ int key_kind_matches(enum key_kind kind, const EVP_PKEY *public_half);
  * find a wrong name, API key or CA. Takes over what the reference holds, also when this fails.
  */
 struct key *key_find(const struct provider *provider, struct reference *reference);
+
+/*
+ * The private key for an HSM's reference, even if the lookup fails: after an error OpenSSL would load the file's
+ * placeholder as a private key, and create invalid signatures. Such a key reports the failure when it is compared with
+ * its certificate, or signs. Takes over the public key. Returns NULL if memory is short.
+ */
+struct key *key_claim(const struct provider *provider, enum key_kind kind, EVP_PKEY *public_half);
+
+/* Retries the lookup of a missing key. Returns 0 if it fails again: see the error queue. */
+int key_is_found(struct key *key);
 
 /* Gives a key to OpenSSL, by the callback of a decoder or a store. */
 int key_hand_over(struct key *key, OSSL_CALLBACK *callback, void *argument);

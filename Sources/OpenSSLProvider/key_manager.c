@@ -35,7 +35,8 @@ static int match(const void *one, const void *other, int selection) {
     const struct key *first = one, *second = other;
     if (first->public_half == NULL || second->public_half == NULL) return 0;
     if ((selection & OSSL_KEYMGMT_SELECT_KEYPAIR) != 0) {
-        return EVP_PKEY_eq(first->public_half, second->public_half) == 1;
+        return EVP_PKEY_eq(first->public_half, second->public_half) == 1 && key_is_found((struct key *)first) &&
+            key_is_found((struct key *)second);
     }
     return EVP_PKEY_parameters_eq(first->public_half, second->public_half) == 1;
 }

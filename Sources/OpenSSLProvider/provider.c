@@ -20,11 +20,13 @@
 
 #define ALGORITHM(names, properties, function) {names, properties, function, NULL}
 #define KEY_DECODER(names, properties, function) \
-    ALGORITHM(names, properties ",input=der,structure=kms-reference", function)
+    ALGORITHM(names, properties ",input=der,structure=type-specific", function)
+#define PKCS8_DECODER(names, properties, function) \
+    ALGORITHM(names, properties ",input=der,structure=PrivateKeyInfo", function)
 
 /* Each list ends with an empty entry. */
 struct algorithms {
-    OSSL_ALGORITHM key_managers[5], signatures[5], decoders[6], stores[2];
+    OSSL_ALGORITHM key_managers[5], signatures[5], decoders[8], stores[2];
 };
 
 #define ALGORITHMS(properties) \
@@ -39,7 +41,9 @@ struct algorithms {
      .decoders = \
          {ALGORITHM("DER", properties ",input=pem", pem_decoder), KEY_DECODER(RSA_NAMES, properties, rsa_decoder), \
           KEY_DECODER(EC_NAMES, properties, ec_decoder), KEY_DECODER(ED25519_NAMES, properties, ed25519_decoder), \
-          KEY_DECODER(ED448_NAMES, properties, ed448_decoder)}, \
+          KEY_DECODER(ED448_NAMES, properties, ed448_decoder), \
+          PKCS8_DECODER(RSA_NAMES, properties, rsa_pkcs8_decoder), \
+          PKCS8_DECODER(EC_NAMES, properties, ec_pkcs8_decoder)}, \
      .stores = {ALGORITHM("kms", properties, key_store)}}
 
 static const struct algorithms plain = ALGORITHMS("provider=kms");

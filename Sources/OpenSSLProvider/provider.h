@@ -35,6 +35,7 @@ struct provider {
 extern const OSSL_DISPATCH rsa_key_manager[], ec_key_manager[], ed25519_key_manager[], ed448_key_manager[];
 extern const OSSL_DISPATCH rsa_signature[], ecdsa_signature[], ed25519_signature[], ed448_signature[];
 extern const OSSL_DISPATCH pem_decoder[], rsa_decoder[], ec_decoder[], ed25519_decoder[], ed448_decoder[];
+extern const OSSL_DISPATCH rsa_pkcs8_decoder[], ec_pkcs8_decoder[];
 extern const OSSL_DISPATCH key_store[];
 
 #endif

@@ -4,6 +4,7 @@
 #include <limits.h>
 #include <openssl/asn1.h>
 #include <openssl/evp.h>
+#include <openssl/pem.h>
 #include <openssl/x509.h>
 #include <string.h>
 
@@ -11,7 +12,6 @@
 #include "public_key.h"
 #include "sequence.h"
 
-static const char label_of_uri[] = "PKCS#11 PROVIDER URI";
 static const char version_of_uri[] = "PKCS#11 Provider URI v1.0";
 static const char version_of_public_half[] = "Public half of a key of the KMS";
 
@@ -86,7 +86,12 @@ unsigned char *reference_write(const EVP_PKEY *public_half, size_t *length) {
 
 enum reference_kind reference_read_block(
     OSSL_LIB_CTX *library, const char *label, const unsigned char *der, size_t length, struct reference *reference) {
-    if (strcmp(label, label_of_uri) == 0) return reference_read(library, der, length, reference);
-    *reference = (struct reference){.public_half = hardware_reference_read(library, label, der, length)};
+    if (strcmp(label, REFERENCE_LABEL) == 0) return reference_read(library, der, length, reference);
+    *reference = (struct reference){0};
+    if (strcmp(label, PEM_STRING_RSA) == 0 || strcmp(label, PEM_STRING_ECPRIVATEKEY) == 0) {
+        reference->public_half = hardware_reference_read(library, NULL, ENCODING_TRADITIONAL, der, length);
+    } else if (strcmp(label, PEM_STRING_PKCS8INF) == 0) {
+        reference->public_half = hardware_reference_read(library, NULL, ENCODING_PKCS8, der, length);
+    }
     return reference->public_half != NULL ? REFERENCE_READ : REFERENCE_NONE;
 }

@@ -7,6 +7,9 @@
 
 #include "key_name.h"
 
+/* The PEM label of the files of `kmsctl key reference`. */
+#define REFERENCE_LABEL "PKCS#11 PROVIDER URI"
+
 /* What a key file says of a private key that it does not hold: a name, the public half, or both. */
 struct reference {
     struct key_name name;

@@ -36,6 +36,7 @@ def test_reader_of_references(site, tmp_path):
             shutil.copy(file, corpus / file.name)
             if (der := file.with_suffix(".der")).exists():
                 shutil.copy(der, corpus / der.name)
+                run("openssl", "pkey", "-in", file, "-out", corpus / f"{key}-pkcs8.pem")
     result = run(
         program, "-seed=1", f"-max_total_time={SECONDS}", "-max_len=4096", f"-artifact_prefix={tmp_path}/", corpus,
         check=False, timeout=SECONDS + 60,
