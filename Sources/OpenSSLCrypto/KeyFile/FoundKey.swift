@@ -53,6 +53,32 @@ package struct FoundKey: Sendable {
         } ?? false
     }
 
+    /// Whether this is an HSM's key reference: an RSA or EC key whose private part does not belong to its public key.
+    package func isHSMReference(in context: LibraryContext) -> Bool {
+        FoundKey.with(der, in: context) { key -> Bool? in
+            if EVP_PKEY_is_a(key, "RSA") == 1 { return !FoundKey.hasInverseExponents(key) }
+            guard EVP_PKEY_is_a(key, "EC") == 1, let check = EVP_PKEY_CTX_new_from_pkey(context.pointer, key, nil)
+            else { return false }
+            defer { EVP_PKEY_CTX_free(check) }
+            return EVP_PKEY_pairwise_check(check) == 0
+        } ?? false
+    }
+
+    /// Whether 2^(e·d) mod n is 2. OpenSSL's own check tests the primes, which is too slow for a server with many keys.
+    private static func hasInverseExponents(_ key: OpaquePointer) -> Bool {
+        guard let modulus = BigNumber("n", of: key), let value = try? BigNumber([2]), let scratch = BN_CTX_new()
+        else { return false }
+        defer { BN_CTX_free(scratch) }
+        return withExtendedLifetime((modulus, value)) {
+            ["e", "d"].allSatisfy { name in
+                guard let exponent = BigNumber(name, of: key) else { return false }
+                return withExtendedLifetime(exponent) {
+                    BN_mod_exp(value.pointer, value.pointer, exponent.pointer, modulus.pointer, scratch) == 1
+                }
+            } && value.bytes == [2]
+        }
+    }
+
     /// `PRIVATE KEY` (PKCS #8) for libraries that take only text.
     package func pem(in context: LibraryContext) throws(CryptoError) -> Secret {
         let text = FoundKey.with(der, in: context) { key in

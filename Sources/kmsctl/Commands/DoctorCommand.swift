@@ -29,6 +29,12 @@ struct DoctorCommand: ParsableCommand {
         help: ArgumentHelp("NGINX's main configuration file. Default: /etc/nginx/nginx.conf.", valueName: "file"),
         completion: .file())
     var nginxConfiguration: String?
+    @Option(
+        name: .customLong("key-file"),
+        help: ArgumentHelp(
+            "Report whether this file is a key reference or a real private key; repeat for several.", valueName: "file"),
+        completion: .file())
+    var keyFiles: [String] = []
 
     func run() throws {
         let isUTF8 = Environment.isUTF8
@@ -47,6 +53,7 @@ struct DoctorCommand: ParsableCommand {
         diagnosis.openSSL()
         diagnosis.keyFiles()
         diagnosis.nginx(nginxConfiguration)
+        diagnosis.secrets(keyFiles: keyFiles, nginx: nginxConfiguration)
         diagnosis.seLinux()
         if options.json { try Output.json(Result(diagnosis)) }
         if let code = diagnosis.failure { throw ExitCode(code.rawValue) }

@@ -2,7 +2,7 @@
 import KMSSupport
 
 extension Diagnosis {
-    /// Whether NGINX serves other clients while it waits for the KMS.
+    /// Whether NGINX's keys are in the KMS, and whether it serves other clients while it waits for the KMS.
     ///
     /// - Parameter path: nil for the default nginx.conf, which is reported only if it uses a key in a KMS.
     mutating func nginx(_ path: String?) {
@@ -18,24 +18,27 @@ extension Diagnosis {
         }
         let loaders = NginxKey.Loaders(nginx)
         let keys = Self.keys(of: ["ssl_certificate_key"], in: nginx, loaders)
-        let upstreamKeys = Self.keys(
-            of: ["proxy", "grpc", "uwsgi"].map { $0 + "_ssl_certificate_key" }, in: nginx, loaders
-        )
-        .filter { [.reference, .nameReference, .ownName, .otherLoader].contains($0.kind) }
+        let clientKeys = Self.keys(of: NginxConfiguration.upstreamKeyDirectives, in: nginx, loaders)
+        let upstreamKeys = clientKeys.filter {
+            [.reference, .nameReference, .hsmReference, .ownName, .otherLoader].contains($0.kind)
+        }
         if !upstreamKeys.isEmpty {
             let names = Self.list(upstreamKeys.map(\.value))
             warn(
                 .nginx, slot: nil, subject: names, "keys for upstream connections block the worker: \(names)",
                 remedy: "Use keepalive in the upstream block, so that few connections need a signature.")
         }
-        guard !keys.isEmpty else {
+        let kmsKeys = keys.filter { $0.kind.needsKMS }
+        guard !kmsKeys.isEmpty || !upstreamKeys.isEmpty || loaders.hasOwnProvider || path != nil else { return }
+        let hasModule = !kmsKeys.isEmpty && nginxModule(nginx, at: file)
+        let reported = keys + clientKeys.filter { !$0.kind.needsKMS }
+        for kind in NginxKey.allCases {
+            let values = reported.filter { $0.kind == kind }.map(\.value)
+            if !values.isEmpty { nginxKeys(kind, Self.list(values), hasModule: hasModule) }
+        }
+        guard !kmsKeys.isEmpty else {
             if path != nil { skip(.nginx, slot: nil, subject: file, "\(file) has no ssl_certificate_key in a KMS") }
             return
-        }
-        let hasModule = nginxModule(nginx, at: file)
-        for kind in NginxKey.allCases {
-            let values = keys.filter { $0.kind == kind }.map(\.value)
-            if !values.isEmpty { nginxKeys(kind, Self.list(values), hasModule: hasModule) }
         }
         if nginx.arguments(of: "listen").contains(where: { $0.contains("quic") }) {
             warn(
@@ -43,7 +46,7 @@ extension Diagnosis {
                 "HTTP/3 handshakes cannot pause, and block all clients of the worker",
                 remedy: "Remove quic from the listen lines, unless the KMS is near.")
         }
-        if keys.allSatisfy({ $0.kind == .variable }) {
+        if kmsKeys.allSatisfy({ $0.kind == .variable }) {
             warn(
                 .nginx, slot: nil, subject: file,
                 "only variables choose keys, so the workers must read the API key and the module's configuration",
@@ -67,10 +70,11 @@ extension Diagnosis {
         }
     }
 
-    /// The first few values. A URI is cut before its PIN.
+    /// The first few values. A URI is cut before its PIN, and an inline key is left out.
     private static func list(_ values: [String]) -> String {
-        let shown = values.prefix(5).map { value in
-            value.firstRange(of: "pin-value=").map { value[..<$0.upperBound] + "<redacted>" } ?? value[...]
+        let shown = values.prefix(5).map { value -> Substring in
+            if value.hasPrefix("data:") { return "data:<redacted>" }
+            return value.firstRange(of: "pin-value=").map { value[..<$0.upperBound] + "<redacted>" } ?? value[...]
         }
         return shown.joined(separator: ", ")
             + (values.count > shown.count ? " and \(values.count - shown.count) more" : "")
@@ -96,7 +100,14 @@ extension Diagnosis {
             switch kind {
             case .reference: ("these keys \(verb), and NGINX starts without the KMS", nil)
             case .ownName: ("these keys \(verb), but NGINX needs the KMS to start", nil)
-            case .keyFile: ("these files hold private keys, or references of a hardware module, which \(verb)", nil)
+            case .hsmReference: ("these key references of an HSM \(verb), but NGINX needs the KMS to start", nil)
+            case .unloadedHSMReference:
+                (
+                    "no provider of kms-pkcs11 is loaded for these key references of an HSM, so signatures can be invalid",
+                    "Add `ssl_engine kms;` to nginx.conf, or run doctor with the OPENSSL_CONF of NGINX."
+                )
+            case .privateKey: ("these are real private keys, not key references", KeyFileKind.privateKeyRemedy)
+            case .encrypted: ("these files are encrypted, and probably real private keys", KeyFileKind.privateKeyRemedy)
             case .variable: ("these keys are chosen by a variable, and \(verb) if they are key references", nil)
             case .nameReference:
                 (

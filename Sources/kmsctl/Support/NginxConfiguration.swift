@@ -13,6 +13,8 @@ struct NginxConfiguration {
 
     static var defaultPath: String { "/etc/nginx/nginx.conf" }
 
+    /// The main file and the files that it includes.
+    private(set) var paths: [String] = []
     /// Each has a name and its arguments.
     private var directives: [[String]] = []
     /// Relative paths start here.
@@ -36,6 +38,9 @@ struct NginxConfiguration {
     /// The first argument of each directive with this name.
     func values(of name: String) -> [String] { arguments(of: name).compactMap(\.first) }
 
+    /// The directives that name a client key for upstream connections.
+    static var upstreamKeyDirectives: [String] { ["proxy", "grpc", "uwsgi"].map { $0 + "_ssl_certificate_key" } }
+
     func resolve(_ path: String) -> String { path.hasPrefix("/") ? path : folder + path }
 
     private mutating func read(_ path: String, depth: Int) throws(Failure) {
@@ -51,6 +56,7 @@ struct NginxConfiguration {
             throw Failure(path: path, reason: error.reason)
         }
         guard !bytes.contains(0) else { throw Failure(path: path, reason: "is not a text file in UTF-8") }
+        paths.append(path)
         for directive in NginxSyntax.directives(in: bytes) {
             directives.append(directive)
             guard directive.count == 2, directive[0] == "include" else { continue }
@@ -59,7 +65,7 @@ struct NginxConfiguration {
     }
 
     /// As in NGINX, a pattern may match nothing, but a plain path must exist.
-    private static func expand(_ pattern: String) -> [String] {
+    static func expand(_ pattern: String) -> [String] {
         guard pattern.contains(where: { "*?[".contains($0) }) else { return [pattern] }
         var matches = glob_t()
         defer { globfree(&matches) }

@@ -1,6 +1,4 @@
 // SPDX-License-Identifier: Apache-2.0
-import FoundationEssentials
-import KMSSupport
 import OpenSSLCrypto
 
 /// How NGINX reaches the key of an `ssl_certificate_key` line, which decides whether its signatures can pause.
@@ -11,14 +9,20 @@ enum NginxKey: CaseIterable {
     case nameReference
     /// `engine:` or `store:` with the engine or provider of kms-pkcs11.
     case ownName
-    /// A PKCS #1 or SEC 1 key while the provider is active: either a real key or the reference of a hardware module.
-    case keyFile
+    case hsmReference
     case variable
     /// libp11's engine or pkcs11-provider.
     case otherLoader
     /// A key reference, but nothing in this environment loads a provider that reads it.
     case unloadedReference
+    /// An HSM's key reference that OpenSSL takes for a private key, because the provider is not loaded.
+    case unloadedHSMReference
+    case privateKey
+    case encrypted
     case unreadable
+
+    /// Whether the key shows that this NGINX is meant to use a KMS.
+    var needsKMS: Bool { ![.privateKey, .encrypted, .unloadedHSMReference].contains(self) }
 
     /// What loads keys for NGINX, by nginx.conf and by the openssl.cnf of this environment.
     struct Loaders {
@@ -41,7 +45,7 @@ enum NginxKey: CaseIterable {
         }
     }
 
-    /// Returns nil for a key that is not in a KMS.
+    /// Returns nil for a key that is neither in a KMS nor in a file that doctor can check.
     init?(_ value: String, in nginx: NginxConfiguration, loaders: Loaders) {
         let parts = value.split(separator: ":", maxSplits: 2).map(String.init)
         switch parts.first {
@@ -51,35 +55,27 @@ enum NginxKey: CaseIterable {
         case "store" where parts.count == 3:
             guard parts[1] == "kms" || parts[1] == "pkcs11" else { return nil }
             self = parts[1] == "kms" ? .ownName : .otherLoader
-        case "data": return nil
+        case "data":
+            guard value.contains("PRIVATE KEY-----") else { return nil }
+            self = .privateKey
+        case _ where value.contains("$"):
+            guard loaders.hasOwnProvider else { return nil }
+            self = .variable
         default:
-            guard let kind = value.contains("$") ? .variable : Self.kind(ofFile: nginx.resolve(value)) else {
-                return nil
-            }
-            if loaders.hasOwnProvider {
-                self = kind
-            } else if kind == .reference || kind == .nameReference {
-                self = loaders.hasOtherProvider ? .otherLoader : .unloadedReference
-            } else {
-                return nil
-            }
+            guard let kind = Self.kind(ofFile: nginx.resolve(value), loaders) else { return nil }
+            self = kind
         }
     }
 
-    /// Returns nil for a private key in PKCS #8. The bytes of the file are zeroed.
-    private static func kind(ofFile path: String) -> NginxKey? {
-        guard var file = try? GivenFile(path: path) else { return .unreadable }
-        return Secret(copying: &file.bytes).withBytes { bytes -> NginxKey? in
-            let lines = bytes.split(separator: UInt8(ascii: "\n"))
-            func has(_ label: String) -> Bool { lines.contains { $0.starts(with: "-----END \(label)-----".utf8) } }
-            let block = lines.drop { !$0.starts(with: "-----BEGIN PKCS#11 PROVIDER URI-----".utf8) }
-            guard !block.isEmpty, has("PKCS#11 PROVIDER URI") else {
-                if has("PRIVATE KEY") || has("ENCRYPTED PRIVATE KEY") { return nil }
-                return has("RSA PRIVATE KEY") || has("EC PRIVATE KEY") ? .keyFile : .unreadable
-            }
-            let base64 = block.dropFirst().prefix { $0.first != UInt8(ascii: "-") }.joined()
-            let der = Data(base64Encoded: Data(base64), options: .ignoreUnknownCharacters) ?? Data()
-            return String(decoding: der, as: UTF8.self).contains("?x-public-key=") ? .reference : .nameReference
+    private static func kind(ofFile path: String, _ loaders: Loaders) -> NginxKey? {
+        switch try? KeyFileKind(path: path) {
+        case .reference(let uri)?:
+            guard loaders.hasOwnProvider else { return loaders.hasOtherProvider ? .otherLoader : .unloadedReference }
+            return uri.contains("?x-public-key=") ? .reference : .nameReference
+        case .hsmReference?: return loaders.hasOwnProvider ? .hsmReference : .unloadedHSMReference
+        case .privateKey?: return .privateKey
+        case .encrypted?: return .encrypted
+        case nil: return loaders.hasOwnProvider ? .unreadable : nil
         }
     }
 }

@@ -68,7 +68,8 @@ def test_each_spelling(doctor, nginx, canary):
         "worker_rlimit_nofile 1024",
     ):
         assert state_of(steps, words) == "warning"
-    assert canary not in str(steps) and "file.key" not in str(steps)
+    assert state_of(steps, "real private keys", "file.key") == "warning"
+    assert canary not in str(steps)
     nginx.configure(f"ssl_engine kms;\n{http(server(443, '$name.key', certificate))}")
     assert state_of(doctor(), "only variables choose keys") == "warning"
 

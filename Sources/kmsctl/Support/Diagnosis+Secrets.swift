@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+import KMSClient
+import OpenSSLCrypto
+
+extension Diagnosis {
+    /// Reports secrets on this machine's disk: private keys in the given files, and credentials that every user can read.
+    ///
+    /// - Parameter nginx: the path of nginx.conf; nil for the default.
+    mutating func secrets(keyFiles: [String], nginx: String?) {
+        for path in keyFiles { keyFile(path) }
+        var search = CredentialSearch()
+        search.addMachine()
+        for path in keyFiles { search.add(path, .keyReference) }
+        // The step nginx reports a configuration that cannot be read.
+        if let nginx = try? NginxConfiguration(path: nginx ?? NginxConfiguration.defaultPath) {
+            for path in nginx.paths { search.add(path, .other) }
+            for directive in ["ssl_certificate_key"] + NginxConfiguration.upstreamKeyDirectives {
+                for value in nginx.values(of: directive) { search.add(nginx.resolve(value), .keyReference) }
+            }
+        }
+        for finding in search.findings {
+            let remedy =
+                finding.isInUnitEnvironment
+                ? "Put the credential into a file with mode 0600, and set the variable to file:/path."
+                : "Run `chmod o-rwx \(finding.path)`, or move the credential into a file with mode 0600 (file:/path)."
+            warn(
+                .configuration, slot: nil, subject: finding.path,
+                "\(finding.place): every user of this machine can read \(finding.what)"
+                    + (finding.isInUnitEnvironment ? " with `systemctl show`" : ""),
+                remedy: remedy + " Then replace the credential: `kmsctl app reset-key NAME` for an API key.")
+        }
+    }
+
+    private mutating func keyFile(_ path: String) {
+        let kind: KeyFileKind
+        do {
+            kind = try KeyFileKind(path: path)
+        } catch {
+            let failure = Failure(code: error.code, detail: error.message, remedy: error.remedy)
+            _ = run(.openssl, subject: path) { () throws(Failure) -> (Void, String) in throw failure }
+            return
+        }
+        switch kind {
+        case .reference: pass(.openssl, subject: path, "\(path) is a key reference, and has no private key")
+        case .hsmReference:
+            pass(.openssl, subject: path, "\(path) is a key reference of an HSM, and has no private key")
+        case .privateKey:
+            warn(
+                .openssl, slot: nil, subject: path, "\(path) is a real private key, not a key reference",
+                remedy: KeyFileKind.privateKeyRemedy)
+        case .encrypted:
+            warn(
+                .openssl, slot: nil, subject: path, "\(path) is encrypted, and probably a real private key",
+                remedy: KeyFileKind.privateKeyRemedy)
+        }
+    }
+}
+
+extension CredentialSearch {
+    /// Adds what this process's environment names, and the places that the manual and the vendors' recipes use.
+    fileprivate mutating func addMachine() {
+        for name in Self.variables {
+            if let value = Environment.value(name) { follow(name, value) }
+        }
+        let places: [(Format, [String])] = [
+            (.module, Configuration.defaultPaths),
+            (.openSSL, ["/etc/ssl/openssl.cnf", "/etc/pki/tls/openssl.cnf", "/etc/kms-pkcs11/*.cnf"]),
+            (.unit, ["/etc/systemd/system/*.service", "/etc/systemd/system/*service.d/*.conf"]),
+            (.other, ["/etc/environment", "/etc/default/*", "/etc/sysconfig/*", "/etc/postgresql/*/*/environment"]),
+            (.other, ["/etc/apache2/envvars", "/usr/local/sbin/nginx", "/etc/kms-pkcs11/*"]),
+        ]
+        if let path = OpenSSLConfiguration.defaultPath { add(path, .openSSL) }
+        for (format, patterns) in places {
+            for path in patterns.flatMap(NginxConfiguration.expand) { add(path, format) }
+        }
+    }
+}

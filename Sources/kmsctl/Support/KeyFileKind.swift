@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+import FoundationEssentials
+import KMSSupport
+import OpenSSLCrypto
+
+/// What a server's key file holds.
+enum KeyFileKind {
+    /// The file of `kmsctl key reference`. Its URI can contain a PIN.
+    case reference(uri: String)
+    /// A file in the format of a private key, with a real public key and a placeholder as its private part.
+    case hsmReference
+    case privateKey
+    case encrypted
+
+    static var privateKeyRemedy: String {
+        "To keep a key in the KMS, run `kmsctl key import`, and replace the file with that of `kmsctl key reference`."
+    }
+
+    /// A real private key takes precedence over a reference in the same file.
+    ///
+    /// - Throws: `CommandFailure` if the file is unreadable or has no key.
+    init(path: String) throws(CommandFailure) {
+        let remedy = "Name a private key or a key reference that this user can read."
+        let content: Secret
+        do {
+            var file = try GivenFile(path: path)
+            content = Secret(copying: &file.bytes)
+        } catch {
+            throw CommandFailure(.input, "cannot read \(path): \(error.reason)", remedy: remedy)
+        }
+        guard let context = try? ToolContext.get() else { throw CommandFailure(.input, "OpenSSL cannot be used") }
+        let file: KeyFile
+        do {
+            file = try KeyFile(content, in: context)
+        } catch {
+            throw KeyFileInput.failure(error, path, remedy: remedy)
+        }
+        if file.privateKeys.contains(where: { !$0.isHSMReference(in: context) }) {
+            self = .privateKey
+        } else if file.isLocked {
+            self = .encrypted
+        } else if let uri = Self.uri(in: content) {
+            self = .reference(uri: uri)
+        } else if !file.privateKeys.isEmpty {
+            self = .hsmReference
+        } else {
+            throw CommandFailure(.input, "\(path) has neither a private key nor a key reference", remedy: remedy)
+        }
+    }
+
+    /// The URI of the first reference block. It is the last element of the block's DER.
+    private static func uri(in content: Secret) -> String? {
+        content.withBytes { bytes -> String? in
+            guard let begin = bytes.firstRange(of: "-----BEGIN PKCS#11 PROVIDER URI-----".utf8),
+                let end = bytes[begin.upperBound...].firstRange(of: "-----END PKCS#11 PROVIDER URI-----".utf8),
+                let der = Data(
+                    base64Encoded: Data(bytes[begin.upperBound..<end.lowerBound]), options: .ignoreUnknownCharacters)
+            else { return nil }
+            let text = Array(der)
+            return text.firstRange(of: "pkcs11:".utf8).map { String(decoding: text[$0.lowerBound...], as: UTF8.self) }
+        }
+    }
+}
