@@ -19,6 +19,9 @@ final class CurlSettings: Sendable {
     init(
         options: TransportOptions, url: EndpointURL, trust: TrustStore, sockets: SocketRegistry
     ) throws(TransportError) {
+        var options = options
+        // A proxy would read a plain request, and would forward it to its own loopback or metadata address.
+        if url.isPlain { options.proxy = nil }
         self.options = options
         self.url = url
         self.trust = trust

@@ -41,7 +41,7 @@ final class AWSRole: AWSTemporaryCredentials {
         options.allowsLoopbackHTTP = true
         let known = addresses
         options.plainAddresses = [known.instance, known.instanceIPv6, known.container, known.pod, known.podIPv6]
-        // A proxy would answer with its own machine's role.
+        // Also with https:// the service is local, and a proxy would reach that of its own machine.
         options.proxy = ProxySettings()
         return options
     }

@@ -12,6 +12,7 @@ from module_host import PRIVATE, ModuleHost
 from pages import FOLDER, blocks
 from pkcs11_tool import PKCS11Tool
 from processes import PATIENCE, clean_environment, output_of, run, wait_until
+from tls_front import ConnectProxy
 
 KEYS = {"AWS_ACCESS_KEY_ID": ACCESS_KEY[0], "AWS_SECRET_ACCESS_KEY": ACCESS_KEY[1]}
 PIN = ":".join(ACCESS_KEY)
@@ -110,6 +111,24 @@ def test_a_web_identity(program, tmp_path):
         assert signs(host) and f"AssumeRoleWithWebIdentity {ROLE} session" in sts.requests
         before = sts.renewals
         wait_until(lambda: signs(host) and sts.renewals > before, "the renewal")
+
+
+@pytest.mark.parametrize("place", ["proxy", "HTTPS_PROXY", "ALL_PROXY", "http_proxy"])
+def test_no_proxy_gets_the_web_identity(program, tmp_path, place):
+    """A proxy could read the token in a request to an http:// address."""
+    token = tmp_path / "token"
+    token.write_text("proof")
+    with Metadata(token="proof") as sts, ConnectProxy() as proxy:
+        settings, variables = ({place: proxy.url}, {}) if place == "proxy" else ({}, {place: proxy.url})
+        host = program(
+            settings, AWS_ENDPOINT_URL_STS=sts.url, AWS_ROLE_ARN=ROLE, AWS_WEB_IDENTITY_TOKEN_FILE=str(token),
+            AWS_ROLE_SESSION_NAME="session", **variables,
+        )  # fmt: skip
+        # This proxy accepts only tunnels, so a plain request through it would fail the login.
+        host.login()
+        assert signs(host) and sts.requests == [f"AssumeRoleWithWebIdentity {ROLE} session"]
+    assert not any(sts.url.endswith(target) for target in proxy.targets)
+    assert bool(proxy.targets) == (place != "http_proxy"), "the KMS is reached through the proxy"
 
 
 def test_a_profile_with_a_role(program, tmp_path):
