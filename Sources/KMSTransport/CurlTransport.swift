@@ -64,6 +64,12 @@ package final class CurlTransport: HTTPTransport {
 
     package var counters: Counters { options.counters }
 
+    package var nodeCount: Int { nodes.count }
+
+    package func nodes(afterRefusalBy node: Int) -> [Int] { endpoints.nodes(afterRefusalBy: node) }
+
+    package func move(to node: Int) { endpoints.move(to: node) }
+
     /// Connections open now, idle or in use; for tests and diagnosis.
     package var openConnections: Int { sockets.count }
 

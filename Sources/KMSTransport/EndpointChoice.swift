@@ -7,6 +7,9 @@ package enum EndpointChoice: String, Sendable, CaseIterable {
     case lastGood = "last_good"
     /// Each request to the next one: the load is shared. The endpoints must know each other's sessions.
     case roundRobin = "round_robin"
+    /// The first endpoint is the primary and the others are fallbacks: requests return to it when it has recovered, and
+    /// its refusals are final.
+    case firstHealthy = "first_healthy"
 }
 
 /// The order in which a request tries the endpoints.
@@ -20,7 +23,8 @@ final class EndpointOrder: Sendable {
 
     private let endpoints: [Endpoint]
     private let choice: EndpointChoice
-    /// lastGood: the preferred endpoint. roundRobin: the next one, beginning anywhere.
+    /// lastGood: the preferred endpoint. roundRobin: the next one, beginning anywhere. firstHealthy: the preferred
+    /// fallback.
     private let position: Atomic<UInt>
 
     init(_ endpoints: [Endpoint], _ choice: EndpointChoice) {
@@ -41,26 +45,44 @@ final class EndpointOrder: Sendable {
         var good: [Candidate] = []
         var due: [Candidate] = []
         var later: [(candidate: Candidate, until: UInt64)] = []
-        for offset in endpoints.indices {
-            let candidate = Candidate(index: (first + offset) % endpoints.count)
+        var probe: Candidate?
+        for rank in endpoints.indices {
+            let candidate = Candidate(index: index(ofRank: rank, first: first))
+            // A change must reach the primary whenever possible: at a fallback it would be lost.
+            if !mayProbe, isPrimary(candidate.index) {
+                good.append(candidate)
+                continue
+            }
             switch endpoints[candidate.index].standing(now: now) {
             case .good: good.append(candidate)
-            case .due: due.append(candidate)
+            case .due:
+                // Only round robin needs a node back that ranks behind a good one.
+                if due.isEmpty, choice == .roundRobin || choice == .firstHealthy && good.isEmpty { probe = candidate }
+                due.append(candidate)
             case .setAside(let until): later.append((Candidate(index: candidate.index, isSetAside: true), until))
             }
         }
         later.sort { $0.until < $1.until }
         let rest = later.map(\.candidate)
-        // Nobody needs the others back while the preferred one is good.
-        guard choice == .roundRobin, mayProbe, !good.isEmpty, let probe = due.first,
-            endpoints[probe.index].claimProbe(now: now)
-        else { return good + due + rest }
+        guard mayProbe, !good.isEmpty, let probe, endpoints[probe.index].claimProbe(now: now) else {
+            return good + due + rest
+        }
         return [Candidate(index: probe.index, isProbe: true)] + good + due.dropFirst() + rest
     }
 
-    func prefer(_ index: Int) {
-        guard choice == .lastGood else { return }
-        let index = UInt(index)
+    /// The endpoints rotate from `first`, but the primary keeps its place.
+    private func index(ofRank rank: Int, first: Int) -> Int {
+        guard choice == .firstHealthy else { return (first + rank) % endpoints.count }
+        return rank == 0 ? 0 : 1 + (max(first, 1) + rank - 2) % (endpoints.count - 1)
+    }
+
+    func isPrimary(_ index: Int) -> Bool { choice == .firstHealthy && index == 0 }
+
+    /// Notes a response to a request for which this order chose the endpoint.
+    func prefer(_ index: Int) { if choice == .lastGood { move(to: index) } }
+
+    func move(to index: Int) {
+        guard choice != .roundRobin, let index = UInt(exactly: index) else { return }
         if position.load(ordering: .relaxed) != index { position.store(index, ordering: .relaxed) }
     }
 }

@@ -36,6 +36,7 @@ package final class Endpoints: Sendable {
     package func perform(
         _ request: HTTPRequest, deadline: Deadline, now: UInt64 = Deadline.now, _ attempt: Attempt
     ) throws(TransportError) -> HTTPResponse {
+        if let node = request.node { return try ask(node, request, deadline: deadline, now: now, attempt) }
         var run = EndpointRun(deadline: deadline)
         var began = now
         while true {
@@ -48,7 +49,53 @@ package final class Endpoints: Sendable {
         }
     }
 
+    // MARK: After a refusal
+
+    /// The other nodes in their listed order. None after the primary: a fallback must not undo what was revoked there.
+    ///
+    /// Includes nodes that are set aside, because they may be back. Omits those that have just timed out.
+    package func nodes(afterRefusalBy node: Int, now: UInt64 = Deadline.now) -> [Int] {
+        guard !order.isPrimary(node) else { return [] }
+        return endpoints.indices.filter { index in
+            guard index != node else { return false }
+            guard case .setAside = endpoints[index].standing(now: now) else { return true }
+            return !endpoints[index].isSilent(now: now)
+        }
+    }
+
+    package func move(to node: Int) { order.move(to: node) }
+
+    /// One attempt at the node that the caller chose, within the failover timeout.
+    private func ask(
+        _ node: Int, _ request: HTTPRequest, deadline: Deadline, now: UInt64, _ attempt: Attempt
+    ) throws(TransportError) -> HTTPResponse {
+        guard endpoints.indices.contains(node) else {
+            throw TransportError(.refused, "there is no endpoint \(node)", wasNeverSent: true)
+        }
+        guard deadline.remaining(at: now) > 0 else {
+            return try EndpointRun(deadline: deadline).result(orTimedOutAt: endpoints[node].address)
+        }
+        let limits = limits(for: request, deadline, EndpointOrder.Candidate(index: node), others: 1, now: now)
+        return try send(request, to: node, limits, attempt)
+    }
+
     // MARK: One round
+
+    /// Makes one attempt and records what it shows of the node.
+    private func send(
+        _ request: HTTPRequest, to index: Int, _ limits: Limits, _ attempt: Attempt
+    ) throws(TransportError) -> HTTPResponse {
+        do throws(TransportError) {
+            var response = try attempt(index, limits)
+            guard !response.isForeign(to: request) else { throw .foreign(response, endpoints[index].address) }
+            response.node = index
+            record(response, from: index, mayPrefer: request.node == nil)
+            return response
+        } catch {
+            record(error, at: index)
+            throw error
+        }
+    }
 
     /// - Returns: nil when each endpoint was tried and a further round may help.
     private func tryEach(
@@ -65,14 +112,11 @@ package final class Endpoints: Sendable {
             if position > 0 { Log.info("\(run.lastWords); trying \(address)") }
             let limits = limits(for: request, run.deadline, candidate, others: others, now: now)
             do throws(TransportError) {
-                let response = try attempt(candidate.index, limits)
-                guard !response.isForeign(to: request) else { throw .foreign(response, address) }
-                record(response, from: candidate.index)
+                let response = try send(request, to: candidate.index, limits, attempt)
                 let verdict = RetryVerdict(response, to: request)
                 guard verdict != .final else { return response }
                 run.note(response, verdict, from: address)
             } catch {
-                record(error, at: candidate.index)
                 run.note(error, of: request)
             }
             switch run.verdict {
@@ -80,8 +124,8 @@ package final class Endpoints: Sendable {
             case .elsewhere, .again: continue
             case .later:
                 // What the KMS as a whole is too busy for, another endpoint would refuse as well; unless there is no time
-                // to wait.
-                guard run.canWait || others == 0 else { continue }
+                // to wait. The primary also responds with 429 to a revoked credential that is tried too often.
+                guard run.canWait || others == 0 || order.isPrimary(candidate.index) else { continue }
                 return nil
             }
         }
@@ -114,13 +158,14 @@ package final class Endpoints: Sendable {
 
     // MARK: What is learnt
 
-    private func record(_ response: HTTPResponse, from index: Int) {
-        guard !response.isOutage else {
+    private func record(_ response: HTTPResponse, from index: Int, mayPrefer: Bool) {
+        // The primary is asked first for as long as it counts as healthy, so an internal error must set it aside.
+        guard !response.isOutage, response.status != 500 || !order.isPrimary(index) else {
             return setAside(index, isSilence: false) { "\(endpoints[index].address) answers \(response.status)" }
         }
         outage.end()
         // A node with an error of its own is no better choice than before.
-        if response.status != 500 { order.prefer(index) }
+        if mayPrefer, response.status != 500 { order.prefer(index) }
         if endpoints[index].recordAnswer() { Log.info("\(endpoints[index].address) answers again") }
     }
 

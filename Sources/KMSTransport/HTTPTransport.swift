@@ -24,6 +24,8 @@ package struct HTTPRequest: Sendable {
     package var expectsJSON = true
     /// Whether the answer's Date and the address that it came from are of interest.
     package var isProbe = false
+    /// The only node to ask, as an index of the endpoints: one attempt, without failover. nil: the transport chooses.
+    package var node: Int?
 
     /// - Parameter authorization: the value of the Authorization header.
     package init(
@@ -55,6 +57,8 @@ package struct HTTPResponse: Sendable {
     package var redirect: String?
     /// nil where nothing was sent.
     package var trace: RequestTrace?
+    /// The node that responded, as an index of the endpoints.
+    package var node = 0
 
     package init(status: Int, contentType: String, body: [UInt8], retryAfterSeconds: Int? = nil) {
         self.status = status
@@ -114,6 +118,25 @@ package protocol HTTPTransport: AnyObject, Sendable {
 
     /// The slot's, for what only the backend can count.
     var counters: Counters { get }
+
+    /// The number of endpoints.
+    var nodeCount: Int { get }
+
+    /// The nodes to ask, in order, after `node` has refused a login or lacks a key. `perform` returns such a response as
+    /// it is. A caller opts into the other nodes by sending its request again with `HTTPRequest.node`.
+    func nodes(afterRefusalBy node: Int) -> [Int]
+
+    /// Sends further requests to `node`, because it has served a request that another node refused.
+    func move(to node: Int)
+}
+
+/// A transport with one node.
+extension HTTPTransport {
+    package var nodeCount: Int { 1 }
+
+    package func nodes(afterRefusalBy node: Int) -> [Int] { [] }
+
+    package func move(to node: Int) {}
 }
 
 /// Where and how to connect. All files are read beforehand, so that nothing on disk is needed after fork.
@@ -129,7 +152,8 @@ package struct TransportOptions: Sendable {
     /// How long an endpoint may be silent before another one is asked, in milliseconds.
     package var failoverMilliseconds = 2_000
     package var tls = TLSOptions()
-    /// nil: the environment's, read when the transport is made.
+    /// The proxy for `https://` endpoints; `http://` never uses one. nil: the environment's, read when the transport is
+    /// made.
     package var proxy: ProxySettings?
     /// How long a kept-alive connection may be idle before it is not used again, in seconds.
     package var maximumIdleSeconds: Int

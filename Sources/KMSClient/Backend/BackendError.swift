@@ -27,6 +27,8 @@ package struct BackendError: Error, Sendable, CustomStringConvertible {
     package var message: String
     /// The connection failed because of the configuration or of this process, such as a CA that is not trusted.
     package var isLocalFailure = false
+    /// Set if another node may serve the request.
+    var refusal: NodeRefusal?
 
     package init(_ kind: Kind, _ message: String) {
         self.kind = kind

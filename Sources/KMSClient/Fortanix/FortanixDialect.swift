@@ -18,7 +18,10 @@ struct FortanixDialect: Dialect {
                 throw BackendError(
                     .protocolViolation, "login: 404; is the endpoint the API of a Fortanix DSM, without a path?")
             }
-            throw BackendError(response, self, doing: "login", hiding: [credential])
+            var error = BackendError(response, self, doing: "login", hiding: [credential])
+            // Each kmsd has its own apps. It responds with 429 after several refusals.
+            if [401, 403, 429].contains(response.status) { error.refusal = NodeRefusal(.login, at: response.node) }
+            throw error
         }
         let answer = try WireJSON.decode(AuthResponse.self, response, doing: "login")
         let isToken = !answer.accessToken.isEmpty && answer.accessToken.utf8.allSatisfy { $0 > 0x20 && $0 < 0x7F }

@@ -48,7 +48,10 @@ extension FortanixDSM {
             "/crypto/v1/keys?limit=\(FortanixDSM.pageSize)&sort=kid:asc&show_pub_key=true&show_kcv=true" + filter
         if let page { path += "&start=" + PercentCoding.encode(page.text.utf8) }
         var request = HTTPRequest(.get, path)
-        let response = try session.perform(&request, doing: "list keys", deadline: deadline)
+        let isSearch = !filter.isEmpty && page == nil
+        let response = try session.perform(&request, doing: "list keys", deadline: deadline) {
+            isSearch && FortanixKeyList.isEmpty($0)
+        }
         let entries = try WireJSON.decode(FortanixKeyList.self, response, doing: "list keys").entries
         if let page, let first = entries.first?.kid, first.lowercased() <= page.text.lowercased() {
             Log.warning("the KMS ignores where a page begins; only the first page of its keys is used")
@@ -145,6 +148,11 @@ struct FortanixKeyList: Decodable {
     private enum CodingKeys: String, CodingKey { case items }
 
     let entries: [Entry]
+
+    /// Decodes only a short response, because one with a key is longer.
+    static func isEmpty(_ response: HTTPResponse) -> Bool {
+        response.body.count < 256 && (try? WireJSON.decode(Self.self, response, doing: ""))?.entries.isEmpty == true
+    }
 
     init(from decoder: any Decoder) throws {
         if let container = try? decoder.container(keyedBy: CodingKeys.self) {

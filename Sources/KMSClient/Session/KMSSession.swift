@@ -4,6 +4,8 @@ internal import Synchronization
 
 /// The session at the KMS: a token, shared by all threads and inherited by forked children, renewed when it is
 /// about to expire or when the KMS no longer knows it.
+///
+/// The transport chooses the node. If that node refuses the login or lacks a key, the request goes through `nodes`.
 final class KMSSession: Sendable {
     /// A login that one thread makes and others wait for. In a child of the process it belongs to it never ends.
     private struct Renewal {
@@ -32,21 +34,31 @@ final class KMSSession: Sendable {
     }
 
     let dialect: any Dialect
-    private let transport: any HTTPTransport
+    let transport: any HTTPTransport
+    /// With several endpoints, a session for each of them, with its own token and its own pause after refused logins.
+    let nodes: [KMSSession]
+    /// The node of a session in `nodes`.
+    private let node: Int?
+    /// Whether the log has said that the nodes differ.
+    let hasWarned = Atomic(false)
     private let state = Locked(State())
     /// The last request found no KMS.
     private let isAway = Atomic(false)
 
-    init(_ dialect: any Dialect, transport: any HTTPTransport) {
+    init(_ dialect: any Dialect, transport: any HTTPTransport, node: Int? = nil) {
         self.dialect = dialect
         self.transport = transport
+        self.node = node
+        let count = node == nil && transport.nodeCount > 1 ? transport.nodeCount : 0
+        nodes = (0..<count).map { KMSSession(dialect, transport: transport, node: $0) }
     }
 
     var owner: String? { state.withLock { $0.token?.owner } }
 
     /// Logs in and keeps `credential` for renewals; without success the session stays what it was.
     func authenticate(_ credential: Secret, deadline: Deadline) throws(BackendError) {
-        let token = try dialect.logIn(credential, on: self, deadline: deadline)
+        let token = try logInAtAnyNode(credential, deadline: deadline)
+        endNodeSessions(deadline: deadline)
         let former = state.withLock { state in
             let former = state.token
             state.token = token
@@ -73,6 +85,7 @@ final class KMSSession: Sendable {
 
     /// Ends the session at the KMS, if no other process uses it. The next request logs in again.
     func end(deadline: Deadline) {
+        endNodeSessions(deadline: deadline)
         guard !isAway.load(ordering: .relaxed), !deadline.isOver else { return }
         let token = state.withLock { state -> SessionToken? in
             guard let token = state.token, token.isOwn else { return nil }
@@ -82,13 +95,30 @@ final class KMSSession: Sendable {
         if let token { terminate(token, deadline: deadline) }
     }
 
-    /// Sends `request` with the token. A token that the KMS does not know is renewed, once.
+    /// Sends `request` with the token, and to other nodes if the first one refuses the login or lacks the key.
     ///
     /// - Parameters:
     ///   - request: gets the token's header.
     ///   - secrets: what is in the request and must not be quoted, should a refusal repeat it.
+    ///   - lacksKey: whether a successful response means that the node lacks the key, as an empty search result does.
     func perform(
-        _ request: inout HTTPRequest, doing: String, secrets: [Secret] = [], deadline: Deadline
+        _ request: inout HTTPRequest, doing: String, secrets: [Secret] = [], deadline: Deadline,
+        lacksKey: (HTTPResponse) -> Bool = { _ in false }
+    ) throws(BackendError) -> HTTPResponse {
+        guard !nodes.isEmpty else { return try exchange(&request, doing: doing, secrets: secrets, deadline: deadline) }
+        return try askNodes(isRepeatable: request.isRepeatable, deadline: deadline) { session in
+            do throws(BackendError) {
+                let response = try session.exchange(&request, doing: doing, secrets: secrets, deadline: deadline)
+                return .response(response, lacksKey: lacksKey(response))
+            } catch {
+                return .failure(error)
+            }
+        }
+    }
+
+    /// Sends `request` with the token. A token that the KMS does not know is renewed, once.
+    private func exchange(
+        _ request: inout HTTPRequest, doing: String, secrets: [Secret], deadline: Deadline
     ) throws(BackendError) -> HTTPResponse {
         let token = try currentToken(deadline: deadline)
         request.authorization = token.authorization
@@ -102,8 +132,14 @@ final class KMSSession: Sendable {
             response = try send(request, deadline: deadline)
         }
         guard response.isSuccess else {
-            throw BackendError(
+            var error = BackendError(
                 response, dialect, doing: doing, hiding: [used.authorization.value], secrets: secrets)
+            if dialect.isSessionLost(response) {
+                error.refusal = NodeRefusal(.session, at: response.node)
+            } else if error.kind == .notFound, request.isRepeatable {
+                error.refusal = NodeRefusal(.key, at: response.node)
+            }
+            throw error
         }
         used.noteUse()
         return response
@@ -112,7 +148,10 @@ final class KMSSession: Sendable {
     /// Sends `request` as it is.
     func send(_ request: HTTPRequest, deadline: Deadline) throws(BackendError) -> HTTPResponse {
         do throws(TransportError) {
-            let response = try transport.perform(request, deadline: deadline)
+            let response =
+                if let node { try transport.perform(request.addressed(to: node), deadline: deadline) } else {
+                    try transport.perform(request, deadline: deadline)
+                }
             note(isAway: false)
             return response
         } catch {
@@ -148,6 +187,42 @@ final class KMSSession: Sendable {
 
     /// The most that the end of a session may take: the host wants to go on, or to exit.
     private static var farewellMilliseconds: Int { 1_000 }
+
+    // MARK: The sessions of the nodes
+
+    /// Gives the credential to each node's session, and the token to those without one: the nodes of a cluster accept
+    /// it, and need no login.
+    func shareLogin() {
+        let (credential, token) = state.withLock { ($0.credential, $0.token) }
+        for session in nodes {
+            session.state.withLock { state in
+                if state.credential !== credential {
+                    state.credential = credential
+                    state.token = nil
+                    state.refusals = 0
+                    state.refusedUntil = 0
+                }
+                if state.token == nil { state.token = token }
+            }
+        }
+    }
+
+    /// Continues at `node`, with the token that it has accepted. A pause after refused logins stays in force, because it
+    /// protects the node that refused them.
+    func move(to node: Int) {
+        let (credential, token) = nodes[node].state.withLock { ($0.credential, $0.token) }
+        transport.move(to: node)
+        guard let token else { return }
+        state.withLock { if $0.credential === credential { $0.token = token } }
+    }
+
+    /// Leaves this session's own token alive, which the nodes' sessions may share.
+    private func endNodeSessions(deadline: Deadline) {
+        for session in nodes {
+            if let token = state.withLock({ $0.token }) { session.forget(token) }
+            session.signOut(deadline: deadline)
+        }
+    }
 
     // MARK: Renewal
 
@@ -185,11 +260,12 @@ final class KMSSession: Sendable {
         }
         guard now >= state.refusedUntil else {
             let seconds = (state.refusedUntil - now) / 1_000_000_000 + 1
-            return .fail(
-                BackendError(
-                    .unauthenticated,
-                    "the KMS refused the API key that it had accepted before; not asked again for \(seconds) s, "
-                        + "because a KMS may lock an app after many refusals"))
+            var error = BackendError(
+                .unauthenticated,
+                "the KMS refused the API key that it had accepted before; not asked again for \(seconds) s, "
+                    + "because a KMS may lock an app after many refusals")
+            error.refusal = state.lastFailure?.error.refusal
+            return .fail(error)
         }
         state.renewals += 1
         state.renewal = Renewal(number: state.renewals, generation: Gate.generation)

@@ -192,3 +192,24 @@ def test_a_user_logs_in_by_name(binaries, server, tmp_path):
         host.logout()
         host.login(pin="anna:correct:horse")
         host.sign(key=key)
+
+
+@pytest.mark.slow
+def test_a_node_that_lacks_a_key_is_passed_over(binaries, server, tmp_path):
+    """A second server that accepts the same token plays a node that lags behind."""
+    server.ask("POST", "transit/keys/recent", {"type": "ecdsa-p256"})
+    lagging = OpenBao(tmp_path / "lagging")
+    lagging.start()
+    try:
+        lagging.ask("POST", "auth/token/create", {"id": server.root, "policies": ["root"]})
+        slot = Administrator(server)
+        authorities = server.ca_file.read_text() + lagging.ca_file.read_text()
+        slot.settings = {"backend": "openbao", "endpoints": [lagging.url, server.url], "ca_certs": authorities}
+        slot.settings |= {"failover_timeout_millis": 600_000}
+        with ModuleHost(binaries.module, environment(slot, tmp_path), tmp_path / "host.log") as host:
+            host.login(pin=server.root)
+            (key,) = host.find(label="recent", kind=PRIVATE)
+            assert len(bytes.fromhex(host.sign(key=key))) == 64
+            assert "endpoint 2 has a key that is missing at endpoint 1" in host.log()
+    finally:
+        lagging.stop()

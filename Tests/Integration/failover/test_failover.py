@@ -26,10 +26,10 @@ def nodes(kms, tmp_path_factory):
     other.stop()
 
 
-@pytest.fixture
-def nginx(binaries, nodes, tmp_path):
+@pytest.fixture(params=["last_good", "first_healthy"])
+def nginx(request, binaries, nodes, tmp_path):
     first, second = nodes
-    server = recipe(binaries, first, tmp_path, endpoints=[first.url, second.url])
+    server = recipe(binaries, first, tmp_path, endpoints=[first.url, second.url], endpoint_choice=request.param)
     # The variable would name one endpoint for the slot.
     del server.environment["FORTANIX_API_ENDPOINT"]
     server.configure(rsa=rsa_by_label(first), ec=ec_by_label(first))
