@@ -33,6 +33,15 @@ function elements(der) {
   return found;
 }
 
+/**
+ * The CKA_ID of a key for which the KMS stores none: the SHA-1 of the public key's BIT STRING.
+ * @param {Uint8Array} der  SubjectPublicKeyInfo
+ */
+export async function keyIdentifier(der) {
+  const [, bits] = elements(elements(der)[0].content);
+  return new Uint8Array(await crypto.subtle.digest("SHA-1", bits.content.slice(1)));
+}
+
 /** @param {Uint8Array} content */
 const hex = (content) => Array.from(content, (byte) => byte.toString(16).padStart(2, "0")).join("");
 

@@ -8,6 +8,7 @@ import { dialog } from "./dialog.js";
 import { h, icon } from "./dom.js";
 import { save } from "./export.js";
 import { code, copyButton, field, select } from "./parts.js";
+import { user } from "./session.js";
 
 /** @typedef {{ app_id: string, name: string }} App */
 
@@ -34,7 +35,8 @@ export async function showKey(app, title, closed) {
   const { credential } = await ask("GET", `/sys/v1/apps/${app.app_id}/credential`);
   if (!credential.secret) throw new Error("This app logs in with a certificate and has no API key.");
   const key = base64(utf8(`${app.app_id}:${credential.secret}`));
-  const settings = `# /etc/kms-pkcs11/kms-pkcs11.conf\napi_endpoint = "${location.origin}"\nca_certs_file = "/etc/kms-pkcs11/ca.pem"\n`;
+  const endpoint = user()?.apiEndpoint ?? location.origin;
+  const settings = `# /etc/kms-pkcs11/kms-pkcs11.conf\napi_endpoint = "${endpoint}"\nca_certs_file = "/etc/kms-pkcs11/ca.pem"\n`;
   const element = dialog(title, [
     h("p", {}, "This is the API key of ", h("strong", {}, h("bdi", {}, app.name)),
       ". Whoever has it has the rights of the app, so keep it where only the program can read it."),

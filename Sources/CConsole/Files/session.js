@@ -16,6 +16,7 @@
  * @property {string} [account]  id of the account that is selected
  * @property {string} [accountName]
  * @property {string} [role]     in that account
+ * @property {string} [apiEndpoint]  the address for apps, if the console has an address of its own
  */
 
 const place = "kmsd session";

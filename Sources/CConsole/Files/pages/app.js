@@ -8,7 +8,7 @@ import { backTo, facts, field, heading, later, name, notify, panel, view } from 
 import { groupPicker } from "../picker.js";
 import { mayChange } from "../session.js";
 import { rows } from "../table.js";
-import { actions, state } from "./apps.js";
+import { actions, grant, permissionField, state } from "./apps.js";
 import { latest } from "./audit.js";
 
 /** What an app may do in a group, as people think of it; the API has a word for each. */
@@ -57,8 +57,8 @@ export async function app({ id }) {
 
   async function addGroup() {
     const group = await groupPicker({ without: Object.keys(app.groups) });
-    dialog("Add a group", [group.element], { action: "Save", async submit() {
-      await ask("PATCH", path, { body: { add_groups: [await group.id()] } });
+    dialog("Add a group", [group.element, permissionField()], { action: "Save", async submit(form) {
+      await ask("PATCH", path, { body: { add_groups: grant(await group.id(), form) } });
       again();
     } });
   }

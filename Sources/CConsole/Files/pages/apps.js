@@ -5,7 +5,7 @@ import { time, when } from "../dates.js";
 import { attempt, deletion, dialog, menu } from "../dialog.js";
 import { h, icon } from "../dom.js";
 import { keyFile } from "../keyfile.js";
-import { badge, emptyPage, field, heading, name, notify, segments, view } from "../parts.js";
+import { badge, emptyPage, field, heading, name, notify, segments, select, view } from "../parts.js";
 import { groupPicker } from "../picker.js";
 import { mayChange } from "../session.js";
 import { listing } from "../table.js";
@@ -56,6 +56,17 @@ export function actions(app, changed, gone) {
   ]);
 }
 
+/** The choice of permissions for an app that joins a group. It suggests what a TLS server needs. */
+export const permissionField = () => field("Permissions", select({ name: "permissions" }, [["sign", "Sign only"], ["all", "All permissions"]]),
+  "A TLS server only signs. You can grant single permissions on the page of the app.");
+
+/**
+ * The value of `add_groups` for a form with a `permissionField`.
+ * @param {string} group
+ * @param {FormData} form
+ */
+export const grant = (group, form) => (form.get("permissions") === "all" ? [group] : { [group]: ["SIGN"] });
+
 /** @param {() => unknown} done */
 async function add(done) {
   const group = await groupPicker();
@@ -64,16 +75,16 @@ async function add(done) {
   let way = "secret";
   dialog("New app", [
     field("App name", h("input", { name: "name", required: true, autocomplete: "off", spellcheck: "false" }),
-      "For example the name of the web server."),
+      "For example the name of the web server. Give each server its own app."),
     h("div", { class: "field" }, h("strong", {}, "Authentication method"),
       segments("Authentication method", "way", [["secret", "API Key"], ["certificate", "Certificate"]], way, (value) => {
         way = value;
         file.element.hidden = value === "secret";
       })),
-    file.element, group.element,
+    file.element, group.element, permissionField(),
   ], { action: "Save", async submit(form) {
     const credential = way === "secret" ? undefined : { certificate: base64(file.value("CERTIFICATE")) };
-    const app = await ask("POST", "/sys/v1/apps", { body: { name: form.get("name"), add_groups: [await group.id()], credential } });
+    const app = await ask("POST", "/sys/v1/apps", { body: { name: form.get("name"), add_groups: grant(await group.id(), form), credential } });
     done();
     if (way === "secret") return () => showKey(app, "The app is ready");
     return notify(`“${app.name}” is ready.`);

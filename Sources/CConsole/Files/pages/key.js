@@ -1,6 +1,6 @@
 // One security object: what it is and how it was used, and the lines for NGINX. What can be done with it is in keyactions.js.
 import { ask, base64 } from "../api.js";
-import { bytes, certificate } from "../certificate.js";
+import { bytes, certificate, keyIdentifier } from "../certificate.js";
 import { use } from "../chart.js";
 import { time, when } from "../dates.js";
 import { h } from "../dom.js";
@@ -13,14 +13,34 @@ import { ending, kind, state } from "./keys.js";
 
 /** @typedef {import("./keys.js").SecurityObject} SecurityObject */
 
+/** @param {Iterable<number>} octets */
+const percentCoded = (octets) => Array.from(octets, (octet) => `%${octet.toString(16).toUpperCase().padStart(2, "0")}`).join("");
+
 /**
- * How NGINX names a key. A name that its parser would cut needs the longer form.
- * @param {string} name
+ * The bytes of a PKCS#11 attribute in `custom_metadata`; null if it is not percent-encoded.
+ * @param {string} text
  */
-export function nginxKey(name) {
-  if (/^[^\s"'\\;{}#$%\x7f-\uffff]+$/.test(name)) return `engine:pkcs11:label_${name}`;
-  const coded = encodeURIComponent(name).replace(/[!'()*]/g, (letter) => `%${letter.charCodeAt(0).toString(16).toUpperCase()}`);
-  return `"engine:pkcs11:pkcs11:token=Fortanix%20Token;object=${coded};type=private"`;
+function attribute(text) {
+  if (/%(?![0-9a-f]{2})/i.test(text)) return null;
+  return text.split(/(%..)/).flatMap((part) => (part.startsWith("%") ? [parseInt(part.slice(1), 16)] : [...new TextEncoder().encode(part)]));
+}
+
+/**
+ * How NGINX names a key, as `kmsctl key show` does. A label that is not the key's name may belong to several keys, so the ID
+ * names such a key. A name that NGINX's parser would cut needs the URI form.
+ * @param {SecurityObject} object
+ */
+async function nginxKey({ name, pub_key: publicKey, custom_metadata: metadata }) {
+  const uri = (/** @type {string} */ part) => `"engine:pkcs11:pkcs11:token=Fortanix%20Token;${part};type=private"`;
+  const { "pkcs11-label": storedLabel, "pkcs11-id": storedId } = metadata ?? {};
+  const labelBytes = storedLabel === undefined ? null : attribute(storedLabel);
+  const label = labelBytes ? new TextDecoder().decode(Uint8Array.from(labelBytes)) : storedLabel ?? name;
+  if (label !== name) {
+    const id = (storedId === undefined ? null : attribute(storedId)) ?? (publicKey ? await keyIdentifier(bytes(publicKey)) : []);
+    if (id.length > 0) return uri(`id=${percentCoded(id)}`);
+  }
+  if (/^[^\s"'\\;{}#$%\x7f-\uffff]+$/.test(label)) return `engine:pkcs11:label_${label}`;
+  return uri(`object=${encodeURIComponent(label).replace(/[!'()*]/g, (letter) => percentCoded([letter.charCodeAt(0)]))}`);
 }
 
 /** @param {SecurityObject} object */
@@ -110,14 +130,14 @@ export async function key({ id }) {
   /** @type {SecurityObject} */
   const object = await ask("GET", path);
   const again = () => dispatchEvent(new HashChangeEvent("hashchange"));
-  const lines = `ssl_certificate     /etc/nginx/cert.pem;\nssl_certificate_key ${nginxKey(object.name)};`;
+  const lines = isPrivate(object) && `ssl_certificate     /etc/nginx/cert.pem;\nssl_certificate_key ${await nginxKey(object)};`;
   return view(backTo("Security Objects", "#/keys"),
     heading(name(object.name), state(object), ...(mayChange() ? actions(object, again) : [])),
     h("div", { class: "columns" },
       panel("Details", later(async () => details(await ask("GET", path)), "lines"), publicPart(object)),
       h("div", { class: "stack" },
         panel("Use", use(`${id}/key`, "Uses of this key")),
-        isPrivate(object) && panel("In NGINX", code(lines, "Copy nginx configuration")))),
+        !!lines && panel("In NGINX", code(lines, "Copy nginx configuration")))),
     panel("Latest events", later(() => latest({ object_id: id }, "Nothing has happened to it yet."), "lines"),
       h("a", { href: `#/audit?object=${id}` }, "All events of it")));
 }

@@ -29,6 +29,7 @@ import { listing } from "../table.js";
  * @property {string} [deactivation_date]
  * @property {string} [value]
  * @property {string} [pub_key]
+ * @property {Record<string, string>} [custom_metadata]
  * @property {{ app?: string, user?: string }} [creator]
  * @property {{ replacement?: string, replaced?: string, copiedFrom?: string, parent?: string, wrappingKey?: string }} [links]
  */

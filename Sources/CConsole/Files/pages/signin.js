@@ -5,7 +5,7 @@ import { h, put } from "../dom.js";
 import { field } from "../parts.js";
 import { keep, user } from "../session.js";
 
-/** @typedef {{ access_token: string, expires_in: number, entity_id: string, ends_in: number }} Answer */
+/** @typedef {{ access_token: string, expires_in: number, entity_id: string, ends_in: number, api_endpoint?: string }} Answer */
 /** @typedef {{ id: string, name: string, role: string, isInvitation: boolean }} Account */
 
 /**
@@ -95,7 +95,7 @@ export const signIn = (reason) => new Promise((resolve) => {
         }
         await ask("POST", "/sys/v1/session/select_account", { authorization, body: { acct_id: id } });
         keep({ token: answer.access_token, id: answer.entity_id, email: name, idle: answer.expires_in,
-          end: Date.now() + answer.ends_in * 1000, account: id, accountName, role });
+          end: Date.now() + answer.ends_in * 1000, account: id, accountName, role, apiEndpoint: answer.api_endpoint });
         done();
       } catch (error) {
         put(problem, /** @type {Error} */ (error).message);
