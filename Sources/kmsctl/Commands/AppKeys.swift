@@ -73,7 +73,7 @@ extension AppCommand {
 
         /// The KMS keeps one old key. Programs may still use it, and whoever gives --keep-old wants none of them to fail.
         private func checkNoOlderKey(_ app: App, _ client: AdminClient) throws {
-            guard let end = try client.credential(of: app).previousCredential?.validUntil else { return }
+            guard let end = try client.credential(of: app).response.previousCredential?.validUntil else { return }
             throw CommandFailure(
                 .refused,
                 "the key that \"\(app.name)\" had before the present one works until \(end.rfc3339), and another reset"
@@ -89,7 +89,8 @@ struct KeyDestination: ParsableArguments {
     @OptionGroup var place: OutputOption
 
     func deliver(_ app: App, _ client: AdminClient, _ options: ConnectionOptions) throws {
-        let answer = try client.credential(of: app)
+        let state = try client.credential(of: app)
+        let answer = state.response
         guard let secret = answer.credential.secret else {
             throw CommandFailure(.refused, "app \"\(app.name)\" does not log in with an API key")
         }
@@ -104,6 +105,11 @@ struct KeyDestination: ParsableArguments {
         }
         let oldEnd = answer.previousCredential?.validUntil.rfc3339
         if let oldEnd, !options.json { Output.note("the API key that \(app.name) had before works until \(oldEnd)") }
+        if state.isVoteSuspended, !options.json {
+            Output.note(
+                "\(app.name) is an approver, and its vote is suspended because its API key was replaced without approval."
+                    + " Keep the previous key until the vote is restored: see approvals.md")
+        }
         var result = Result(app_id: app.appID, name: app.name, api_key: key, old_key_valid_until: oldEnd)
         if let file = try place.file() {
             try PrivateFile.write(Array((key + "\n").utf8), to: file)
@@ -115,10 +121,24 @@ struct KeyDestination: ParsableArguments {
     }
 }
 
+/// An app's credential, with the field that kmsd adds.
+private struct CredentialState: Decodable {
+    private enum CodingKeys: String, CodingKey { case isVoteSuspended = "vote_suspended" }
+
+    let response: AppCredentialResponse
+    let isVoteSuspended: Bool
+
+    init(from decoder: any Decoder) throws {
+        response = try AppCredentialResponse(from: decoder)
+        let fields = try decoder.container(keyedBy: CodingKeys.self)
+        isVoteSuspended = try fields.decodeIfPresent(Bool.self, forKey: .isVoteSuspended) ?? false
+    }
+}
+
 extension AdminClient {
-    fileprivate func credential(of app: App) throws -> AppCredentialResponse {
+    fileprivate func credential(of app: App) throws -> CredentialState {
         try get(
             "/sys/v1/apps/\(Self.escaped(app.appID))/credential", doing: "reading the API key",
-            as: AppCredentialResponse.self)
+            as: CredentialState.self)
     }
 }
