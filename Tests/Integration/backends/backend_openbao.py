@@ -77,7 +77,7 @@ def public_key_file(server: OpenBao, name: str) -> Path:
 
 def make_role(server: OpenBao) -> str:
     """Follows the documentation; the credential."""
-    (policy,) = (block.text for block in blocks(FOLDER / "openbao.md") if 'path "transit/keys"' in block.text)
+    policy = "".join(block.text for block in blocks(FOLDER / "openbao.md") if 'path "transit/' in block.text)
     server.ask("POST", "sys/auth/approle", {"type": "approle"})
     server.ask("POST", "sys/policies/acl/kms-pkcs11", {"policy": policy})
     role = {"token_policies": "kms-pkcs11", "token_no_default_policy": True, "token_ttl": "1h"}

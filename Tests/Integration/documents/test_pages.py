@@ -30,6 +30,8 @@ LIBP11_BLOCKS = (
     "engine:pkcs11:label_www-key"
 )
 
+AS_WEB_SERVER = "--api-key-file /etc/kms-pkcs11/api-key"
+
 PLUS = """
 import plus_api, threading
 api = plus_api.PlusAPI("sdkms_ssl_pem", port=8443)
@@ -50,6 +52,10 @@ def test_nginx(reader):
     for seen in ("The private key of this page is in the KMS.", "NGINX starts without the KMS", "All steps pass."):
         assert seen in text, text
     assert "www-key" in reader.shell("kmsctl audit --app www --object www-key")
+    # The web server has no session of the administrator.
+    on_the_server = f"kmsctl key reference www-key {AS_WEB_SERVER}; kmsctl doctor --key www-key"
+    assert "All steps pass." in reader.shell(on_the_server, KMSCTL_SESSION="/root/no-session")
+    assert "403" in reader.shell(f"! kmsctl key generate more --type ec {AS_WEB_SERVER}")
     assert_upgrade_works(reader)
 
 
@@ -88,6 +94,7 @@ def test_a_certificate_from_nothing(reader):
     reader.shell(f"openssl verify {names} www.pem; test ! -e ca.key", "/root/x509-ca")
     entry = reader.shell("kmsctl audit --object ca --limit 1")
     assert 'with "ca" (ECDSA SHA256)' in entry and "signed certificate" in entry
+    assert 'no object "ca"' in reader.shell(f"! kmsctl key show ca {AS_WEB_SERVER}")
 
 
 def test_programs(reader):

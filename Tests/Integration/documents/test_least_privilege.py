@@ -1,0 +1,49 @@
+"""No example grants more than it needs."""
+
+import re
+
+import pytest
+
+from pages import FOLDER, README, ROOT, blocks
+
+CONF = ROOT / "pkcs11-conf"
+PAGES = [README, *sorted(FOLDER.glob("*.md"))]
+SCRIPTS = [
+    path
+    for folder in ("demo", "container", "aws/bin", "aws/lib", "agent", "nginx", "systemd", "packaging")
+    for path in sorted((CONF / folder).rglob("*"))
+    if path.is_file() and "__pycache__" not in path.parts
+]
+
+
+def commands(path, verbs: str) -> list[str]:
+    """The kmsctl commands in a script, or in the code blocks of a page."""
+    text = "".join(block.text for block in blocks(path)) if path.suffix == ".md" else path.read_text()
+    return re.findall(rf"kmsctl (?:{verbs}) .*", text.replace("\\\n", " "))
+
+
+def groups(command: str) -> list[str]:
+    return re.findall(r"--group[ =](\S+)", command)
+
+
+def grants(path) -> list[str]:
+    return [grant for command in commands(path, "app create|app update") for grant in groups(command)]
+
+
+def test_every_app_gets_named_permissions():
+    found = [(str(path.relative_to(ROOT)), grant) for path in PAGES + SCRIPTS for grant in grants(path)]
+    assert {"pkcs11-conf/demo/demo", "pkcs11-conf/doc/nginx.md"} <= {place for place, _ in found}
+    assert [(place, grant) for place, grant in found if "=" not in grant or "MANAGE" in grant.upper()] == []
+
+
+@pytest.mark.parametrize("place", ["demo/demo", "doc/nginx.md", "doc/container.md", "doc/aws.md", "doc/install.md"])
+def test_a_web_server_only_signs(place):
+    assert {grant.partition("=")[2] for grant in grants(CONF / place)} == {"SIGN"}
+
+
+def test_the_key_of_the_ca_has_its_own_group():
+    page = FOLDER / "x509-ca.md"
+    keys = {command.split()[3]: groups(command) for command in commands(page, "key import|key generate")}
+    (own,) = keys.pop("ca")
+    assert keys and [own] not in keys.values()
+    assert own not in {grant.partition("=")[0] for path in PAGES + SCRIPTS for grant in grants(path)}
