@@ -46,4 +46,6 @@ def test_the_key_of_the_ca_has_its_own_group():
     keys = {command.split()[3]: groups(command) for command in commands(page, "key import|key generate")}
     (own,) = keys.pop("ca")
     assert keys and [own] not in keys.values()
-    assert own not in {grant.partition("=")[0] for path in PAGES + SCRIPTS for grant in grants(path)}
+    # Only the agent for short-lived certificates needs the CA.
+    members = [(path.name, grant) for path in PAGES + SCRIPTS for grant in grants(path) if grant.split("=")[0] == own]
+    assert members == [("agents.md", f"{own}=SIGN")]
