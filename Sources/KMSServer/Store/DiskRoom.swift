@@ -15,6 +15,8 @@ internal import Synchronization
 package final class DiskRoom: Sendable {
     private enum Reserve {
         case none, kept, given
+        /// The name belongs to a file or symbolic link of the operator's.
+        case foreign
     }
 
     /// Enough for SQLite's write-ahead log, an archive and some thousand logins.
@@ -45,7 +47,9 @@ package final class DiskRoom: Sendable {
 
     private var reserve: Reserve {
         var status = stat()
-        guard stat(file, &status) == 0 else { return .none }
+        guard lstat(file, &status) == 0 else { return .none }
+        // kmsd allocates whole blocks.
+        guard status.st_mode & S_IFMT == S_IFREG, status.st_size.isMultiple(of: 512) else { return .foreign }
         return status.st_size > 0 ? .kept : .given
     }
 
@@ -73,6 +77,8 @@ package final class DiskRoom: Sendable {
             _ = keep()
             // An operator may have deleted the file while the disk was full.
             isShortNow.store(false, ordering: .relaxed)
+        case .foreign:
+            break
         case .kept:
             if space.free < DiskRoom.least { give() }
         case .given:
