@@ -33,6 +33,7 @@ struct RightsMatrixTests {
         case .appWithoutNeeded where !row.needed.isEmpty: return 403
         case .administrator, .groupAdministrator, .groupAuditor, .auditor, .appWithAll, .appWithNeeded,
             .appWithoutNeeded:
+            if condition == .destroyed, let status = row.destroyed { return status }
             return row.works.contains(condition) ? row.success : row.otherwise
         }
     }

@@ -24,6 +24,8 @@ struct ObjectRow: Sendable {
     var works: Set<Condition>
     /// Where it does not work.
     var otherwise = 403
+    /// The status for a destroyed key, if it is not `otherwise`.
+    var destroyed: Int?
     var success = 200
     /// Auditors may, and apps without a permission.
     var isReading = false
@@ -158,8 +160,8 @@ enum RightsTable {
         agree.body =
             #"{"private_key":{"kid":"<KID>"},"public_key":{"name":"peer"},"name":"<NEW>","group_id":"<GROUP>","key_size":256,"#
             + #""key_type":"SECRET","mechanism":"diffie_hellman"}"#
-        var export = use("ec", ["EXPORT"], in: ObjectRow.unlessDestroyed)
-        export.otherwise = 400
+        var export = use("ec", ["EXPORT"], in: [.preActive, .active, .deactivated])
+        export.destroyed = 400
         var (exportByPath, exportByBody) = (export, export)
         exportByPath.route = "GET /crypto/v1/keys/:kid/export"
         exportByBody.route = "POST /crypto/v1/keys/export"
@@ -175,6 +177,7 @@ enum RightsTable {
 
     private static var attestation: ObjectRow {
         var row = reading("POST /crypto/v1/keys/key_attestation", body: "{\(key)}")
+        row.isReading = false
         row.works = ObjectRow.unlessDestroyed
         row.otherwise = 400
         return row

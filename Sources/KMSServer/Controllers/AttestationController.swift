@@ -15,7 +15,7 @@ struct AttestationController {
     private func attest(
         _ descriptor: SobjectDescriptor, _ context: KMSContext, _ principal: Principal
     ) async throws -> KeyAttestationResponse {
-        let object = try await core.key(descriptor, for: .read, by: principal).object
+        let object = try await core.key(descriptor, for: .attest, by: principal).object
         let row = try await core.pool.read { db in try TLSIdentityStore.find(.authority, in: db) }
         guard let row else {
             throw KMSError(.notImplemented, "The data directory has no certificate authority that could attest keys")

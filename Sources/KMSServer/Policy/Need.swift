@@ -4,7 +4,7 @@ extension Policy {
     /// What is done with a security object.
     package enum Action: Sendable, CaseIterable {
         case read, sign, verify, encrypt, decrypt, macGenerate, macVerify
-        case wrapKey, unwrapKey, deriveKey, agreeKey, export, digest
+        case wrapKey, unwrapKey, deriveKey, agreeKey, export, digest, attest
         case create, activate, revoke, delete, destroy, deletePrivate, copy, rotate
         // One for each group of fields that has a permission of its own.
         case updateProfile, updateKeyOps, updateEnabledState, updatePolicies, move
@@ -44,6 +44,9 @@ extension Policy {
         /// A key that is no longer Active protects nothing new, but what it protected can still be read and checked.
         static var everActive: States { [States(.active), States(.deactivated), States(.compromised)] }
 
+        /// A deactivated key can still be migrated with the data that it protects. A destroyed one fails later, with 400.
+        static var exportable: States { [States(.preActive), .active, States(.deactivated), States(.destroyed)] }
+
         init(rawValue: UInt8) { self.rawValue = rawValue }
 
         init(_ state: ObjectState) {
@@ -77,7 +80,8 @@ extension Policy.Action {
         case .deriveKey: .use(.deriveKey, .deriveKey, in: .active)
         case .agreeKey: .use(.agreeKey, .agreeKey, in: .active)
         case .digest: .use(.calculateDigest, nil, in: .everActive)
-        case .export: Policy.Need(permission: .export, operation: .export)
+        case .export: .use(.export, .export, in: .exportable)
+        case .attest: Policy.Need()
         case .create: Policy.Need(permission: .manage, otherPermission: .createSobjects)
         case .activate: .change(.activateSobjects)
         case .revoke: .change(.revokeSobjects)

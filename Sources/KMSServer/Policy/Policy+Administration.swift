@@ -63,6 +63,7 @@ extension Policy {
             guard user.role == .member else { return nil }
             groups = user.groups.keys.sorted()
         case .app(let app):
+            guard !app.isAdministrative else { return nil }
             groups = app.groups.keys.filter { app.may(.audit, or: nil, in: $0) }.sorted()
         }
         guard !groups.isEmpty else {

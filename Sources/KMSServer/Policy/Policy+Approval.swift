@@ -56,7 +56,7 @@ extension Policy.Action {
     /// What only looks, or only checks what others made, needs none.
     fileprivate var needsApproval: Bool {
         switch self {
-        case .read, .verify, .macVerify, .create: false
+        case .read, .verify, .macVerify, .attest, .create: false
         case .sign, .digest, .encrypt, .decrypt, .macGenerate, .wrapKey, .unwrapKey, .deriveKey, .agreeKey, .export,
             .activate, .revoke, .delete, .destroy, .deletePrivate, .copy, .rotate, .updateProfile, .updateKeyOps,
             .updateEnabledState, .updatePolicies, .move:

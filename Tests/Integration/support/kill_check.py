@@ -65,11 +65,14 @@ def shown_app(found: dict, admin) -> dict:
 
 
 def check_material(clients, app, login):
-    """Every object that has material gives it out, and it is the one that belongs to it; every API key logs in."""
+    """Every exportable object has the material that belongs to it; every API key logs in."""
     for client in clients:
         for thing in client.alive("object"):
             if thing.state["state"] == "Destroyed":
                 assert app.ask("GET", f"{KEYS}/{thing.id}/export").status >= 400
+                continue
+            if thing.state["state"] == "Compromised" or not thing.state["enabled"]:
+                app.expect(403, "GET", f"{KEYS}/{thing.id}/export")
                 continue
             value = app.expect(200, "GET", f"{KEYS}/{thing.id}/export").json()["value"]
             if thing.secret is not None:
