@@ -18,6 +18,7 @@ package final class KMSCore: Sendable {
     package let audit: AuditLog
     package let sessions: Sessions
     package let throttle: LoginThrottle
+    package let failedLogins = FailedLogins()
     package let loginWork = LoginWork()
     package let status = ServiceStatus()
     package let metrics: Metrics
@@ -60,8 +61,8 @@ package final class KMSCore: Sendable {
 
     package var authenticator: Authenticator {
         Authenticator(
-            pool: pool, apps: apps, sessions: sessions, throttle: throttle, work: loginWork, audit: audit,
-            context: engine.context, blocking: blocking)
+            pool: pool, apps: apps, sessions: sessions, throttle: throttle, failures: failedLogins, work: loginWork,
+            audit: audit, context: engine.context, blocking: blocking)
     }
 
     /// A change and its audit record in one transaction, if the caller's rights are still those that were checked.

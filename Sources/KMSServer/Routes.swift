@@ -9,11 +9,13 @@ package enum Routes {
     /// - Parameters:
     ///   - publicMetrics: /metrics is there for everybody.
     ///   - console: nil: without the browser console.
+    ///   - api: for a console with an address of its own.
     static func all(
-        for core: KMSCore, publicMetrics: Bool = false, console: ConsoleSettings? = ConsoleSettings()
+        for core: KMSCore, publicMetrics: Bool = false, console: ConsoleSettings? = ConsoleSettings(),
+        api: APIEndpoint? = nil
     ) -> (router: Router<KMSContext>, quick: [QuickRoutes.Route]) {
         let inner = InnerRequests()
-        let table = table(for: core, inner, publicMetrics: publicMetrics, console: console)
+        let table = table(for: core, inner, publicMetrics: publicMetrics, console: console, api: api)
         if console != nil { ConsoleFiles(in: core.engine.context).addRoutes(to: table) }
         let router = table.build()
         inner.use(router)
@@ -22,11 +24,11 @@ package enum Routes {
 
     /// What the router is made of, for the comparison with the API's description.
     package static func table(for core: KMSCore) -> RouteTable {
-        table(for: core, InnerRequests(), publicMetrics: false, console: ConsoleSettings())
+        table(for: core, InnerRequests(), publicMetrics: false, console: ConsoleSettings(), api: nil)
     }
 
     private static func table(
-        for core: KMSCore, _ inner: InnerRequests, publicMetrics: Bool, console: ConsoleSettings?
+        for core: KMSCore, _ inner: InnerRequests, publicMetrics: Bool, console: ConsoleSettings?, api: APIEndpoint?
     ) -> RouteTable {
         let routes = RouteTable(core: core)
         SystemController(core: core).addRoutes(to: routes)
@@ -56,7 +58,7 @@ package enum Routes {
         PluginController(core: core).addRoutes(to: routes)
         GenericBatchController(inner: inner).addRoutes(to: routes)
         ApprovalController(core: core, inner: inner).addRoutes(to: routes)
-        if let console { ConsoleController(core: core, settings: console).addRoutes(to: routes) }
+        if let console { ConsoleController(core: core, settings: console, api: api).addRoutes(to: routes) }
         return routes
     }
 

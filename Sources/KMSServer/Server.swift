@@ -55,11 +55,15 @@ package struct Server: Sendable {
             started(addresses, core)
             onReady(addresses)
         }
+        let endpoint = APIEndpoint(
+            addresses: { bound.withLock { all in settings.listen.indices.compactMap { all[.api($0)] } } },
+            hasOwnCertificate: settings.tls == nil)
         let service = RunningService(
-            listeners: listeners(core, limits, certificate.identity, begin), core: core,
+            listeners: listeners(core, limits, certificate.identity, endpoint, begin), core: core,
             stopSeconds: limits.stopSeconds, manager: manager, logger: logger)
         do {
             async let _ = certificate.run()
+            async let _ = core.summarizeFailedLoginsRegularly(logger: logger)
             async let _ = core.indexLog()
             async let _ = housekeeping.run()
             try await service.run {
@@ -70,6 +74,7 @@ package struct Server: Sendable {
                 logger.warning("restart kmsd for the new values of \(names.joined(separator: ", "))")
             }
         }
+        await core.summarizeFailedLogins(logger: logger)
         if await !core.settleAll() {
             logger.warning("copy kmsd.sqlite only together with kmsd.sqlite-wal, which has its latest changes")
         }
@@ -110,7 +115,7 @@ package struct Server: Sendable {
 
     /// Those of the API and the console, and before them that of the metrics, which goes on while the others stop.
     private func listeners(
-        _ core: KMSCore, _ limits: Limits, _ identity: TLSIdentity,
+        _ core: KMSCore, _ limits: Limits, _ identity: TLSIdentity, _ endpoint: APIEndpoint,
         _ begin: @escaping @Sendable (Place, ListenAddress) -> Void
     ) -> [[Listener]] {
         func secure(
@@ -137,7 +142,8 @@ package struct Server: Sendable {
         var listeners = settings.listen.enumerated().map { secure(.api($0), $1, "--listen", server, api) }
         if !consoleAddresses.isEmpty {
             let server = httpsServer(core, limits, identity, quickRoutes([], core, limits), askingClients: false)
-            let console = gate(Routes.all(for: core, publicMetrics: isPublic, console: settings.console).router)
+            let console = gate(
+                Routes.all(for: core, publicMetrics: isPublic, console: settings.console, api: endpoint).router)
             listeners += consoleAddresses.enumerated().map {
                 secure(.console($0), $1, "console.listen", server, console)
             }

@@ -68,6 +68,40 @@ struct AccountBorderTests {
         }
     }
 
+    @Test("only an accepted invitation keeps the user's own administrator from setting a password")
+    func pendingInvitation() async throws {
+        try await TestKMS.run { kms in
+            let admin = try await kms.administrator()
+            let first = try await kms.account()
+            let member = try await kms.person("m@x", .member)
+            let (account, second) = try await AccountBorderTests.other(kms)
+            #expect(
+                try await kms.ask(.post, "/sys/v1/users/invite", #"{"user_email":"m@x"}"#, as: second).status == 201)
+            let (path, reset) = ("/sys/v1/users/\(member.id)", #"{"user_password":"another long one"}"#)
+            #expect(try await kms.ask(.patch, path, reset, as: admin).status == 200)
+            let session = try await kms.login(member.email, account: first, password: "another long one")
+            let accept = #"{"accepts":["\#(account)"]}"#
+            #expect(try await kms.ask(.post, "/sys/v1/users/process_invite", accept, as: session).status == 204)
+            for caller in [admin, second] { #expect(try await kms.ask(.patch, path, reset, as: caller).status == 403) }
+        }
+    }
+
+    @Test("an app with the role admin reads the log of its account only")
+    func administrativeApp() async throws {
+        try await TestKMS.run { kms in
+            let admin = try await kms.administrator()
+            let app = try await kms.app("operator", permissions: [])
+            _ = try await kms.app("web")
+            let second = try await AccountBorderTests.other(kms).session
+            #expect(try await kms.ask(.post, "/sys/v1/groups", #"{"name":"foreign"}"#, as: second).status == 201)
+            #expect(try await kms.ask(.get, "/sys/v1/logs", as: app.authorization).status == 403)
+            #expect(try await kms.ask(.patch, "/sys/v1/apps/\(app.id)", #"{"role":"admin"}"#, as: admin).status == 200)
+            let messages = try await kms.ask(.get, "/sys/v1/logs", as: app.authorization).json(AuditResponse.self)
+                .hits.map(\.source.message)
+            #expect(messages.contains(#"Group "web" created"#) && !messages.contains(#"Group "foreign" created"#))
+        }
+    }
+
     @Test("an invitation is answered by the one who was invited, once, and nobody else's")
     func processing() async throws {
         try await TestKMS.run { kms in

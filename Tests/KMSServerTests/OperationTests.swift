@@ -66,16 +66,20 @@ struct ServiceOperationTests {
     }
 
     @Test("the table of failed logins is bounded, and filling it does not free the one who failed most")
-    func throttle() throws {
+    func throttle() async throws {
         var rules = LoginRules()
         rules.entries = 100
         rules.failures = 2
-        let throttle = LoginThrottle(rules: rules)
-        for _ in 0..<3 { throttle.failed("admin", from: "1.2.3.4") }
-        for number in 0..<1_000 { throttle.failed("user\(number)", from: "1.2.3.4") }
-        let error = #expect(throws: KMSError.self) { try throttle.check("admin", from: "1.2.3.4") }
+        let clock = SessionsTests.Clock()
+        let throttle = LoginThrottle(rules: rules) { clock.now }
+        for _ in 0..<3 {
+            clock.advance(seconds: 1)
+            try await throttle.attempt("admin", from: "1.2.3.4", .failure)
+        }
+        for number in 0..<1_000 { try await throttle.attempt("user\(number)", from: "1.2.3.4", .failure) }
+        let error = await #expect(throws: KMSError.self) { try await throttle.attempt("admin", from: "1.2.3.4") }
         #expect(error?.status == .tooManyRequests && error?.retryAfter == 2)
-        try throttle.check("admin", from: "1.2.3.5")
+        try await throttle.attempt("admin", from: "1.2.3.5")
         #expect(throttle.throttled.value == 1 && throttle.refused.value == 1_003)
     }
 

@@ -111,7 +111,9 @@ struct RightsStage: Sendable {
         if let person = people[caller] {
             return "Bearer " + (try kms.core.sessions.create(.user(person.id), account: account))
         }
-        return try apps[caller].map { "Bearer " + (try kms.core.sessions.create(.app($0.id))) }
+        guard let id = apps[caller]?.id else { return nil }
+        let credential = try kms.core.pool.read { db in try AppStore.find(id: id, in: db)?.credentialTag }
+        return "Bearer " + (try kms.core.sessions.create(.app(id), credential: credential))
     }
 
     /// Basic: API key, or email and password.

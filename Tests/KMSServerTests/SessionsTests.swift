@@ -76,21 +76,15 @@ struct SessionsTests {
         #expect(sessions.use(fresh) != nil)
     }
 
-    @Test("a session with a fixed end is not kept alive by use, nor by others' renewal")
+    @Test("a session with a fixed end is not kept alive by use or renewal")
     func lifetime() throws {
-        let limited = try sessions.create(.app("a"), lifetime: 100)
-        let free = try sessions.create(.app("a"))
+        let first = try sessions.create(.app("a"), lifetime: 100)
         clock.advance(seconds: 60)
-        #expect(sessions.use(limited).flatMap { sessions.lifetime(of: $0) } == 40)
-        #expect(sessions.use(free).flatMap { sessions.lifetime(of: $0) } == nil)
-        sessions.limit(.app("a"), lifetime: 300)
-        #expect(sessions.use(limited).flatMap { sessions.lifetime(of: $0) } == 40)
-        #expect(sessions.use(free).flatMap { sessions.lifetime(of: $0) } == 300)
+        let renewed = try #require(try sessions.renew(first))
+        #expect(sessions.use(first) == nil && sessions.use(renewed) != nil)
+        #expect(try sessions.renew(first) == nil)
         clock.advance(seconds: 40)
-        #expect(sessions.use(limited) == nil)
-        #expect(sessions.use(free) != nil)
-        clock.advance(seconds: 260)
-        #expect(sessions.use(free) == nil)
+        #expect(sessions.use(renewed) == nil)
     }
 
     @Test("a session of the console has an idle limit of its own and ends in any case")
@@ -115,28 +109,21 @@ struct SessionsTests {
     }
 
     @Test("after five failures a login must wait, twice as long each time, from that address only")
-    func throttle() throws {
+    func throttle() async throws {
         let clock = clock
         let throttle = LoginThrottle { clock.now }
-        for _ in 0..<5 {
-            try throttle.check("u", from: "a")
-            throttle.failed("u", from: "a")
+        for _ in 0..<5 { try await throttle.attempt("u", from: "a", .failure) }
+        try await throttle.attempt("u", from: "b")
+        try await throttle.attempt("v", from: "a")
+        for wait in [1, 2, 4, 8, 16, 32, 60, 60] {
+            clock.advance(seconds: wait - 1)
+            await #expect(throws: KMSError.self) { try await throttle.attempt("u", from: "a") }
+            clock.advance(seconds: 1)
+            try await throttle.attempt("u", from: "a", .failure)
         }
-        #expect(throws: KMSError.self) { try throttle.check("u", from: "a") }
-        try throttle.check("u", from: "b")
-        try throttle.check("v", from: "a")
-        clock.advance(seconds: 1)
-        try throttle.check("u", from: "a")
-        throttle.failed("u", from: "a")
-        clock.advance(seconds: 1)
-        #expect(throws: KMSError.self) { try throttle.check("u", from: "a") }
-        for _ in 0..<100 { throttle.failed("u", from: "a") }
-        clock.advance(seconds: 59)
-        #expect(throws: KMSError.self) { try throttle.check("u", from: "a") }
-        clock.advance(seconds: 1)
-        try throttle.check("u", from: "a")
-        throttle.succeeded("u", from: "a")
-        throttle.failed("u", from: "a")
-        try throttle.check("u", from: "a")
+        clock.advance(seconds: 60)
+        try await throttle.attempt("u", from: "a", .success)
+        try await throttle.attempt("u", from: "a", .failure)
+        try await throttle.attempt("u", from: "a")
     }
 }

@@ -60,20 +60,16 @@ package struct AuditEvent: Sendable {
         actorType = AuditEvent.systemActor
     }
 
-    /// A login that failed: who it was is only claimed.
-    ///
-    /// - Parameter owner: the app or user of that name, in whose account it is seen; nil: there is none, and only the
-    ///   operator of the machine sees it.
-    init(failedLogin claim: LoginClaim, of owner: LoginClaim.Owner?, _ context: KMSContext) {
+    /// One or more failed logins. Without an account, only the operator of the machine sees the record.
+    init(failedLogins message: String, _ source: FailedLogins.Source) {
         actionType = .authentication
-        message = "Login failed"
-        actorType = claim.actorType
-        actorID = owner?.id ?? claim.recordedID
-        acctID = owner?.account
+        self.message = message
+        actorType = source.actorType
+        actorID = source.actor
+        acctID = source.account
         severity = .warning
         outcome = .refusal
-        clientAddress = context.clientAddress
-        started = context.started
+        clientAddress = source.address
     }
 
     /// A request of a known caller that was refused.

@@ -9,6 +9,8 @@ internal import KMSModel
 struct ConsoleController {
     let core: KMSCore
     let settings: ConsoleSettings
+    /// nil: the console shares the addresses of the API.
+    let api: APIEndpoint?
 
     func addRoutes(to routes: RouteTable) {
         routes.open(.post, "/console/session") { request, context in try await signIn(request, context) }
@@ -27,6 +29,7 @@ struct ConsoleController {
         var expiresIn: Int
         var endsIn: Int
         var entityID: String
+        var apiEndpoint: String?
 
         enum CodingKeys: String, CodingKey {
             case tokenType = "token_type"
@@ -34,6 +37,7 @@ struct ConsoleController {
             case expiresIn = "expires_in"
             case endsIn = "ends_in"
             case entityID = "entity_id"
+            case apiEndpoint = "api_endpoint"
         }
     }
 
@@ -43,13 +47,15 @@ struct ConsoleController {
                 "The console is for users, who sign in with email and password; apps log in at /sys/v1/session/auth")
         }
         let user = try await core.authenticator.login(user: email, password, context)
+        let endpoint = try await api?.url(authority: request.head.authority, core)
         let lifetime = ConsoleSettings.sessionSeconds
         let token = try await SessionController(core: core).begin(
-            .user(Shared(user)), context, lifetime: lifetime, consoleIdle: settings.idleSeconds)
+            user, context, lifetime: lifetime, consoleIdle: settings.idleSeconds)
         let halves = SplitToken(token)
         let answer = Answer(
-            accessToken: halves.ofPage, expiresIn: settings.idleSeconds, endsIn: lifetime, entityID: user.id)
-        var response = try Response.json(secret: answer)
+            accessToken: halves.ofPage, expiresIn: settings.idleSeconds, endsIn: lifetime, entityID: user.id,
+            apiEndpoint: endpoint)
+        var response = try Response.json(answer)
         response.setCookie(SplitToken.cookie(halves.ofCookie, lifetime: lifetime, for: request))
         return response
     }

@@ -154,10 +154,9 @@ extension KMSCore {
         return app.wire(withPermissions: withPermissions, lastUse: lastUse)
     }
 
-    /// After its credential changed: at once, or when the secret before ends.
+    /// Frees the sessions of a replaced credential. During a grace period they stay, and `accepts` refuses them after it.
     func endSessions(of app: AppRecord) {
-        guard let until = app.previous?.until else { return sessions.endAll(of: .app(app.id)) }
-        sessions.limit(.app(app.id), lifetime: Int(until.seconds - Timestamp.now.seconds))
+        if app.previous == nil { sessions.endAll(of: .app(app.id)) }
     }
 }
 

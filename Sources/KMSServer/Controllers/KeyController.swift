@@ -113,9 +113,8 @@ struct KeyController {
         var object = value.object
         object.value = material.withBytes { .init($0) }
         object.transientKey = descriptor.transientKey
-        object.lastusedAt = object.lastusedAt ?? .never
         let message = "\(principal.name) exported \(object.quotedLabel)"
         try await core.audit.record(AuditEvent(.cryptoOperation, message, by: principal, context).about(object))
-        return try .json(secret: object)
+        return try .json(object)
     }
 }

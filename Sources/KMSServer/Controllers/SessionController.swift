@@ -1,7 +1,6 @@
 internal import FortanixAPI
 internal import HTTPTypes
 internal import Hummingbird
-internal import KMSModel
 
 /// /sys/v1/session: login, renewal, choice of account, logout.
 ///
@@ -26,50 +25,50 @@ struct SessionController {
     }
 
     private func login(_ request: Request, _ context: KMSContext) async throws -> Response {
-        let owner: Sessions.Owner
-        let principal: Principal
-        var lifetime: Int?
         switch try await credential(request, context) {
         case .app(let login):
-            principal = .app(login.app)
-            owner = .app(principal.id)
-            lifetime = login.until.map { Int($0.seconds - Timestamp.now.seconds) }
+            let id = login.app.id
+            return try answer(try await begin(login, context), .app(id), id)
         case .user(let user):
-            principal = .user(Shared(user))
-            owner = .user(principal.id)
+            return try answer(try await begin(user, context), .user(user.id), user.id)
         }
-        return try answer(try await begin(principal, context, lifetime: lifetime), owner, principal.id)
     }
 
-    /// The session of a login that has succeeded, recorded.
+    /// Opens and records the session of an app that has logged in.
     ///
     /// - Returns: its token.
-    func begin(
-        _ principal: Principal, _ context: KMSContext, lifetime: Int?, consoleIdle: Int? = nil
-    ) async throws -> String {
-        let token: String
-        let isPerson: Bool
-        switch principal {
-        case .app(let app):
-            token = try core.sessions.create(.app(app.id), lifetime: lifetime)
-            isPerson = false
-        case .user(let user):
-            token = try core.sessions.create(.user(user.id), lifetime: lifetime, consoleIdle: consoleIdle)
-            isPerson = true
-            try await check(token, of: user.value)
-        }
-        try await core.audit.record(
-            AuditEvent(.authentication, "\(principal.name) logged in", by: principal, context), isOfPerson: isPerson)
+    private func begin(_ login: Authenticator.AppLogin, _ context: KMSContext) async throws -> String {
+        let token = try core.sessions.create(.app(login.app.id), credential: login.credential)
+        let isValid = try await core.authenticator.app(login.app.id)?.accepts(login.credential) ?? false
+        try await confirm(token, if: isValid, of: .app(login.app), context)
         return token
     }
 
-    /// A password may be replaced while the old one is being compared. That ends all sessions of the user but this one,
-    /// which was not there yet.
-    private func check(_ token: String, of user: UserRecord) async throws {
-        let now = try await core.authenticator.user(user.id, user.acctID)
-        guard now?.passwordHash != user.passwordHash else { return }
-        core.sessions.end(token)
-        throw KMSError.wrongCredential
+    /// Opens and records the session of a user who has logged in.
+    ///
+    /// - Returns: its token.
+    func begin(
+        _ user: UserRecord, _ context: KMSContext, lifetime: Int? = nil, consoleIdle: Int? = nil
+    ) async throws -> String {
+        let token = try core.sessions.create(.user(user.id), lifetime: lifetime, consoleIdle: consoleIdle)
+        let current = try await core.authenticator.user(user.id, user.acctID)
+        let isValid = current?.isEnabled == true && current?.passwordHash == user.passwordHash
+        try await confirm(token, if: isValid, of: .user(Shared(user)), context)
+        return token
+    }
+
+    /// A revocation during the login ends all sessions but this one, which did not exist yet. So the credential is checked
+    /// again after the session is created.
+    private func confirm(
+        _ token: String, if isValid: Bool, of principal: Principal, _ context: KMSContext
+    ) async throws {
+        guard isValid else {
+            core.sessions.end(token)
+            throw KMSError.wrongCredential
+        }
+        let isPerson = if case .user = principal { true } else { false }
+        try await core.audit.record(
+            AuditEvent(.authentication, "\(principal.name) logged in", by: principal, context), isOfPerson: isPerson)
     }
 
     private enum Login {
@@ -98,9 +97,7 @@ struct SessionController {
         guard !session.isOfConsole else {
             throw KMSError.forbidden("A session of the console is not renewed: sign in again")
         }
-        let fresh = try core.sessions.create(
-            session.owner, account: session.account, lifetime: core.sessions.lifetime(of: session))
-        core.sessions.end(token)
+        guard let fresh = try core.sessions.renew(token) else { throw KMSError.noSession }
         switch session.owner {
         case .app(let id), .user(let id): return try answer(fresh, session.owner, id)
         }
@@ -115,7 +112,7 @@ struct SessionController {
         guard let user = try await core.authenticator.user(id, wanted), user.isActive else {
             throw KMSError.notFound("account does not exist")
         }
-        core.sessions.select(account: wanted, for: token)
+        guard core.sessions.select(account: wanted, for: token) else { throw KMSError.noSession }
         return try .json([String: String]())
     }
 

@@ -119,16 +119,28 @@ struct UserController {
                 try UserStore.setPassword(of: user.id, hash: hash, in: db)
             }
             let verb = "updated (\(user.flags.joined(separator: " ")))" + (hash == nil ? "" : ", with a new password")
-            return (user, event(verb, user, context, principal))
+            let changes = try AuditSnapshot(user.wire).changes(since: snapshot)
+            return (user, event(verb + changes, user, context, principal))
         }
         if hash != nil { core.sessions.endAll(of: .user(updated.id)) }
-        if !updated.isEnabled { core.sessions.endAll(of: .user(updated.id), in: updated.acctID) }
+        if !updated.isEnabled { await endSessions(of: updated) }
         return try .json(updated.wire)
     }
 
-    /// What all accounts of a user share is not for the administrators of one of them.
+    /// Revokes the sessions of a user who was disabled or removed. Only access to other accounts remains.
+    private func endSessions(of user: UserRecord) async {
+        core.sessions.endAll(of: .user(user.id), in: user.acctID)
+        let memberships = (try? await core.authenticator.memberships(of: user.id)) ?? []
+        if !memberships.contains(where: { $0.acctID != user.acctID && $0.isEnabled }) {
+            core.sessions.endAll(of: .user(user.id))
+        }
+    }
+
+    /// What all accounts of a user share is not for the administrators of one of them. An invitation that is not accepted
+    /// gives the inviting account no control, and takes none from the user's own.
     private func checkOwner(of user: UserRecord, _ change: UserChange, in db: Database) throws {
-        guard change.touchesPerson, try UserStore.memberships(of: user.id, in: db).count > 1 else { return }
+        let others = try UserStore.memberships(of: user.id, in: db).filter { $0.acctID != user.acctID }
+        guard change.touchesPerson, others.contains(where: { user.isPending || !$0.isPending }) else { return }
         throw KMSError.forbidden(
             "Requested operation is not allowed: the user belongs to other accounts, too, and changes the password and "
                 + "the names alone")
@@ -139,7 +151,7 @@ struct UserController {
             try UserStore.removeMember(user, in: db)
             return ((), event("removed from the account", user, context, principal))
         }
-        core.sessions.endAll(of: .user(user.id), in: user.acctID)
+        await endSessions(of: user)
         return .noContent
     }
 

@@ -7,7 +7,7 @@ enum QuickHead {
     static func answer(_ json: [UInt8], _ allocator: ByteBufferAllocator) -> ByteBuffer {
         var answer = allocator.buffer(capacity: 256 + json.count)
         answer.writeStaticString("HTTP/1.1 200 OK\r\ncontent-type: application/json\r\nserver: kmsd")
-        answer.writeStaticString("\r\ncontent-length: ")
+        answer.writeStaticString("\r\ncache-control: no-store\r\ncontent-length: ")
         answer.writeString(String(json.count))
         answer.writeStaticString("\r\nx-request-id: ")
         answer.writeString(RequestID().description)

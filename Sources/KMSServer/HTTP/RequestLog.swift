@@ -37,6 +37,8 @@ package struct RequestLog: RouterMiddleware {
         }
         // Such a body is made while it is sent.
         if response.body.contentLength == nil { response.body = watched(response.body, request, context) }
+        // Tokens, keys and plaintext leave by many routes, also inside batches and approval results.
+        if response.headers[.cacheControl] == nil { response.headers[.cacheControl] = "no-store" }
         response.headers[.xRequestID] = context.id
         metrics.count(route, request.method, response.status.code, since: context.started)
         context.logger.debug(

@@ -24,13 +24,6 @@ extension Response {
             body: .init(byteBuffer: ByteBuffer(bytes: body)))
     }
 
-    /// An answer with a secret, which no browser or proxy may keep.
-    static func json(secret value: some Encodable) throws -> Response {
-        var response = try json(value)
-        response.headers[.cacheControl] = "no-store"
-        return response
-    }
-
     /// An object, which says so if it was never used.
     static func json(_ object: Sobject, status: HTTPResponse.Status = .ok) throws -> Response {
         var shown = object

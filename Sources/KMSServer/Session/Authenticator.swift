@@ -1,6 +1,6 @@
 internal import GRDB
 package import Hummingbird
-package import KMSModel
+internal import KMSModel
 package import KMSSupport
 internal import NIOPosix
 internal import OpenSSLCrypto
@@ -11,6 +11,7 @@ package struct Authenticator: Sendable {
     let apps: RecordCache<Shared<AppRecord>>
     let sessions: Sessions
     let throttle: LoginThrottle
+    let failures: FailedLogins
     let work: LoginWork
     let audit: AuditLog
     let context: LibraryContext
@@ -32,7 +33,7 @@ package struct Authenticator: Sendable {
     /// As `principal(of:context:)` for what is in memory: the app of a bearer token. nil when more is needed to know.
     func known(_ authorization: String, from address: String?) throws -> Principal? {
         guard case .bearer(let token) = try Credential(authorization), let session = sessions.use(token),
-            case .app(let id) = session.owner, let app = apps.cached(id), app.enabled
+            case .app(let id) = session.owner, let app = apps.cached(id), app.accepts(session.credential)
         else { return nil }
         try app.checkAddress(address)
         return .app(app)
@@ -41,7 +42,7 @@ package struct Authenticator: Sendable {
     package func principal(of session: Sessions.Session, _ context: KMSContext) async throws -> Principal {
         switch session.owner {
         case .app(let id):
-            guard let app = try await app(id), app.enabled else { throw KMSError.noSession }
+            guard let app = try await app(id), app.accepts(session.credential) else { throw KMSError.noSession }
             try app.checkAddress(context.clientAddress)
             return .app(app)
         case .user(let id):
@@ -54,8 +55,8 @@ package struct Authenticator: Sendable {
 
     package struct AppLogin: Sendable {
         package var app: Shared<AppRecord>
-        /// When a login with the secret before the last one ends; nil: it was with the present one.
-        package var until: Timestamp?
+        /// The credential that was presented: the current one, or the previous API key.
+        package var credential: CredentialTag
     }
 
     /// The app with this API key; with an empty secret, the app whose certificate the client has shown.
@@ -64,7 +65,8 @@ package struct Authenticator: Sendable {
             guard secret.isEmpty, let certificate = await context.clientCertificate() else {
                 return try await app(id, secret)
             }
-            return AppLogin(app: try await app(id, certificate))
+            let found = try await app(id, certificate)
+            return AppLogin(app: found, credential: found.credentialTag)
         }
         try login.app.checkAddress(context.clientAddress)
         return login
@@ -76,39 +78,56 @@ package struct Authenticator: Sendable {
         let name = Hex.text(hash)
         let found = try await attempt(.certificate(name), context) { try await app(certificate, hash) }
         try found.checkAddress(context.clientAddress)
-        return AppLogin(app: found)
+        return AppLogin(app: found, credential: found.credentialTag)
     }
 
     /// The user with this password.
     package func login(user email: String, _ password: Secret, _ context: KMSContext) async throws -> UserRecord {
-        try await attempt(.user(email), context) { try await user(email, password) }
+        try await attempt(.user(email), context) {
+            guard failures.beginHashing(from: context.clientAddress) else {
+                throttle.throttled.add()
+                throw KMSError(.tooManyRequests, "Too many failed logins from your address; try again in a second")
+            }
+            defer { failures.finishHashing(from: context.clientAddress) }
+            return try await user(email, password)
+        }
     }
 
     /// Slows guesses down and records those that fail.
     private func attempt<Owner>(
         _ claim: LoginClaim, _ context: KMSContext, _ body: () async throws -> Owner
     ) async throws -> Owner {
-        try throttle.check(claim.name, from: context.clientAddress)
+        try await throttle.begin(claim.name, from: context.clientAddress)
         do {
             let owner = try await body()
-            throttle.succeeded(claim.name, from: context.clientAddress)
+            throttle.finish(claim.name, from: context.clientAddress, .success)
             return owner
-        } catch let error as KMSError where error.status == .unauthorized {
-            throttle.failed(claim.name, from: context.clientAddress)
-            work.count { $0.throttled += 1 }
-            let owner = try await pool.read { db in try claim.owner(in: db) }
-            work.count { $0.reads += 1 }
-            // Of names that nobody has, only the operator of the machine learns.
-            context.logger.notice(
-                "login failed",
-                metadata: [
-                    "type": "\(claim.actorType)", "id": "\(owner?.id ?? claim.recordedID ?? "-")",
-                    "client": "\(context.clientAddress ?? "-")",
-                ])
-            try await audit.record(AuditEvent(failedLogin: claim, of: owner, context))
-            work.count { $0.records += 1 }
+        } catch {
+            let isWrong = (error as? KMSError)?.status == .unauthorized
+            throttle.finish(claim.name, from: context.clientAddress, isWrong ? .failure : .undecided)
+            if isWrong { try await recordFailure(claim, context) }
             throw error
         }
+    }
+
+    private func recordFailure(_ claim: LoginClaim, _ context: KMSContext) async throws {
+        work.count { $0.throttled += 1 }
+        let owner = try await pool.read { db in try claim.owner(in: db) }
+        work.count { $0.reads += 1 }
+        var source = FailedLogins.Source(
+            address: context.clientAddress, actorType: claim.actorType, actor: owner?.id, account: owner?.account)
+        guard failures.count(source) else { return }
+        source.actor = owner?.id ?? claim.recordedID
+        // Of names that nobody has, only the operator of the machine learns.
+        context.logger.notice(
+            "login failed",
+            metadata: [
+                "type": "\(claim.actorType)", "id": "\(source.actor ?? "-")", "client": "\(source.address ?? "-")",
+            ])
+        var event = AuditEvent(failedLogins: "Login failed", source)
+        event.started = context.started
+        try await audit.record(event)
+        work.count { $0.records += 1 }
     }
 
     // MARK: Apps
@@ -122,9 +141,9 @@ package struct Authenticator: Sendable {
         let app: Shared<AppRecord>? = if let known { known } else { try await apps.value(id) { try await read(id) } }
         let isPresent = equals(app?.secretHash, hash)
         let isPrevious = equals(app?.previous?.hash, hash)
-        if let app, app.enabled, app.credential == nil {
-            if isPresent { return AppLogin(app: app) }
-            if isPrevious, let until = app.previous?.until, until > .now { return AppLogin(app: app, until: until) }
+        if let app, app.credential == nil, isPresent || isPrevious {
+            let credential = CredentialTag(hash)
+            if app.accepts(credential) { return AppLogin(app: app, credential: credential) }
         }
         if known != nil { _ = try await read(id) }
         throw KMSError.wrongCredential

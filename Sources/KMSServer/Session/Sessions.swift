@@ -22,13 +22,17 @@ package final class Sessions: Sendable {
         package var owner: Owner
         /// A user's chosen account.
         package var account: String?
+        /// The credential that opened an app's session.
+        package let credential: CredentialTag?
         /// Seconds without use after which it ends.
         package let idleLimit: Int
         /// Its token is in two halves, and nobody gets a whole one for it.
         package let isOfConsole: Bool
         fileprivate var lastUse: ContinuousClock.Instant
         /// When it ends even if it is used.
-        fileprivate var end: ContinuousClock.Instant?
+        fileprivate let end: ContinuousClock.Instant?
+        /// The accounts that disabled or removed the user after the login.
+        fileprivate var lostAccounts: Set<String>?
     }
 
     /// Sessions of one owner at a time; a further one ends the one that was idle longest.
@@ -81,13 +85,14 @@ package final class Sessions: Sendable {
     ///   - lifetime: in seconds; nil: as long as it is used.
     ///   - consoleIdle: of a session of the console, seconds without use after which it ends.
     package func create(
-        _ owner: Owner, account: String? = nil, lifetime: Int? = nil, consoleIdle: Int? = nil
+        _ owner: Owner, account: String? = nil, credential: CredentialTag? = nil, lifetime: Int? = nil,
+        consoleIdle: Int? = nil
     ) throws -> String {
-        let token = Base64.urlEncode(try Random.bytes(64, in: context))
+        let token = try newToken()
         let now = self.now()
         let session = Session(
-            owner: owner, account: account, idleLimit: consoleIdle ?? owner.idleLimit, isOfConsole: consoleIdle != nil,
-            lastUse: now, end: lifetime.map { now + .seconds($0) })
+            owner: owner, account: account, credential: credential, idleLimit: consoleIdle ?? owner.idleLimit,
+            isOfConsole: consoleIdle != nil, lastUse: now, end: lifetime.map { now + .seconds($0) })
         let id = try id(token)
         state.withLock { state in
             if state.sessions.count >= state.sweepAt {
@@ -115,9 +120,29 @@ package final class Sessions: Sendable {
         }
     }
 
-    package func select(account: String, for token: String) {
-        guard let id = try? id(token) else { return }
-        state.withLock { $0.sessions[id]?.account = account }
+    /// Gives a session a new token. This is one step, so that a session that is revoked concurrently does not survive.
+    ///
+    /// - Returns: nil if the session has ended.
+    package func renew(_ token: String) throws -> String? {
+        let fresh = try newToken()
+        let (old, new) = (try id(token), try id(fresh))
+        return state.withLock { state in
+            guard let session = state.sessions.removeValue(forKey: old) else { return nil }
+            state.sessions[new] = session
+            return fresh
+        }
+    }
+
+    /// - Returns: false if the session has ended, or has lost its access to the account.
+    package func select(account: String, for token: String) -> Bool {
+        guard let id = try? id(token) else { return false }
+        return state.withLock { state in
+            guard let session = state.sessions[id], session.lostAccounts?.contains(account) != true else {
+                return false
+            }
+            state.sessions[id]?.account = account
+            return true
+        }
     }
 
     package func end(_ token: String) {
@@ -130,9 +155,14 @@ package final class Sessions: Sendable {
         state.withLock { $0.filter { $0.owner != owner } }
     }
 
-    /// After the end of a membership: those with the account selected.
+    /// Ends the sessions that have selected the account. The owner's other sessions can never select it again.
     package func endAll(of owner: Owner, in account: String) {
-        state.withLock { $0.filter { $0.owner != owner || $0.account != account } }
+        state.withLock { state in
+            state.filter { $0.owner != owner || $0.account != account }
+            for (id, session) in state.sessions where session.owner == owner {
+                state.sessions[id]?.lostAccounts = (session.lostAccounts ?? []).union([account])
+            }
+        }
     }
 
     /// - Parameter token: of the session that made the change and goes on.
@@ -147,20 +177,7 @@ package final class Sessions: Sendable {
         }
     }
 
-    /// Lets all sessions of the owner end after a while, because they were opened with a secret that ends then.
-    package func limit(_ owner: Owner, lifetime: Int) {
-        let end = now() + .seconds(lifetime)
-        state.withLock { state in
-            for (id, session) in state.sessions where session.owner == owner {
-                state.sessions[id]?.end = min(session.end ?? end, end)
-            }
-        }
-    }
-
-    /// Seconds that are left for a session, if its end is fixed.
-    package func lifetime(of session: Session) -> Int? {
-        session.end.map { max(0, Int(($0 - now()).components.seconds)) }
-    }
+    private func newToken() throws -> String { Base64.urlEncode(try Random.bytes(64, in: context)) }
 
     private func isAlive(_ session: Session) -> Bool { isAlive(session, at: now()) }
 

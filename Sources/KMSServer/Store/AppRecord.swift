@@ -27,7 +27,11 @@ package struct AppRecord: Sendable, Equatable {
     /// SHA-256 of the DER of such a certificate.
     package var certificateHash: [UInt8]?
     /// SHA-256 of the secret, which has at least 32 random bytes and so needs no slow hash.
-    package var secretHash: Secret
+    package var secretHash: Secret {
+        didSet { credentialTag = CredentialTag(secretHash) }
+    }
+    /// Changes with each credential, because a certificate comes with a new unused secret.
+    package private(set) var credentialTag: CredentialTag
     package var sealedSecret: [UInt8]
     package var previous: PreviousSecret?
     /// Of the request at hand; not stored. See `Principal`.
@@ -49,6 +53,7 @@ package struct AppRecord: Sendable, Equatable {
         self.createdAt = createdAt
         self.groups = groups
         self.secretHash = secretHash
+        credentialTag = CredentialTag(secretHash)
         self.sealedSecret = sealedSecret
     }
 
@@ -83,6 +88,14 @@ package struct AppRecord: Sendable, Equatable {
 
 /// Here and not at the record, of which each call would copy all fields.
 extension Shared<AppRecord> {
+    /// Whether the app is enabled, and the credential is its current one or its previous API key within the grace period.
+    func accepts(_ credential: CredentialTag?) -> Bool {
+        guard value.enabled else { return false }
+        if credential == value.credentialTag { return true }
+        guard let previous = value.previous else { return false }
+        return credential == CredentialTag(previous.hash) && previous.until > .now
+    }
+
     /// - Throws: 403 when the app may not be used from the address.
     package func checkAddress(_ client: String?) throws(KMSError) {
         guard let addresses = value.addresses, !AddressRange.contains(addresses, client) else { return }

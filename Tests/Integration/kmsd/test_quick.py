@@ -102,7 +102,7 @@ def test_same_answer_as_the_long_way(kms, token, keys, name):
         assert re.fullmatch(r"[0-9a-f]{24,32}", headers.pop("x-request-id"))
         assert re.fullmatch(r"\w{3}, \d\d \w{3} \d{4} \d\d:\d\d:\d\d gmt", headers.pop("date"))
         headers.pop("content-length")
-    assert short == long == {"content-type": "application/json", "server": "kmsd"}
+    assert short == long == {"content-type": "application/json", "server": "kmsd", "cache-control": "no-store"}
 
 
 def test_the_path_may_name_the_key(kms, token, keys):
