@@ -79,9 +79,11 @@ extension KMSCore {
                 throw KMSError.noSuchObject
             }
             try Policy.check(principal, may: .read, record.object)
+            let snapshot = try AuditSnapshot(record.object.settled)
             try body(&record.object, db)
             try KeyStore.update(record, in: db)
-            let message = "\(principal.name) \(verb) \(record.object.quotedLabel)"
+            let changes = try AuditSnapshot(record.object.settled).changes(since: snapshot)
+            let message = "\(principal.name) \(verb) \(record.object.quotedLabel)\(changes)"
             return (record.object, AuditEvent(.administrative, message, by: principal, context).about(record.object))
         }
         keys.forget(kid)

@@ -151,7 +151,7 @@ struct UsageTests {
         func record(_ verb: String, _ object: String?, _ actor: String, _ severity: String = "INFO") -> AuditRecord {
             var record = AuditRecord(
                 actionType: verb == "logged in" ? "AUTH" : "CRYPTOOPERATION", actorType: "App",
-                message: #"App "a \" generated \" b" \#(verb) "key" (EC)"#, severity: severity, time: "")
+                message: #"App "a \" generated \" b" \#(verb) " generated " (EC)"#, severity: severity, time: "")
             (record.objectID, record.actorID, record.acctID, record.groupIDs) = (object, actor, "account", ["group"])
             return record
         }

@@ -6,15 +6,18 @@ struct ApprovalReview: Sendable {
     private(set) var record: ApprovalRecord
     /// A group that has none any more, or is gone, is content.
     private let policies: [ApprovalPolicy]
+    /// The apps whose vote is suspended.
+    private let suspended: Set<String>
 
     init(_ record: ApprovalRecord, in db: Database) throws {
         self.record = record
+        suspended = try SuspendedVotes.apps(in: db)
         policies = try record.groups.compactMap {
             try GroupStore.find(id: $0, account: record.acctID, in: db)?.approvalPolicy
         }
     }
 
-    var reviewerIDs: Set<String> { policies.reduce(into: []) { $0.formUnion($1.approvers) } }
+    var reviewerIDs: Set<String> { Set(policies.flatMap(\.approvers)).subtracting(suspended) }
 
     /// Each once.
     var reviewers: [Creator] {
@@ -22,7 +25,11 @@ struct ApprovalReview: Sendable {
         return policies.flatMap(\.reviewers).filter { seen.insert($0.id ?? "").inserted }
     }
 
-    var isSatisfied: Bool { policies.allSatisfy { $0.isSatisfied(by: record.approvals) } }
+    /// Only the votes of approvers who can still vote are counted.
+    func isSatisfied(in db: Database) throws -> Bool {
+        let votes = try ApproverStore.able(record.approvals, account: record.acctID, in: db)
+        return policies.allSatisfy { $0.isSatisfied(by: votes) }
+    }
 
     func isVisible(to principal: Principal) -> Bool {
         record.requester.id == principal.id || reviewerIDs.contains(principal.id)
@@ -36,9 +43,14 @@ struct ApprovalReview: Sendable {
     }
 
     /// One vote each, the requester's too when the policy names the requester.
-    mutating func approve(as principal: Principal) {
+    mutating func approve(as principal: Principal, in db: Database) throws {
         if !record.approvals.contains(principal.id) { record.approvers.append(principal.creator) }
-        if isSatisfied { record.status = .approved }
+        if try isSatisfied(in: db) { record.status = .approved }
+    }
+
+    mutating func withdrawVote(of id: String, in db: Database) throws {
+        record.approvers.removeAll { $0.id == id }
+        if try !isSatisfied(in: db) { record.status = .pending }
     }
 
     mutating func deny(as principal: Principal) {

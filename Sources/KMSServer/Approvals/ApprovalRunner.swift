@@ -71,7 +71,7 @@ struct ApprovalRunner: Sendable {
             throw KMSError.badRequest(
                 "The approval request is \(record.status.rawValue); only an approved one has a result")
         }
-        guard review.isSatisfied else {
+        guard try review.isSatisfied(in: db) else {
             // The policy has become stricter, or another's, since the approval.
             record.status = .pending
             try ApprovalStore.update(record, in: db)

@@ -76,13 +76,16 @@ struct AccountController {
         let id = context.pathID
         let updated = try await core.change(by: principal, context) { db in
             guard var account = try AccountStore.find(id: id, in: db) else { throw KMSError.noSuchAccount }
+            let snapshot = try AuditSnapshot(account, configured: .account(id), in: db)
             if let name = change.fields.name { account.name = try FieldRules.name(name) }
             try apply(change.fields, to: &account)
             try AccountStore.update(account, in: db)
             if let value = change.configurations.value {
                 try ClientConfigurationStore.set(value, of: .account(id), in: db)
             }
-            let event = AuditEvent(.administrative, "Account \(account.name.quoted) updated", by: principal, context)
+            let changes = try AuditSnapshot(account, configured: .account(id), in: db).changes(since: snapshot)
+            let message = "Account \(account.name.quoted) updated\(changes)"
+            let event = AuditEvent(.administrative, message, by: principal, context)
             return (account, event.about(id))
         }
         return try .json(updated)

@@ -76,20 +76,23 @@ struct AppController {
         let credentials = AppCredentials(engine: core.engine)
         let updated = try await core.change(by: principal, context) { [core] db in
             guard let before = try AppStore.find(id: app.id, in: db) else { throw KMSError.noSuchApp }
+            let snapshot = try AuditSnapshot(app: before, in: db)
             var app = before
             try change.apply(to: &app)
             try Policy.check(principal, may: .changeApp, before, app)
             if let credential = change.request.credential {
-                try Policy.checkApproval(principal, credentialOf: app.id, core.guardedGroups)
                 try credentials.set(
                     credential, size: change.request.secretSize, migration: change.request.credentialMigrationPeriod,
                     of: &app)
+                try ApproverCredential(principal: principal, guarded: core.guardedGroups, db: db)
+                    .replace(before, by: &app)
             }
             try change.checkGroups(of: app, in: db)
             try AppStore.update(app, in: db)
             try change.saveConfigurations(of: app, in: db)
             let verb = change.request.credential == nil ? "updated" : "updated, with a new credential"
-            return (app, app.event(verb, context, principal))
+            let changes = try AuditSnapshot(app: app, in: db).changes(since: snapshot)
+            return (app, app.event(verb + changes, context, principal))
         }
         core.apps.forget(app.id)
         if change.request.credential != nil { core.endSessions(of: updated) }

@@ -1,4 +1,5 @@
 internal import FortanixAPI
+internal import GRDB
 internal import Hummingbird
 
 /// /sys/v1/apps/{id}/credential and /reset_secret.
@@ -24,8 +25,28 @@ struct AppCredentialController {
         }
     }
 
+    /// The response of /credential, with a field that only kmsd has.
+    private struct CredentialResponse: Encodable {
+        let standard: AppCredentialResponse
+        let isVoteSuspended: Bool
+
+        private enum CodingKeys: String, CodingKey { case isVoteSuspended = "vote_suspended" }
+
+        func encode(to encoder: any Encoder) throws {
+            try standard.encode(to: encoder)
+            var container = encoder.container(keyedBy: CodingKeys.self)
+            if isVoteSuspended { try container.encode(true, forKey: .isVoteSuspended) }
+        }
+    }
+
     private func credential(_ context: KMSContext, _ principal: Principal) async throws -> Response {
-        let app = try await changeable(context, principal)
+        let id = try await changeable(context, principal).id
+        let (app, isVoteSuspended) = try await core.pool.read { [core] db -> (AppRecord, Bool) in
+            guard let app = try AppStore.find(id: id, in: db) else { throw KMSError.noSuchApp }
+            try Policy.check(principal, may: .readCredential, app)
+            let approver = ApproverCredential(principal: principal, guarded: core.guardedGroups, db: db)
+            return (app, try approver.checkReading(app))
+        }
         let credential =
             try app.credential.map { AppCredentialResponse.Credential($0) }
             ?? .init(secret: try core.engine.open(app.sealedSecret, as: .appSecret(id: app.id)).text)
@@ -34,7 +55,7 @@ struct AppCredentialController {
         let message = "\(app.credential == nil ? "API key" : "Credential") of app \(app.name.quoted) read"
         let event = AuditEvent(.administrative, message, by: principal, context)
         try await core.audit.record(event.about(app.id, groups: app.groups.keys.sorted()))
-        return try .json(secret: answer)
+        return try .json(CredentialResponse(standard: answer, isVoteSuspended: isVoteSuspended))
     }
 
     private func reset(_ request: Request, _ context: KMSContext, _ principal: Principal) async throws -> Response {
@@ -49,10 +70,13 @@ struct AppCredentialController {
                 )
             }
             try Policy.check(principal, may: .readCredential, app)
-            try Policy.checkApproval(principal, credentialOf: id, core.guardedGroups)
+            let before = app
+            let snapshot = try AuditSnapshot(app: app, in: db)
             try credentials.set(nil, size: body.secretSize, migration: body.credentialMigrationPeriod, of: &app)
+            try ApproverCredential(principal: principal, guarded: core.guardedGroups, db: db).replace(before, by: &app)
             try AppStore.update(app, in: db)
-            let message = "API key of app \(app.name.quoted) replaced"
+            let changes = try AuditSnapshot(app: app, in: db).changes(since: snapshot)
+            let message = "API key of app \(app.name.quoted) replaced\(changes)"
             let event = AuditEvent(.administrative, message, by: principal, context)
             return (app, event.about(app.id, groups: app.groups.keys.sorted()))
         }
@@ -65,7 +89,6 @@ struct AppCredentialController {
     private func changeable(_ context: KMSContext, _ principal: Principal) async throws -> AppRecord {
         let app = try await core.app(context, principal)
         try Policy.check(principal, may: .readCredential, app)
-        try Policy.checkApproval(principal, credentialOf: app.id, core.guardedGroups)
         return app
     }
 }

@@ -36,10 +36,10 @@ struct ApprovalController {
                 })
         }
         routes.on(.post, path + "/:id/approve") { _, context, principal in
-            try await decide("approved", context, principal) { $0.approve(as: principal) }
+            try await decide("approved", context, principal) { review, db in try review.approve(as: principal, in: db) }
         }
         routes.on(.post, path + "/:id/deny") { _, context, principal in
-            try await decide("denied", context, principal) { $0.deny(as: principal) }
+            try await decide("denied", context, principal) { review, _ in review.deny(as: principal) }
         }
         routes.on(.post, path + "/:id/result") { request, context, principal in
             try await ApprovalRunner(core: core, inner: inner)
@@ -138,10 +138,15 @@ struct ApprovalController {
 
     private func decide(
         _ verb: String, _ context: KMSContext, _ principal: Principal,
-        _ body: @escaping @Sendable (inout ApprovalReview) -> Void
+        _ body: @escaping @Sendable (inout ApprovalReview, Database) throws -> Void
     ) async throws -> Response {
         let id = id(context)
         let answer = try await core.change(by: principal, context) { db in
+            guard try !SuspendedVotes.contains(principal.id, in: db) else {
+                throw KMSError.forbidden(
+                    "Requested operation is not allowed: the app's vote is suspended, because its API key was replaced "
+                        + "without approval; have a new key approved, or set the previous key again")
+            }
             var review = try desk.review(id, principal, in: db)
             guard review.reviewerIDs.contains(principal.id) else {
                 throw KMSError.forbidden("Requested operation is not allowed: others decide on this approval request")
@@ -149,7 +154,7 @@ struct ApprovalController {
             guard review.record.status == .pending else {
                 throw KMSError.badRequest("The approval request is \(review.record.status.rawValue) already")
             }
-            body(&review)
+            try body(&review, db)
             try ApprovalStore.update(review.record, in: db)
             return (try desk.answer(review, in: db), desk.event(verb, review.record, context, principal))
         }

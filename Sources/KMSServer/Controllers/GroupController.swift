@@ -81,7 +81,7 @@ struct GroupController {
         let created = try await core.change(by: principal, context) { [group, core] db in
             var group = group
             if case .set(let policy)? = change.fields.approvalPolicy {
-                try Policy.check(policy, account: principal.acctID, in: db)
+                try Policy.check(principal, maySet: policy, replacing: group.approvalPolicy, in: db)
                 group.approvalPolicy = policy
             }
             try GroupStore.insert(group, in: db)
@@ -102,21 +102,25 @@ struct GroupController {
             guard var group = try GroupStore.find(id: id, account: principal.acctID, in: db) else {
                 throw KMSError.notFound("group does not exist")
             }
+            let snapshot = try AuditSnapshot(group, configured: .group(id), in: db)
             if let name = change.fields.name { group.name = try FieldRules.name(name) }
             if let description = try FieldRules.description(change.fields.description) {
                 group.description = description
             }
             switch change.fields.approvalPolicy {
             case .set(let policy)?:
-                try Policy.check(policy, account: principal.acctID, in: db)
+                try Policy.check(principal, maySet: policy, replacing: group.approvalPolicy, in: db)
                 group.approvalPolicy = policy
             case .remove?: group.approvalPolicy = nil
             case nil: break
             }
             try GroupStore.update(group, in: db)
             try change.saveConfigurations(of: id, in: db)
+            try SuspendedVotes.prune(in: db)
             try core.guardedGroups.update(in: db)
-            let event = AuditEvent(.administrative, "Group \(group.name.quoted) updated", by: principal, context)
+            let changes = try AuditSnapshot(group, configured: .group(id), in: db).changes(since: snapshot)
+            let message = "Group \(group.name.quoted) updated\(changes)"
+            let event = AuditEvent(.administrative, message, by: principal, context)
             return (group, event.about(group.groupID, groups: [group.groupID]))
         }
         return try .json(updated)
@@ -126,6 +130,7 @@ struct GroupController {
         try Policy.checkApproval(principal, changing: group.groupID)
         try await core.change(by: principal, context) { [core] db in
             try GroupStore.delete(group.groupID, in: db)
+            try SuspendedVotes.prune(in: db)
             try core.guardedGroups.update(in: db)
             let event = AuditEvent(.administrative, "Group \(group.name.quoted) deleted", by: principal, context)
             return ((), event.about(group.groupID, groups: [group.groupID]))

@@ -129,7 +129,7 @@ struct LifeCycleController {
         let draft = try await maker.draft(request.object, .copied(source.object), principal)
         let detail = " from \(source.object.quotedLabel)"
         let object = try await maker.make(draft, .copied, context, detail: detail) { db, copy in
-            guard let kid else { return }
+            guard let kid else { return "" }
             guard var record = try KeyStore.find(kid: kid, account: principal.acctID, in: db) else {
                 throw KMSError.noSuchObject
             }
@@ -137,6 +137,7 @@ struct LifeCycleController {
             links.copiedTo = ((links.copiedTo ?? []) + [copy.kid].compactMap(\.self)).suffix(100)
             record.object.links = links
             try KeyStore.update(record, in: db)
+            return ""
         } material: {
             try again(source)()
         }
@@ -171,6 +172,7 @@ struct LifeCycleController {
             guard var record = try KeyStore.find(kid: kid, account: principal.acctID, in: db),
                 record.object.name == name
             else { throw KMSError.noSuchObject }
+            let snapshot = try AuditSnapshot(record.object.settled)
             var links = record.object.links ?? ObjectLinks()
             links.replacement = new.kid
             record.object.links = links
@@ -183,6 +185,8 @@ struct LifeCycleController {
             }
             try rename(&record, in: db)
             try KeyStore.update(record, in: db)
+            return ", and updated the previous key"
+                + (try AuditSnapshot(record.object.settled).changes(since: snapshot))
         } material: {
             isImport ? try KeyMaterial.read(wanted, in: crypto) : try KeyMaterial.generate(wanted, in: crypto)
         }

@@ -12,10 +12,14 @@ struct ObjectMaker: Sendable {
         case agreed = "agreed on"
         case unwrapped, persisted, copied, rotated
 
-        /// Whether the message of an audit record tells that an object was made. The quotation marks of names are in no
-        /// name (`quoted`).
+        /// Whether an audit message says that an object was created. The verb follows the actor's quoted name; the same
+        /// words inside a name or value are ignored.
         static func isIn(_ message: String) -> Bool {
-            allCases.contains { message.contains("\" \($0.rawValue) \"") }
+            var rest = message.utf8.drop { $0 != UInt8(ascii: "\"") }.dropFirst()
+            while let byte = rest.popFirst(), byte != UInt8(ascii: "\"") {
+                if byte == UInt8(ascii: "\\") { rest = rest.dropFirst() }
+            }
+            return allCases.contains { rest.starts(with: " \($0.rawValue) \"".utf8) }
         }
     }
 
@@ -33,11 +37,11 @@ struct ObjectMaker: Sendable {
 
     /// - Parameters:
     ///   - detail: for the audit record, after verb and object.
-    ///   - before: other changes in the same transaction, ahead of the new object.
+    ///   - before: other changes in the same transaction, ahead of the new object. Its result ends the audit message.
     ///   - material: makes or reads the key material; it may take seconds.
     func make(
         _ draft: ObjectDraft, _ verb: Verb, _ context: KMSContext, detail: String = "",
-        before: @escaping @Sendable (Database, Sobject) throws -> Void = { _, _ in },
+        before: @escaping @Sendable (Database, Sobject) throws -> String = { _, _ in "" },
         material: @escaping @Sendable () throws -> KeyMaterial
     ) async throws -> Sobject {
         let material = try await core.blocking.runIfActive(material)
@@ -63,9 +67,9 @@ struct ObjectMaker: Sendable {
             guard try GroupStore.find(id: draft.group, account: draft.principal.acctID, in: db) != nil else {
                 throw KMSError.noSuchGroup
             }
-            try before(db, record.object)
+            let changes = try before(db, record.object)
             try KeyStore.insert(record, in: db)
-            return (record.object, event(verb, detail, record.object, draft, context))
+            return (record.object, event(verb, detail + changes, record.object, draft, context))
         }
     }
 

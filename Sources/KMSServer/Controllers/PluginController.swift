@@ -76,9 +76,11 @@ struct PluginController {
             guard var plugin = try PluginStore.find(id: id, account: principal.acctID, in: db) else {
                 throw KMSError.noSuchPlugin
             }
+            let snapshot = try AuditSnapshot(plugin)
             try PluginChange(request).apply(to: &plugin, in: db)
             try PluginStore.update(plugin, in: db)
-            return (plugin, event("updated", plugin, context, principal))
+            let changes = try AuditSnapshot(plugin).changes(since: snapshot)
+            return (plugin, event("updated" + changes, plugin, context, principal))
         }
         return try .json(updated)
     }

@@ -112,6 +112,7 @@ struct UserController {
                 throw KMSError.noSuchUser
             }
             if user.id != principal.id || hash != nil { try checkOwner(of: user, change, in: db) }
+            let snapshot = try AuditSnapshot(user.wire)
             try change.apply(to: &user, in: db)
             try UserStore.update(user, in: db)
             if let hash {

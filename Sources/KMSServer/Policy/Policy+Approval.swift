@@ -17,15 +17,32 @@ extension Policy {
         guard !principal.guardedGroups.contains(group) else { throw .approvalRequired }
     }
 
-    /// - Throws: `KMSError` 400 for a policy that could never be satisfied, or by fewer than it seems; 409 when too many
-    ///   of those whom it names are disabled.
-    static func check(_ policy: ApprovalPolicy, account: String, in db: Database) throws {
-        try checkMembers(of: policy, account: account, in: db)
-        guard try policy.isSatisfied(by: ApproverStore.able(policy, account: account, in: db)) else {
-            throw KMSError.conflict(
-                "Field \"approval_policy\": too many of its users and apps are disabled, or have not accepted their "
-                    + "invitation, for it ever to be met")
+    /// - Parameter old: the group's current policy, whose approvers may stay.
+    /// - Throws: `KMSError` 400 for a policy that could never be satisfied, or by fewer than it seems; 403 for an approver
+    ///   that the caller may not name; 409 when too many of its approvers cannot vote.
+    static func check(
+        _ principal: Principal, maySet policy: ApprovalPolicy, replacing old: ApprovalPolicy?, in db: Database
+    ) throws {
+        for id in policy.approvers.subtracting(old?.approvers ?? []).sorted() {
+            try check(principal, mayName: id, in: db)
         }
+        let account = principal.acctID
+        try checkMembers(of: policy, account: account, in: db)
+        guard try policy.isSatisfied(by: ApproverStore.able(policy.approvers, account: account, in: db)) else {
+            throw KMSError.conflict(
+                "Field \"approval_policy\": too many of its users and apps are disabled, have a suspended vote or have "
+                    + "not accepted their invitation, for it ever to be met")
+        }
+    }
+
+    /// Naming an approver restricts who may read its credential or delete it. So a group's administrator may name only
+    /// itself and the apps that it manages. The error is the same for ids that do not exist.
+    private static func check(_ principal: Principal, mayName id: String, in db: Database) throws {
+        guard case .user(let user) = principal, user.role != .administrator, id != user.id else { return }
+        if let app = try AppStore.find(id: id, in: db), (try? check(principal, may: .changeApp, app)) != nil { return }
+        throw KMSError.forbidden(
+            "Requested operation is not allowed: only an administrator of the account can name "
+                + "\(id.prefix(64).quoted) as an approver; you can name yourself and the apps that you manage")
     }
 
     private static func checkMembers(of policy: ApprovalPolicy, account: String, in db: Database) throws {

@@ -28,6 +28,11 @@ extension Policy {
     static func checkApproval(
         _ principal: Principal, credentialOf approver: String, _ guarded: GuardedGroups
     ) throws(KMSError) {
-        guard principal.guardedGroups.isDisjoint(with: guarded.decided(by: approver)) else { throw .approvalRequired }
+        guard isApproved(principal, credentialOf: approver, guarded) else { throw .approvalRequired }
+    }
+
+    /// Whether all groups in which the user or app has a vote have approved the request.
+    static func isApproved(_ principal: Principal, credentialOf approver: String, _ guarded: GuardedGroups) -> Bool {
+        principal.guardedGroups.isDisjoint(with: guarded.decided(by: approver))
     }
 }

@@ -1,28 +1,44 @@
 internal import FortanixAPI
 internal import GRDB
 
-/// Whether those whom approval policies name are there to approve. A guarded group that nobody can approve anything for
-/// would be locked for good.
+/// Which of the users and apps that approval policies name can vote.
 enum ApproverStore {
-    /// Ids of the policy's users and apps that can log in.
-    static func able(_ policy: ApprovalPolicy, account: String, in db: Database) throws -> Set<String> {
-        try policy.approvers.filter { id in
+    /// Those of the ids whose users and apps can log in and whose vote is not suspended.
+    static func able(_ ids: Set<String>, account: String, in db: Database) throws -> Set<String> {
+        try ids.subtracting(SuspendedVotes.apps(in: db)).filter { id in
             if let app = try AppStore.find(id: id, in: db) { return app.acctID == account && app.enabled }
             return try UserStore.find(id: id, account: account, in: db)?.isActive ?? false
         }
     }
 
-    /// Part of a transaction that has deleted or disabled an app or user.
+    /// Part of a transaction that has deleted an app or user. Unlike disabling, that cannot be undone, and a group that
+    /// needs the approver would be locked for good.
     ///
     /// - Throws: `KMSError` 409 when a policy that names it cannot be met by the others.
-    static func checkLoss(of id: String, account: String, in db: Database) throws {
+    static func remove(_ id: String, account: String, in db: Database) throws {
         for (group, policy) in try GroupStore.policies(in: db) where policy.approvers.contains(id) {
             guard let name = try GroupStore.find(id: group, account: account, in: db)?.name,
-                try !policy.isSatisfied(by: able(policy, account: account, in: db))
+                try !policy.isSatisfied(by: able(policy.approvers, account: account, in: db))
             else { continue }
             throw KMSError.conflict(
                 "Without this approver no request for the group \(name.quoted) could be approved; change its "
-                    + "\"approval_policy\" first")
+                    + "\"approval_policy\" first, or disable the approver instead")
+        }
+        try SuspendedVotes.remove(id, in: db)
+        try withdrawVotes(of: id, account: account, in: db)
+    }
+
+    /// Takes an approver's votes out of all requests that have not run. An attacker may have cast them, so they do not
+    /// return when the approver does.
+    static func withdrawVotes(of id: String, account: String, in db: Database) throws {
+        var records: [ApprovalRecord] = []
+        try ApprovalStore.forEach(account: account, in: db) { record in
+            if record.status != .denied, record.approvals.contains(id) { records.append(record) }
+        }
+        for record in records where try ApprovalStore.startTime(record.id, in: db) == nil {
+            var review = try ApprovalReview(record, in: db)
+            try review.withdrawVote(of: id, in: db)
+            try ApprovalStore.update(review.record, in: db)
         }
     }
 }
