@@ -16,7 +16,10 @@ info:
       answer to a method that a path does not have.
     - The objects of a group with an `approval_policy` are used and changed after an approval only; without one the
       answer is 403, `This operation requires approval`, and the request can be filed under /sys/v1/approval_requests.
-      The credentials of the apps and users that such a policy names are read and replaced in the same way.
+      The credentials of the apps and users that such a policy names are read and replaced in the same way. An
+      administrator of the account can replace an API key without approval and without a grace period; that suspends the
+      app's vote.
+    - Responses have `Cache-Control: no-store`.
     - GET paths answer HEAD, too.
   license: { name: Apache-2.0, url: 'https://www.apache.org/licenses/LICENSE-2.0' }
 servers:
@@ -79,7 +82,7 @@ paths:
     get:
       tags: [system]
       summary: 'The audit log, newest first'
-      description: 'Administrators see all, an app what concerns the groups where it has the permission AUDIT.'
+      description: 'Administrators, auditors and apps with the role admin see all, another app what concerns the groups where it has the permission AUDIT.'
       parameters:
         - { name: size, in: query, schema: { $ref: '#/components/schemas/Count' }, description: 'At most so many records; 1000 are the most' }
         - { name: from, in: query, schema: { $ref: '#/components/schemas/Count' }, description: Records to leave out }
@@ -1203,7 +1206,7 @@ paths:
   /crypto/v1/keys/key_attestation:
     post:
       tags: [keys]
-      summary: A certificate that this KMS holds a private key, and how the key may be used
+      summary: A certificate that this KMS holds a private key, and how the key may be used. Not for auditors
       requestBody:
         required: true
         content: { application/json: { schema: { type: object, required: [key], properties: { key: { $ref: '#/components/schemas/Descriptor' } } } } }
@@ -2156,6 +2159,7 @@ components:
         expires_in: { type: integer, minimum: 1, description: Seconds without use after which the session ends }
         ends_in: { type: integer, minimum: 1, description: Seconds after which the session ends in any case }
         access_token: { type: string, minLength: 43, maxLength: 43 }
+        api_endpoint: { type: string, example: 'https://kms.example.com:8443', description: The URL for apps; only if the console has an address of its own }
         entity_id: { $ref: '#/components/schemas/Id' }
     Account:
       type: object
@@ -2440,6 +2444,7 @@ components:
           type: object
           required: [valid_until]
           properties: { valid_until: { $ref: '#/components/schemas/Time' } }
+        vote_suspended: { type: boolean, description: 'Present if the app is an approver whose API key was replaced without approval' }
     Statistics:
       type: object
       required: [time]
