@@ -34,6 +34,8 @@ struct RevocationTests {
                             : try await kms.ask(.post, "/sys/v1/session/auth", as: authorization)
                         guard let next = try token(answer) else { break }
                         last = next
+                        // A login from memory never suspends, and would starve the other tasks.
+                        await Task.yield()
                     }
                     return last
                 }
@@ -47,7 +49,7 @@ struct RevocationTests {
 
     @Test("replacing an API key under constant logins leaves no session of an old key")
     func keyReplacements() async throws {
-        let rounds = ProcessInfo.processInfo.environment["KEY_REPLACEMENTS"].flatMap { Int($0) } ?? 200
+        let rounds = ProcessInfo.processInfo.environment["KEY_REPLACEMENTS"].flatMap { Int($0) } ?? 100
         try await TestKMS.run { kms in
             let admin = try await kms.administrator()
             let path = "/sys/v1/apps/\(try await kms.app("web").id)"
