@@ -6,6 +6,7 @@ from contextlib import closing
 from types import SimpleNamespace
 
 import pytest
+
 from kmsd_api import basic
 from processes import free_port
 
