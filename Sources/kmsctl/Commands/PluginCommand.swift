@@ -98,7 +98,7 @@ struct PluginCommand: ParsableCommand {
                 // `print` ends the line, as the text itself usually does.
                 Output.print(text.last == "\n" ? String(text.dropLast()) : text)
             } else if !answer.isEmpty {
-                Output.print(String(decoding: answer, as: UTF8.self))
+                Output.print(Output.printable(json: String(decoding: answer, as: UTF8.self)))
             }
         }
 

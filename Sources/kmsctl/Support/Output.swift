@@ -112,12 +112,22 @@ enum Output {
 
     /// What a server says must not move the cursor or change the colour of a terminal.
     static func printable(_ text: String) -> String {
-        let isControl = { (scalar: Unicode.Scalar) in
-            scalar.value < 0x20 || (0x7F...0x9F).contains(scalar.value) || (0x202A...0x202E).contains(scalar.value)
-                || (0x2066...0x2069).contains(scalar.value)
-        }
         guard text.unicodeScalars.contains(where: isControl) else { return text }
         return String(String.UnicodeScalarView(text.unicodeScalars.map { isControl($0) ? " " : $0 }))
+    }
+
+    /// The same JSON value, with escapes for the control characters that JSON allows in strings.
+    static func printable(json: String) -> String {
+        let needsEscape = { (scalar: Unicode.Scalar) in scalar.value >= 0x7F && isControl(scalar) }
+        guard json.unicodeScalars.contains(where: needsEscape) else { return json }
+        return json.unicodeScalars.map { scalar in
+            needsEscape(scalar) ? "\\u" + ("000" + String(scalar.value, radix: 16)).suffix(4) : String(scalar)
+        }.joined()
+    }
+
+    private static func isControl(_ scalar: Unicode.Scalar) -> Bool {
+        scalar.value < 0x20 || (0x7F...0x9F).contains(scalar.value) || (0x202A...0x202E).contains(scalar.value)
+            || (0x2066...0x2069).contains(scalar.value)
     }
 
     /// To standard error.
@@ -185,6 +195,6 @@ enum Output {
     ) throws -> String {
         let encoder = JSONEncoder()
         encoder.outputFormatting = formatting
-        return String(decoding: try encoder.encode(value), as: UTF8.self)
+        return printable(json: String(decoding: try encoder.encode(value), as: UTF8.self))
     }
 }

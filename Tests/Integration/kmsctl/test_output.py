@@ -158,3 +158,11 @@ def test_arguments_without_proc(binaries):
 def test_version(kmsctl, binaries):
     version = kmsctl.done("--version").out
     assert version == subprocess.run([binaries.kmsd, "--version"], capture_output=True, text=True, check=True).stdout
+
+
+def test_json_escapes_what_controls_a_terminal(admin, name):
+    description = "a\x9b31m\u202eb\x7f é"
+    admin.done("key", "generate", name, "--type", "ec", "--group", "web", "--description", description)
+    outcome = admin.done("key", "show", name, "--json")
+    assert outcome.json["description"] == description
+    assert r"a\u009b31m\u202eb\u007f é" in outcome.out
