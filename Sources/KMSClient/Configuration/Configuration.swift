@@ -22,6 +22,8 @@ package struct Configuration: Sendable {
         package var proxy = ProxySettings()
         /// The KMS knows this client without an API key: by its certificate, or by what this machine is.
         package var needsNoKey = false
+        /// `cert_file` is set, whether or not it was read.
+        package var hasClientCertificate = false
         /// What only this kind of KMS is told.
         var own: (any BackendSettings)?
         /// How long a listing of objects is believed.
@@ -44,6 +46,13 @@ package struct Configuration: Sendable {
 
         /// What logs in without a PIN: the API key; empty: who this client is.
         package var credential: Secret? { apiKey ?? (needsNoKey ? Secret("") : nil) }
+    }
+
+    /// The credentials and client certificates that `load` reads. A slot is given by its position.
+    package enum Secrets: Sendable, Equatable {
+        case everything, nothing
+        case all(ofSlot: Int)
+        case clientCertificate(ofSlot: Int)
     }
 
     /// A certificate on this machine that the token shows beside the key that it is for.
@@ -87,10 +96,11 @@ package struct Configuration: Sendable {
     /// counts as unset.
     ///
     /// - Parameters:
-    ///   - withCredentials: false for a program that only asks where the KMS is, and may not read these files.
+    ///   - secrets: those to read. The files of the others may belong to another user.
     ///   - context: reads keys and certificates; nil: one of its own, of which a process can have some hundred.
     package static func load(
-        withCredentials: Bool = true, in context: LibraryContext? = nil, environment: @escaping (String) -> String?
+        reading secrets: Secrets = .everything, in context: LibraryContext? = nil,
+        environment: @escaping (String) -> String?
     ) throws(ConfigurationError) -> Configuration {
         func variable(_ name: String) -> String? { environment(name).flatMap { $0.isEmpty ? nil : $0 } }
         var configuration = Configuration()
@@ -119,8 +129,8 @@ package struct Configuration: Sendable {
             if !layers.isEmpty { break }
         }
         layers.override(with: variable)
-        let scope = ConfigurationScope(environment: variable, context: context, hasCredentials: withCredentials)
-        (configuration.slots, configuration.values) = try layers.slots(in: scope)
+        let scope = ConfigurationScope(environment: variable, context: context)
+        (configuration.slots, configuration.values) = try layers.slots(in: scope, reading: secrets)
         let log = try layers.logSettings()
         configuration.log = log.settings
         configuration.values += log.values

@@ -27,8 +27,10 @@ struct ConfigurationLayers {
 
     // MARK: - Slots
 
-    func slots(in scope: ConfigurationScope) throws(ConfigurationError) -> ([Configuration.Slot], [Configuration.Value])
-    {
+    func slots(
+        in scope: ConfigurationScope, reading secrets: Configuration.Secrets
+    ) throws(ConfigurationError) -> ([Configuration.Slot], [Configuration.Value]) {
+        var scope = scope
         var done: [Configuration.Slot] = []
         var values: [Configuration.Value] = []
         for (index, slot) in slots.enumerated() {
@@ -40,12 +42,17 @@ struct ConfigurationLayers {
                 entries = ConfigurationLayers.merge(
                     entries, variables(of: backend, beside: entries, scope, isFallback: false))
             }
+            let hasClientCertificate = entries["cert_file"] != nil
+            scope.hasCredentials = secrets == .everything || secrets == .all(ofSlot: index)
             if !scope.hasCredentials {
-                for key in ConfigurationKeys.slot where key.group == .credential || key.group == .client {
+                let readsClient = secrets == .clientCertificate(ofSlot: index)
+                for key in ConfigurationKeys.slot
+                where key.group == .credential || (key.group == .client && !readsClient) {
                     entries[key.name] = nil
                 }
             }
-            let settings = try self.settings(entries, of: backend, scope)
+            var settings = try self.settings(entries, of: backend, scope)
+            settings.hasClientCertificate = hasClientCertificate
             guard !done.contains(where: { $0.label == settings.label }) else {
                 throw ConfigurationError(
                     "\(slot.origin): two slots have the label \"\(settings.label)\"; give each [[slot]] its own label")

@@ -12,22 +12,14 @@ struct AgentCredential {
 
     /// Files and variables are read again each time, so that a replaced API key is used.
     mutating func connect(_ options: ConnectionOptions) throws -> any AgentKMS {
-        if let key { return try AdminClient.connect(options, key: key) }
-        if let other = try OtherKMS(options) { return other }
-        do {
-            return try AdminClient.connect(options)
-        } catch let failure as CommandFailure where failure.code == .unauthenticated && !hasSource(options) {
-            guard isatty(STDIN_FILENO) == 1, let typed = Terminal.askSecret("API key: "), !typed.isEmpty else {
-                throw failure
-            }
-            let client = try AdminClient.connect(options, key: try APIKey.argument(typed))
-            key = try APIKey.argument(typed)
-            return client
-        }
-    }
-
-    private func hasSource(_ options: ConnectionOptions) -> Bool {
-        options.apiKeyFile != nil || options.variable("FORTANIX_API_KEY") != nil
+        let target = try options.target(for: key.map { .apiKey($0) } ?? .keys)
+        guard case .missing = target.credential, target.slot.hasFortanixAPI, isatty(STDIN_FILENO) == 1,
+            let typed = Terminal.askSecret("API key: "), !typed.isEmpty
+        else { return try target.connect(options) }
+        let typedKey = try APIKey.argument(typed)
+        let client = try options.target(for: .apiKey(typedKey)).connect(options)
+        key = typedKey
+        return client
     }
 
     /// What `ps` shows of this process no longer has the key.

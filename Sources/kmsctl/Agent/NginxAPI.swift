@@ -20,8 +20,6 @@ final class NginxAPI {
             var options = TransportOptions(endpoint: url.text)
             options.allowsLoopbackHTTP = true
             options.tls.authorities = try caFile.map { try KeyFileInput.authorities($0) }
-            // A proxy has no business between two programs of one machine.
-            if url.isPlain { options.proxy = ProxySettings() }
             self.address = url.text
             transport = try CurlTransport(options)
         } catch let failure as EndpointURL.Failure {

@@ -11,14 +11,16 @@ struct KeyList: ParsableCommand {
     var group: String?
 
     func run() throws {
-        if group == nil, let other = try OtherKMS(options) {
+        let target = try options.target(for: group == nil ? .keys : .administration)
+        if !target.slot.hasFortanixAPI {
+            let other = try OtherKMS(target, options)
             defer { other.close() }
             let views = try other.objects().map(other.view)
             return try Output.show(views, asJSON: options.json) {
                 views.isEmpty ? "There is no key. \(other.slot.remedies.noKey)" : text(views)
             }
         }
-        let client = try AdminClient.connect(options)
+        let client = try AdminClient.connect(to: target, options)
         defer { client.close() }
         let filter = try group.map { [("group_id", try client.groupID($0))] } ?? []
         let keys = try client.all(Sobject.self, where: filter)

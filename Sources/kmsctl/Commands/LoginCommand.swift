@@ -33,12 +33,12 @@ struct LoginCommand: ParsableCommand {
         // A login that cannot be kept would be a token that nobody ends.
         let path = try UserSession.path()
         _ = try PrivateFile.place(of: path)
-        let target = try Target(options, session: UserSession.loadIfUsable())
+        let target = try options.target(for: .login)
         let client = try AdminClient(target, options: options)
         let answer = try authenticate(client)
         let account = try selectAccount(client)
         let saved = UserSession(
-            endpoint: target.endpoint.text, caFile: target.caFile, user: user, userID: answer.entityID,
+            endpoint: client.node, caFile: target.caFile, user: user, userID: answer.entityID,
             acctID: account, accessToken: answer.accessToken)
         try saved.save()
         struct Result: Encodable {
@@ -50,10 +50,10 @@ struct LoginCommand: ParsableCommand {
         }
         try Output.show(
             Result(
-                endpoint: target.endpoint.text, user: user, acct_id: account, expires_in: answer.expiresIn,
+                endpoint: saved.endpoint, user: user, acct_id: account, expires_in: answer.expiresIn,
                 session_file: path),
             asJSON: options.json
-        ) { "Logged in at \(target.endpoint) as \(user). The session is in \(path)." }
+        ) { "Logged in at \(saved.endpoint) as \(user). The session is in \(path)." }
     }
 
     private func authenticate(_ client: AdminClient) throws -> AuthResponse {
@@ -131,8 +131,8 @@ struct LogoutCommand: ParsableCommand {
         let session: UserSession?
         do {
             session = try UserSession.load()
-        } catch let failure as CommandFailure {
-            return try removeUnusable(failure)
+        } catch {
+            return try removeUnusable(error)
         }
         guard let session else { throw CommandFailure(.unauthenticated, "you are not logged in") }
         let ended = end(session)
@@ -148,7 +148,7 @@ struct LogoutCommand: ParsableCommand {
         var options = options
         options.endpoint = session.endpoint
         do {
-            try AdminClient(resuming: session, options: options)
+            try AdminClient.connect(to: try options.target(for: .session(session)), options)
                 .send(.post, "/sys/v1/session/terminate", doing: "ending the session")
             return true
         } catch let failure as CommandFailure where failure.code == .unauthenticated {

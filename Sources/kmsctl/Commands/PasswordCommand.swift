@@ -44,7 +44,7 @@ struct PasswordCommand: ParsableCommand {
     /// - Returns: whose password it was.
     private func change() throws -> String {
         guard let session = try UserSession.load() else { throw CommandFailure.notLoggedIn("nobody is logged in") }
-        let client = try AdminClient(resuming: session, options: options)
+        let client = try AdminClient.connect(to: try options.target(for: .session(session)), options)
         let readings = try present(of: session.user)
         let next = try new.read(for: session.user)
         for current in readings {

@@ -29,10 +29,8 @@ enum APIKey {
         }
     }
 
-    /// That of --api-key-file, else FORTANIX_API_KEY as the module understands it, `file:` and `env:` included.
-    static func named(by options: ConnectionOptions) throws -> Secret? {
-        if let path = options.apiKeyFile { return try file(path) }
-        guard let text = options.variable("FORTANIX_API_KEY") else { return nil }
+    /// - Parameter text: the value of FORTANIX_API_KEY as the module understands it, `file:` and `env:` included.
+    static func variable(_ text: String) throws -> Secret {
         do {
             return try checked(
                 try CredentialSource.resolve(text, environment: Environment.value), origin: "FORTANIX_API_KEY")
@@ -41,9 +39,10 @@ enum APIKey {
         }
     }
 
-    /// That of the configuration; nil: programs give it as the PIN.
+    /// The slot's own; nil: programs give it as the PIN. An app with a client certificate has an empty secret.
     static func of(_ slot: Configuration.Slot) throws -> Secret? {
-        try slot.withCredential().apiKey.map { try checked($0, origin: "api_key of slot \"\(slot.label)\"") }
+        if let key = slot.apiKey { return try checked(key, origin: "api_key of slot \"\(slot.label)\"") }
+        return slot[FortanixSettings.self].appID.map { Secret(text(app: $0, secret: "")) }
     }
 
     /// As somebody types it: the key itself, `file:PATH` or `env:NAME`.

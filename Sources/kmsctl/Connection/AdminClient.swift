@@ -15,6 +15,8 @@ final class AdminClient {
     private(set) var identity: Identity
     /// Of the app that is logged in.
     private(set) var appID: String?
+    /// The node that sent the last response.
+    private(set) var node: String
     private let transport: CurlTransport
     private let timeoutMilliseconds: Int
     private let showsProgress: Bool
@@ -24,53 +26,33 @@ final class AdminClient {
 
     init(_ target: Target, options: ConnectionOptions) throws {
         self.target = target
+        node = target.endpoint.text
         transport = try target.transport()
         timeoutMilliseconds = options.timeout * 1000
         showsProgress = !options.json
         identity = .nobody
     }
 
-    /// The client of a command: as the app of --api-key-file or FORTANIX_API_KEY, else as the user who logged in at
-    /// that KMS, else as the app of --slot.
+    var isAtFallbackNode: Bool { target.primaryEndpoint.map { $0 != node } ?? false }
+
+    /// The client of a command, with the target's credential.
     static func connect(_ options: ConnectionOptions) throws -> AdminClient {
-        if let key = try APIKey.named(by: options) { return try connect(options, key: key) }
-        let session = try UserSession.load()
-        let target = try Target(options, session: session)
-        if session?.endpoint != target.endpoint.text, let key = try target.namedSlot.flatMap(APIKey.of) {
-            return try connect(to: target, options, key: key)
-        }
+        try connect(to: try options.target(for: .administration), options)
+    }
+
+    static func connect(to target: Target, _ options: ConnectionOptions) throws -> AdminClient {
         let client = try AdminClient(target, options: options)
-        guard let session else { throw CommandFailure.notLoggedIn("you are not logged in") }
-        try client.resume(session)
-        return client
-    }
-
-    /// The client of the app with this API key. It needs no login, but the last login may know where the KMS is.
-    static func connect(_ options: ConnectionOptions, key: Secret) throws -> AdminClient {
-        try connect(to: try Target(options, session: UserSession.loadIfUsable()), options, key: key)
-    }
-
-    private static func connect(to target: Target, _ options: ConnectionOptions, key: Secret) throws -> AdminClient {
-        let client = try AdminClient(target, options: options)
-        client.appID = try client.authenticate(basic: key).entityID
-        client.identity = .app
-        return client
-    }
-
-    /// The client of the user who logged in, whatever else is set.
-    convenience init(resuming session: UserSession, options: ConnectionOptions) throws {
-        try self.init(try Target(options, session: session), options: options)
-        try resume(session)
-    }
-
-    private func resume(_ session: UserSession) throws {
-        guard session.endpoint == target.endpoint.text else {
-            // The token is for that KMS; another one must never see it.
-            throw CommandFailure.notLoggedIn("the login is for \(session.endpoint), not for \(target.endpoint.text)")
+        switch target.credential {
+        case .missing(let failure): throw failure
+        case .app(let key):
+            client.appID = try client.authenticate(basic: key).entityID
+            client.identity = .app
+        case .user(let session):
+            client.authorization = session.authorization
+            client.identity = .user(email: session.user, id: session.userID)
+            if let id = session.userID { client.names.learn(session.user, of: id) }
         }
-        authorization = session.authorization
-        identity = .user(email: session.user, id: session.userID)
-        if let id = session.userID { names.learn(session.user, of: id) }
+        return client
     }
 
     /// Opens a session (reference: Session endpoints).
@@ -137,11 +119,16 @@ final class AdminClient {
             isRepeatable: method == .get || path.hasSuffix("/auth"))
         let response: HTTPResponse
         do {
-            response = try Progress.during("\(doing) at \(target.endpoint)", isShown: showsProgress) {
+            response = try Progress.during("\(doing) at \(node)", isShown: showsProgress) {
                 try transport.perform(request, deadline: Deadline(milliseconds: timeoutMilliseconds))
             }
         } catch let error as TransportError {
             throw target.failure(error)
+        }
+        node = target.slot.endpoints.dropFirst(response.node).first ?? node
+        if let primary = target.primaryEndpoint, isAtFallbackNode {
+            Output.noteOnce(
+                "using \(node) instead of \(primary); a change at a copy of kmsd does not reach the original")
         }
         guard (200..<300).contains(response.status) else { throw failure(response, to: request, doing: doing) }
         return response
@@ -152,11 +139,13 @@ final class AdminClient {
         let message = "\(doing): \(sentence) (HTTP \(response.status))"
         if let redirect = response.redirect {
             return CommandFailure(
-                .unreachable, "\(doing): \(target.endpoint) \(response.redirection(to: redirect))",
+                .unreachable, "\(doing): \(node) \(response.redirection(to: redirect))",
                 remedy: "If the KMS is there, give that address without the path of the request: --endpoint,"
                     + " KMSCTL_ENDPOINT or the configuration. Otherwise a proxy redirects the requests.")
         }
         switch (response.status, identity) {
+        case (401, .user) where node != target.endpoint.text:
+            return .notLoggedIn("\(target.endpoint) is unavailable, and \(node) does not know its login")
         case (401, .user): return .notLoggedIn("the login has expired or was ended")
         case (401, _): return CommandFailure(.unauthenticated, message, remedy: "Check the credential.")
         case (403, _) where sentence.contains("requires approval"):

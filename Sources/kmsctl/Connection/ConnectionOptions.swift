@@ -34,16 +34,15 @@ struct ConnectionOptions: ParsableArguments {
     @Flag(help: "Print JSON, errors included.")
     var json = false
 
-    /// The KMS that an option or a variable names. It counts before the configuration's.
-    var namedEndpoint: String? { endpoint ?? variable("KMSCTL_ENDPOINT") ?? variable("FORTANIX_API_ENDPOINT") }
-
-    /// A variable that describes a KMS; nil with --slot, which may name another one.
-    func variable(_ name: String) -> String? { slot == nil ? Environment.value(name) : nil }
+    /// The address in the environment; nil with --slot, which may name another KMS.
+    var endpointVariable: String? {
+        slot == nil ? Environment.value("KMSCTL_ENDPOINT") ?? Environment.value("FORTANIX_API_ENDPOINT") : nil
+    }
 
     /// nil without --slot.
-    func namedSlot(of slots: [Configuration.Slot]) throws(CommandFailure) -> Configuration.Slot? {
+    func slotIndex(in slots: [Configuration.Slot]) throws(CommandFailure) -> Int? {
         guard let slot else { return nil }
-        guard let found = slots.first(where: { $0.label == slot }) else {
+        guard let found = slots.firstIndex(where: { $0.label == slot }) else {
             throw CommandFailure(
                 .notFound, "no slot has the label \"\(slot)\"",
                 remedy: "Configured: \(slots.map(\.label).joined(separator: ", ")).")

@@ -15,42 +15,18 @@ final class OtherKMS: KeyReader {
     /// The last answer for a label. A key and its certificate must be of one moment: a rotation changes their names.
     private var last: (label: String, keys: [KeyDescription])?
 
-    /// - Returns: nil when options or variables name a KMS with Fortanix's API, or the configuration does.
-    init?(_ options: ConnectionOptions) throws {
-        // What is wrong with the configuration, others say.
-        let slots = (try? Configuration.load(withCredentials: false, environment: Environment.value).slots) ?? []
-        guard var slot = try OtherKMS.slot(of: slots, options) else { return nil }
-        if options.apiKeyFile == nil { slot = try slot.withCredential() }
-        isOnlyToken = slots.count == 1
-        if let file = options.caFile { slot.tls.authorities = try KeyFileInput.authorities(file) }
-        self.slot = slot
+    init(_ target: Target, _ options: ConnectionOptions) throws {
+        slot = target.slot
+        isOnlyToken = target.configuredSlotCount == 1
         seconds = options.timeout
         do {
             connection = try Connection(slot)
-            guard let credential = try options.apiKeyFile.map({ try APIKey.file($0, for: slot) }) ?? slot.credential
-            else {
-                throw CommandFailure(
-                    .unauthenticated, "no credential is configured",
-                    remedy: slot.remedies.noCredential)
-            }
-            try connection.backend.authenticate(credential, deadline: deadline)
+            try connection.backend.authenticate(try target.credential.appSecret(), deadline: deadline)
         } catch let error as TransportError {
             throw CommandFailure(.input, error.message)
         } catch let error as BackendError {
-            throw CommandFailure(error, slot, remedy: \.wrongCredential)
+            throw CommandFailure(error, target.slot, remedy: \.wrongCredential)
         }
-    }
-
-    /// The slot that the options mean, if its KMS is another one.
-    private static func slot(of slots: [Configuration.Slot], _ options: ConnectionOptions) throws -> Configuration.Slot?
-    {
-        guard !slots.isEmpty else { return nil }
-        let address = options.namedEndpoint.map { (try? EndpointURL($0).text) ?? $0 }
-        let candidates = try options.namedSlot(of: slots).map { [$0] } ?? slots
-        guard let slot = candidates.first(where: { slot in address.map { slot.endpoints.contains($0) } ?? true }),
-            !slot.hasFortanixAPI, !slot.endpoints.isEmpty
-        else { return nil }
-        return slot
     }
 
     private var deadline: Deadline { Deadline(milliseconds: seconds * 1_000) }

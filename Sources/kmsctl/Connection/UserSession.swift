@@ -23,7 +23,7 @@ struct UserSession: Codable {
     }
 
     /// `KMSCTL_SESSION`, else `~/.config/kmsctl/session.json`.
-    static func path() throws -> String {
+    static func path() throws(CommandFailure) -> String {
         if let path = Environment.value("KMSCTL_SESSION") { return path }
         guard let home = Environment.value("HOME") else {
             throw CommandFailure(
@@ -33,7 +33,7 @@ struct UserSession: Codable {
     }
 
     /// nil when nobody has logged in.
-    static func load() throws -> UserSession? {
+    static func load() throws(CommandFailure) -> UserSession? {
         let path = try path()
         guard PrivateFile.exists(path) else { return nil }
         var bytes: [UInt8]
@@ -54,18 +54,10 @@ struct UserSession: Codable {
         return session
     }
 
-    /// For commands that can do without: what cannot be read is noted, and counts as no login.
-    static func loadIfUsable() -> UserSession? {
-        // A service may have no home, or one that it cannot look into.
-        guard let path = try? path(), access(path, F_OK) == 0 || errno != EACCES else { return nil }
-        do {
-            return try load()
-        } catch {
-            if let failure = error as? CommandFailure {
-                Output.noteOnce("the last login is not used: \(failure.message)")
-            }
-            return nil
-        }
+    /// A service may have no home, or one that it cannot enter.
+    static var isAccessible: Bool {
+        guard let path = try? path() else { return false }
+        return access(path, F_OK) == 0 || errno != EACCES
     }
 
     /// Whoever reads the token is the user until it ends.

@@ -8,19 +8,28 @@ import OpenSSLCrypto
 
 extension Diagnosis {
     /// - Parameter names: keys to sign with; empty: every key that signs.
-    mutating func token(_ slot: Configuration.Slot, at connection: Connection, keys names: [String]) {
+    mutating func token(_ target: Target, at endpoint: String, _ backend: any Backend, keys names: [String])
+        -> NodeState
+    {
+        let slot = target.slot
         let label = slot.label
-        let backend = connection.backend
         defer { backend.signOut(deadline: Deadline(milliseconds: 1000)) }
         let authenticated: Void? = run(.authentication, slot: label) { () throws(Failure) in
-            try Self.authenticate(slot, backend)
+            try Self.authenticate(target, at: endpoint, backend)
         }
-        guard authenticated != nil else { return skipToken([.list, .signature], label) }
+        guard authenticated != nil else {
+            skipToken([.list, .signature], label)
+            return .loginFailed
+        }
         let keys = run(.list, slot: label) { () throws(Failure) in try Self.list(slot, backend) }
-        guard let keys else { return skipToken([.signature], label) }
+        guard let keys else {
+            skipToken([.signature], label)
+            return .loggedIn(nil)
+        }
         size(keys.count, slot: label)
         strangersToEngine(keys, slot)
         sign(keys, names, slot, backend)
+        return .loggedIn(keys)
     }
 
     mutating func skipToken(_ steps: [Step.Name], _ label: String) {
@@ -28,20 +37,20 @@ extension Diagnosis {
     }
 
     private static func authenticate(
-        _ slot: Configuration.Slot, _ backend: any Backend
+        _ target: Target, at endpoint: String, _ backend: any Backend
     ) throws(Failure) -> (Void, String) {
-        guard let credential = slot.credential else {
-            throw Failure(
-                code: .unauthenticated, detail: "no API key is configured",
-                remedy: slot.remedies.noCredential)
+        let slot = target.slot
+        let credential: Secret
+        do {
+            credential = try target.credential.appSecret()
+        } catch {
+            throw Failure(code: error.code, detail: error.message, remedy: error.remedy)
         }
         do {
             try backend.authenticate(credential, deadline: Deadline(milliseconds: slot.deadlineMilliseconds))
             return ((), "the KMS accepts the \(credential.isEmpty ? slot.remedies.keylessCredential : "API key")")
         } catch {
-            if error.kind == .notFound || error.kind == .protocolViolation,
-                let url = slot.endpoints.first.flatMap({ try? EndpointURL($0) })
-            {
+            if error.kind == .notFound || error.kind == .protocolViolation, let url = try? EndpointURL(endpoint) {
                 throw Failure(code: .unreachable, detail: error.message, remedy: Remedy.notAnAPI(url))
             }
             throw Failure(error, slot, remedy: \.wrongCredential)

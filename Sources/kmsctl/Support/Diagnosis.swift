@@ -8,8 +8,8 @@ import OpenSSLCrypto
 struct Diagnosis {
     struct Step: Encodable {
         enum Name: String, Encodable, CaseIterable {
-            case configuration, dns, tcp, proxy, tls, clock, authentication, list, signature, counters, openssl, nginx,
-                selinux
+            case configuration, dns, tcp, proxy, tls, clock, authentication, list, signature, nodes, counters, openssl,
+                nginx, selinux
 
             /// Those on the way of every signature.
             static var usual: [Name] { [.configuration, .dns, .tcp, .tls, .clock, .authentication, .list, .signature] }
@@ -21,6 +21,8 @@ struct Diagnosis {
         var step: Name
         var state: State
         var slot: String?
+        /// The endpoint, if the slot has several.
+        var node: String?
         /// What was looked at: endpoint, host, key.
         var subject: String?
         var detail: String
@@ -37,6 +39,8 @@ struct Diagnosis {
 
     private(set) var steps: [Step] = []
     private(set) var failure: CommandFailure.Code?
+    /// The endpoint that the following steps test, if the slot has several.
+    var node: String?
     /// Called with every step as it ends.
     private let report: (Step) -> Void
     private let showsProgress: Bool
@@ -95,6 +99,8 @@ struct Diagnosis {
     }
 
     private mutating func note(_ step: Step) {
+        var step = step
+        step.node = node
         steps.append(step)
         report(step)
     }

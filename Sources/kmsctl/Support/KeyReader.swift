@@ -14,5 +14,5 @@ protocol KeyReader {
 extension AdminClient: KeyReader {}
 
 extension ConnectionOptions {
-    func keyReader() throws -> any KeyReader { try OtherKMS(self) ?? AdminClient.connect(self) }
+    func keyReader() throws -> any KeyReader { try target(for: .keys).connect(self) }
 }

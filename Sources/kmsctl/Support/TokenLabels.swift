@@ -11,7 +11,7 @@ final class TokenLabels {
     /// The groups of an app, by its id.
     private var groups: [String: [String]] = [:]
 
-    init(_ target: Target) { slots = target.ownSlots() }
+    init(_ target: Target) { slots = target.tokens }
 
     /// Whether a name without its token may be looked for in another one.
     var areSeveral: Bool { slots.count > 1 }

@@ -132,10 +132,14 @@ def test_no_credential(kmsctl, kms, tmp_path):
 
 def test_variables_that_programs_do_not_know(doctor, kms, tmp_path):
     """The test passes with kmsctl's own endpoint or authority, but says that programs have another one."""
+    named_key = ("--api-key-file", kms.api_key_file)
     with_endpoint = {"KMSCTL_ENDPOINT": kms.url}
-    outcome = doctor("--key", "p256-key", environment=with_endpoint, api_endpoint="https://localhost:9")
+    outcome = doctor("--key", "p256-key", *named_key, environment=with_endpoint, api_endpoint="https://localhost:9")
     assert outcome.code == 0 and "they use https://localhost:9" in outcome.out
     assert outcome.out.splitlines()[-1] == "No step fails, but one has a warning."
+    # Without a credential for it, the variable's endpoint is not tested.
+    outcome = doctor("--key", "p256-key", environment={"KMSCTL_ENDPOINT": "https://localhost:9"})
+    assert outcome.code == 0 and "https://localhost:9 is not tested" in outcome.out
     configuration = tmp_path / "without-authority.conf"
     configuration.write_text(f'api_endpoint = "{kms.url}"\napi_key = "file:{kms.api_key_file}"\n')
     environment = {"KMSCTL_CA_FILE": str(kms.ca_file), "KMS_PKCS11_CONF": str(configuration)}

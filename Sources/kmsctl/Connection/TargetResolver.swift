@@ -1,0 +1,260 @@
+// SPDX-License-Identifier: Apache-2.0
+import KMSClient
+import KMSSupport
+import KMSTransport
+
+/// Decides for every command and backend which KMS it uses, how it connects and which credential it sends.
+///
+/// A credential goes only to its own KMS: a slot's to that slot's endpoints, a login to the KMS that issued it. Any other
+/// address gets only a credential that the command names.
+struct TargetResolver {
+    enum Purpose {
+        /// The command needs the API of Fortanix DSM and kmsd.
+        case administration
+        /// The command works with every backend.
+        case keys
+        /// The user logs in, and needs no credential yet.
+        case login
+        /// The command acts as this user, whatever else is set.
+        case session(UserSession)
+        /// The command acts as the app of an API key that the user has typed.
+        case apiKey(Secret)
+        /// The command does what the module does, so it ignores the login.
+        case diagnosis
+    }
+
+    private let options: ConnectionOptions
+    private let purpose: Purpose
+    private let slots: [Configuration.Slot]
+    /// The position of the slot of --slot.
+    private let named: Int?
+    /// The last login, if it can be read.
+    private let session: Result<UserSession?, CommandFailure>
+    /// The value of KMSCTL_ENDPOINT, if doctor has ignored it.
+    private(set) var ignoredEndpoint: String?
+
+    init(_ options: ConnectionOptions, for purpose: Purpose) throws {
+        self.options = options
+        self.purpose = purpose
+        session =
+            switch purpose {
+            case .diagnosis: .success(nil)
+            case .session(let session): .success(session)
+            default: Result { () throws(CommandFailure) in try UserSession.load() }
+            }
+        do {
+            let configuration = try Self.load(.nothing)
+            slots = configuration.slots
+            if case .diagnosis = purpose {} else { configuration.warnings.forEach(Output.noteOnce) }
+        } catch {
+            let address = options.endpoint ?? options.endpointVariable ?? (try? session.get())?.endpoint
+            guard options.slot == nil, address != nil else { throw CommandFailure(.input, error.description) }
+            Output.noteOnce("the configuration is not used: \(error.description)")
+            var slot = Configuration.Slot()
+            slot.proxy = ProxySettings.fromEnvironment()
+            slots = [slot]
+        }
+        named = try options.slotIndex(in: slots)
+    }
+
+    private static func load(_ secrets: Configuration.Secrets) throws(ConfigurationError) -> Configuration {
+        try Configuration.load(reading: secrets, in: try? ToolContext.get(), environment: Environment.value)
+    }
+
+    mutating func resolve() throws -> Target {
+        let address = try chosenAddress()
+        let choice = SlotChoice(
+            among: slots, named: named, address: address, keepsSettings: named != nil || isDiagnosis)
+        var slot = choice.slot
+        try check(slot)
+        let login = (try? session.get()).flatMap { slot.endpoints.contains($0.endpoint) ? $0 : nil }
+        let credential = try credential(for: choice, login, slot: &slot)
+        // The login may exist only at the node that issued it.
+        if case .user(let session) = credential {
+            slot.endpoints = [session.endpoint] + slot.endpoints.filter { $0 != session.endpoint }
+        }
+        if case .failure(let failure) = session, UserSession.isAccessible {
+            Output.noteOnce("the last login is not used: \(failure.message)")
+        }
+        let caFile = try trust(&slot, login)
+        let tokens = slots.filter { $0.endpoints.contains(where: slot.endpoints.contains) }
+        let own = slots[choice.index]
+        return Target(
+            slot: slot, endpoint: try Self.url(slot.endpoints.first ?? ""), credential: credential, caFile: caFile,
+            primaryEndpoint: address == nil ? own.endpoints.first : nil,
+            tokens: [own] + tokens.filter { $0.label != own.label }, configuredSlotCount: slots.count)
+    }
+
+    private var isDiagnosis: Bool { if case .diagnosis = purpose { true } else { false } }
+
+    /// The variables describe the KMS of the first slot, so --slot turns them off.
+    private func variable(_ name: String) -> String? {
+        named == nil || (named == 0 && isDiagnosis) ? Environment.value(name) : nil
+    }
+
+    // MARK: Endpoints
+
+    /// Returns nil for all endpoints of the named or the first slot.
+    private mutating func chosenAddress() throws -> String? {
+        if let address = options.endpoint { return try Self.url(address).text }
+        if isDiagnosis { return try diagnosedAddress() }
+        if let address = options.endpointVariable { return try Self.url(address).text }
+        guard named == nil, slots[0].endpoints.isEmpty else { return nil }
+        guard UserSession.isAccessible, let last = try session.get() else {
+            throw CommandFailure(
+                .input, "no address of a KMS is known",
+                remedy: "Give --endpoint https://host:port or set KMSCTL_ENDPOINT.")
+        }
+        return try Self.url(last.endpoint).text
+    }
+
+    /// An administrator's shell exports KMSCTL_ENDPOINT, which must not keep doctor from testing what programs use.
+    private mutating func diagnosedAddress() throws -> String? {
+        guard slots[0].hasFortanixAPI, let text = variable("KMSCTL_ENDPOINT") else { return nil }
+        let address = try Self.url(text).text
+        if slots[0].endpoints.contains(address) { return nil }
+        if slots[0].endpoints.isEmpty || options.apiKeyFile != nil { return address }
+        ignoredEndpoint = address
+        return nil
+    }
+
+    private static func url(_ address: String) throws(CommandFailure) -> EndpointURL {
+        do {
+            return try EndpointURL(address)
+        } catch {
+            throw CommandFailure(.input, "the address of the KMS is wrong: \(error.reason)")
+        }
+    }
+
+    private func check(_ slot: Configuration.Slot) throws(CommandFailure) {
+        guard !slot.endpoints.isEmpty else {
+            throw CommandFailure(
+                .input, "slot \"\(slot.label)\" has no endpoint, so its token is not present",
+                remedy: "To give it one, \(slot.endpointRemedy).")
+        }
+        switch purpose {
+        case .keys, .diagnosis: return
+        case .administration, .login, .session, .apiKey: if slot.hasFortanixAPI { return }
+        }
+        throw CommandFailure(
+            .input,
+            "this command speaks the API of Fortanix DSM and kmsd, and the configuration's KMS is of the kind"
+                + " \"\(slot.backend)\"",
+            remedy:
+                "Use that KMS's own tool; or name a Fortanix DSM or kmsd with --slot or --endpoint. For other kinds"
+                + " there are doctor, config check, key list (without --group), key show, key reference, agent keyval.")
+    }
+
+    // MARK: Trust
+
+    /// Applies the CA file that takes precedence over the configuration, and returns its path.
+    private func trust(_ slot: inout Configuration.Slot, _ login: UserSession?) throws -> String? {
+        let usesVariable = slot.hasFortanixAPI && ignoredEndpoint == nil
+        if let file = options.caFile ?? (usesVariable ? variable("KMSCTL_CA_FILE") : nil) {
+            slot.tls.authorities = try KeyFileInput.authorities(file)
+            return Target.absolute(file)
+        }
+        guard let file = login?.caFile else { return nil }
+        do {
+            slot.tls.authorities = try KeyFileInput.authorities(file)
+            return file
+        } catch let failure as CommandFailure {
+            Output.noteOnce("last login: \(failure.message)")
+            return nil
+        }
+    }
+
+    // MARK: Credential
+
+    /// Also puts the secrets that the connection needs into `slot`.
+    private func credential(
+        for choice: SlotChoice, _ login: UserSession?, slot: inout Configuration.Slot
+    ) throws -> Target.Credential {
+        let given = try givenCredential(for: choice, login)
+        // With Fortanix's API an administrator's command never silently acts as the web server's app.
+        let actsAsSlot = named == choice.index || (named == nil && (isDiagnosis || !slot.hasFortanixAPI))
+        if choice.isOwnKMS, given == nil, actsAsSlot {
+            slot = try withSecrets(.all(ofSlot: choice.index), choice)
+            if isDiagnosis, choice.index == 0, let pin = try OwnProvider.credential() { slot.apiKey = pin }
+            let own = try isDiagnosis || !slot.hasFortanixAPI ? slot.credential : APIKey.of(slot)
+            if let own { return .app(own) }
+        } else if choice.isOwnKMS, slot.hasClientCertificate {
+            do {
+                slot = try withSecrets(.clientCertificate(ofSlot: choice.index), choice)
+            } catch {
+                Output.noteOnce("the client certificate is not used: \(error.message)")
+            }
+        }
+        return try given ?? .missing(noCredential(for: choice))
+    }
+
+    /// The credential that takes precedence over the slot's own.
+    private func givenCredential(for choice: SlotChoice, _ login: UserSession?) throws -> Target.Credential? {
+        switch purpose {
+        case .login: return .missing(.notLoggedIn("you are not logged in"))
+        case .session: return try login.map { .user($0) } ?? .missing(noCredential(for: choice))
+        case .apiKey(let key): return .app(key)
+        case .administration, .keys, .diagnosis: break
+        }
+        if let path = options.apiKeyFile { return .app(try APIKey.file(path, for: choice.slot)) }
+        guard choice.slot.hasFortanixAPI else { return nil }
+        // Doctor gets the first slot's variable from the configuration, as the module does.
+        if !(isDiagnosis && choice.isOwnKMS), let text = variable("FORTANIX_API_KEY") {
+            if mayReceiveKeyVariable(choice) { return .app(try APIKey.variable(text)) }
+            Output.noteOnce(
+                "FORTANIX_API_KEY is not sent to \(choice.slot.endpoints.joined(separator: ", ")), because it belongs to"
+                    + " another KMS; name an API key with --api-key-file")
+        }
+        return login.map { .user($0) }
+    }
+
+    /// FORTANIX_API_KEY belongs to the KMS of FORTANIX_API_ENDPOINT, and otherwise to the first slot with Fortanix's API
+    /// or to an address of no slot.
+    private func mayReceiveKeyVariable(_ choice: SlotChoice) -> Bool {
+        if let address = Environment.value("FORTANIX_API_ENDPOINT") {
+            return choice.slot.endpoints == [(try? EndpointURL(address).text) ?? address]
+        }
+        return choice.index == 0 || !slots[0].hasFortanixAPI
+    }
+
+    private func withSecrets(
+        _ secrets: Configuration.Secrets, _ choice: SlotChoice
+    ) throws(CommandFailure) -> Configuration.Slot {
+        let current: [Configuration.Slot]
+        do {
+            current = try Self.load(secrets).slots
+        } catch {
+            throw CommandFailure(.input, error.description)
+        }
+        // The file is read a second time, and must still pair these secrets with these endpoints.
+        guard var slot = current.dropFirst(choice.index).first, slot.endpoints == slots[choice.index].endpoints else {
+            throw CommandFailure(
+                .input, "the configuration changed while it was read", remedy: "Run the command again.")
+        }
+        slot.endpoints = choice.slot.endpoints
+        return slot
+    }
+
+    private func noCredential(for choice: SlotChoice) throws -> CommandFailure {
+        let endpoints = choice.slot.endpoints.joined(separator: ", ")
+        if choice.slot.hasFortanixAPI, !isDiagnosis {
+            guard let last = try session.get() else { return .notLoggedIn("you are not logged in") }
+            return .notLoggedIn("the login is for \(last.endpoint), not for \(endpoints)")
+        }
+        guard choice.isOwnKMS, named ?? choice.index == choice.index else {
+            return CommandFailure(
+                .unauthenticated,
+                "\(endpoints) is not an endpoint of slot \"\(slots[named ?? 0].label)\", so it does not get that slot's"
+                    + " credential", remedy: "Name a credential for this endpoint with --api-key-file.")
+        }
+        let noun = isDiagnosis ? "API key" : "credential"
+        return CommandFailure(.unauthenticated, "no \(noun) is configured", remedy: choice.slot.remedies.noCredential)
+    }
+}
+
+extension ConnectionOptions {
+    func target(for purpose: TargetResolver.Purpose) throws -> Target {
+        var resolver = try TargetResolver(self, for: purpose)
+        return try resolver.resolve()
+    }
+}

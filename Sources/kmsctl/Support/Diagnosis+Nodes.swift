@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+import KMSClient
+
+// Tests each node of a slot, and reports where the nodes differ.
+
+extension Diagnosis {
+    /// What the slot's credential sees at a node that is reachable.
+    enum NodeState {
+        case loginFailed
+        /// The objects are nil if the listing failed.
+        case loggedIn([KeyDescription]?)
+    }
+
+    /// - Parameter names: keys to sign with; empty: every key that signs.
+    mutating func nodes(of target: Target, keys names: [String]) {
+        let slot = target.slot
+        var states: [(endpoint: String, state: NodeState)] = []
+        for endpoint in slot.endpoints {
+            node = slot.endpoints.count > 1 ? endpoint : nil
+            guard let connection = network(endpoint, slot: slot) else {
+                skipToken([.authentication, .list, .signature], slot.label)
+                continue
+            }
+            states.append((endpoint, token(target, at: endpoint, connection.backend, keys: names)))
+        }
+        node = nil
+        guard let first = states.first else { return }
+        for other in states.dropFirst() { compare(first, other, slot: slot.label) }
+    }
+
+    private mutating func compare(
+        _ first: (endpoint: String, state: NodeState), _ other: (endpoint: String, state: NodeState), slot: String
+    ) {
+        let remedy =
+            "New keys and revocations do not reach a restored copy of kmsd. Refresh the copy, and set"
+            + " endpoint_choice = \"first_healthy\"."
+        let detail: String
+        switch (first.state, other.state) {
+        case (.loginFailed, .loggedIn): detail = "the login succeeds at \(other.endpoint), but not at \(first.endpoint)"
+        case (.loggedIn, .loginFailed): detail = "the login succeeds at \(first.endpoint), but not at \(other.endpoint)"
+        case (.loggedIn(let expected?), .loggedIn(let found?)):
+            let differences = Self.differences(expected, found)
+            guard !differences.isEmpty else {
+                return pass(
+                    .nodes, slot: slot, subject: other.endpoint,
+                    "\(other.endpoint) has the same objects as \(first.endpoint)")
+            }
+            detail = "\(other.endpoint) differs from \(first.endpoint): \(differences.joined(separator: "; "))"
+        case (.loginFailed, .loginFailed), (.loggedIn, .loggedIn):
+            return skip(.nodes, slot: slot, subject: other.endpoint, "not tried")
+        }
+        warn(.nodes, slot: slot, subject: other.endpoint, detail, remedy: remedy)
+    }
+
+    private static func differences(_ expected: [KeyDescription], _ found: [KeyDescription]) -> [String] {
+        let expectedByID = Dictionary(expected.map { ($0.id, $0) }) { first, _ in first }
+        let foundIDs = Set(found.map(\.id))
+        let changed = found.filter { key in expectedByID[key.id].map { !$0.worksLike(key) } ?? false }
+        let kinds = [
+            ("it lacks", expected.filter { !foundIDs.contains($0.id) }),
+            ("only it has", found.filter { expectedByID[$0.id] == nil }),
+            ("name, state or operations differ for", changed),
+        ]
+        return kinds.filter { !$0.1.isEmpty }.map { words, keys in
+            let shown = keys.prefix(maxNamedDifferences).map { "\"\($0.name)\"" }.joined(separator: ", ")
+            let rest = keys.count - maxNamedDifferences
+            return "\(words) \(shown)" + (rest > 0 ? " and \(rest) more" : "")
+        }
+    }
+
+    private static var maxNamedDifferences: Int { 5 }
+}
+
+extension KeyDescription {
+    fileprivate func worksLike(_ other: KeyDescription) -> Bool {
+        name == other.name && isEnabled == other.isEnabled && state == other.state && operations == other.operations
+            && publicKey == other.publicKey
+    }
+}

@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+import KMSClient
+
+/// The slots that doctor tests, and how kmsctl's options and variables make them differ from what programs use.
+struct DoctorPlan {
+    struct Warning {
+        var variable: String
+        var detail: String
+        var remedy: String
+    }
+
+    /// In the order of the configuration.
+    private(set) var targets: [Target] = []
+    private(set) var notes: [String] = []
+    private(set) var warnings: [Warning] = []
+    let countersDirectory: String?
+
+    init(_ options: ConnectionOptions) throws(Diagnosis.Failure) {
+        let configuration: Configuration
+        do {
+            configuration = try Configuration.load(environment: Environment.value)
+        } catch {
+            throw Diagnosis.Failure(
+                code: .input, detail: error.description,
+                remedy: "Correct the configuration; kms-pkcs11.conf(5) explains every key.")
+        }
+        countersDirectory = configuration.log.countersDirectory
+        notes = ["read from \(configuration.source)"]
+        do {
+            try resolve(options, configuration.slots)
+        } catch let failure as CommandFailure {
+            throw Diagnosis.Failure(code: failure.code, detail: failure.message, remedy: failure.remedy)
+        } catch {
+            throw Diagnosis.Failure(code: .input, detail: "\(error)")
+        }
+        notes += configuration.warnings.map { "warning: \($0)" }
+    }
+
+    /// The options apply to the slot that they select. Without --slot, the other slots are tested as configured.
+    private mutating func resolve(_ options: ConnectionOptions, _ slots: [Configuration.Slot]) throws {
+        var resolver = try TargetResolver(options, for: .diagnosis)
+        let selected = try resolver.resolve()
+        for slot in slots {
+            if slot.label == selected.slot.label {
+                targets.append(selected)
+                compare(selected, with: slot, options)
+            } else if options.slot == nil {
+                var plain = options
+                (plain.slot, plain.endpoint, plain.caFile, plain.apiKeyFile) = (slot.label, nil, nil, nil)
+                targets.append(try plain.target(for: .diagnosis))
+            }
+        }
+        guard let ignored = resolver.ignoredEndpoint, !slots.contains(where: { $0.endpoints.contains(ignored) }) else {
+            return
+        }
+        warnings.append(
+            Warning(
+                variable: "KMSCTL_ENDPOINT",
+                detail: "\(ignored) is not tested, because programs do not use it: they use \(selected.endpoint)",
+                remedy: "To test it, name its credential with --api-key-file."))
+    }
+
+    private mutating func compare(_ target: Target, with configured: Configuration.Slot, _ options: ConnectionOptions) {
+        /// Without the variable there would be nothing to test, if programs have no KMS yet.
+        func warning(_ variable: String, _ detail: String, setUp: String) -> Warning {
+            Warning(
+                variable: variable, detail: detail,
+                remedy: configured.endpoints.isEmpty
+                    ? "For programs, \(setUp)." : "Unset \(variable) to test what programs use.")
+        }
+        if target.primaryEndpoint == nil { notes.append("endpoint \(target.endpoint) given to kmsctl") }
+        if options.endpoint == nil, !configured.endpoints.contains(target.endpoint.text) {
+            let used = configured.endpoints.first.map { "they use \($0)" } ?? "they have no endpoint"
+            warnings.append(
+                warning(
+                    "KMSCTL_ENDPOINT", "programs do not use this endpoint: \(used)", setUp: configured.endpointRemedy))
+        }
+        if let file = target.caFile {
+            notes.append("CA \(file) given to kmsctl")
+            // The configuration may name other CAs beside it.
+            let trusted = String(decoding: configured.tls.authorities ?? [], as: UTF8.self)
+            let given = String(decoding: target.slot.tls.authorities ?? [], as: UTF8.self)
+            if options.caFile == nil, !trusted.contains(given) {
+                warnings.append(
+                    warning(
+                        "KMSCTL_CA_FILE", "programs trust other certificate authorities",
+                        setUp: "set ca_certs_file in the configuration file"))
+            }
+        }
+        if let file = options.apiKeyFile {
+            notes.append("API key \(file) given to kmsctl")
+        } else if let used = target.slot.apiKey, configured.apiKey?.equals(used) != true {
+            notes.append("API key of CLOUDHSM_PIN")
+        }
+    }
+}
