@@ -14,6 +14,9 @@ protocol AgentKMS: KeyReader {
 
     var remedies: Remedies { get }
 
+    /// The first endpoint is unavailable, and the node in its place may be an outdated copy.
+    var isAtFallbackNode: Bool { get }
+
     /// What somebody does whose certificate lacks that of its issuer.
     var chainRemedy: String { get }
 

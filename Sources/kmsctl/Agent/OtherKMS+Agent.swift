@@ -39,6 +39,9 @@ extension OtherKMS: AgentKMS {
 
     var remedies: Remedies { slot.remedies }
 
+    /// The nodes of OpenBao and AWS KMS share their data.
+    var isAtFallbackNode: Bool { false }
+
     var chainRemedy: String { "store the whole chain with the key" }
 
     func sees(group: String?) throws -> Bool { try seesAnyObject() }

@@ -55,6 +55,7 @@ final class StoredSource: EntrySource {
         guard certificate.isOf(publicKey: Array(publicKey)) else { throw TLSEntry.mismatch }
         try certificate.check(host: host)
         if let held, held.certificate.isSame(as: certificate) { return .keep }
+        if let held, client.isAtFallbackNode, held.certificate.remaining > certificate.remaining { return .keep }
         try client.checkExportable(key, names.key)
         return .replace { [self] in
             let key = try client.exportKey(key.descriptor(names.key), rules.context)

@@ -43,7 +43,7 @@ struct Withdrawals {
         switch absence {
         case .ended(let name): return used[host]?[name] != nil
         case .unseen(let name):
-            guard let group = used[host]?[name] else { return false }
+            guard !client.isAtFallbackNode, let group = used[host]?[name] else { return false }
             return (try? client.sees(group: group)) ?? false
         case nil: return false
         }
