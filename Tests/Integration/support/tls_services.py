@@ -75,8 +75,17 @@ class HAProxy(TLSService):
     def workers(self) -> set[int]:
         return set(map(int, run("ps", "-o", "pid=", "--ppid", self._service.process.pid, check=False).stdout.split()))
 
+    def _accepts_reload(self) -> bool:
+        """After it has forked a worker, the master executes itself again and ignores the signal meanwhile."""
+        process = Path(f"/proc/{self._service.process.pid}")
+        if b"HAPROXY_MWORKER_WAIT_ONLY" not in (process / "environ").read_bytes():
+            return False
+        caught = int((process / "status").read_text().split("SigCgt:")[1].split()[0], 16)
+        return bool(caught & 1 << (self.reload_signal - 1))
+
     def reload(self):
         """Returns when a new worker is there and the old one has ended."""
+        wait_until(self._accepts_reload, "the end of HAProxy's start")
         old = self.workers()
         super().reload()
         wait_until(lambda: (now := self.workers()) and not now & old, f"HAProxy's reload\n{self.text()}")
