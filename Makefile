@@ -43,6 +43,7 @@ GROWTH_RECORDS ?= 1000000
 FUZZ_SECONDS ?= 600
 FUZZ_API_REQUESTS ?= 40
 KILL_ROUNDS ?= 200
+KEY_REPLACEMENTS ?= 10000
 LOG_LIMIT_SIGNATURES ?= 2000000
 FAILOVER_SECONDS ?= 60
 CLUSTER_SECONDS ?= 60
@@ -80,14 +81,14 @@ AWS := pkcs11-conf/aws
 .PHONY: help packages test-packages test-all-packages lint-packages products nginx-module build lint format man pictures venv venv-all \
 	privileges unit-tests integration-tests whole-tests test test-all sanitizer-build bounds \
 	demo image-files image stacks install clean debian13 unit-asan tsan tsan-build asan asan-build \
-	fuzz fuzz-api fork-soak kill-rounds failover cluster reloads pauses nginx-pauses live-log verification-cost soak signature-soak log-limit bench \
+	fuzz fuzz-api fork-soak kill-rounds key-replacements failover cluster reloads pauses nginx-pauses live-log verification-cost soak signature-soak log-limit bench \
 	bench-packages bench-programs bench-distance growth
 
 help:
 	@sed -n 's/^# \(make .*\)/\1/p' Makefile
 	@echo 'Also: build lint format man pictures venv venv-all clean unit-tests integration-tests whole-tests debian13' \
 		'unit-asan tsan asan fuzz fuzz-api fork-soak kill-rounds failover cluster reloads pauses nginx-pauses live-log verification-cost' \
-		'bounds soak signature-soak log-limit packaging-tests'
+		'key-replacements bounds soak signature-soak log-limit packaging-tests'
 
 packages:
 	@pkcs11-conf/demo/packages
@@ -293,6 +294,11 @@ pauses: test-packages build venv
 # The same with NGINX and its module.
 nginx-pauses: test-packages build venv
 	PAUSED_HANDSHAKES=$(PAUSED_HANDSHAKES) .venv/bin/pytest -s Tests/Integration/pause/test_long_run.py -k nothing_grows --bounds
+
+# An API key is replaced so many times while its app logs in.
+key-replacements: build
+	KEY_REPLACEMENTS=$(KEY_REPLACEMENTS) $(BUILT)/kms-pkcs11PackageTests.xctest --testing-library swift-testing \
+		--filter RevocationTests/keyReplacements
 
 # The console's audit log is open for so many seconds while keys are used.
 live-log: test-all-packages build venv-all

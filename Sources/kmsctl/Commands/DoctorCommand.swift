@@ -7,10 +7,12 @@ struct DoctorCommand: ParsableCommand {
             discussion: """
                 Tests each step with the module's own configuration and code: configuration, DNS, TCP or proxy, TLS and
                 the certificate, clock, authentication, list of keys, test signature. It names the step that fails and a
-                remedy. With several endpoints it tests each node and reports where they differ. It also checks whether OPENSSL_CONF names a file that loads the module by engine or provider, whether
-                NGINX can serve other clients during a signature, and whether SELinux lets web servers connect. With
-                counters_dir in the configuration it adds up the counters of all processes that use the module. The exit
-                code is 0 if no step fails; warnings (!) do not change it.
+                remedy. With several endpoints it tests each node and reports where they differ. It also checks whether
+                OPENSSL_CONF names a file that loads the module by engine or provider, whether NGINX can serve other
+                clients during a signature, and whether SELinux lets web servers connect. It warns of real private keys
+                in NGINX's configuration, and of credentials that every user can read. With counters_dir in the
+                configuration it adds up the counters of all processes that use the module. The exit code is 0 if no step
+                fails; warnings (!) do not change it.
                 Run it as the user, and with the environment, of the program that uses the module.
                 """)
     }
