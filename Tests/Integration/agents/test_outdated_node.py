@@ -3,8 +3,8 @@
 from contextlib import ExitStack
 
 import pytest
-
 from agent_kms import ZONE, Agent, AgentKMS, hosts_file
+
 from kms import running_kms, write_configuration
 from processes import wait_until
 from tls_material import DAY, NOW, make_key

@@ -80,7 +80,7 @@ CONNECTION_SETTINGS = {
     "ca_certs_dir", "ca_certs", "ca_certs_system", "pinned_public_keys", "min_tls_version", "tls_server_name",
     "cert_file", "key_file", "api_key", "app_id",
 }  # fmt: skip
-# These describe the token or the content of a backend's requests. kmsctl has --timeout, and sends one request at a time.
+# These describe the token or the content of requests. kmsctl has --timeout, and sends one request at a time.
 OTHER_SETTINGS = {
     "label", "backend", "cache_ttl", "verify_signatures", "session_keys", "certificates", "retry_timeout_millis",
     "max_concurrent_requests_per_slot", "mount", "namespace", "auth", "auth_mount", "region", "profile",
