@@ -68,7 +68,7 @@ package struct Backup: Sendable {
         let isDatabase = FileIdentity(of: place) == FileIdentity(of: directory.databaseFile)
         guard isDatabase || MasterKeyFile.mayBe(at: place) else { return }
         throw StartError(
-            "\(file) \(isDatabase ? "is the database" : "may hold a master key") and was not changed; name another file",
+            "\(file) \(isDatabase ? "is the database" : "may hold a key") and was not changed; name another file",
             .cannotCreate)
     }
 

@@ -34,13 +34,14 @@ enum MasterKeyFile {
         }
     }
 
-    /// Whether a file holds a master key, whatever its mode, or is small enough for one and cannot be read.
+    /// Whether a file holds a master key or a PEM private key, whatever its mode, or is small enough and cannot be read.
     static func mayBe(at file: String) -> Bool {
         var status = stat()
-        guard stat(file, &status) == 0, (1...4_096).contains(status.st_size) else { return false }
+        guard stat(file, &status) == 0, (1...32_768).contains(status.st_size) else { return false }
         do {
             var given = try GivenFile(path: file)
-            return try parse(Secret(copying: &given.bytes)) != nil
+            let content = Secret(copying: &given.bytes)
+            return try content.withBytes { $0.firstRange(of: "PRIVATE KEY-----".utf8) != nil } || parse(content) != nil
         } catch {
             return true
         }

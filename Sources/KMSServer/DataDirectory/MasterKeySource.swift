@@ -120,7 +120,9 @@ extension DataDirectory {
     }
 
     func wrongMasterKey(_ place: FoundMasterKey.Place) -> StartError {
-        var remedy = "put the right one back"
+        var remedy =
+            "put the right one back, or name it with --master-key-file; data from before a rotation needs a "
+            + "master.key.old-* file"
         if case .variable(let name) = place {
             let isFileThere = access(masterKeyFile, F_OK) == 0
             remedy = "set the right one" + (isFileThere ? ", or unset \(name), so that \(masterKeyFile) counts" : "")

@@ -32,7 +32,7 @@ struct LoginCommand: ParsableCommand {
     func run() throws {
         // A login that cannot be kept would be a token that nobody ends.
         let path = try UserSession.path()
-        _ = try PrivateFile.place(of: path)
+        if PrivateFile.exists(path) { try PrivateFile.checkPlace(path) }
         let target = try options.target(for: .login)
         let client = try AdminClient(target, options: options)
         let answer = try authenticate(client)

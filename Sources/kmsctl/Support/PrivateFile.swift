@@ -35,12 +35,14 @@ enum PrivateFile {
     /// Before something is done that cannot be taken back: whether `write` has a chance.
     static func checkPlace(_ path: String) throws {
         guard case .file(let file) = try place(of: path) else { return }
+        try refuseKey(at: file)
         guard access(folder(of: file), W_OK | X_OK) == 0 else { throw failure(path) }
     }
 
     static func write(_ bytes: [UInt8], to path: String) throws {
         switch try place(of: path) {
         case .file(let file):
+            try refuseKey(at: file)
             try replace(file, with: bytes)
         case .standard(let descriptor):
             guard writeAll(bytes, to: descriptor) else { throw failure(path) }
@@ -57,6 +59,7 @@ enum PrivateFile {
     /// - Returns: whether there was one.
     static func remove(_ path: String) throws -> Bool {
         guard exists(path), case .file(let file) = try place(of: path) else { return false }
+        try refuseKey(at: file)
         guard unlink(file) == 0 else {
             throw CommandFailure(.input, "cannot remove \(path): \(String(cString: strerror(errno)))")
         }
@@ -76,6 +79,13 @@ enum PrivateFile {
             folder += "/" + part
             guard mkdir(folder, 0o700) == 0 || errno == EEXIST else { throw failure(folder) }
         }
+    }
+
+    /// A mistyped path must not destroy a private key or kmsd's master key.
+    private static func refuseKey(at path: String) throws {
+        guard KeyFileKind.isIrreplaceable(path) else { return }
+        throw CommandFailure(
+            .input, "\(path) holds a private key or a master key, and was not changed", remedy: "Name another file.")
     }
 
     private static func replace(_ path: String, with bytes: [UInt8]) throws {

@@ -8,6 +8,7 @@ import socket
 
 import pytest
 from certificates import make_rsa_key, public_half
+from certificates import make_rsa_key
 from processes import clean_environment, output_of, run, wait_until
 
 pytestmark = pytest.mark.slow
@@ -74,6 +75,9 @@ def test_backup_writes_over_nothing_but_files_elsewhere(new_kms, refused, tmp_pa
     assert after.keys() - before.keys() <= {"kmsd.sqlite-wal", "kmsd.sqlite-shm"}
     assert {name: after[name] for name in before} == before
     assert [path for path in tmp_path.rglob("*unfinished*")] == []
+
+    key = make_rsa_key(tmp_path / "site.key")
+    assert "may hold a key" in refused(CANNOT_CREATE, "backup", "--data", kms.data, "--force", key)
 
     # A link to an older backup stays one.
     old = tmp_path / "old"
