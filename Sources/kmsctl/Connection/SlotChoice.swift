@@ -10,6 +10,8 @@ struct SlotChoice {
     let slot: Configuration.Slot
     /// The endpoints are the slot's own, so its secrets may be sent there.
     let isOwnKMS: Bool
+    /// The address is that of no slot, and has only the first slot's CAs and their pins.
+    private(set) var borrowsTrust = false
 
     /// - Parameters:
     ///   - slots: the configuration's; never empty.
@@ -27,6 +29,9 @@ struct SlotChoice {
             slot = Configuration.Slot()
             slot.proxy = ProxySettings.fromEnvironment()
             slot.tls.authorities = slots[index].tls.authorities
+            // The address may be another name of the same KMS, so its CAs do not come without its pins.
+            if slot.tls.authorities != nil { slot.tls.pins = slots[index].tls.pins }
+            borrowsTrust = true
         }
         if let address { slot.endpoints = [address] }
         self.slot = slot

@@ -48,7 +48,9 @@ struct TargetResolver {
             if case .diagnosis = purpose {} else { configuration.warnings.forEach(Output.noteOnce) }
         } catch {
             let address = options.endpoint ?? options.endpointVariable ?? (try? session.get())?.endpoint
-            guard options.slot == nil, address != nil else { throw CommandFailure(.input, error.description) }
+            guard options.slot == nil, address != nil, !Self.configurationRestrictsTrust else {
+                throw CommandFailure(.input, error.description)
+            }
             Output.noteOnce("the configuration is not used: \(error.description)")
             var slot = Configuration.Slot()
             slot.proxy = ProxySettings.fromEnvironment()
@@ -59,6 +61,22 @@ struct TargetResolver {
 
     private static func load(_ secrets: Configuration.Secrets) throws(ConfigurationError) -> Configuration {
         try Configuration.load(reading: secrets, in: try? ToolContext.get(), environment: Environment.value)
+    }
+
+    /// Whether a configuration that cannot be loaded has settings without which a command would trust more servers.
+    private static var configurationRestrictsTrust: Bool {
+        let paths = Configuration.pathVariables.compactMap(Environment.value).first.map { [$0] }
+        return (paths ?? Configuration.defaultPaths).contains { path in
+            guard var file = try? GivenFile(path: path) else { return false }
+            return Secret(copying: &file.bytes).withBytes { bytes in
+                bytes.split(separator: UInt8(ascii: "\n")).contains { line in
+                    // Without zero bytes, UTF-16 matches too.
+                    let key = line.lazy.filter { $0 != 0 }.prefix { !"#=".utf8.contains($0) }
+                    let name = String(decoding: key, as: UTF8.self)
+                    return name.contains("pinned_public_keys") || name.contains("min_tls_version")
+                }
+            }
+        }
     }
 
     mutating func resolve() throws -> Target {
@@ -77,6 +95,7 @@ struct TargetResolver {
             Output.noteOnce("the last login is not used: \(failure.message)")
         }
         let caFile = try trust(&slot, login)
+        if caFile != nil, choice.borrowsTrust { slot.tls.pins = [] }
         let tokens = slots.filter { $0.endpoints.contains(where: slot.endpoints.contains) }
         let own = slots[choice.index]
         return Target(

@@ -328,3 +328,19 @@ def test_every_connection_setting_holds(world, command, backend):
         reached(api_key=None, app_id=ID, cert_file=client, key_file=client)
         assert world.reached_by(base64.b64encode(f"{ID}:".encode()).decode()) == {"A"}
         assert tested >= CONNECTION_SETTINGS
+
+
+def test_a_pin_survives_another_address_and_a_broken_configuration(world):
+    url, ca = world.servers["stranger"].url, ("--ca-file", world.folder / "ca.pem")
+    plain = world.slot("fortanix", "A")
+    pinned = plain | {"pinned_public_keys": [base64.b64encode(bytes(32)).decode()]}
+    for slot, options, is_sent in (
+        (plain, (), True),
+        (pinned, (), False),
+        (pinned, ca, True),
+        (plain | {"typo": 1}, ca, True),
+        (pinned | {"typo": 1}, ca, False),
+        (plain | {"min_tls_version": "1.3", "typo": 1}, ca, False),
+    ):
+        output = world.run("login", [slot], "--endpoint", url, *options, url=url)
+        assert bool(world.reached_by(PASSWORD.trace)) == is_sent, output
