@@ -144,9 +144,11 @@ final class AdminClient {
                     + " KMSCTL_ENDPOINT or the configuration. Otherwise a proxy redirects the requests.")
         }
         switch (response.status, identity) {
-        case (401, .user) where node != target.endpoint.text:
-            return .notLoggedIn("\(target.endpoint) is unavailable, and \(node) does not know its login")
-        case (401, .user): return .notLoggedIn("the login has expired or was ended")
+        case (401, .user):
+            guard case .user(let session) = target.credential, session.endpoint != node else {
+                return .notLoggedIn("the login has expired or was ended")
+            }
+            return .notLoggedIn("the login is from \(session.endpoint), and \(node) does not know it")
         case (401, _): return CommandFailure(.unauthenticated, message, remedy: "Check the credential.")
         case (403, _) where sentence.contains("requires approval"):
             return CommandFailure(

@@ -87,10 +87,6 @@ struct TargetResolver {
         try check(slot)
         let login = (try? session.get()).flatMap { slot.endpoints.contains($0.endpoint) ? $0 : nil }
         let credential = try credential(for: choice, login, slot: &slot)
-        // The login may exist only at the node that issued it.
-        if case .user(let session) = credential {
-            slot.endpoints = [session.endpoint] + slot.endpoints.filter { $0 != session.endpoint }
-        }
         if case .failure(let failure) = session, UserSession.isAccessible {
             Output.noteOnce("the last login is not used: \(failure.message)")
         }

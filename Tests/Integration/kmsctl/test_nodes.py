@@ -63,8 +63,10 @@ def test_a_user_learns_that_a_command_reaches_the_copy(at_both, nodes):
     assert at_both.done(*login).err == ""
     first.stop()
     outcome = at_both("group", "list")
-    assert outcome.code == 4 and f"{copy.url} does not know its login" in outcome.err
+    assert outcome.code == 4 and f"{copy.url} does not know it" in outcome.err
     assert f"Logged in at {copy.url}" in at_both.done(*login).out
-    first.start()
     assert f"using {copy.url} instead of {first.url}" in at_both.done("group", "list").err
+    first.start()
+    outcome = at_both("app", "update", first.app, "--disable-login")
+    assert outcome.code == 4 and f"{first.url} does not know it" in outcome.err
     assert f"Logged in at {first.url}" in at_both.done(*login).out
