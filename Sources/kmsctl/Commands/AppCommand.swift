@@ -73,13 +73,13 @@ struct AppCommand: ParsableCommand {
         func run() throws {
             let client = try AdminClient.connect(options)
             defer { client.close() }
-            let apps = try client.all(App.self).map { AppView($0, client) }
+            let apps = try client.all(App.self, where: [("group_permissions", "true")]).map { AppView($0, client) }
             try Output.show(apps, asJSON: options.json) {
-                var table = Table("NAME", "ID", "GROUPS", "ENABLED", "CREATED")
+                var table = Table("NAME", "ID", "GROUPS", "ENABLED", "CREATED", "PERMISSIONS")
                 for app in apps {
                     table.add(
                         app.name, app.app_id, GroupReference.list(app.groups),
-                        app.enabled ? "yes" : "no", app.created_at)
+                        app.enabled ? "yes" : "no", app.created_at, app.grants)
                 }
                 return table.text(empty: "There is no app. Make one: kmsctl app create NAME --group GROUP=SIGN.")
             }
@@ -115,6 +115,17 @@ private struct AppView: Encodable {
     var default_group: String?
     var groups: [GroupReference]
     var created_at: String?
+    /// By group id; nil if the KMS did not send them.
+    var permissions: [String: [String]]?
+
+    /// The permissions in the form of --group. A long list is summarized.
+    var grants: String {
+        groups.map { group in
+            let granted = permissions?[group.group_id] ?? []
+            let text = granted.count > 4 ? "(\(granted.count) permissions)" : granted.joined(separator: ",")
+            return "\(group.name ?? group.group_id)=\(text)"
+        }.joined(separator: " ")
+    }
 
     /// - Parameter client: for the names of the groups.
     init(_ app: App, _ client: AdminClient?) {
@@ -125,5 +136,6 @@ private struct AppView: Encodable {
         default_group = app.defaultGroup
         groups = app.groups.ids.map { GroupReference($0, client) }
         created_at = app.createdAt?.rfc3339
+        if case .permissions(let granted) = app.groups { permissions = granted }
     }
 }

@@ -15,6 +15,8 @@ def create(admin, kms, name, *groups):
 
 def test_an_app_with_sign_can_only_sign(admin, kms, name):
     assert create(admin, kms, name, "web=sign") == ({"web": {"SIGN"}}, "web")
+    listed = next(app for app in admin.done("app", "list", "--json").json if app["name"] == name)
+    assert listed["permissions"] == {kms.group_id: ["SIGN"]} and "web=SIGN" in admin.done("app", "list").out
     credential = "Basic " + admin.done("app", "show-key", name).out.strip()
     assert kms.send("POST", "/crypto/v1/sign", DIGEST, credential)[0] == 200
     new_key = {"name": name, "obj_type": "EC", "elliptic_curve": "NistP256"}
