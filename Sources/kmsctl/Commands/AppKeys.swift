@@ -102,6 +102,7 @@ struct KeyDestination: ParsableArguments {
             var output: String?
             /// Until when the key before this one works, too.
             var old_key_valid_until: String?
+            var previous_key_file: String?
         }
         let oldEnd = answer.previousCredential?.validUntil.rfc3339
         if let oldEnd, !options.json { Output.note("the API key that \(app.name) had before works until \(oldEnd)") }
@@ -112,12 +113,31 @@ struct KeyDestination: ParsableArguments {
         }
         var result = Result(app_id: app.appID, name: app.name, api_key: key, old_key_valid_until: oldEnd)
         if let file = try place.file() {
+            if state.isVoteSuspended { result.previous_key_file = try keepPreviousKey(file, replacedBy: key) }
             try PrivateFile.write(Array((key + "\n").utf8), to: file)
             result.api_key = nil
             result.output = file
-            return try Output.show(result, asJSON: options.json) { "The API key of \(app.name) is in \(file)." }
+            return try Output.show(result, asJSON: options.json) {
+                "The API key of \(app.name) is in \(file)."
+                    + (result.previous_key_file.map { " The previous one is in \($0)." } ?? "")
+            }
         }
         try Output.show(result, asJSON: options.json) { key }
+    }
+
+    /// An approver's previous key may be the only way to restore its vote, so it gets a second name.
+    ///
+    /// - Returns: that name; nil if the file holds no other API key.
+    private func keepPreviousKey(_ path: String, replacedBy key: String) throws -> String? {
+        guard case .file(let file) = try PrivateFile.place(of: path), let old = try? APIKey.file(file), old.text != key
+        else { return nil }
+        let kept = "\(file).old-\(time(nil))-\(getpid())"
+        guard link(file, kept) == 0 else {
+            throw CommandFailure(
+                .input, "cannot keep the previous API key as \(kept): \(String(cString: strerror(errno)))",
+                remedy: "Write the new key to another file: kmsctl app show-key NAME --output FILE.")
+        }
+        return kept
     }
 }
 

@@ -158,7 +158,7 @@ final class AdminClient {
         case (409, _) where sentence.contains("already exists"):
             return CommandFailure(
                 .refused, message, remedy: "Choose another name. An object that you cannot see may have this one.")
-        case (403, .app):
+        case (403, .app) where !sentence.contains("vote is suspended"):
             return CommandFailure(
                 .refused, message,
                 remedy: "You act as an app. Give it the permission in the group (kmsctl app update), or add the"

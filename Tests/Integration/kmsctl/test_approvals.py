@@ -4,6 +4,7 @@ import base64
 import json
 
 import pytest
+from kms import running_kms
 
 
 @pytest.fixture
@@ -129,3 +130,18 @@ def test_wrong_usage(admin, kms, tmp_path):
         outcome = admin(*arguments)
         assert outcome.code == code and part in outcome.all, (arguments, outcome)
     assert admin.done("group", "update", kms.group, "--description", "of the tests", "--json").json["description"]
+
+
+@pytest.mark.slow
+def test_a_revoked_approvers_key_file_is_kept(binaries, tmp_path):
+    with running_kms(binaries, tmp_path / "kms") as kms:
+        kms.run_kmsctl("group", "create", "guarded")
+        kms.run_kmsctl("app", "create", "approver", "--group", "guarded=VERIFY")
+        kms.run_kmsctl("app", "show-key", "approver", "--output", kms.api_key_file)
+        kms.run_kmsctl("group", "update", "guarded", "--approver", "approver")
+        old = kms.api_key
+        result = kms.run_kmsctl("app", "reset-key", "approver", "--output", kms.api_key_file)
+        assert b"its vote is suspended" in result.stderr
+        kms.run_kmsctl("app", "show-key", "approver", "--output", kms.api_key_file)
+        (kept,) = kms.directory.glob("api-key.old-*")
+        assert kept.read_text().strip() == old != kms.api_key and str(kept).encode() in result.stdout
