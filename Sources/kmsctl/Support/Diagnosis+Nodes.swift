@@ -11,35 +11,49 @@ extension Diagnosis {
         case loggedIn([KeyDescription]?)
     }
 
+    private struct Node {
+        var endpoint: String
+        var state: NodeState
+        /// Whether the test signature succeeded, by the name of the key.
+        var signs: [String: Bool]
+    }
+
     /// - Parameter names: keys to sign with; empty: every key that signs.
     mutating func nodes(of target: Target, keys names: [String]) {
         let slot = target.slot
-        var states: [(endpoint: String, state: NodeState)] = []
+        var nodes: [Node] = []
         for endpoint in slot.endpoints {
             node = slot.endpoints.count > 1 ? endpoint : nil
             guard let connection = network(endpoint, slot: slot) else {
                 skipToken([.authentication, .list, .signature], slot.label)
                 continue
             }
-            states.append((endpoint, token(target, at: endpoint, connection.backend, keys: names)))
+            let before = steps.count
+            let state = token(target, at: endpoint, connection.backend, keys: names)
+            let tried = steps.dropFirst(before).filter { $0.step == .signature }
+            let signs = tried.compactMap { step in step.subject.map { ($0, step.state == .ok) } }
+            nodes.append(Node(endpoint: endpoint, state: state, signs: Dictionary(signs) { $0 && $1 }))
         }
         node = nil
-        guard let first = states.first else { return }
-        for other in states.dropFirst() { compare(first, other, slot: slot.label) }
+        guard let first = nodes.first else { return }
+        for other in nodes.dropFirst() { compare(first, other, of: slot) }
     }
 
-    private mutating func compare(
-        _ first: (endpoint: String, state: NodeState), _ other: (endpoint: String, state: NodeState), slot: String
-    ) {
+    private mutating func compare(_ first: Node, _ other: Node, of settings: Configuration.Slot) {
+        let slot = settings.label
         let remedy =
-            "New keys and revocations do not reach a restored copy of kmsd. Refresh the copy, and set"
-            + " endpoint_choice = \"first_healthy\"."
+            "New keys and revocations do not reach a restored copy of kmsd. Refresh the copy"
+            + (settings.endpointChoice == .firstHealthy ? "." : ", and set endpoint_choice = \"first_healthy\".")
         let detail: String
         switch (first.state, other.state) {
         case (.loginFailed, .loggedIn): detail = "the login succeeds at \(other.endpoint), but not at \(first.endpoint)"
         case (.loggedIn, .loginFailed): detail = "the login succeeds at \(first.endpoint), but not at \(other.endpoint)"
         case (.loggedIn(let expected?), .loggedIn(let found?)):
-            let differences = Self.differences(expected, found)
+            let differences = Self.differences(
+                expected, found,
+                signingAtOne: found.filter { key in
+                    first.signs[key.name].map { $0 != other.signs[key.name] ?? $0 } ?? false
+                })
             guard !differences.isEmpty else {
                 return pass(
                     .nodes, slot: slot, subject: other.endpoint,
@@ -52,7 +66,9 @@ extension Diagnosis {
         warn(.nodes, slot: slot, subject: other.endpoint, detail, remedy: remedy)
     }
 
-    private static func differences(_ expected: [KeyDescription], _ found: [KeyDescription]) -> [String] {
+    private static func differences(
+        _ expected: [KeyDescription], _ found: [KeyDescription], signingAtOne: [KeyDescription]
+    ) -> [String] {
         let expectedByID = Dictionary(expected.map { ($0.id, $0) }) { first, _ in first }
         let foundIDs = Set(found.map(\.id))
         let changed = found.filter { key in expectedByID[key.id].map { !$0.worksLike(key) } ?? false }
@@ -60,6 +76,7 @@ extension Diagnosis {
             ("it lacks", expected.filter { !foundIDs.contains($0.id) }),
             ("only it has", found.filter { expectedByID[$0.id] == nil }),
             ("name, state or operations differ for", changed),
+            ("only one of them signs with", signingAtOne),
         ]
         return kinds.filter { !$0.1.isEmpty }.map { words, keys in
             let shown = keys.prefix(maxNamedDifferences).map { "\"\($0.name)\"" }.joined(separator: ", ")

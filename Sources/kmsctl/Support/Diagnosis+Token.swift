@@ -28,7 +28,7 @@ extension Diagnosis {
         }
         size(keys.count, slot: label)
         strangersToEngine(keys, slot)
-        sign(keys, names, slot, backend)
+        sign(keys, names, slot, backend, isOnlySlot: target.configuredSlotCount == 1)
         return .loggedIn(keys)
     }
 
@@ -80,7 +80,8 @@ extension Diagnosis {
     // MARK: - Signatures
 
     private mutating func sign(
-        _ keys: [KeyDescription], _ names: [String], _ slot: Configuration.Slot, _ backend: any Backend
+        _ keys: [KeyDescription], _ names: [String], _ slot: Configuration.Slot, _ backend: any Backend,
+        isOnlySlot: Bool
     ) {
         let wanted =
             names.isEmpty
@@ -94,7 +95,8 @@ extension Diagnosis {
                 }
                 throw Failure(
                     code: .notFound, detail: "the app sees no key \"\(name)\"",
-                    remedy: slot.remedies.unseenKey)
+                    remedy: slot.remedies.unseenKey
+                        + (isOnlySlot ? "" : " This is slot \"\(slot.label)\"; --slot tests only one slot."))
             }
         }
         if names.isEmpty, wanted.isEmpty {

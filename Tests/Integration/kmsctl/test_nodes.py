@@ -51,6 +51,10 @@ def test_doctor_signs_at_each_node_and_reports_differences(at_both, nodes):
     outcome = at_both("doctor", "--key", "new-key")
     assert outcome.code == 5 and f'{copy.url}: the app sees no key "new-key"' in outcome.out
 
+    first.run_kmsctl("app", "update", first.app, "--group", f"{first.group}=VERIFY")
+    (difference,) = steps(at_both("doctor", "--json", "--key", P256_KEY), "nodes")
+    assert f'only one of them signs with "{P256_KEY}"' in difference["detail"]
+
     first.run_kmsctl("app", "update", first.app, "--disable-login")
     outcome = at_both("doctor", "--json")
     assert outcome.code == 4
