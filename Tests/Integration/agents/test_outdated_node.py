@@ -3,7 +3,7 @@
 from contextlib import ExitStack
 
 import pytest
-from agent_kms import ZONE, Agent, AgentKMS, hosts_file
+from agent_kms import APP, ZONE, Agent, AgentKMS, hosts_file
 
 from kms import running_kms, write_configuration
 from processes import wait_until
@@ -35,10 +35,12 @@ def test_a_copy_neither_withdraws_nor_rolls_back(binaries, api, ca, tmp_path):
 
         first.stop()
 
-        def has_missed_the_key_four_times() -> bool:
+        def has_finished_four_polls() -> bool:
+            """Each poll begins with a login."""
             agent.look_now()
-            return sum('"failed"' in line and "new.example" in line for line in agent.log.read_text().splitlines()) > 3
+            return copy.run_kmsctl("audit", "--app", APP, "--action", "AUTH").stdout.count(b"logged in") > 4
 
-        wait_until(has_missed_the_key_four_times, "more polls than a withdrawal takes", interval=0.2)
+        wait_until(has_finished_four_polls, "more polls than a withdrawal takes", interval=0.2)
+        assert '"event":"failed"' in agent.log.read_text()
         assert f"using {copy.url} instead of {first.url}" in agent.log.read_text()
         assert api.zones[ZONE] == entries
