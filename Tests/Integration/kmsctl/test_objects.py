@@ -201,10 +201,11 @@ def test_key_file_that_names_a_key(admin, kms, name, tmp_path):
     assert admin.done("key", "reference", key["kid"], "--output", file, "--json").json == {"output": str(file)}
     assert file.read_text() == reference.out and file.stat().st_mode & 0o777 == 0o600
     admin.done("key", "reference", key["kid"], "--output", file)
-    for precious in (kms.rsa_private_key.read_text(), reference.out + kms.rsa_private_key.read_text()):
+    private = kms.rsa_private_key.read_text()
+    for precious, words in ((private, "not changed"), (reference.out + private, "not changed"), ("x", "Move it away")):
         file.write_text(precious)
         outcome = admin("key", "reference", key["kid"], "--output", file)
-        assert outcome.code == 2 and "Move it away" in outcome.err and file.read_text() == precious
+        assert outcome.code == 2 and words in outcome.err and file.read_text() == precious
     outcome = admin("key", "reference", "app.aserracorp.com-cert")
     assert outcome.code == 1 and "is no private key" in outcome.err and "kmsctl key list" in outcome.err
     assert admin("key", "reference", "no-such-key").code == 5
