@@ -36,7 +36,7 @@ extension Diagnosis {
         do {
             kind = try KeyFileKind(path: path)
         } catch {
-            let failure = Failure(code: error.code, detail: error.message, remedy: error.remedy)
+            let failure = Failure(error)
             _ = run(.openssl, subject: path) { () throws(Failure) -> (Void, String) in throw failure }
             return
         }

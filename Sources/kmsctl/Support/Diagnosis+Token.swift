@@ -44,7 +44,7 @@ extension Diagnosis {
         do {
             credential = try target.credential.appSecret()
         } catch {
-            throw Failure(code: error.code, detail: error.message, remedy: error.remedy)
+            throw Failure(error)
         }
         do {
             try backend.authenticate(credential, deadline: Deadline(milliseconds: slot.deadlineMilliseconds))

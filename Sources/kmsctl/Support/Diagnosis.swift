@@ -105,3 +105,7 @@ struct Diagnosis {
         report(step)
     }
 }
+
+extension Diagnosis.Failure {
+    init(_ failure: CommandFailure) { self.init(code: failure.code, detail: failure.message, remedy: failure.remedy) }
+}

@@ -29,7 +29,7 @@ struct DoctorPlan {
         do {
             try resolve(options, configuration.slots)
         } catch let failure as CommandFailure {
-            throw Diagnosis.Failure(code: failure.code, detail: failure.message, remedy: failure.remedy)
+            throw Diagnosis.Failure(failure)
         } catch {
             throw Diagnosis.Failure(code: .input, detail: "\(error)")
         }
