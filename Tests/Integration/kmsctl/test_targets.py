@@ -344,3 +344,7 @@ def test_a_pin_survives_another_address_and_a_broken_configuration(world):
     ):
         output = world.run("login", [slot], "--endpoint", url, *options, url=url)
         assert bool(world.reached_by(PASSWORD.trace)) == is_sent, output
+    for encoding in ("utf-16", "utf-16-le", "utf-16-be"):
+        file = written(world.folder / "wide.conf", toml(pinned | {"typo": 1}).encode(encoding))
+        output = world.run("login", [], "--endpoint", url, *ca, url=url, KMS_PKCS11_CONF=str(file))
+        assert not world.reached_by(PASSWORD.trace), output
