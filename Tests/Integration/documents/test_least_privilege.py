@@ -12,7 +12,8 @@ SCRIPTS = [
     path
     for folder in ("demo", "container", "aws/bin", "aws/lib", "agent", "nginx", "systemd", "packaging")
     for path in sorted((CONF / folder).rglob("*"))
-    if path.is_file() and "__pycache__" not in path.parts
+    # `make image` leaves its archives beside the Dockerfiles.
+    if path.is_file() and "__pycache__" not in path.parts and ".tar" not in path.suffixes
 ]
 
 
