@@ -31,7 +31,7 @@ DEBUG_INFO ?= none
 # each build.
 SWIFT_FRONTEND := -enable-single-module-llvm-emission -disable-incremental-llvm-codegen
 # Its files say what they are for.
-TOOLSET := pkcs11-conf/toolset
+TOOLSET := .ci/toolset
 CXX_MODULE := -fmodules -fcxx-modules -fno-implicit-module-maps -fmodules-cache-path="$$PWD/.build/cxx" \
 	-fmodule-map-file="$$PWD/$(TOOLSET)/common.modulemap" --include="$$PWD/$(TOOLSET)/common.h"
 RELEASE := -c release --disable-local-rpath -debug-info-format $(DEBUG_INFO) --toolset $(TOOLSET)/toolset.json \
@@ -78,7 +78,7 @@ DSM_TESTS := kmsctl $(patsubst %,agents/test_%.py,ephemeral keyval withdrawal) \
 DSM_SKIPS := kmsctl/test_targets.py kmsctl/test_dsm.py
 BENCH_PROGRAMS := load request sign answer handshakes distance
 SWIFT_FILES := Sources Tests Package.swift
-MAN := pkcs11-conf/man
+MAN := docs/man
 
 # The module's place does not follow PREFIX: openssl.cnf and every PKCS#11 program name it in full.
 MODULE_DIR := /usr/lib/kms-pkcs11
@@ -101,22 +101,22 @@ help:
 		'key-replacements bounds soak signature-soak log-limit packaging-tests'
 
 packages:
-	@pkcs11-conf/demo/packages
+	@.ci/packages
 
 # Also the programs that `make test` runs, and those of `make test-all`.
 test-packages:
-	@pkcs11-conf/demo/packages lint tests
+	@.ci/packages lint tests
 
 test-all-packages:
-	@pkcs11-conf/demo/packages lint tests slow-tests
+	@.ci/packages lint tests slow-tests
 
 # What `make lint` needs beside the Python environment.
 lint-packages:
-	@pkcs11-conf/demo/packages lint
+	@.ci/packages lint
 
 # And what the benchmarks compare with.
 bench-packages:
-	@pkcs11-conf/demo/packages bench
+	@.ci/packages bench
 
 # What users get. `build` adds the tests, with the same flags, so that one release build serves everything.
 products: packages nginx-module
@@ -140,7 +140,7 @@ provider:
 	fi; \
 	mkdir -p "$$(dirname '$(PROVIDER)')"; \
 	$(CC) -std=gnu17 -O2 -Wall -Wextra -fPIC -fstack-protector-strong -shared -ISources/OpenSSLProvider/include \
-		"$${flags[@]}" $(CFLAGS) -o '$(PROVIDER)' Sources/OpenSSLProvider/*.c $(LDFLAGS) -lcrypto -ldl \
+		"$${flags[@]}" $(CFLAGS) -o '$(PROVIDER)' $(wildcard Sources/OpenSSLProvider/*.c Sources/OpenSSLProvider/*/*.c) $(LDFLAGS) -lcrypto -ldl \
 		-Wl,--version-script=Sources/OpenSSLProvider/exports.map,-Bsymbolic,-z,nodelete,-z,relro,-z,now
 	@echo '$(PROVIDER)'
 
@@ -162,10 +162,10 @@ format: venv
 
 # The manual pages are pages of the documentation in another form. A test tells when they are out of date.
 man: venv
-	"$$(.venv/bin/python -c 'import pypandoc; print(pypandoc.get_pandoc_path())')" lua pkcs11-conf/man/pages.lua \
-		pkcs11-conf/doc $(MAN)
+	"$$(.venv/bin/python -c 'import pypandoc; print(pypandoc.get_pandoc_path())')" lua docs/man/pages.lua \
+		docs $(MAN)
 
-# The pictures of pkcs11-conf/doc/console.md, from a KMS that is filled for them.
+# The pictures of docs/console.md, from a KMS that is filled for them.
 pictures: test-all-packages products venv-all
 	PYTHONPATH=Tests/Integration/support .venv/bin/python Tests/Integration/console/pictures.py $(BUILT)
 
@@ -388,7 +388,7 @@ bench bench-distance: export OPENSSL_CONF := /dev/null
 
 bench-distance: bench-packages products .venv-bench/installed bench-programs
 	.venv-bench/bin/python Benchmarks/distance.py --kmsd $(BUILT)/kmsd --module $(BUILT)/libkms_pkcs11.so \
-		--nginx-modules .build/nginx --programs .bench --bao .venv-bench/bin/bao --page pkcs11-conf/doc/async.md
+		--nginx-modules .build/nginx --programs .bench --bao .venv-bench/bin/bao --page docs/async.md
 
 # The tables are written to Benchmarks/GROWTH.md. GROWTH_KEYS and GROWTH_RECORDS are the most that there are.
 growth: bench-packages products .venv-bench/installed
@@ -421,9 +421,9 @@ install-kms-pkcs11:
 	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES)/p11-kit pkcs11-conf/p11-kit/kms-pkcs11.module
 	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES)/systemd/nginx.service.d \
 		pkcs11-conf/systemd/nginx.service.d/kms-pkcs11.conf
-	$(call install-text,$(SAMPLES)/doc,pkcs11-conf/doc/*.md pkcs11-conf/doc/kmsd-openapi.yaml)
-	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES)/doc/console pkcs11-conf/doc/console/*.webp
-	$(call install-text,$(PREFIX)/share/man/man5,pkcs11-conf/man/*.5)
+	$(call install-text,$(SAMPLES)/doc,docs/*.md docs/kmsd-openapi.yaml)
+	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES)/doc/console docs/console/*.webp
+	$(call install-text,$(PREFIX)/share/man/man5,docs/man/*.5)
 
 install-kmsctl:
 	$(INSTALL) -D -m 0755 -s $(BUILT)/kmsctl $(DESTDIR)$(PREFIX)/bin/kmsctl
@@ -431,14 +431,14 @@ install-kmsctl:
 	$(INSTALL) -D -m 0755 -t $(DESTDIR)$(PREFIX)/bin pkcs11-conf/agent/sdkms_get_ephemeral_tls_cert.py
 	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES)/agent pkcs11-conf/agent/agent-hosts.toml
 	$(call install-text,$(SAMPLES)/systemd,pkcs11-conf/systemd/kms-agent*)
-	$(call install-text,$(PREFIX)/share/man/man1,pkcs11-conf/man/*.1)
+	$(call install-text,$(PREFIX)/share/man/man1,docs/man/*.1)
 	$(call install-completions,kmsctl)
 
 install-kmsd:
 	$(INSTALL) -D -m 0755 -s $(BUILT)/kmsd $(DESTDIR)$(PREFIX)/bin/kmsd
 	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES) pkcs11-conf/kmsd.conf
 	$(call install-text,$(SAMPLES)/systemd,pkcs11-conf/systemd/kmsd*)
-	$(call install-text,$(PREFIX)/share/man/man8,pkcs11-conf/man/*.8)
+	$(call install-text,$(PREFIX)/share/man/man8,docs/man/*.8)
 	$(call install-completions,kmsd)
 
 install-kms-openssl-cloudhsm:
@@ -468,7 +468,7 @@ endef
 uninstall:
 	rm -rf $(DESTDIR)$(MODULE_DIR) $(DESTDIR)$(SAMPLES)
 	cd $(DESTDIR)$(PREFIX)/bin && rm -f kmsd kmsctl sdkms_agent.sh sdkms_get_ephemeral_tls_cert.py
-	for page in pkcs11-conf/man/*.[1-8]; do \
+	for page in docs/man/*.[1-8]; do \
 		rm -f $(DESTDIR)$(PREFIX)/share/man/man$${page##*.}/$${page##*/}; \
 	done
 	for program in kmsd kmsctl; do \
@@ -479,18 +479,18 @@ uninstall:
 
 # The same files in packages, and in an archive with an install script: in .build/packages.
 deb rpm tarball: products
-	@pkcs11-conf/demo/packages packaging
+	@.ci/packages packaging
 	pkcs11-conf/packaging/build $@
 	$(if $(filter deb,$@),pkcs11-conf/packaging/build nginx-deb || [ $$? -eq 69 ])
 
 # NGINX only loads a module of its own version, so each release of Debian and Ubuntu needs its own package.
 nginx-deb:
-	@pkcs11-conf/demo/packages nginx-deb
+	@.ci/packages nginx-deb
 	pkcs11-conf/packaging/build $@
 
 # The packages in bare roots of Debian 12 and 13, those for rpm, the archive, and what lintian and rpmlint say.
 packaging-tests: build venv
-	@pkcs11-conf/demo/packages packaging-tests
+	@.ci/packages packaging-tests
 	.venv/bin/pytest -m 'soak or not soak' --bounds Tests/Integration/packages Tests/Integration/container Tests/Integration/stacks
 
 clean:

@@ -103,21 +103,18 @@ let package = Package(
         .systemLibrary(name: "CPKCS11", path: "Include"),
         .systemLibrary(name: "CCurl", providers: [.apt(["libcurl4-openssl-dev"])]),
         .systemLibrary(name: "COpenSSL", pkgConfig: "openssl", providers: [.apt(["libssl-dev"])]),
-        .systemLibrary(name: "CMalloc"),
-        .systemLibrary(name: "CFileSystem"),
-        .systemLibrary(name: "CSQLiteOptions"),
-        .systemLibrary(name: "CZlib", providers: [.apt(["zlib1g-dev"])]),
-        .target(name: "CArguments"),
+        .systemLibrary(name: "CStorage", providers: [.apt(["libsqlite3-dev", "zlib1g-dev"])]),
         .target(name: "CConsole", exclude: ["Files"]),
         .target(name: "CForkSupport"),
+        .target(name: "CProcess"),
         .target(name: "CRuntimeReset"),
-        .target(name: "CHostEngines", dependencies: ["COpenSSL"]),
-        .target(name: "CCurlFunctions", dependencies: ["CCurl"]),
-        .target(name: "CNameLookup"),
         .target(name: "CSystemSymbols"),
+        .target(name: "CTaskScheduler", dependencies: ["CForkSupport"]),
+        .target(name: "CTransport", dependencies: ["CCurl", "COpenSSL"]),
 
         // What module, server and tool share.
-        .target(name: "KMSSupport", dependencies: ["CForkSupport", "CSystemSymbols"], swiftSettings: strict),
+        .target(
+            name: "KMSSupport", dependencies: ["CForkSupport", "CSystemSymbols", "CTaskScheduler"], swiftSettings: strict),
         .target(name: "KMSModel", swiftSettings: strict),
         .target(name: "FortanixAPI", dependencies: ["KMSModel"], swiftSettings: strict),
         .target(name: "KMSConfiguration", dependencies: ["KMSSupport", "TOMLKit"], swiftSettings: strict),
@@ -126,9 +123,7 @@ let package = Package(
         // The module, from the network up.
         .target(
             name: "KMSTransport",
-            dependencies: [
-                "CCurl", "CCurlFunctions", "CForkSupport", "CHostEngines", "CNameLookup", "COpenSSL", "KMSSupport",
-            ],
+            dependencies: ["CCurl", "CForkSupport", "COpenSSL", "CTaskScheduler", "CTransport", "KMSSupport"],
             swiftSettings: strict),
         .target(
             name: "KMSClient",
@@ -154,7 +149,7 @@ let package = Package(
         .target(
             name: "KMSServer",
             dependencies: [
-                "CConsole", "CSQLiteOptions", "CZlib", "FortanixAPI", "KMSConfiguration", "KMSModel", "KMSSupport",
+                "CConsole", "CStorage", "FortanixAPI", "KMSConfiguration", "KMSModel", "KMSSupport",
                 "OpenSSLCrypto",
                 .product(name: "Configuration", package: "swift-configuration"),
                 .product(name: "GRDB", package: "GRDB.swift"),
@@ -167,14 +162,14 @@ let package = Package(
         .executableTarget(
             name: "kmsd",
             dependencies: [
-                "CArguments", "CMalloc", "KMSServer",
+                "CProcess", "KMSServer",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ],
             swiftSettings: strict, linkerSettings: programLinkerSettings),
         .executableTarget(
             name: "kmsctl",
             dependencies: [
-                "CArguments", "CFileSystem", "FortanixAPI", "KMSClient", "KMSConfiguration", "KMSModel", "KMSSupport",
+                "CProcess", "FortanixAPI", "KMSClient", "KMSConfiguration", "KMSModel", "KMSSupport",
                 "KMSTransport", "OpenSSLCrypto",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ],

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <sqlite3.h>
+#include <zlib.h>
 
 /* Whether one connection runs triggers. Swift cannot call sqlite3_db_config, which is variadic. */
 static inline int CSQLite_set_triggers(sqlite3 *connection, int are_run) {

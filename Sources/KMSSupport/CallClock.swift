@@ -1,4 +1,5 @@
 public import CForkSupport
+public import CTaskScheduler
 
 /// When the C_ function began that the thread is in: whatever a call needs of the KMS shares one deadline.
 public enum CallClock {

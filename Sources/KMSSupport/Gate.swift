@@ -1,4 +1,5 @@
 public import CForkSupport
+public import CTaskScheduler
 
 #if canImport(Glibc)
     package import Glibc

@@ -18,8 +18,8 @@
 #include "host_version.h"
 #include "key_generation.h"
 #include "kms_openssl.h"
-#include "module.h"
-#include "store.h"
+#include "Token/module.h"
+#include "References/store.h"
 
 /* MARK: The provider */
 

@@ -2,9 +2,9 @@
 #ifndef KMS_KEY_H
 #define KMS_KEY_H
 
-#include "patterns.h"
-#include "reference.h"
-#include "token.h"
+#include "Operations/patterns.h"
+#include "References/reference.h"
+#include "Token/token.h"
 
 enum key_kind { KEY_RSA, KEY_EC, KEY_ED25519, KEY_ED448 };
 

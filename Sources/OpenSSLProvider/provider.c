@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "credential.h"
+#include "Token/credential.h"
 #include "errors.h"
 #include "host_version.h"
 #include "kms_openssl.h"

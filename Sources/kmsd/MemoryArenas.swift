@@ -1,4 +1,4 @@
-import CMalloc
+import CProcess
 import KMSServer
 
 /// glibc gives threads heaps of their own, up to eight per core, and each keeps what its busiest moment needed.

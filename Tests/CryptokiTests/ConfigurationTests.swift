@@ -214,7 +214,7 @@ private let privateKey = TestIdentity.privateKey
 
     /// The sample that is installed is valid as it is, and every example in it is when it is switched on.
     @Test func theSampleFile() throws {
-        let sample = try installed("kms-pkcs11.conf")
+        let sample = try installed("pkcs11-conf/kms-pkcs11.conf")
         let folder = try ConfigurationFolder()
         #expect(try folder.load(sample).slots.count == 1)
 
@@ -254,7 +254,7 @@ private let privateKey = TestIdentity.privateKey
 
     /// The tables of configuration.md have every key that the reader knows, with its values and default, and no other.
     @Test func theDocumentation() throws {
-        let page = try installed("doc/configuration.md")
+        let page = try installed("docs/configuration.md")
         var described: [String: String] = [:]
         for line in page.components(separatedBy: "\n") where line.hasPrefix("| `") {
             let cells = line.replacingOccurrences(of: "`", with: "").components(separatedBy: "|")
@@ -281,7 +281,7 @@ private let privateKey = TestIdentity.privateKey
     private func installed(_ name: String) throws -> String {
         let root = URL(fileURLWithPath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
             .deletingLastPathComponent()
-        return try String(contentsOfFile: root.appendingPathComponent("pkcs11-conf/" + name).path, encoding: .utf8)
+        return try String(contentsOfFile: root.appendingPathComponent(name).path, encoding: .utf8)
     }
 
     @Test func namedByTheVendorsVariable() throws {

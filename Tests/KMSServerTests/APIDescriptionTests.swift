@@ -9,7 +9,7 @@ struct APIDescriptionTests {
     private static func described() throws -> Set<String> {
         let root = URL(filePath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
             .deletingLastPathComponent()
-        let file = root.appending(path: "pkcs11-conf/doc/kmsd-openapi.yaml")
+        let file = root.appending(path: "docs/kmsd-openapi.yaml")
         let methods: Set = ["get", "post", "put", "patch", "delete", "head", "options", "trace"]
         var operations: Set<String> = []
         var path = ""

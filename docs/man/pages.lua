@@ -1,4 +1,4 @@
--- Writes the manual pages from the pages in pkcs11-conf/doc: `make man`, which runs
+-- Writes the manual pages from the pages in docs: `make man`, which runs
 -- `pandoc lua pages.lua FOLDER-OF-DOC FOLDER-OF-MAN`.
 
 local manual = {
@@ -88,7 +88,7 @@ local function convert(page, entry)
   local options = { template = pandoc.template.compile(pandoc.template.default "man"), wrap_text = "none" }
   local text = pandoc.write(pandoc.Pandoc(blocks, meta), "man", options)
   local file = assert(io.open(arg[2] .. "/" .. entry[1] .. "." .. entry[2], "w"))
-  file:write('.\\" Made from pkcs11-conf/doc/' .. page .. ": change that page, then run `make man`.\n")
+  file:write('.\\" Made from docs/' .. page .. ": change that page, then run `make man`.\n")
   file:write(text)
   file:close()
 end

@@ -1,4 +1,4 @@
-internal import CForkSupport
+internal import CTaskScheduler
 internal import CPKCS11
 internal import KMSSupport
 

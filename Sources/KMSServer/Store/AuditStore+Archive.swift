@@ -1,4 +1,4 @@
-internal import CSQLiteOptions
+internal import CStorage
 package import GRDB
 
 /// The old end of the audit table: what leaves it for an archive.

@@ -1,5 +1,5 @@
 internal import CCurl
-internal import CNameLookup
+internal import CTransport
 internal import KMSSupport
 
 #if canImport(Glibc)

@@ -1,6 +1,5 @@
 internal import CCurl
-internal import CCurlFunctions
-internal import CHostEngines
+internal import CTransport
 internal import COpenSSL
 
 /// libcurl's process-wide part.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 internal import CCurl
-internal import CForkSupport
+internal import CTaskScheduler
 internal import KMSSupport
 
 #if canImport(Glibc)

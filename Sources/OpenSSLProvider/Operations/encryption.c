@@ -6,8 +6,8 @@
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 
-#include "errors.h"
-#include "key.h"
+#include "../errors.h"
+#include "../key.h"
 
 struct encryption {
     const struct provider *provider;

@@ -9,7 +9,7 @@
 #include <openssl/x509.h>
 #include <string.h>
 
-#include "errors.h"
+#include "../errors.h"
 #include "signing.h"
 
 struct hash {

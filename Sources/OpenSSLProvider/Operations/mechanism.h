@@ -4,7 +4,7 @@
 
 #include <openssl/types.h>
 
-#include "key.h"
+#include "../key.h"
 
 /*
  * Signs a digest, or for Edwards curves a message, as `settings` say: an operation of the default provider with the

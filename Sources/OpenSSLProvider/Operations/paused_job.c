@@ -17,7 +17,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#include "module.h"
+#include "../Token/module.h"
 
 /* One signature. The job needs it, and the module's thread. */
 struct errand {

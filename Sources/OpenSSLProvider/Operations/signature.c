@@ -10,7 +10,7 @@
 #include <openssl/params.h>
 #include <openssl/rsa.h>
 
-#include "errors.h"
+#include "../errors.h"
 #include "mechanism.h"
 
 struct operation {

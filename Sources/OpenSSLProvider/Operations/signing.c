@@ -5,8 +5,8 @@
 #include <openssl/async.h>
 #include <sys/resource.h>
 
-#include "errors.h"
-#include "module.h"
+#include "../errors.h"
+#include "../Token/module.h"
 #include "paused_job.h"
 
 static CK_RV sign_in(

@@ -2,7 +2,7 @@
 #ifndef KMS_SIGNING_H
 #define KMS_SIGNING_H
 
-#include "key.h"
+#include "../key.h"
 
 /* The longest: RSA with 8192 bits. */
 enum { LONGEST_SIGNATURE = 1024 };

@@ -13,9 +13,9 @@
 #include <openssl/pem.h>
 #include <string.h>
 
-#include "errors.h"
+#include "../errors.h"
 #include "hardware_reference.h"
-#include "key.h"
+#include "../key.h"
 #include "reference.h"
 
 /*

@@ -10,7 +10,7 @@
 #include <openssl/evp.h>
 #include <openssl/pem.h>
 
-#include "key.h"
+#include "../key.h"
 
 /* Encoders have no state but the provider. */
 static void *new_encoder(void *provider) { return provider; }

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "hardware_reference.h"
-#include "public_key.h"
+#include "../public_key.h"
 #include "sequence.h"
 
 static const char version_of_uri[] = "PKCS#11 Provider URI v1.0";

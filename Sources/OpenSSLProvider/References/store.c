@@ -4,8 +4,8 @@
 #include <openssl/params.h>
 #include <string.h>
 
-#include "errors.h"
-#include "key.h"
+#include "../errors.h"
+#include "../key.h"
 #include "store.h"
 
 static const char scheme[] = "kms:";

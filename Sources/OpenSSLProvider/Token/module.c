@@ -10,7 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "errors.h"
+#include "../errors.h"
 
 static const char installed[] = "/usr/lib/kms-pkcs11/kms_pkcs11.so";
 

@@ -2,9 +2,9 @@
 #ifndef KMS_MODULE_H
 #define KMS_MODULE_H
 
-#include "../../Include/kms_loading.h"
-#include "../../Include/kms_tasks.h"
-#include "provider.h"
+#include "../../../Include/kms_loading.h"
+#include "../../../Include/kms_tasks.h"
+#include "../provider.h"
 
 /*
  * The functions of the project's PKCS#11 module, loaded and initialised at the first call: configuration, connections

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "module.h"
-#include "public_key.h"
+#include "../public_key.h"
 #include "token_login.h"
 #include "token_search.h"
 

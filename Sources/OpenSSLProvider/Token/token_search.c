@@ -7,7 +7,7 @@
 #include <openssl/evp.h>
 #include <string.h>
 
-#include "public_key.h"
+#include "../public_key.h"
 
 enum { MOST_OF_ONE_NAME = 64 };
 

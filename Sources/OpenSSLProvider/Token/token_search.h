@@ -2,9 +2,9 @@
 #ifndef KMS_TOKEN_SEARCH_H
 #define KMS_TOKEN_SEARCH_H
 
-#include "../../Include/pkcs11.h"
-#include "key_name.h"
-#include "provider.h"
+#include "../../../Include/pkcs11.h"
+#include "../References/key_name.h"
+#include "../provider.h"
 
 /*
  * Searches one token for a private key by name, else by public half. If both are known, the public half decides: the

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "errors.h"
+#include "../errors.h"
 
 enum { SHOWN_NAME_SIZE = 200 };
 

@@ -2,9 +2,9 @@
 #ifndef KMS_TOKEN_STATUS_H
 #define KMS_TOKEN_STATUS_H
 
-#include "../../Include/pkcs11.h"
-#include "key_name.h"
-#include "provider.h"
+#include "../../../Include/pkcs11.h"
+#include "../References/key_name.h"
+#include "../provider.h"
 
 /* The result of a key lookup. It is a value, because a lookup can run on another thread than its caller. */
 struct token_status {

@@ -1,4 +1,4 @@
-import CFileSystem
+import CProcess
 import Glibc
 import KMSConfiguration
 

@@ -1,4 +1,4 @@
-import CArguments
+import CProcess
 import Glibc
 
 enum Environment {

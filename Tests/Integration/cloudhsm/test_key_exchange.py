@@ -15,7 +15,7 @@ TLS_SERVER = re.compile(r"^ *(listen .* ssl\b|bind .* ssl |https_port )", re.MUL
 def test_a_client_that_lists_rsa_key_exchange_first(root, site, authority):
     client = client_context(authority.certificate, ssl.TLSVersion.TLSv1_2)
     client.set_ciphers("AES128-GCM-SHA256:ECDHE-RSA-AES128-GCM-SHA256")
-    (line,) = re.findall(r"^ +ssl_ciphers .*;", (root / "pkcs11-conf/doc/cloudhsm.md").read_text(), re.MULTILINE)
+    (line,) = re.findall(r"^ +ssl_ciphers .*;", (root / "docs/cloudhsm.md").read_text(), re.MULTILINE)
     nginx = CustomNginx(site.directory / "nginx", site.provider, None)
     files = site.reference(RSA_KEY), site.certificate(RSA_KEY)
     with nginx.configure(http(server(nginx.port, *files, line))):
@@ -32,7 +32,7 @@ def test_each_recipe_and_sample_excludes_it(root):
         for pattern in ("*/*.conf", "*/*.cfg", "container/*/*.conf")
         for path in folder.glob(pattern)
     }
-    for page in [root / "README.md", *folder.glob("doc/*.md")]:
+    for page in [root / "README.md", *root.glob("docs/*.md")]:
         texts |= {f"{page}, block {n}": block for n, block in enumerate(page.read_text().split("```")[1::2], 1)}
     servers = {name: text for name, text in texts.items() if TLS_SERVER.search(text)}
     assert servers

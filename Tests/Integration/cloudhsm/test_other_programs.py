@@ -57,7 +57,7 @@ def test_squid(root, site, authority, origin, key):
     port, folder = free_port(), site.directory / "squid"
     folder.mkdir()
     shutil.chown(folder, "proxy")
-    page = (root / "pkcs11-conf/doc/cloudhsm.md").read_text()
+    page = (root / "docs/cloudhsm.md").read_text()
     line = page[page.index("https_port 443") :].partition("```")[0]
     for old, new in {
         "443": f"127.0.0.1:{port}",

@@ -15,7 +15,7 @@ from verification import verify_message
 
 pytestmark = pytest.mark.slow
 
-SOURCES = Path(__file__).resolve().parents[3] / "Sources/OpenSSLProvider"
+SOURCES = Path(__file__).resolve().parents[3] / "Sources/OpenSSLProvider/References"
 SECONDS = int(os.environ.get("FUZZ_SECONDS", "5"))
 
 

@@ -14,7 +14,7 @@ from kms import KMS, Binaries, running_kms
 from people import Person
 
 ROOT = Path(__file__).resolve().parents[3]
-PLACE = ROOT / "pkcs11-conf/doc/console"
+PLACE = ROOT / "docs/console"
 SITES = {"shop.example.com": 140, "www.example.com": 95, "mail.example.com": 60, "api.example.com": 38}
 
 

@@ -26,8 +26,9 @@ def test_install(root, binaries, module_env, kms, tmp_path):
                    "nginx/keyval.conf",
                    "nginx/variable-certificates.conf", "nginx/nginx", "agent/agent-hosts.toml", "p11-kit/kms-pkcs11.module",
                    "systemd/nginx.service.d/kms-pkcs11.conf",
-                   "doc/kmsd-openapi.yaml", *(f"doc/{page.name}" for page in (root / "pkcs11-conf/doc").glob("*.md"))):
-        text = (root / "pkcs11-conf" / sample).read_text().replace("/usr/local/share/", "/usr/share/")
+                   "doc/kmsd-openapi.yaml", *(f"doc/{page.name}" for page in (root / "docs").glob("*.md"))):
+        source = root / "docs" / sample[4:] if sample.startswith("doc/") else root / "pkcs11-conf" / sample
+        text = source.read_text().replace("/usr/local/share/", "/usr/share/")
         assert installed(f"usr/share/kms-pkcs11/{sample}").read_text() == text
     source = installed("usr/share/kms-pkcs11/nginx/module")
     run("diff", "--recursive", root / "Sources/NginxModule", source)

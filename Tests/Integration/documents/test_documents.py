@@ -52,14 +52,14 @@ def test_the_readme_has_the_benchmarks_figures():
 def test_manual_pages_are_made_from_the_pages(tmp_path):
     # Never makes the Python environment anew, in which this test runs.
     run("make", "-o", ".venv/installed", "man", f"MAN={tmp_path}", cwd=ROOT, env=clean_environment())
-    kept = ROOT / "pkcs11-conf/man"
+    kept = ROOT / "docs/man"
     assert {page.name for page in tmp_path.iterdir()} == {page.name for page in kept.glob("*.[1-8]")}
     old = [page.name for page in tmp_path.iterdir() if page.read_text() != (kept / page.name).read_text()]
     assert not old, f"{old}: their pages have changed since; run `make man`"
 
 
 def test_manual_pages_are_clean():
-    pages = list((ROOT / "pkcs11-conf/man").glob("*.[1-8]"))
+    pages = list((ROOT / "docs/man").glob("*.[1-8]"))
     assert len(pages) == 5
     for page in pages:
         result = run("groff", "-man", "-Tutf8", "-ww", "-z", page, check=False)

@@ -18,7 +18,7 @@ NEVER_GRANTED = {"GET /sys/v1/plugins/invoke/{id}"}
 
 @pytest.fixture(scope="module")
 def description(root):
-    return root / "pkcs11-conf/doc/kmsd-openapi.yaml"
+    return root / "docs/kmsd-openapi.yaml"
 
 
 def test_description_is_valid(description):

@@ -279,7 +279,7 @@ def routes_of_the_server(root: Path) -> set[str]:
 def routes_of_the_description(root: Path) -> set[str]:
     """As the OpenAPI description has them."""
     found, path = set(), ""
-    for line in (root / "pkcs11-conf/doc/kmsd-openapi.yaml").read_text().splitlines():
+    for line in (root / "docs/kmsd-openapi.yaml").read_text().splitlines():
         if match := re.fullmatch(r"  (/\S+):", line):
             path = re.sub(r"\{(\w+)\}", r":\1", match[1])
         elif (match := re.fullmatch(r"    (get|post|put|patch|delete):", line)) and path.startswith("/crypto/v1"):
@@ -290,7 +290,7 @@ def routes_of_the_description(root: Path) -> set[str]:
 def test_the_table_has_every_route(root):
     known = ROUTES.keys() | OTHERS
     assert routes_of_the_server(root) == known
-    if (root / "pkcs11-conf/doc/kmsd-openapi.yaml").exists():
+    if (root / "docs/kmsd-openapi.yaml").exists():
         assert routes_of_the_description(root) <= known
 
 

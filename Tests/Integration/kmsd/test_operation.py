@@ -229,7 +229,7 @@ def test_metrics(start, rest_client):
 
 def test_documentation_names_every_metric(start, root):
     kms = start()
-    page = (root / "pkcs11-conf/doc/kmsd.md").read_text()
+    page = (root / "docs/kmsd.md").read_text()
     with urllib.request.urlopen(f"http://127.0.0.1:{kms.metrics_port}/metrics", timeout=30) as answer:
         names = re.findall(r"^# TYPE (\S+)", answer.read().decode(), re.MULTILINE)
     assert len(names) > 20

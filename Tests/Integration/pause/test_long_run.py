@@ -145,7 +145,7 @@ def test_address_sanitizer(nginx, relays, contexts, root, tmp_path):
     flags = ["-g", "-fsanitize=address,undefined", "-fno-sanitize-recover=undefined"]
     sources = root / "Sources/OpenSSLProvider"
     library = ["-std=gnu17", "-fPIC", "-shared", "-Wl,-z,nodelete", f"-I{sources}/include"]
-    run("cc", *flags, *library, "-o", nginx.provider, *sources.glob("*.c"), "-lcrypto", timeout=300)
+    run("cc", *flags, *library, "-o", nginx.provider, *sources.rglob("*.c"), "-lcrypto", timeout=300)
     # The script then finds the headers that `make nginx-module` has unpacked.
     (tmp_path / "nginx-dev").symlink_to(root / ".build/nginx/nginx-dev")
     build = run("env", f"CFLAGS={' '.join(flags)}", root / "Sources/NginxModule/build", tmp_path, timeout=300)

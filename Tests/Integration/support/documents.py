@@ -1,11 +1,11 @@
-"""The tables of pkcs11-conf/doc, read."""
+"""The tables of docs, read."""
 
 import re
 from pathlib import Path
 
 import cryptoki as ck
 
-DOCUMENTS = Path(__file__).parents[3] / "pkcs11-conf" / "doc"
+DOCUMENTS = Path(__file__).parents[3] / "docs"
 
 ROLES = {
     "encrypt": ck.CKF_ENCRYPT,

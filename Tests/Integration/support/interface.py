@@ -12,7 +12,9 @@ from processes import run
 
 def interface(clone: Path, binaries: Binaries) -> set[str]:
     """Other tests compare the API's description and the samples with the programs."""
-    lines = set(routes(clone / "pkcs11-conf/doc/kmsd-openapi.yaml"))
+    # The first two releases have their manual in pkcs11-conf.
+    manual = clone / "docs" if (clone / "docs").is_dir() else clone / "pkcs11-conf/doc"
+    lines = set(routes(manual / "kmsd-openapi.yaml"))
     for program in (binaries.kmsd, binaries.kmsctl):
         lines.update(commands(json.loads(run(program, "--experimental-dump-help").stdout)["command"]))
     for sample in ("kmsd.conf", "kms-pkcs11.conf"):

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[3]
-FOLDER = ROOT / "pkcs11-conf" / "doc"
+FOLDER = ROOT / "docs"
 README = ROOT / "README.md"
 SHELL = "sh"
 

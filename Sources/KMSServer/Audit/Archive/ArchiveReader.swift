@@ -1,4 +1,4 @@
-internal import CZlib
+internal import CStorage
 
 #if canImport(Glibc)
     internal import Glibc

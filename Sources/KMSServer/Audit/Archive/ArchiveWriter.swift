@@ -1,4 +1,4 @@
-internal import CZlib
+internal import CStorage
 internal import KMSModel
 
 #if canImport(Glibc)

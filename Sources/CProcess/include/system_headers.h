@@ -1,0 +1,4 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Swift's Glibc module omits these headers: mallopt(3) and statfs(2). */
+#include <malloc.h>
+#include <sys/vfs.h>
