@@ -1,10 +1,5 @@
 internal import GRDB
-
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
+internal import Glibc
 
 /// What is to be seen to of the files on the disk, beside the requests.
 extension KMSCore {

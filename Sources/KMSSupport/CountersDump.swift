@@ -1,8 +1,4 @@
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
+internal import Glibc
 
 /// The counters of all slots as a file of the process's own in a common directory, for `kmsctl doctor` and for
 /// Prometheus's node_exporter, whose text format it has.

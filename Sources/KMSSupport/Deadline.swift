@@ -1,8 +1,4 @@
-#if canImport(Glibc)
-    public import Glibc
-#else
-    public import Musl
-#endif
+public import Glibc
 
 /// A point on the monotonic clock by which a call must have answered, whatever it waits for.
 public struct Deadline: Sendable {

@@ -1,8 +1,4 @@
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
+internal import Glibc
 
 /// Reads an open file to its end, and waits for those who write to it only as long as that makes sense.
 struct DescriptorReader {

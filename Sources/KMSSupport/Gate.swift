@@ -1,11 +1,6 @@
 public import CForkSupport
-public import CTaskScheduler
-
-#if canImport(Glibc)
-    package import Glibc
-#else
-    package import Musl
-#endif
+internal import CTaskScheduler
+package import Glibc
 
 /// The fork gate: who runs inside the library holds it, who waits steps out (`fork_support.h` says why).
 ///

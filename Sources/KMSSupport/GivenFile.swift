@@ -1,8 +1,4 @@
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
+internal import Glibc
 
 /// A file that a user named, read whole and at once: configuration, certificate, key or secret. Nothing on disk is needed
 /// afterwards.

@@ -1,10 +1,5 @@
 internal import CForkSupport
-
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
+internal import Glibc
 
 /// Where lines go once the configuration is read: standard error, the system's log, a file, or several of them.
 ///

@@ -1,8 +1,4 @@
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
+internal import Glibc
 
 /// Bytes that must not be seen: a PIN, an API key, a bearer token, key material.
 ///

@@ -1,8 +1,4 @@
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
+internal import Glibc
 
 /// A file or folder with a name that nobody has, for its owner only whatever the umask, beside what it is to become.
 package enum TemporaryPath {

@@ -1,10 +1,5 @@
+import Glibc
 package import KMSSupport
-
-#if canImport(Glibc)
-    import Glibc
-#else
-    import Musl
-#endif
 
 /// The proxy of a slot, decided once: NGINX's workers no longer see the environment that the master had.
 package struct ProxySettings: Sendable {

@@ -1,12 +1,7 @@
 import Foundation
+import Glibc
 import KMSSupport
 import Testing
-
-#if canImport(Glibc)
-    import Glibc
-#else
-    import Musl
-#endif
 
 /// What users name where a file belongs. Tests/Integration/badinput has the same with the real programs.
 @Suite("A file that somebody named")

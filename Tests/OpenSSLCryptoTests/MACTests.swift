@@ -77,7 +77,8 @@ struct MACTests {
                 group.addTask {
                     for count in 0..<100 {
                         let message = [UInt8](repeating: UInt8(thread), count: count)
-                        let expected = try MessageAuthentication.hmacSHA256(key, message, in: context)
+                        let expected = try MessageAuthentication.code(
+                            message, .hmac(.sha256), keyType: .hmac, key: key, in: context)
                         #expect(hash.code(message) == expected)
                     }
                 }
@@ -88,7 +89,7 @@ struct MACTests {
 
     @Test("an empty key and an empty message are inputs as others are")
     func empty() throws {
-        let code = try MessageAuthentication.hmacSHA256(Secret(""), [], in: context)
+        let code = try MessageAuthentication.code([], .hmac(.sha256), keyType: .hmac, key: Secret(""), in: context)
         #expect(code == hex("b613679a0814d9ec772f95d778c35fc5ff1697c493715653c6c712144292c5ad"))
     }
 

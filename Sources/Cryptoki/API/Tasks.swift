@@ -1,12 +1,7 @@
-internal import CTaskScheduler
 internal import CPKCS11
+internal import CTaskScheduler
+internal import Glibc
 internal import KMSSupport
-
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
 
 // The interface of Include/kms_tasks.h.
 

@@ -1,16 +1,11 @@
 internal import CForkSupport
 internal import CPKCS11
+internal import Glibc
 internal import KMSClient
 internal import KMSSupport
 internal import KMSTransport
 internal import OpenSSLCrypto
 internal import Synchronization
-
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
 
 /// The module's state in this process: slots and sessions.
 ///

@@ -1,11 +1,6 @@
 internal import FoundationEssentials
+internal import Glibc
 internal import KMSModel
-
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
 
 extension SignRequest {
     /// Reads a body of the form that practically all requests have: known fields, each once, with texts that need no

@@ -1,11 +1,6 @@
 internal import FoundationEssentials
+internal import Glibc
 internal import KMSModel
-
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
 
 /// A `SignResponse` as the client wants it that has asked for it: with bytes that need no further copy.
 package struct ReceivedSignature: Decodable, Sendable {

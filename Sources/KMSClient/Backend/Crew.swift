@@ -1,10 +1,5 @@
+internal import Glibc
 internal import KMSSupport
-
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
 
 /// Threads that share one piece of work and are gone when it is done. For work that waits for a network many times over:
 /// a host's thread would wait for one answer after the other.

@@ -1,10 +1,5 @@
+internal import Glibc
 package import KMSSupport
-
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
 
 /// The credential that a backend holds, and the file or variable that it came from.
 ///

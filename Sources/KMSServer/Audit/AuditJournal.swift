@@ -1,11 +1,6 @@
 internal import GRDB
+internal import Glibc
 internal import KMSModel
-
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
 
 /// Where records of operations wait for the database: two files that are written in turn, so that one can be emptied
 /// when all of it is in the database and on the disk, while the other goes on.

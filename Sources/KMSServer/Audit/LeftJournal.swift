@@ -1,12 +1,7 @@
 internal import FortanixAPI
 internal import FoundationEssentials
+internal import Glibc
 internal import KMSModel
-
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
 
 /// What is in the files of a journal. It has to be read before the database: a server that is at work brings records from
 /// the one into the other.

@@ -1,12 +1,7 @@
+internal import Glibc
 internal import KMSSupport
 internal import Logging
 internal import OpenSSLCrypto
-
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
 
 /// `ca.pem`, the clients' copy of a certificate that the database has. kmsd serves without it, too.
 struct AuthorityFile {

@@ -1,13 +1,8 @@
 internal import FoundationEssentials
 internal import GRDB
+internal import Glibc
 internal import KMSModel
 internal import KMSSupport
-
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
 
 /// `kmsd backup`: one file with everything of a data directory but the master key, whether a server works with it or not.
 package struct Backup: Sendable {

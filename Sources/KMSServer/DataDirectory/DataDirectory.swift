@@ -1,11 +1,6 @@
 internal import FoundationEssentials
+internal import Glibc
 internal import KMSSupport
-
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
 
 /// The directory that holds everything of a kmsd: database, master key, the CA certificate for clients.
 package struct DataDirectory: Sendable {

@@ -1,10 +1,5 @@
 internal import FoundationEssentials
-
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
+internal import Glibc
 
 /// A directory that this process fills with a new database. It is locked meanwhile, and a marker file stays in it if the
 /// process is killed.

@@ -1,8 +1,4 @@
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
+internal import Glibc
 
 /// Device and inode of a file: equal for all its names, and different for a copy.
 struct FileIdentity: Codable, Equatable, Sendable {

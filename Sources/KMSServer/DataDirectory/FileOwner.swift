@@ -1,8 +1,4 @@
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
+internal import Glibc
 
 /// Who gets the files that kmsd makes. Root may run a command on the data directory of a service, and the service's user
 /// must be able to read what that leaves.

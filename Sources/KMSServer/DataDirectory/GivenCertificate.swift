@@ -1,13 +1,8 @@
 internal import FoundationEssentials
+internal import Glibc
 internal import KMSSupport
 internal import NIOSSL
 internal import OpenSSLCrypto
-
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
 
 extension Settings {
     /// Looks into the files that the settings name, as the start does.

@@ -1,13 +1,8 @@
 internal import FortanixAPI
 internal import GRDB
+internal import Glibc
 package import KMSSupport
 internal import OpenSSLCrypto
-
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
 
 /// `kmsd init`: a data directory with master key, account, first administrator and a CA of its own.
 package struct Initialization: Sendable {

@@ -1,13 +1,8 @@
 internal import FoundationEssentials
 internal import GRDB
+internal import Glibc
 internal import KMSModel
 internal import KMSSupport
-
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
 
 /// The database's record of the latest attempt to replace the master key file.
 ///

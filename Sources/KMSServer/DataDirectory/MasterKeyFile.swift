@@ -1,12 +1,7 @@
 internal import FoundationEssentials
+internal import Glibc
 internal import KMSSupport
 internal import OpenSSLCrypto
-
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
 
 /// Content of a file with a master key: the key itself, or the key under a passphrase.
 enum MasterKeyFile {

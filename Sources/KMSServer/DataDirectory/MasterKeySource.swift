@@ -1,12 +1,7 @@
 internal import GRDB
+internal import Glibc
 package import KMSSupport
 internal import OpenSSLCrypto
-
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
 
 /// Where the operator keeps the master key.
 package struct MasterKeySource: Sendable {

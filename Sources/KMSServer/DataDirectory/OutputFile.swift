@@ -1,8 +1,4 @@
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
+internal import Glibc
 
 /// A file that the operator has a command write. A wrong name must not cost what is there.
 enum OutputFile {

@@ -1,12 +1,7 @@
 internal import FoundationEssentials
 internal import GRDB
+internal import Glibc
 internal import KMSSupport
-
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
 
 /// `kmsd restore`: a data directory from a backup and the master key.
 ///

@@ -1,11 +1,6 @@
 internal import FoundationEssentials
+internal import Glibc
 internal import KMSSupport
-
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
 
 /// The directory that `kmsd restore` creates. It is filled under another name and then renamed, so that it is complete or
 /// absent. A mount point cannot be renamed over, so it is filled in place.

@@ -1,12 +1,7 @@
 package import FoundationEssentials
+internal import Glibc
 internal import KMSSupport
 package import OpenSSLCrypto
-
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
 
 /// A certificate with its private key: the CA's or the server's.
 package struct ServerIdentity: Sendable {

@@ -1,10 +1,5 @@
+internal import Glibc
 internal import OpenSSLCrypto
-
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
 
 /// Names and addresses in the KMS's own certificate.
 package struct ServerNames: Sendable {

@@ -1,8 +1,4 @@
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
+internal import Glibc
 
 /// Why kmsd does not start, or does not do what a command asked for: one sentence with cause and remedy, and the exit
 /// code that goes with it.

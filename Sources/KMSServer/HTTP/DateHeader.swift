@@ -1,12 +1,7 @@
 internal import FortanixAPI
+internal import Glibc
 internal import KMSModel
 internal import KMSSupport
-
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
 
 /// The Date header, RFC 9110 section 5.6.7, made once a second.
 enum DateHeader {

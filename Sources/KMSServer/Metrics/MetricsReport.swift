@@ -1,11 +1,6 @@
 internal import FoundationEssentials
 internal import GRDB
-
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
+internal import Glibc
 
 /// Everything there is to measure of a running server, in the order of kmsd.md.
 struct MetricsReport {

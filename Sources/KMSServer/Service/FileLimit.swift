@@ -1,10 +1,5 @@
+internal import Glibc
 internal import Logging
-
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
 
 /// Each connection is an open file, and the usual soft limit of 1024 is soon reached.
 enum FileLimit {

@@ -1,12 +1,7 @@
 package import FoundationEssentials
+internal import Glibc
 package import Logging
 internal import Synchronization
-
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
 
 /// The log level of the process, which SIGHUP may change.
 package final class LogLevel: Sendable {

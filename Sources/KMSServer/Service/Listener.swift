@@ -1,15 +1,10 @@
+internal import Glibc
 internal import Hummingbird
 internal import HummingbirdCore
 internal import KMSSupport
 internal import Logging
 internal import NIOCore
 internal import ServiceLifecycle
-
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
 
 /// One listening address.
 struct Listener: Sendable {

@@ -1,15 +1,10 @@
+internal import Glibc
 internal import KMSSupport
 internal import Logging
 internal import NIOCore
 internal import NIOPosix
 internal import ServiceLifecycle
 internal import UnixSignals
-
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
 
 /// The listeners from start to end, as signals want it: SIGTERM and SIGINT let the requests under way finish, a second
 /// one or the deadline does not; SIGHUP reads again what may have changed.

@@ -1,10 +1,5 @@
+internal import Glibc
 internal import KMSSupport
-
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
 
 /// Tells systemd how the service does: sd_notify(3), one datagram a message. Without `NOTIFY_SOCKET` nothing happens.
 package struct ServiceManager: Sendable {

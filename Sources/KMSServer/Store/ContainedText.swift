@@ -1,10 +1,5 @@
 internal import GRDB
-
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
+internal import Glibc
 
 /// The SQL function with which lists are searched: whether a text has another one in it, in any case of letters.
 ///

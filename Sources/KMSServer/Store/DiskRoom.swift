@@ -1,12 +1,7 @@
+internal import Glibc
 internal import KMSSupport
 package import Logging
 internal import Synchronization
-
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
 
 /// Room on the disk of the data directory.
 ///

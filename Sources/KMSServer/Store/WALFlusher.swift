@@ -1,10 +1,5 @@
+internal import Glibc
 package import NIOPosix
-
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
 
 /// Flushes SQLite's write-ahead log to the disk from beside SQLite, so that no writer waits for it.
 ///

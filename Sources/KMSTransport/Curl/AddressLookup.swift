@@ -1,12 +1,7 @@
 internal import CCurl
 internal import CTransport
+import Glibc
 internal import KMSSupport
-
-#if canImport(Glibc)
-    import Glibc
-#else
-    import Musl
-#endif
 
 /// Finds the addresses of a host that connections go to, so that libcurl need not: it waits for its own lookups to end,
 /// past every deadline, before 7.87 always and later under conditions that changed twice.

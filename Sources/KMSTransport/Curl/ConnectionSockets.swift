@@ -1,11 +1,6 @@
 internal import CCurl
+import Glibc
 internal import KMSSupport
-
-#if canImport(Glibc)
-    import Glibc
-#else
-    import Musl
-#endif
 
 /// The sockets of one `CurlHandle`: none before its first connection, and more than one only while libcurl tries several
 /// addresses.

@@ -1,11 +1,6 @@
 internal import CCurl
+import Glibc
 internal import KMSSupport
-
-#if canImport(Glibc)
-    import Glibc
-#else
-    import Musl
-#endif
 
 /// One request and its answer on one handle. The request is handed down, not kept: a copy costs more than a parameter.
 struct CurlExchange {

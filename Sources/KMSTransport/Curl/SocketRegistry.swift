@@ -1,12 +1,7 @@
 internal import CCurl
+import Glibc
 internal import KMSSupport
 internal import Synchronization
-
-#if canImport(Glibc)
-    import Glibc
-#else
-    import Musl
-#endif
 
 /// socket(2), also where seccomp looks at its arguments.
 package func openSocket(family: Int32, type: Int32, protocol: Int32) -> Int32 {

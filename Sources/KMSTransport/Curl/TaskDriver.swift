@@ -1,13 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 internal import CCurl
 internal import CTaskScheduler
+import Glibc
 internal import KMSSupport
-
-#if canImport(Glibc)
-    import Glibc
-#else
-    import Musl
-#endif
 
 /// The driver for tasks (`task_thread.h`). They share one multi handle, so a connection costs one descriptor.
 ///

@@ -1,9 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#if canImport(Glibc)
-    import Glibc
-#else
-    import Musl
-#endif
+import Glibc
 
 extension TransportError {
     /// The error for a descriptor that could not be opened; nil unless `errno` means a limit of open files.

@@ -1,10 +1,5 @@
+import Glibc
 internal import KMSSupport
-
-#if canImport(Glibc)
-    import Glibc
-#else
-    import Musl
-#endif
 
 /// How many requests may be under way at once; who comes later waits.
 ///

@@ -1,10 +1,5 @@
+import Glibc
 internal import KMSSupport
-
-#if canImport(Glibc)
-    import Glibc
-#else
-    import Musl
-#endif
 
 /// The operating system's collection of CA certificates, as bytes.
 enum SystemCertificates {

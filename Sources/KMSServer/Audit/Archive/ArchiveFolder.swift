@@ -1,11 +1,6 @@
 internal import FoundationEssentials
+internal import Glibc
 internal import KMSModel
-
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
 
 /// A folder with archives of the audit log; `audit-archive` in the data directory is kmsd's own.
 package struct ArchiveFolder: Sendable {

@@ -1,10 +1,5 @@
 internal import CStorage
-
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
+internal import Glibc
 
 /// Reads an archive, a line at a time.
 enum ArchiveReader {

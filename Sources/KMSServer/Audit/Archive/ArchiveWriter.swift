@@ -1,11 +1,6 @@
 internal import CStorage
+internal import Glibc
 internal import KMSModel
-
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
 
 /// Writes an archive: lines (`ArchiveLine`), compressed with gzip. Without a chain value for each record it takes a
 /// fortieth of the room that the records have in the database.

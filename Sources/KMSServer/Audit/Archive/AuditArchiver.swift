@@ -1,13 +1,8 @@
 internal import GRDB
+internal import Glibc
 internal import KMSModel
 internal import KMSSupport
 internal import Logging
-
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
 
 /// Moves the oldest records of the audit log out of the database: into archives first, and out of the table when those are
 /// on the disk. Killed at any moment, it goes on where it was.
