@@ -84,7 +84,7 @@ final class QuickRoutes: Sendable {
 
     private let routes: [Route]
     private let core: KMSCore
-    private let authenticator: Authenticator
+    private let admission: Admission
     private let limit: Int
     /// Of each event loop.
     private let turns = Locked<[ObjectIdentifier: NIOLoopBound<QuickTurn>]>([:])
@@ -93,7 +93,7 @@ final class QuickRoutes: Sendable {
     init(_ routes: [Route], core: KMSCore, limit: Int) {
         self.routes = routes
         self.core = core
-        authenticator = core.authenticator
+        admission = core.admission
         self.limit = limit
     }
 
@@ -134,11 +134,11 @@ final class QuickRoutes: Sendable {
     func work(
         _ head: HTTPRequestHead, _ body: ByteBuffer, on route: Route, from origin: RequestOrigin
     ) -> QuickWork? {
-        let work = try? principal(head, origin).flatMap { principal in
-            try route.handler(
-                QuickRequest(body: body, kid: route.kid(head.uri), principal: principal, origin: origin))
-        }
-        return work ?? nil
+        guard let header = head.headers.first(name: "authorization"),
+            let principal = try? admission.knownPrincipal(header, from: origin)
+        else { return nil }
+        return try? route.handler(
+            QuickRequest(body: body, kid: route.kid(head.uri), principal: principal, origin: origin))
     }
 
     /// An answer leaves.
@@ -155,13 +155,5 @@ final class QuickRoutes: Sendable {
             turns[id] = NIOLoopBound(new, eventLoop: loop)
             return new
         }
-    }
-
-    private func principal(_ head: HTTPRequestHead, _ origin: RequestOrigin) throws -> Principal? {
-        guard let header = head.headers.first(name: "authorization") else { return nil }
-        guard var principal = try authenticator.known(header, from: origin.clientAddress) else { return nil }
-        let guarded = core.guardedGroups.closed(to: nil)
-        if !guarded.isEmpty { principal.guardedGroups = guarded }
-        return principal
     }
 }

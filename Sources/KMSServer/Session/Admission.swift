@@ -36,21 +36,32 @@ package struct Admission: Sendable {
 
     /// Who makes a request, with the rights of this moment.
     package func principal(of request: Request, _ context: KMSContext) async throws -> Principal {
-        var principal = try await authenticator.principal(of: request, context: context)
-        principal.guardedGroups = guardedGroups.closed(to: context.approval)
-        return principal
+        admitted(try await authenticator.principal(of: request, context: context), approval: context.approval)
+    }
+
+    /// The same for the fast path, from memory only. Returns nil if the request must take the ordinary path.
+    func knownPrincipal(_ authorization: String, from origin: RequestOrigin) throws -> Principal? {
+        try authenticator.known(authorization, from: origin.clientAddress).map { admitted($0, approval: nil) }
+    }
+
+    /// Applies the rules for an authenticated caller. Both paths and `check` use it, so a new rule belongs here.
+    private func admitted(_ caller: Principal, approval: ApprovalRecord?) -> Principal {
+        var caller = caller
+        let closed = guardedGroups.closed(to: approval)
+        // The setter copies the caller's record.
+        if closed != caller.guardedGroups { caller.guardedGroups = closed }
+        return caller
     }
 
     /// Part of a transaction: the caller must be what the caller was when the request began.
     func check(_ principal: Principal, _ context: KMSContext, in db: Database) throws {
-        var current: Principal? =
+        let current: Principal? =
             switch principal {
             case .app(let app): try AppStore.find(id: app.id, in: db).map { .app(Shared($0)) }
             case .user(let user):
                 try UserStore.find(id: user.id, account: user.acctID, in: db).map { .user(Shared($0)) }
             }
-        current?.guardedGroups = guardedGroups.closed(to: context.approval)
-        guard current == principal else {
+        guard current.map({ admitted($0, approval: context.approval) }) == principal else {
             authenticator.apps.forget(principal.id)
             throw Stale()
         }

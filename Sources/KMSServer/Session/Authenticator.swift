@@ -33,8 +33,15 @@ package struct Authenticator: Sendable {
     /// As `principal(of:context:)` for what is in memory: the app of a bearer token. nil when more is needed to know.
     func known(_ authorization: String, from address: String?) throws -> Principal? {
         guard case .bearer(let token) = try Credential(authorization), let session = sessions.use(token),
-            case .app(let id) = session.owner, let app = apps.cached(id), app.accepts(session.credential)
+            case .app(let id) = session.owner, let app = apps.cached(id)
         else { return nil }
+        return try principal(app, in: session, from: address)
+    }
+
+    private func principal(_ app: Shared<AppRecord>?, in session: Sessions.Session, from address: String?) throws
+        -> Principal
+    {
+        guard let app, app.accepts(session.credential) else { throw KMSError.noSession }
         try app.checkAddress(address)
         return .app(app)
     }
@@ -42,9 +49,7 @@ package struct Authenticator: Sendable {
     package func principal(of session: Sessions.Session, _ context: KMSContext) async throws -> Principal {
         switch session.owner {
         case .app(let id):
-            guard let app = try await app(id), app.accepts(session.credential) else { throw KMSError.noSession }
-            try app.checkAddress(context.clientAddress)
-            return .app(app)
+            return try principal(try await app(id), in: session, from: context.clientAddress)
         case .user(let id):
             guard let account = session.account, let user = try await user(id, account), user.isActive else {
                 throw KMSError.noAccountSelected
