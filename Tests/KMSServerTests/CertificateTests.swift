@@ -48,7 +48,9 @@ struct CertificateTests {
         try await TestKMS.run { kms in
             let authority = try await CertificateTests.authority(kms.core)
             var settings = Settings()
-            settings.tls = (kms.directory.path + "/given.pem", kms.directory.path + "/given.key")
+            (settings.tlsCertificate, settings.tlsKey) = (
+                kms.directory.path + "/given.pem", kms.directory.path + "/given.key"
+            )
             func install(days: Int) throws {
                 let identity = try authority.issue(for: ServerNames([]), days: days)
                 try Data(identity.certificate.pem()).write(to: URL(filePath: kms.directory.path + "/given.pem"))

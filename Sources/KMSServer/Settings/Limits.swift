@@ -29,27 +29,6 @@ package struct Limits: Sendable {
     package var login = LoginRules()
 
     package init() {}
-
-    /// - Parameter value: the number of a name in `[limits]`, or else the one given.
-    init(_ value: (_ name: String, _ fallback: Int) -> Int) {
-        bodyBytes = value("body_bytes", bodyBytes)
-        allBodiesBytes = value("all_bodies_bytes", allBodiesBytes)
-        headerFieldBytes = value("header_field_bytes", headerFieldBytes)
-        headerBytes = value("header_bytes", headerBytes)
-        headerCount = value("header_count", headerCount)
-        requests = value("requests", requests)
-        connections = value("connections", connections)
-        connectionsPerAddress = value("connections_per_address", connectionsPerAddress)
-        handshakeSeconds = value("handshake_seconds", handshakeSeconds)
-        headSeconds = value("head_seconds", headSeconds)
-        bodySeconds = value("body_seconds", bodySeconds)
-        answerSeconds = value("answer_seconds", answerSeconds)
-        idleSeconds = value("idle_seconds", idleSeconds)
-        stopSeconds = value("stop_seconds", stopSeconds)
-        login.failures = value("login_failures", login.failures)
-        login.longestWait = value("login_wait_seconds", login.longestWait)
-        login.entries = value("login_entries", login.entries)
-    }
 }
 
 /// When the guessing of passwords and API keys is slowed down.

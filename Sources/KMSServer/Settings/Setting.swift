@@ -1,4 +1,5 @@
 internal import Configuration
+internal import Logging
 
 /// What can be set of `kmsd serve`, one row each. Flags, variables, file, `--check` and the sample file follow this table.
 package struct Setting: Sendable {
@@ -33,6 +34,10 @@ package struct Setting: Sendable {
     package let kind: Kind
     /// nil: there is none.
     let fallback: ConfigContent?
+    /// Stores the value, if the reader has one. The layers have checked it.
+    let apply: @Sendable (ConfigReader, inout Settings) throws(SettingError) -> Void
+    /// Whether SIGHUP is enough for a new value.
+    private(set) var isReloaded = false
 
     /// The variable of the environment.
     package var variable: String {
@@ -42,58 +47,107 @@ package struct Setting: Sendable {
     /// The variable for a value that holds when nobody sets another one: a unit's or a container image's.
     var defaultVariable: String { "KMSD_DEFAULT_" + variable.dropFirst("KMSD_".count) }
 
-    /// Whether SIGHUP is enough for a new value.
-    var isReloaded: Bool {
-        name.hasPrefix("tls.") || name == "log.level" || (name.hasPrefix("audit.") && name != "audit.flush")
-    }
-
-    private init(_ name: String, _ kind: Kind, _ fallback: ConfigContent? = nil) {
-        self.name = name
-        self.kind = kind
-        self.fallback = fallback
-    }
-
     package static var logLevels: [String] { ["trace", "debug", "info", "notice", "warning", "error", "critical"] }
 
     package static var all: [Setting] {
-        let limits = Limits()
-        let console = ConsoleSettings()
-        return [
-            Setting("data", .text),
-            Setting("listen", .addresses, .stringArray(["127.0.0.1:8443"])),
-            Setting("tls.certificate", .text),
-            Setting("tls.key", .text),
-            Setting("tls.names", .names),
-            Setting("log.level", .choice(logLevels), .string("info")),
-            Setting("log.format", .choice(["text", "json"]), .string("text")),
-            Setting("audit.flush", .flag, .bool(false)),
-            Setting("audit.keep_days", .number(1...36_500)),
-            Setting("audit.database_megabytes", .number(64...1_000_000_000)),
-            Setting("audit.archive_days", .number(1...36_500)),
-            Setting("audit.archive_megabytes", .number(1...1_000_000_000)),
-            Setting("limits.body_bytes", .number(1_024...67_108_864), .int(limits.bodyBytes)),
-            Setting("limits.all_bodies_bytes", .number(1_024...1_099_511_627_776), .int(limits.allBodiesBytes)),
-            Setting("limits.header_field_bytes", .number(1_024...1_048_576), .int(limits.headerFieldBytes)),
-            Setting("limits.header_bytes", .number(1_024...1_048_576), .int(limits.headerBytes)),
-            Setting("limits.header_count", .number(10...10_000), .int(limits.headerCount)),
-            Setting("limits.requests", .number(1...1_000_000), .int(limits.requests)),
-            Setting("limits.connections", .number(1...1_000_000), .int(limits.connections)),
-            Setting("limits.connections_per_address", .number(1...1_000_000), .int(limits.connectionsPerAddress)),
-            Setting("limits.handshake_seconds", .number(1...3_600), .int(limits.handshakeSeconds)),
-            Setting("limits.head_seconds", .number(1...3_600), .int(limits.headSeconds)),
-            Setting("limits.body_seconds", .number(1...3_600), .int(limits.bodySeconds)),
-            Setting("limits.answer_seconds", .number(1...3_600), .int(limits.answerSeconds)),
-            Setting("limits.idle_seconds", .number(1...86_400), .int(limits.idleSeconds)),
-            Setting("limits.stop_seconds", .number(1...3_600), .int(limits.stopSeconds)),
-            Setting("limits.login_failures", .number(1...1_000), .int(limits.login.failures)),
-            Setting("limits.login_wait_seconds", .number(1...3_600), .int(limits.login.longestWait)),
-            Setting("limits.login_entries", .number(100...1_000_000), .int(limits.login.entries)),
-            Setting("metrics.public", .flag, .bool(false)),
-            Setting("metrics.listen", .loopback),
-            Setting("console.enabled", .flag, .bool(console.isEnabled)),
-            Setting("console.listen", .addresses),
-            Setting("console.idle_seconds", .number(60...86_400), .int(console.idleSeconds)),
+        [
+            text("data", .text) { $0.data = $1 },
+            list("listen", .addresses, ["127.0.0.1:8443"]) { settings, text throws(SettingError) in
+                settings.listen.append(try ListenAddress(text))
+            },
+            text("tls.certificate", .text) { $0.tlsCertificate = $1 }.reloaded,
+            text("tls.key", .text) { $0.tlsKey = $1 }.reloaded,
+            list("tls.names", .names) { $0.tlsNames.append($1) }.reloaded,
+            choice("log.level", logLevels, \.logLevel).reloaded,
+            choice("log.format", ["text", "json"], \.logFormat),
+            flag("audit.flush", false) { $0.flushAudit = $1 ? .each : .soon },
+            number("audit.keep_days", 1...36_500, \.retention.keepDays).reloaded,
+            number("audit.database_megabytes", 64...1_000_000_000, \.retention.databaseMegabytes).reloaded,
+            number("audit.archive_days", 1...36_500, \.retention.archiveDays).reloaded,
+            number("audit.archive_megabytes", 1...1_000_000_000, \.retention.archiveMegabytes).reloaded,
+            number("limits.body_bytes", 1_024...67_108_864, \.limits.bodyBytes),
+            number("limits.all_bodies_bytes", 1_024...1_099_511_627_776, \.limits.allBodiesBytes),
+            number("limits.header_field_bytes", 1_024...1_048_576, \.limits.headerFieldBytes),
+            number("limits.header_bytes", 1_024...1_048_576, \.limits.headerBytes),
+            number("limits.header_count", 10...10_000, \.limits.headerCount),
+            number("limits.requests", 1...1_000_000, \.limits.requests),
+            number("limits.connections", 1...1_000_000, \.limits.connections),
+            number("limits.connections_per_address", 1...1_000_000, \.limits.connectionsPerAddress),
+            number("limits.handshake_seconds", 1...3_600, \.limits.handshakeSeconds),
+            number("limits.head_seconds", 1...3_600, \.limits.headSeconds),
+            number("limits.body_seconds", 1...3_600, \.limits.bodySeconds),
+            number("limits.answer_seconds", 1...3_600, \.limits.answerSeconds),
+            number("limits.idle_seconds", 1...86_400, \.limits.idleSeconds),
+            number("limits.stop_seconds", 1...3_600, \.limits.stopSeconds),
+            number("limits.login_failures", 1...1_000, \.limits.login.failures),
+            number("limits.login_wait_seconds", 1...3_600, \.limits.login.longestWait),
+            number("limits.login_entries", 100...1_000_000, \.limits.login.entries),
+            flag("metrics.public", false) { $0.metrics.isPublic = $1 },
+            text("metrics.listen", .loopback) { settings, text throws(SettingError) in
+                settings.metrics.listen = try ListenAddress(text)
+            },
+            flag("console.enabled", ConsoleSettings().isEnabled) { $0.console.isEnabled = $1 },
+            list("console.listen", .addresses) { settings, text throws(SettingError) in
+                settings.console.listen.append(try ListenAddress(text))
+            },
+            number("console.idle_seconds", 60...86_400, \.console.idleSeconds),
         ]
+    }
+}
+
+// The kinds of rows. A row with a key path takes its default from `Settings()`.
+extension Setting {
+    private typealias Place<Value> = any WritableKeyPath<Settings, Value> & Sendable
+    private typealias Setter<Value> = @Sendable (inout Settings, Value) throws(SettingError) -> Void
+
+    private var reloaded: Setting {
+        var setting = self
+        setting.isReloaded = true
+        return setting
+    }
+
+    private static func text(_ name: String, _ kind: Kind, _ fallback: String? = nil, _ set: @escaping Setter<String>)
+        -> Setting
+    {
+        Setting(name: name, kind: kind, fallback: fallback.map { .string($0) }) {
+            reader, settings throws(SettingError) in
+            if let text = reader.string(forKey: ConfigKey(name)) { try set(&settings, text) }
+        }
+    }
+
+    private static func list(_ name: String, _ kind: Kind, _ fallback: [String]? = nil, _ add: @escaping Setter<String>)
+        -> Setting
+    {
+        Setting(name: name, kind: kind, fallback: fallback.map { .stringArray($0) }) {
+            reader, settings throws(SettingError) in
+            for text in reader.stringArray(forKey: ConfigKey(name), default: []) { try add(&settings, text) }
+        }
+    }
+
+    private static func flag(_ name: String, _ fallback: Bool, _ set: @escaping Setter<Bool>) -> Setting {
+        Setting(name: name, kind: .flag, fallback: .bool(fallback)) { reader, settings throws(SettingError) in
+            try set(&settings, reader.bool(forKey: ConfigKey(name), default: fallback))
+        }
+    }
+
+    private static func choice<Value: RawRepresentable<String> & Sendable>(
+        _ name: String, _ words: [String], _ place: Place<Value>
+    ) -> Setting {
+        text(name, .choice(words), Settings()[keyPath: place].rawValue) { settings, word in
+            if let value = Value(rawValue: word.lowercased()) { settings[keyPath: place] = value }
+        }
+    }
+
+    private static func number(_ name: String, _ range: ClosedRange<Int>, _ place: Place<Int>) -> Setting {
+        Setting(name: name, kind: .number(range), fallback: .int(Settings()[keyPath: place])) { reader, settings in
+            if let number = reader.int(forKey: ConfigKey(name)) { settings[keyPath: place] = number }
+        }
+    }
+
+    private static func number(_ name: String, _ range: ClosedRange<Int>, _ place: Place<Int?>) -> Setting {
+        Setting(name: name, kind: .number(range), fallback: nil) {
+            $1[keyPath: place] = $0.int(forKey: ConfigKey(name))
+        }
     }
 }
 

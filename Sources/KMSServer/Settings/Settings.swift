@@ -9,7 +9,8 @@ package struct Settings: Sendable {
     package var data: String?
     package var listen: [ListenAddress] = []
     /// Files of another certificate than the own CA's.
-    package var tls: (certificate: String, key: String)?
+    package var tlsCertificate: String?
+    package var tlsKey: String?
     /// In the own CA's certificate; empty: those that `kmsd init` was given.
     package var tlsNames: [String] = []
     package var logLevel = Logger.Level.info
@@ -21,6 +22,10 @@ package struct Settings: Sendable {
     package var console = ConsoleSettings()
     /// Each setting, its value as TOML and where that comes from, for `--check`.
     package var rows: [(name: String, value: String?, origin: String)] = []
+
+    package var tls: (certificate: String, key: String)? {
+        tlsCertificate.flatMap { certificate in tlsKey.map { (certificate, $0) } }
+    }
 
     package init() {}
 
@@ -56,36 +61,16 @@ package struct Settings: Sendable {
 
     private init(_ layers: [SettingLayer]) throws(SettingError) {
         let reader = ConfigReader(providers: layers.map(\.provider))
-        data = reader.string(forKey: "data")
-        for text in reader.stringArray(forKey: "listen", default: []) { listen.append(try ListenAddress(text)) }
-        switch (reader.string(forKey: "tls.certificate"), reader.string(forKey: "tls.key")) {
-        case (nil, nil): break
-        case (let certificate?, let key?): tls = (certificate, key)
-        default:
+        for setting in Setting.all { try setting.apply(reader, &self) }
+        guard (tlsCertificate == nil) == (tlsKey == nil) else {
             let origin = layers.lazy.compactMap { $0.origins["tls.certificate"] ?? $0.origins["tls.key"] }.first ?? ""
             throw SettingError("\(origin): tls.certificate and tls.key belong together; set both or none")
         }
-        tlsNames = reader.stringArray(forKey: "tls.names", default: [])
         if tls != nil, !tlsNames.isEmpty {
             let origin = layers.lazy.compactMap { $0.origins["tls.names"] }.first ?? ""
             throw SettingError(
                 "\(origin): tls.names is for the certificate that kmsd makes, and tls.certificate names another one;"
                     + " leave out one of them")
-        }
-        logLevel = Logger.Level(rawValue: reader.string(forKey: "log.level", default: "").lowercased()) ?? logLevel
-        logFormat = LogFormat(rawValue: reader.string(forKey: "log.format", default: "").lowercased()) ?? logFormat
-        flushAudit = reader.bool(forKey: "audit.flush", default: false) ? .each : .soon
-        retention.keepDays = reader.int(forKey: "audit.keep_days")
-        retention.databaseMegabytes = reader.int(forKey: "audit.database_megabytes")
-        retention.archiveDays = reader.int(forKey: "audit.archive_days")
-        retention.archiveMegabytes = reader.int(forKey: "audit.archive_megabytes")
-        limits = Limits { reader.scoped(to: "limits").int(forKey: ConfigKey($0), default: $1) }
-        metrics.isPublic = reader.bool(forKey: "metrics.public", default: false)
-        if let text = reader.string(forKey: "metrics.listen") { metrics.listen = try ListenAddress(text) }
-        console.isEnabled = reader.bool(forKey: "console.enabled", default: console.isEnabled)
-        console.idleSeconds = reader.int(forKey: "console.idle_seconds", default: console.idleSeconds)
-        for text in reader.stringArray(forKey: "console.listen", default: []) {
-            console.listen.append(try ListenAddress(text))
         }
         rows = Setting.all.map { setting in
             let origin = layers.lazy.compactMap { $0.origins[setting.name] }.first
