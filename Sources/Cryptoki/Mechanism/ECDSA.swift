@@ -28,9 +28,10 @@ package enum ECDSA: MechanismFamily {
         private var width: Int { (orderBits + 7) / 8 }
         var outputLength: Int { width * 2 }
 
-        func prepare(_ data: [UInt8]) throws(CKError) -> (algorithm: SigningAlgorithm, input: [UInt8]) {
-            if let digest { return (.ecdsa(digest), data) }
-            return try ECDSA.digest(ofBlock: data, orderBits: orderBits)
+        func prepare(_ data: [UInt8]) throws(CKError) -> PreparedSignature {
+            if let digest { return .input(data, .ecdsa(digest)) }
+            let (algorithm, input) = try ECDSA.digest(ofBlock: data, orderBits: orderBits)
+            return .input(input, algorithm)
         }
 
         func finish(_ signature: [UInt8]) throws(CKError) -> [UInt8] {

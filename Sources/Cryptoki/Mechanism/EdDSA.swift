@@ -28,8 +28,6 @@ enum EdDSA: MechanismFamily {
         /// The whole message goes to the KMS, whose limits are lower than this one.
         var longestData: Int { 16 << 20 }
 
-        func prepare(_ data: [UInt8]) throws(CKError) -> (algorithm: SigningAlgorithm, input: [UInt8]) {
-            (.eddsa, data)
-        }
+        func prepare(_ data: [UInt8]) throws(CKError) -> PreparedSignature { .input(data, .eddsa) }
     }
 }

@@ -9,7 +9,7 @@ package enum RSAPKCS1: MechanismFamily {
     package static var mechanisms: [Mechanism] {
         var plain = Mechanism(CKM_RSA_PKCS, [CKK_RSA], KeySizes.rsa, .bits)
         plain.setSignature(needs: .signRSAPKCS1, recovers: true) { _, key throws(CKError) in
-            Scheme(digest: nil, outputLength: (key.facts.bits + 7) / 8, sizeLimit: (key.facts.bits + 7) / 8)
+            Scheme(digest: nil, outputLength: (key.facts.bits + 7) / 8)
         }
         plain.setRSACipher(needs: .decryptRSAPKCS1) { _ throws(CKError) in .rsa(.pkcs1V15, label: []) }
         return [plain] + HashTable.rows.map { row($0.rsaPKCS, $0.hash) }
@@ -18,7 +18,7 @@ package enum RSAPKCS1: MechanismFamily {
     private static func row(_ type: CK_MECHANISM_TYPE, _ digest: HashAlgorithm) -> Mechanism {
         var row = Mechanism(type, [CKK_RSA], KeySizes.rsa, .bits)
         row.setSignature(needs: [.signRSAPKCS1, digest.signatureNeeds]) { _, key throws(CKError) in
-            Scheme(digest: digest, outputLength: (key.facts.bits + 7) / 8, sizeLimit: 0)
+            Scheme(digest: digest, outputLength: (key.facts.bits + 7) / 8)
         }
         return row
     }
@@ -26,41 +26,15 @@ package enum RSAPKCS1: MechanismFamily {
     private struct Scheme: RecoveringScheme {
         let digest: HashAlgorithm?
         let outputLength: Int
-        /// Longest block in bytes of the mechanism without a hash, with its eleven bytes of padding.
-        let sizeLimit: Int
 
         var padding: RSAPadding { .pkcs1V15 }
 
-        func prepare(_ data: [UInt8]) throws(CKError) -> (algorithm: SigningAlgorithm, input: [UInt8]) {
-            if let digest { return (.rsaPKCS1(digest), data) }
-            guard data.count <= sizeLimit - 11 else { throw CKError(CKR_DATA_LEN_RANGE) }
-            guard let (hash, digest) = DigestInfo.split(data) else { throw CKError(CKR_DATA_INVALID) }
-            return (.rsaPKCS1(hash), digest)
-        }
-
-        /// A KMS signs digests, not blocks. A block that is none can be padded here and run through the bare RSA
-        /// operation, where the KMS lets this key decrypt.
-        func signUnprepared(_ data: [UInt8], _ key: KeyInUse) throws(CKError) -> [UInt8]? {
-            guard digest == nil, data.count <= sizeLimit - 11, DigestInfo.hash(of: data) == nil else { return nil }
-            let reason = "the data for CKM_RSA_PKCS is not the DigestInfo of a hash that the KMS knows"
-            guard key.hasRawOperation else {
-                key.explainRaw(reason)
-                throw CKError(CKR_DATA_INVALID).logged
-            }
-            let block = try CKError.failing { () throws(CryptoError) in
-                try RSAPaddedBlock.pkcs1(data, size: outputLength)
-            }
-            return try RSARaw.sign(block, key, because: reason)
-        }
-
-        func verifyUnprepared(
-            _ data: [UInt8], _ signature: [UInt8], _ key: PublicKey
-        ) throws(CKError) -> Bool? {
-            guard digest == nil, DigestInfo.hash(of: data) == nil else { return nil }
-            guard data.count <= sizeLimit - 11 else { throw CKError(CKR_DATA_LEN_RANGE) }
-            return try CKError.failing { () throws(CryptoError) in
-                try key.recover(signature, padding: .pkcs1V15) == data
-            }
+        func prepare(_ data: [UInt8]) throws(CKError) -> PreparedSignature {
+            if let digest { return .input(data, .rsaPKCS1(digest)) }
+            // The padding takes eleven bytes.
+            guard data.count <= outputLength - 11 else { throw CKError(CKR_DATA_LEN_RANGE) }
+            guard let (hash, digest) = DigestInfo.split(data) else { return .pkcs1(data) }
+            return .input(digest, .rsaPKCS1(hash))
         }
     }
 }
@@ -74,7 +48,7 @@ package enum DigestInfo {
         hash(of: block).map { ($0, Array(block.suffix($0.length))) }
     }
 
-    static func hash(of block: [UInt8]) -> HashAlgorithm? {
+    private static func hash(of block: [UInt8]) -> HashAlgorithm? {
         for hash in HashAlgorithm.allCases {
             // The length alone rules most of them out.
             if block.count == prefixLength(hash) + hash.length, hasPrefix(block, hash) { return hash }

@@ -1,7 +1,6 @@
 internal import CPKCS11
 internal import KMSClient
 internal import KMSModel
-internal import OpenSSLCrypto
 
 /// PSS signatures (mechanisms specification 2.1.10), which TLS 1.3 needs.
 enum RSAPSS: MechanismFamily {
@@ -28,7 +27,7 @@ enum RSAPSS: MechanismFamily {
                 scheme.isPossibleAtKMS || key.object.objectClass == CKO_PUBLIC_KEY || key.hasRawOperation
                     || key.takesSalt(of: salt, hash, mgf: mgf)
             else {
-                key.explainRaw(scheme.reason)
+                key.explainRaw(reason(salt: salt, hash))
                 throw CKError(CKR_MECHANISM_PARAM_INVALID).logged
             }
             if scheme.isPossibleAtKMS { try key.requirePossible(.rsaPSS(hash, mgf: mgf)) }
@@ -48,41 +47,15 @@ enum RSAPSS: MechanismFamily {
         /// Each KMS can do it.
         var isPossibleAtKMS: Bool { saltLength == hash.length }
 
-        /// Why the KMS cannot do it, and what to do about it.
-        var reason: String {
-            "the PSS signature is to have a salt of \(saltLength) bytes, and the KMS makes \(hash.length); "
-                + RSAPSS.saltAdvice
-        }
-
-        /// For another salt there are KMSs that make it so long. With the others the module pads, and the KMS runs the bare
-        /// operation.
-        func signUnprepared(_ data: [UInt8], _ key: KeyInUse) throws(CKError) -> [UInt8]? {
-            guard !isPossibleAtKMS else { return nil }
+        func prepare(_ data: [UInt8]) throws(CKError) -> PreparedSignature {
             guard data.count == hash.length else { throw CKError(CKR_DATA_LEN_RANGE) }
-            if key.takesSalt(of: saltLength, hash, mgf: mgf) {
-                return try finish(key.sign(data, pss: hash, saltLength: saltLength))
-            }
-            let publicKey = try key.publicKey()
-            let block = try CKError.failing { () throws(CryptoError) in
-                try RSAPaddedBlock.pss(
-                    data, hash, mgf: mgf, saltLength: saltLength, for: publicKey, in: key.token.context)
-            }
-            return try RSARaw.sign(block, key, because: reason)
+            return isPossibleAtKMS
+                ? .input(data, .rsaPSS(hash, mgf: mgf)) : .pss(data, hash, mgf: mgf, saltLength: saltLength)
         }
+    }
 
-        func prepare(_ data: [UInt8]) throws(CKError) -> (algorithm: SigningAlgorithm, input: [UInt8]) {
-            guard data.count == hash.length else { throw CKError(CKR_DATA_LEN_RANGE) }
-            return (.rsaPSS(hash, mgf: mgf), data)
-        }
-
-        func verifyUnprepared(
-            _ data: [UInt8], _ signature: [UInt8], _ key: PublicKey
-        ) throws(CKError) -> Bool? {
-            guard !isPossibleAtKMS else { return nil }
-            guard data.count == hash.length else { throw CKError(CKR_DATA_LEN_RANGE) }
-            return try CKError.failing { () throws(CryptoError) in
-                try key.verify(data, signature: signature, pss: hash, mgf: mgf, saltLength: saltLength)
-            }
-        }
+    /// Why the KMS cannot make a signature with this salt, and what to do about it.
+    static func reason(salt: Int, _ hash: HashAlgorithm) -> String {
+        "the PSS signature is to have a salt of \(salt) bytes, and the KMS makes \(hash.length); " + saltAdvice
     }
 }

@@ -39,14 +39,10 @@ enum RSARaw: MechanismFamily {
         var digest: HashAlgorithm? { nil }
         var padding: RSAPadding { .raw }
 
-        func prepare(_ data: [UInt8]) throws(CKError) -> (algorithm: SigningAlgorithm, input: [UInt8]) {
-            throw CKError(CKR_DATA_LEN_RANGE)
-        }
-
         /// Shorter data is a smaller number: zeros on the left.
-        func signUnprepared(_ data: [UInt8], _ key: KeyInUse) throws(CKError) -> [UInt8]? {
+        func prepare(_ data: [UInt8]) throws(CKError) -> PreparedSignature {
             guard data.count <= outputLength else { throw CKError(CKR_DATA_LEN_RANGE) }
-            return try RSARaw.sign(RSARaw.padded(data, to: outputLength), key, because: reason(for: data))
+            return .raw(RSARaw.padded(data, to: outputLength), reason: reason(for: data))
         }
 
         /// libp11 pads a PSS signature itself after the KMS has refused to. What helps is then the salt, and this is the
@@ -55,15 +51,6 @@ enum RSARaw: MechanismFamily {
             data.count == outputLength && data.last == 0xbc
                 ? "the program padded a PSS signature itself, for CKM_RSA_X_509; " + RSAPSS.saltAdvice
                 : "CKM_RSA_X_509 signs without padding"
-        }
-
-        func verifyUnprepared(
-            _ data: [UInt8], _ signature: [UInt8], _ key: PublicKey
-        ) throws(CKError) -> Bool? {
-            guard data.count <= outputLength else { throw CKError(CKR_DATA_LEN_RANGE) }
-            return try CKError.failing { () throws(CryptoError) in
-                try key.recover(signature, padding: .raw) == RSARaw.padded(data, to: outputLength)
-            }
         }
     }
 }

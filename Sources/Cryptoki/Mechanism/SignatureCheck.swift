@@ -17,14 +17,12 @@ final class SignatureCheck: Sendable {
         self.context = context
     }
 
-    /// - Parameter value: the data that was signed, or its digest where the mechanism hashes.
+    /// - Parameter signature: as the KMS sent it.
     /// - Throws: CKR_DEVICE_ERROR.
-    func check(
-        _ signature: [UInt8], over value: [UInt8], by key: KeyInUse, _ scheme: any SignatureScheme
-    ) throws(CKError) {
+    func check(_ signature: [UInt8], of prepared: PreparedSignature, by key: KeyInUse) throws(CKError) {
         guard concerns(key) else { return }
         do throws(CKError) {
-            if try scheme.isValid(signature, over: value, try publicKey(of: key)) { return }
+            if try prepared.verify(signature, with: publicKey(of: key)) { return }
         } catch {
             Log.error(
                 "C_Sign with key \"\(key.object.label)\": the KMS's signature cannot be checked (\(error.name)) and is not "

@@ -19,19 +19,13 @@ protocol SignatureScheme: Sendable {
     var longestData: Int { get }
 
     /// Turns the data of C_Sign, or its digest where the mechanism hashes, into what the KMS signs.
-    func prepare(_ data: [UInt8]) throws(CKError) -> (algorithm: SigningAlgorithm, input: [UInt8])
+    func prepare(_ data: [UInt8]) throws(CKError) -> PreparedSignature
 
     /// Turns the KMS's signature into the standard's form.
     func finish(_ signature: [UInt8]) throws(CKError) -> [UInt8]
 
     /// And the standard's form into what OpenSSL verifies.
     func encoded(_ signature: [UInt8]) throws(CKError) -> [UInt8]
-
-    /// Signs data that no algorithm of the KMS covers, with the raw RSA operation. nil: not needed or not possible.
-    func signUnprepared(_ data: [UInt8], _ key: KeyInUse) throws(CKError) -> [UInt8]?
-
-    /// - Returns: nil when `prepare` and `encoded` say all that is needed.
-    func verifyUnprepared(_ data: [UInt8], _ signature: [UInt8], _ key: PublicKey) throws(CKError) -> Bool?
 }
 
 extension SignatureScheme {
@@ -48,21 +42,6 @@ extension SignatureScheme {
             throw CKError(CKR_DEVICE_ERROR)
         }
         return signature
-    }
-
-    func signUnprepared(_ data: [UInt8], _ key: KeyInUse) throws(CKError) -> [UInt8]? { nil }
-    func verifyUnprepared(_ data: [UInt8], _ signature: [UInt8], _ key: PublicKey) throws(CKError) -> Bool? { nil }
-}
-
-extension SignatureScheme {
-    /// - Parameter value: the data, or its digest where the mechanism hashes.
-    func isValid(_ signature: [UInt8], over value: [UInt8], _ key: PublicKey) throws(CKError) -> Bool {
-        if let result = try verifyUnprepared(value, signature, key) { return result }
-        let (algorithm, input) = try prepare(value)
-        let encoded = try encoded(signature)
-        return try CKError.failing { () throws(CryptoError) in
-            try key.verify(input, signature: encoded, algorithm: algorithm)
-        }
     }
 }
 
@@ -115,19 +94,14 @@ final class SchemeSigning: Signing, @unchecked Sendable {
     func update(_ bytes: UnsafeRawBufferPointer) throws(CKError) { try data.update(bytes) }
 
     func finish() throws(CKError) -> [UInt8] {
-        let value = try data.value()
-        let signature = try sign(value)
-        try key.token.signatureCheck.check(signature, over: value, by: key, scheme)
-        return signature
+        let prepared = try scheme.prepare(data.value())
+        let signature = try prepared.sign(with: key)
+        let result = try scheme.finish(signature)
+        try key.token.signatureCheck.check(signature, of: prepared, by: key)
+        return result
     }
 
     func renewed() throws(CKError) -> any Signing { try SchemeSigning(scheme, key) }
-
-    private func sign(_ value: [UInt8]) throws(CKError) -> [UInt8] {
-        if let signature = try scheme.signUnprepared(value, key) { return signature }
-        let (algorithm, input) = try scheme.prepare(value)
-        return try scheme.finish(key.sign(input, algorithm))
-    }
 }
 
 /// A check with a public key: in this process, without the KMS.
@@ -155,7 +129,7 @@ final class SchemeVerifying: Verifying, @unchecked Sendable {
 
     func finish(signature: [UInt8]) throws(CKError) {
         guard scheme.accepts(signatureLength: signature.count) else { throw CKError(CKR_SIGNATURE_LEN_RANGE) }
-        guard try scheme.isValid(signature, over: try data.value(), publicKey) else {
+        guard try scheme.prepare(data.value()).verify(scheme.encoded(signature), with: publicKey) else {
             throw CKError(CKR_SIGNATURE_INVALID)
         }
     }

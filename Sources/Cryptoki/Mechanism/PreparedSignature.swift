@@ -1,0 +1,55 @@
+internal import CPKCS11
+internal import KMSModel
+internal import OpenSSLCrypto
+
+/// What a key signs, in the form in which the KMS signs it and OpenSSL verifies it. A scheme prepares it once.
+enum PreparedSignature {
+    /// A digest, or the message for EdDSA. Every KMS signs these.
+    case input([UInt8], SigningAlgorithm)
+    /// A digest for PSS with a salt of another length than the digest's.
+    case pss([UInt8], HashAlgorithm, mgf: HashAlgorithm, saltLength: Int)
+    /// Data for PKCS #1 v1.5 that is no DigestInfo of a known hash.
+    case pkcs1([UInt8])
+    /// A block as long as the modulus, and the reason to log if the key does not allow raw RSA.
+    case raw([UInt8], reason: String)
+
+    /// Returns the signature as the KMS sends it. What the KMS cannot pad is padded here and signed with raw RSA.
+    func sign(with key: KeyInUse) throws(CKError) -> [UInt8] {
+        switch self {
+        case .input(let input, let algorithm):
+            return try key.sign(input, algorithm)
+        case .pss(let digest, let hash, let mgf, let salt):
+            if key.takesSalt(of: salt, hash, mgf: mgf) { return try key.sign(digest, pss: hash, saltLength: salt) }
+            let publicKey = try key.publicKey()
+            let block = try CKError.failing { () throws(CryptoError) in
+                try RSAPaddedBlock.pss(digest, hash, mgf: mgf, saltLength: salt, for: publicKey, in: key.token.context)
+            }
+            return try RSARaw.sign(block, key, because: RSAPSS.reason(salt: salt, hash))
+        case .pkcs1(let data):
+            let reason = "the data for CKM_RSA_PKCS is not the DigestInfo of a hash that the KMS knows"
+            guard key.hasRawOperation else {
+                key.explainRaw(reason)
+                throw CKError(CKR_DATA_INVALID).logged
+            }
+            let block = try CKError.failing { () throws(CryptoError) in
+                try RSAPaddedBlock.pkcs1(data, size: (key.facts.bits + 7) / 8)
+            }
+            return try RSARaw.sign(block, key, because: reason)
+        case .raw(let block, let reason):
+            return try RSARaw.sign(block, key, because: reason)
+        }
+    }
+
+    /// - Parameter signature: in the KMS's form, which is DER for ECDSA.
+    func verify(_ signature: [UInt8], with key: PublicKey) throws(CKError) -> Bool {
+        try CKError.failing { () throws(CryptoError) in
+            switch self {
+            case .input(let input, let algorithm): try key.verify(input, signature: signature, algorithm: algorithm)
+            case .pss(let digest, let hash, let mgf, let salt):
+                try key.verify(digest, signature: signature, pss: hash, mgf: mgf, saltLength: salt)
+            case .pkcs1(let data): try key.recover(signature, padding: .pkcs1V15) == data
+            case .raw(let block, _): try key.recover(signature, padding: .raw) == block
+            }
+        }
+    }
+}
