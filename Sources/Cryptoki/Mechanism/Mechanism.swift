@@ -60,14 +60,16 @@ package struct Mechanism: Sendable {
 
     /// - Throws: CKR_KEY_TYPE_INCONSISTENT, CKR_KEY_SIZE_RANGE.
     func check(_ key: Object.KeyFacts) throws(CKError) {
-        guard keyTypes.contains(key.keyType) else { throw CKError(CKR_KEY_TYPE_INCONSISTENT) }
+        guard keyTypes.contains(key.keyType) else {
+            throw CKError(CKR_KEY_TYPE_INCONSISTENT, CKA_KEY_TYPE, "does not fit the mechanism")
+        }
         let size =
             switch unit {
             case .bits: key.bits
             case .bytes: key.bits / 8
             case .none: sizes.lowerBound
             }
-        guard sizes.contains(size) else { throw CKError(CKR_KEY_SIZE_RANGE) }
+        guard sizes.contains(size) else { throw CKError(CKR_KEY_SIZE_RANGE, "\(size) is not in \(sizes)") }
     }
 }
 

@@ -22,7 +22,7 @@ package struct MechanismRequest {
     /// - Throws: CKR_MECHANISM_PARAM_INVALID when the parameter has another size.
     func parameter<Parameter: BitwiseCopyable>(as: Parameter.Type) throws(CKError) -> Parameter {
         guard let parameter, parameterLength == CK_ULONG(MemoryLayout<Parameter>.size) else {
-            throw CKError(CKR_MECHANISM_PARAM_INVALID)
+            throw wrongLength(MemoryLayout<Parameter>.size)
         }
         return parameter.loadUnaligned(as: Parameter.self)
     }
@@ -31,8 +31,12 @@ package struct MechanismRequest {
     ///
     /// - Throws: CKR_MECHANISM_PARAM_INVALID for another length.
     func bytes(count: Int) throws(CKError) -> [UInt8] {
-        guard let parameter, parameterLength == CK_ULONG(count) else { throw CKError(CKR_MECHANISM_PARAM_INVALID) }
+        guard let parameter, parameterLength == CK_ULONG(count) else { throw wrongLength(count) }
         return Array(UnsafeRawBufferPointer(start: parameter, count: count))
+    }
+
+    private func wrongLength(_ count: Int) -> CKError {
+        CKError(CKR_MECHANISM_PARAM_INVALID, "the parameter must have \(count) bytes, and has \(parameterLength)")
     }
 
     /// The first fields of a parameter of which there is a shorter form.

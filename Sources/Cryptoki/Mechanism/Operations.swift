@@ -151,7 +151,7 @@ struct KeyInUse: Sendable {
         do throws(CryptoError) {
             return try PublicKey(subjectPublicKeyInfo: info, in: token.context)
         } catch {
-            throw CKError(CKR_FUNCTION_FAILED)
+            throw CKError(CKR_FUNCTION_FAILED, error.description)
         }
     }
 }
@@ -159,12 +159,13 @@ struct KeyInUse: Sendable {
 extension CKError {
     /// For what OpenSSL does in this process and what has no reason to fail.
     static func failing<Result>(
-        _ rv: CK_RV = CKR_FUNCTION_FAILED, _ body: () throws(CryptoError) -> Result
+        _ rv: CK_RV = CKR_FUNCTION_FAILED, file: StaticString = #fileID, line: UInt = #line,
+        _ body: () throws(CryptoError) -> Result
     ) throws(CKError) -> Result {
         do throws(CryptoError) {
             return try body()
         } catch {
-            throw CKError(rv)
+            throw CKError(rv, error.description, file: file, line: line)
         }
     }
 }

@@ -14,20 +14,24 @@ enum AttributeChange {
         var seen: [CK_ATTRIBUTE_TYPE: [UInt8]] = [:]
         for attribute in template.attributes {
             guard seen.updateValue(attribute.value, forKey: attribute.type) ?? attribute.value == attribute.value else {
-                throw CKError(CKR_TEMPLATE_INCONSISTENT)
+                throw CKError(CKR_TEMPLATE_INCONSISTENT, attribute.type, "is given twice, with different values")
             }
             guard let row = AttributeTable.row(attribute.type),
                 let rule = rules.first(where: { $0.type == attribute.type })
-            else { throw CKError(CKR_ATTRIBUTE_TYPE_INVALID) }
-            guard row.accepts(attribute.value) else { throw CKError(CKR_ATTRIBUTE_VALUE_INVALID) }
+            else { throw CKError(CKR_ATTRIBUTE_TYPE_INVALID, attribute.type, "does not apply to this object") }
+            guard row.accepts(attribute.value) else {
+                throw CKError(CKR_ATTRIBUTE_VALUE_INVALID, row.type, "is malformed")
+            }
             // What the token alone knows is not for others to say. Of the rest, saying again what holds is no change.
-            guard !rule.notes.isSuperset(of: .tokenOnly) else { throw CKError(CKR_ATTRIBUTE_READ_ONLY) }
+            guard !rule.notes.isSuperset(of: .tokenOnly) else {
+                throw CKError(CKR_ATTRIBUTE_READ_ONLY, row.type, "is set by the token")
+            }
             if object.attributes.matches(attribute.type, attribute.value) { continue }
             let may: AttributeNotes = isCopy ? [.modifiable, .copyable] : .modifiable
             guard !rule.notes.isDisjoint(with: may),
                 !(rule.notes.contains(.onceTrue) && object.attributes.flag(attribute.type)),
                 !(rule.notes.contains(.onceFalse) && !object.attributes.flag(attribute.type))
-            else { throw CKError(CKR_ATTRIBUTE_READ_ONLY) }
+            else { throw CKError(CKR_ATTRIBUTE_READ_ONLY, row.type, "cannot be changed to this value") }
         }
     }
 

@@ -41,8 +41,8 @@ package enum AttributeReader {
     /// Copies one value out and returns its length.
     private static func value(_ attributes: AttributeSet, _ attribute: CK_ATTRIBUTE) throws(CKError) -> CK_ULONG {
         switch attributes[attribute.type] {
-        case nil: throw CKError(CKR_ATTRIBUTE_TYPE_INVALID)
-        case .sensitive, .exported: throw CKError(CKR_ATTRIBUTE_SENSITIVE)
+        case nil: throw CKError(CKR_ATTRIBUTE_TYPE_INVALID, attribute.type, "does not apply to this object")
+        case .sensitive, .exported: throw CKError(CKR_ATTRIBUTE_SENSITIVE, attribute.type, "cannot be read")
         case .bytes(let bytes):
             guard let target = attribute.pValue else { return CK_ULONG(bytes.count) }
             guard attribute.ulValueLen >= CK_ULONG(bytes.count) else { throw CKError(CKR_BUFFER_TOO_SMALL) }

@@ -18,85 +18,110 @@ package enum AttributeKind: Sendable {
 package struct AttributeTable {
     package struct Row: Sendable {
         package let type: CK_ATTRIBUTE_TYPE
+        let name: StaticString
         package let kind: AttributeKind
         /// nil: follows from what the KMS itself knows, or is never kept.
-        package let storedName: String?
+        package var storedName: String?
     }
 
     package static func row(_ type: CK_ATTRIBUTE_TYPE) -> Row? { rows.first { $0.type == type } }
+
+    static func name(of type: CK_ATTRIBUTE_TYPE) -> String {
+        row(type)?.name.description ?? "attribute 0x" + String(type, radix: 16)
+    }
 
     static func row(stored name: String) -> Row? { rows.first { $0.storedName == name } }
 
     package static var rows: [Row] {
         flags + numbers + [
-            Row(type: CKA_LABEL, kind: .bytes, storedName: "label"),
-            Row(type: CKA_ID, kind: .bytes, storedName: "id"),
-            Row(type: CKA_SUBJECT, kind: .bytes, storedName: "subject"),
-            Row(type: CKA_START_DATE, kind: .date, storedName: "start-date"),
-            Row(type: CKA_END_DATE, kind: .date, storedName: "end-date"),
-            Row(type: CKA_APPLICATION, kind: .bytes, storedName: "application"),
-            Row(type: CKA_OBJECT_ID, kind: .bytes, storedName: "object-id"),
-            Row(type: CKA_URL, kind: .bytes, storedName: "url"),
-            Row(type: CKA_HASH_OF_SUBJECT_PUBLIC_KEY, kind: .bytes, storedName: "subject-key-hash"),
-            Row(type: CKA_HASH_OF_ISSUER_PUBLIC_KEY, kind: .bytes, storedName: "issuer-key-hash"),
-            Row(type: CKA_ALLOWED_MECHANISMS, kind: .mechanisms, storedName: "allowed-mechanisms"),
-            Row(type: CKA_VALUE, kind: .bytes, storedName: nil),
-            Row(type: CKA_ISSUER, kind: .bytes, storedName: nil),
-            Row(type: CKA_SERIAL_NUMBER, kind: .bytes, storedName: nil),
-            Row(type: CKA_CHECK_VALUE, kind: .bytes, storedName: nil),
-            Row(type: CKA_PUBLIC_KEY_INFO, kind: .bytes, storedName: nil),
-            Row(type: CKA_UNIQUE_ID, kind: .bytes, storedName: nil),
-            Row(type: CKA_MODULUS, kind: .bigInteger, storedName: nil),
-            Row(type: CKA_PUBLIC_EXPONENT, kind: .bigInteger, storedName: nil),
-            Row(type: CKA_PRIVATE_EXPONENT, kind: .bigInteger, storedName: nil),
-            Row(type: CKA_PRIME_1, kind: .bigInteger, storedName: nil),
-            Row(type: CKA_PRIME_2, kind: .bigInteger, storedName: nil),
-            Row(type: CKA_EXPONENT_1, kind: .bigInteger, storedName: nil),
-            Row(type: CKA_EXPONENT_2, kind: .bigInteger, storedName: nil),
-            Row(type: CKA_COEFFICIENT, kind: .bigInteger, storedName: nil),
-            Row(type: CKA_EC_PARAMS, kind: .bytes, storedName: nil),
-            Row(type: CKA_EC_POINT, kind: .bytes, storedName: nil),
+            Row(type: CKA_LABEL, name: "CKA_LABEL", kind: .bytes, storedName: "label"),
+            Row(type: CKA_ID, name: "CKA_ID", kind: .bytes, storedName: "id"),
+            Row(type: CKA_SUBJECT, name: "CKA_SUBJECT", kind: .bytes, storedName: "subject"),
+            Row(type: CKA_START_DATE, name: "CKA_START_DATE", kind: .date, storedName: "start-date"),
+            Row(type: CKA_END_DATE, name: "CKA_END_DATE", kind: .date, storedName: "end-date"),
+            Row(type: CKA_APPLICATION, name: "CKA_APPLICATION", kind: .bytes, storedName: "application"),
+            Row(type: CKA_OBJECT_ID, name: "CKA_OBJECT_ID", kind: .bytes, storedName: "object-id"),
+            Row(type: CKA_URL, name: "CKA_URL", kind: .bytes, storedName: "url"),
+            Row(
+                type: CKA_HASH_OF_SUBJECT_PUBLIC_KEY, name: "CKA_HASH_OF_SUBJECT_PUBLIC_KEY", kind: .bytes,
+                storedName: "subject-key-hash"),
+            Row(
+                type: CKA_HASH_OF_ISSUER_PUBLIC_KEY, name: "CKA_HASH_OF_ISSUER_PUBLIC_KEY", kind: .bytes,
+                storedName: "issuer-key-hash"),
+            Row(
+                type: CKA_ALLOWED_MECHANISMS, name: "CKA_ALLOWED_MECHANISMS", kind: .mechanisms,
+                storedName: "allowed-mechanisms"),
+            Row(type: CKA_VALUE, name: "CKA_VALUE", kind: .bytes),
+            Row(type: CKA_ISSUER, name: "CKA_ISSUER", kind: .bytes),
+            Row(type: CKA_SERIAL_NUMBER, name: "CKA_SERIAL_NUMBER", kind: .bytes),
+            Row(type: CKA_CHECK_VALUE, name: "CKA_CHECK_VALUE", kind: .bytes),
+            Row(type: CKA_PUBLIC_KEY_INFO, name: "CKA_PUBLIC_KEY_INFO", kind: .bytes),
+            Row(type: CKA_UNIQUE_ID, name: "CKA_UNIQUE_ID", kind: .bytes),
+            Row(type: CKA_MODULUS, name: "CKA_MODULUS", kind: .bigInteger),
+            Row(type: CKA_PUBLIC_EXPONENT, name: "CKA_PUBLIC_EXPONENT", kind: .bigInteger),
+            Row(type: CKA_PRIVATE_EXPONENT, name: "CKA_PRIVATE_EXPONENT", kind: .bigInteger),
+            Row(type: CKA_PRIME_1, name: "CKA_PRIME_1", kind: .bigInteger),
+            Row(type: CKA_PRIME_2, name: "CKA_PRIME_2", kind: .bigInteger),
+            Row(type: CKA_EXPONENT_1, name: "CKA_EXPONENT_1", kind: .bigInteger),
+            Row(type: CKA_EXPONENT_2, name: "CKA_EXPONENT_2", kind: .bigInteger),
+            Row(type: CKA_COEFFICIENT, name: "CKA_COEFFICIENT", kind: .bigInteger),
+            Row(type: CKA_EC_PARAMS, name: "CKA_EC_PARAMS", kind: .bytes),
+            Row(type: CKA_EC_POINT, name: "CKA_EC_POINT", kind: .bytes),
         ]
     }
 
     private static var flags: [Row] {
         [
-            Row(type: CKA_TOKEN, kind: .flag, storedName: nil),
-            Row(type: CKA_PRIVATE, kind: .flag, storedName: "private"),
-            Row(type: CKA_MODIFIABLE, kind: .flag, storedName: "modifiable"),
-            Row(type: CKA_COPYABLE, kind: .flag, storedName: "copyable"),
-            Row(type: CKA_DESTROYABLE, kind: .flag, storedName: "destroyable"),
-            Row(type: CKA_TRUSTED, kind: .flag, storedName: nil),
-            Row(type: CKA_SENSITIVE, kind: .flag, storedName: "sensitive"),
-            Row(type: CKA_ALWAYS_SENSITIVE, kind: .flag, storedName: "always-sensitive"),
-            Row(type: CKA_EXTRACTABLE, kind: .flag, storedName: nil),
-            Row(type: CKA_NEVER_EXTRACTABLE, kind: .flag, storedName: "never-extractable"),
-            Row(type: CKA_WRAP_WITH_TRUSTED, kind: .flag, storedName: "wrap-with-trusted"),
-            Row(type: CKA_ALWAYS_AUTHENTICATE, kind: .flag, storedName: "always-authenticate"),
-            Row(type: CKA_LOCAL, kind: .flag, storedName: "local"),
-            Row(type: CKA_ENCRYPT, kind: .flag, storedName: "encrypt"),
-            Row(type: CKA_DECRYPT, kind: .flag, storedName: "decrypt"),
-            Row(type: CKA_SIGN, kind: .flag, storedName: "sign"),
-            Row(type: CKA_SIGN_RECOVER, kind: .flag, storedName: "sign-recover"),
-            Row(type: CKA_VERIFY, kind: .flag, storedName: "verify"),
-            Row(type: CKA_VERIFY_RECOVER, kind: .flag, storedName: "verify-recover"),
-            Row(type: CKA_WRAP, kind: .flag, storedName: "wrap"),
-            Row(type: CKA_UNWRAP, kind: .flag, storedName: "unwrap"),
-            Row(type: CKA_DERIVE, kind: .flag, storedName: "derive"),
+            Row(type: CKA_TOKEN, name: "CKA_TOKEN", kind: .flag),
+            Row(type: CKA_PRIVATE, name: "CKA_PRIVATE", kind: .flag, storedName: "private"),
+            Row(type: CKA_MODIFIABLE, name: "CKA_MODIFIABLE", kind: .flag, storedName: "modifiable"),
+            Row(type: CKA_COPYABLE, name: "CKA_COPYABLE", kind: .flag, storedName: "copyable"),
+            Row(type: CKA_DESTROYABLE, name: "CKA_DESTROYABLE", kind: .flag, storedName: "destroyable"),
+            Row(type: CKA_TRUSTED, name: "CKA_TRUSTED", kind: .flag),
+            Row(type: CKA_SENSITIVE, name: "CKA_SENSITIVE", kind: .flag, storedName: "sensitive"),
+            Row(type: CKA_ALWAYS_SENSITIVE, name: "CKA_ALWAYS_SENSITIVE", kind: .flag, storedName: "always-sensitive"),
+            Row(type: CKA_EXTRACTABLE, name: "CKA_EXTRACTABLE", kind: .flag),
+            Row(
+                type: CKA_NEVER_EXTRACTABLE, name: "CKA_NEVER_EXTRACTABLE", kind: .flag, storedName: "never-extractable"
+            ),
+            Row(
+                type: CKA_WRAP_WITH_TRUSTED, name: "CKA_WRAP_WITH_TRUSTED", kind: .flag, storedName: "wrap-with-trusted"
+            ),
+            Row(
+                type: CKA_ALWAYS_AUTHENTICATE, name: "CKA_ALWAYS_AUTHENTICATE", kind: .flag,
+                storedName: "always-authenticate"),
+            Row(type: CKA_LOCAL, name: "CKA_LOCAL", kind: .flag, storedName: "local"),
+            Row(type: CKA_ENCRYPT, name: "CKA_ENCRYPT", kind: .flag, storedName: "encrypt"),
+            Row(type: CKA_DECRYPT, name: "CKA_DECRYPT", kind: .flag, storedName: "decrypt"),
+            Row(type: CKA_SIGN, name: "CKA_SIGN", kind: .flag, storedName: "sign"),
+            Row(type: CKA_SIGN_RECOVER, name: "CKA_SIGN_RECOVER", kind: .flag, storedName: "sign-recover"),
+            Row(type: CKA_VERIFY, name: "CKA_VERIFY", kind: .flag, storedName: "verify"),
+            Row(type: CKA_VERIFY_RECOVER, name: "CKA_VERIFY_RECOVER", kind: .flag, storedName: "verify-recover"),
+            Row(type: CKA_WRAP, name: "CKA_WRAP", kind: .flag, storedName: "wrap"),
+            Row(type: CKA_UNWRAP, name: "CKA_UNWRAP", kind: .flag, storedName: "unwrap"),
+            Row(type: CKA_DERIVE, name: "CKA_DERIVE", kind: .flag, storedName: "derive"),
         ]
     }
 
     private static var numbers: [Row] {
         [
-            Row(type: CKA_CLASS, kind: .number, storedName: nil),
-            Row(type: CKA_KEY_TYPE, kind: .number, storedName: "key-type"),
-            Row(type: CKA_CERTIFICATE_TYPE, kind: .number, storedName: nil),
-            Row(type: CKA_CERTIFICATE_CATEGORY, kind: .number, storedName: "certificate-category"),
-            Row(type: CKA_JAVA_MIDP_SECURITY_DOMAIN, kind: .number, storedName: "security-domain"),
-            Row(type: CKA_NAME_HASH_ALGORITHM, kind: .number, storedName: "name-hash-algorithm"),
-            Row(type: CKA_KEY_GEN_MECHANISM, kind: .number, storedName: "key-gen-mechanism"),
-            Row(type: CKA_MODULUS_BITS, kind: .number, storedName: nil),
-            Row(type: CKA_VALUE_LEN, kind: .number, storedName: nil),
+            Row(type: CKA_CLASS, name: "CKA_CLASS", kind: .number),
+            Row(type: CKA_KEY_TYPE, name: "CKA_KEY_TYPE", kind: .number, storedName: "key-type"),
+            Row(type: CKA_CERTIFICATE_TYPE, name: "CKA_CERTIFICATE_TYPE", kind: .number),
+            Row(
+                type: CKA_CERTIFICATE_CATEGORY, name: "CKA_CERTIFICATE_CATEGORY", kind: .number,
+                storedName: "certificate-category"),
+            Row(
+                type: CKA_JAVA_MIDP_SECURITY_DOMAIN, name: "CKA_JAVA_MIDP_SECURITY_DOMAIN", kind: .number,
+                storedName: "security-domain"),
+            Row(
+                type: CKA_NAME_HASH_ALGORITHM, name: "CKA_NAME_HASH_ALGORITHM", kind: .number,
+                storedName: "name-hash-algorithm"),
+            Row(
+                type: CKA_KEY_GEN_MECHANISM, name: "CKA_KEY_GEN_MECHANISM", kind: .number,
+                storedName: "key-gen-mechanism"),
+            Row(type: CKA_MODULUS_BITS, name: "CKA_MODULUS_BITS", kind: .number),
+            Row(type: CKA_VALUE_LEN, name: "CKA_VALUE_LEN", kind: .number),
         ]
     }
 }

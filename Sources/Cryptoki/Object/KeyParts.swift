@@ -34,14 +34,14 @@ package struct KeyParts: Sendable {
     private static func secretKey(_ draft: ObjectDraft, _ context: LibraryContext) throws(CKError) -> KeyParts {
         guard let subtype = draft.subtype, let type = SecretKeyType.of(subtype), let value = draft[CKA_VALUE],
             type.accepts(length: value.count)
-        else { throw CKError(CKR_ATTRIBUTE_VALUE_INVALID) }
+        else { throw CKError(CKR_ATTRIBUTE_VALUE_INVALID, CKA_VALUE, "has no length of this key type") }
         let parts = KeyParts(type: type.type, bits: value.count * 8, value: Secret(value))
         // Empty: no check value is wanted (section 4.10.2).
         if let given = draft[CKA_CHECK_VALUE], !given.isEmpty {
             let own = try CKError.failing { () throws(CryptoError) in
                 try KeyCheckValue.of(parts.value, type: type.type, in: context)
             }
-            guard given == own else { throw CKError(CKR_ATTRIBUTE_VALUE_INVALID) }
+            guard given == own else { throw CKError(CKR_ATTRIBUTE_VALUE_INVALID, CKA_CHECK_VALUE, "is wrong") }
         }
         return parts
     }
@@ -51,7 +51,7 @@ package struct KeyParts: Sendable {
         do throws(CryptoError) {
             certificate = try Certificate(der: draft[CKA_VALUE] ?? [], in: context)
         } catch {
-            throw CKError(CKR_ATTRIBUTE_VALUE_INVALID)
+            throw CKError(CKR_ATTRIBUTE_VALUE_INVALID, error.description)
         }
         for (type, value) in [
             (CKA_SUBJECT, certificate.subject), (CKA_ISSUER, certificate.issuer),
@@ -60,13 +60,15 @@ package struct KeyParts: Sendable {
         ] {
             // Hosts that do not know a part give an empty one.
             guard let given = draft[type], !given.isEmpty else { continue }
-            guard given == value else { throw CKError(CKR_TEMPLATE_INCONSISTENT) }
+            guard given == value else { throw CKError(CKR_TEMPLATE_INCONSISTENT, type, "is not the certificate's") }
         }
         if let given = draft[CKA_SERIAL_NUMBER], !given.isEmpty {
             // Java gives the number's bytes without the DER header, which has two bytes: serial numbers are short.
             let isBare =
                 !given.allSatisfy { $0 == 0 } && stripped(certificate.serialNumber.dropFirst(2)) == stripped(given)
-            guard given == certificate.serialNumber || isBare else { throw CKError(CKR_TEMPLATE_INCONSISTENT) }
+            guard given == certificate.serialNumber || isBare else {
+                throw CKError(CKR_TEMPLATE_INCONSISTENT, CKA_SERIAL_NUMBER, "is not the certificate's")
+            }
         }
         return KeyParts(type: .certificate, value: Secret(certificate.der))
     }
@@ -79,7 +81,9 @@ package struct KeyParts: Sendable {
         let components: PrivateKey.Components
         if draft.subtype == CKK_RSA {
             // OpenSSL cannot find the primes from the exponents, and a KMS takes no key without them.
-            guard draft[CKA_PRIME_1] != nil, draft[CKA_PRIME_2] != nil else { throw CKError(CKR_TEMPLATE_INCOMPLETE) }
+            guard draft[CKA_PRIME_1] != nil, draft[CKA_PRIME_2] != nil else {
+                throw CKError(CKR_TEMPLATE_INCOMPLETE, "CKA_PRIME_1 or CKA_PRIME_2 is missing")
+            }
             components = .rsa(
                 PrivateKey.RSA(
                     modulus: draft[CKA_MODULUS] ?? [], publicExponent: draft[CKA_PUBLIC_EXPONENT] ?? [1, 0, 1],
@@ -97,7 +101,7 @@ package struct KeyParts: Sendable {
             parts.curve = key.kind.curve
             info = try key.subjectPublicKeyInfo()
         } catch {
-            throw CKError(CKR_ATTRIBUTE_VALUE_INVALID)
+            throw CKError(CKR_ATTRIBUTE_VALUE_INVALID, error.description)
         }
         try requireUsefulSize(parts)
         try requireSameKey(draft, info, context)
@@ -107,7 +111,7 @@ package struct KeyParts: Sendable {
     /// - Throws: CKR_ATTRIBUTE_VALUE_INVALID for an RSA key that no mechanism of this token takes.
     private static func requireUsefulSize(_ parts: KeyParts) throws(CKError) {
         guard parts.type == .rsa, let bits = parts.bits, !KeySizes.rsa.contains(bits) else { return }
-        throw CKError(CKR_ATTRIBUTE_VALUE_INVALID)
+        throw CKError(CKR_ATTRIBUTE_VALUE_INVALID, "\(bits) bits are not in \(KeySizes.rsa)")
     }
 
     /// What the template says of the public key must be this one's.
@@ -148,7 +152,7 @@ package struct KeyParts: Sendable {
             parts = KeyParts(type: kind.objectType, bits: kind.bits, value: Secret(info))
             parts.curve = kind.curve
         } catch {
-            throw CKError(CKR_ATTRIBUTE_VALUE_INVALID)
+            throw CKError(CKR_ATTRIBUTE_VALUE_INVALID, error.description)
         }
         try requireUsefulSize(parts)
         try requireSameKey(draft, info, context)
@@ -164,11 +168,11 @@ extension ObjectDraft {
     /// - Throws: CKR_CURVE_NOT_SUPPORTED, CKR_ATTRIBUTE_VALUE_INVALID.
     package func curve() throws(CKError) -> EllipticCurve {
         guard let parameters = self[CKA_EC_PARAMS], !parameters.isEmpty else {
-            throw CKError(CKR_ATTRIBUTE_VALUE_INVALID)
+            throw CKError(CKR_ATTRIBUTE_VALUE_INVALID, CKA_EC_PARAMS, "is missing or empty")
         }
         guard let curve = EllipticCurve(ecParameters: ObjectDraft.mended(parameters)),
             KeyKind.ec(curve).keyType == subtype
-        else { throw CKError(CKR_CURVE_NOT_SUPPORTED) }
+        else { throw CKError(CKR_CURVE_NOT_SUPPORTED, CKA_EC_PARAMS, "names no supported curve of this key type") }
         return curve
     }
 

@@ -25,36 +25,40 @@ package struct ObjectDraft: Sendable {
         self.origin = origin
         for attribute in template.attributes {
             guard values[attribute.type] == nil || values[attribute.type] == attribute.value else {
-                throw CKError(CKR_TEMPLATE_INCONSISTENT)
+                throw CKError(CKR_TEMPLATE_INCONSISTENT, attribute.type, "is given twice, with different values")
             }
             values[attribute.type] = attribute.value
         }
         if isPublicSession, values[CKA_PRIVATE] == nil, values[CKA_TOKEN] != [CK_TRUE] {
             values[CKA_PRIVATE] = [CK_FALSE]
         }
-        self.objectClass = try ObjectDraft.resolve(values[CKA_CLASS], objectClass)
+        self.objectClass = try ObjectDraft.resolve(CKA_CLASS, in: values, objectClass)
         switch self.objectClass {
-        case CKO_CERTIFICATE: self.subtype = try ObjectDraft.resolve(values[CKA_CERTIFICATE_TYPE], subtype)
+        case CKO_CERTIFICATE: self.subtype = try ObjectDraft.resolve(CKA_CERTIFICATE_TYPE, in: values, subtype)
         case CKO_PUBLIC_KEY, CKO_PRIVATE_KEY, CKO_SECRET_KEY:
-            self.subtype = try ObjectDraft.resolve(values[CKA_KEY_TYPE], subtype)
+            self.subtype = try ObjectDraft.resolve(CKA_KEY_TYPE, in: values, subtype)
         default: self.subtype = nil
         }
         guard let rules = AttributeRules.rules(self.objectClass, self.subtype) else {
-            throw CKError(CKR_ATTRIBUTE_VALUE_INVALID)
+            throw CKError(CKR_ATTRIBUTE_VALUE_INVALID, "this token has no objects of this class and type")
         }
         for (type, value) in values { try ObjectDraft.check(type, value, rules, origin) }
         for rule in rules where values[rule.type] == nil && isNeeded(rule) {
-            throw CKError(CKR_TEMPLATE_INCOMPLETE)
+            throw CKError(CKR_TEMPLATE_INCOMPLETE, rule.type, "is missing")
         }
     }
 
-    private static func resolve(_ given: [UInt8]?, _ implied: CK_ULONG?) throws(CKError) -> CK_ULONG {
-        guard let given else {
-            guard let implied else { throw CKError(CKR_TEMPLATE_INCOMPLETE) }
+    private static func resolve(
+        _ type: CK_ATTRIBUTE_TYPE, in values: [CK_ATTRIBUTE_TYPE: [UInt8]], _ implied: CK_ULONG?
+    ) throws(CKError) -> CK_ULONG {
+        guard let given = values[type] else {
+            guard let implied else { throw CKError(CKR_TEMPLATE_INCOMPLETE, type, "is missing") }
             return implied
         }
-        guard let number = given.number else { throw CKError(CKR_ATTRIBUTE_VALUE_INVALID) }
-        guard implied == nil || implied == number else { throw CKError(CKR_TEMPLATE_INCONSISTENT) }
+        guard let number = given.number else { throw CKError(CKR_ATTRIBUTE_VALUE_INVALID, type, "is no CK_ULONG") }
+        guard implied == nil || implied == number else {
+            throw CKError(CKR_TEMPLATE_INCONSISTENT, type, "contradicts the mechanism")
+        }
         return number
     }
 
@@ -62,7 +66,7 @@ package struct ObjectDraft: Sendable {
         _ type: CK_ATTRIBUTE_TYPE, _ value: [UInt8], _ rules: [AttributeRule], _ origin: Origin
     ) throws(CKError) {
         guard let row = AttributeTable.row(type), let rule = rules.first(where: { $0.type == type }) else {
-            throw CKError(CKR_ATTRIBUTE_TYPE_INVALID)
+            throw CKError(CKR_ATTRIBUTE_TYPE_INVALID, type, "does not apply to this object")
         }
         let forbids: AttributeNotes =
             switch origin {
@@ -70,9 +74,13 @@ package struct ObjectDraft: Sendable {
             case .generate: .generateForbids
             case .unwrap, .derive: .unwrapForbids
             }
-        guard rule.notes.isDisjoint(with: forbids) else { throw CKError(CKR_ATTRIBUTE_READ_ONLY) }
-        guard row.accepts(value) else { throw CKError(CKR_ATTRIBUTE_VALUE_INVALID) }
-        if rule.notes.contains(.officer), value == [CK_TRUE] { throw CKError(CKR_ATTRIBUTE_READ_ONLY) }
+        guard rule.notes.isDisjoint(with: forbids) else {
+            throw CKError(CKR_ATTRIBUTE_READ_ONLY, type, "is set by the token")
+        }
+        guard row.accepts(value) else { throw CKError(CKR_ATTRIBUTE_VALUE_INVALID, type, "is malformed") }
+        if rule.notes.contains(.officer), value == [CK_TRUE] {
+            throw CKError(CKR_ATTRIBUTE_READ_ONLY, type, "needs the SO")
+        }
     }
 
     private func isNeeded(_ rule: AttributeRule) -> Bool {

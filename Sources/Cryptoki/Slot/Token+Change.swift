@@ -12,7 +12,9 @@ extension Token {
     package func set(_ handle: CK_OBJECT_HANDLE, _ template: Template, by owner: ObjectOwner) throws(CKError) {
         let object = try self.object(handle)
         guard !object.isToken || owner.isReadWrite else { throw CKError(CKR_SESSION_READ_ONLY) }
-        guard object.attributes.flag(CKA_MODIFIABLE) else { throw CKError(CKR_ACTION_PROHIBITED) }
+        guard object.attributes.flag(CKA_MODIFIABLE) else {
+            throw CKError(CKR_ACTION_PROHIBITED, CKA_MODIFIABLE, "is not set")
+        }
         try AttributeChange.check(template, of: object, isCopy: false)
         guard !template.attributes.isEmpty else { return }
         guard object.isToken else {
@@ -66,7 +68,9 @@ extension Token {
     package func destroy(_ handle: CK_OBJECT_HANDLE, by owner: ObjectOwner) throws(CKError) {
         let object = try self.object(handle)
         guard !object.isToken || owner.isReadWrite else { throw CKError(CKR_SESSION_READ_ONLY) }
-        guard object.attributes.flag(CKA_DESTROYABLE) else { throw CKError(CKR_ACTION_PROHIBITED) }
+        guard object.attributes.flag(CKA_DESTROYABLE) else {
+            throw CKError(CKR_ACTION_PROHIBITED, CKA_DESTROYABLE, "is not set")
+        }
         guard object.isToken else { return forget { $0.handle == handle } }
         try perform("C_DestroyObject of \"\(object.label)\"", .management, on: object.keyID) {
             (backend, deadline) throws(BackendError) in
@@ -113,7 +117,9 @@ extension Token {
         _ handle: CK_OBJECT_HANDLE, _ template: Template, by owner: ObjectOwner
     ) throws(CKError) -> CK_OBJECT_HANDLE {
         let object = try self.object(handle)
-        guard object.attributes.flag(CKA_COPYABLE) else { throw CKError(CKR_ACTION_PROHIBITED) }
+        guard object.attributes.flag(CKA_COPYABLE) else {
+            throw CKError(CKR_ACTION_PROHIBITED, CKA_COPYABLE, "is not set")
+        }
         try AttributeChange.check(template, of: object, isCopy: true)
         let changed = AttributeChange.apply(template, to: object)
         let isToken = changed.flag(CKA_TOKEN)

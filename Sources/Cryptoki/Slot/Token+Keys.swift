@@ -53,12 +53,16 @@ extension Token {
 extension Object {
     /// - Throws: CKR_KEY_FUNCTION_NOT_PERMITTED, CKR_MECHANISM_INVALID.
     func requireUsage(_ usage: CK_ATTRIBUTE_TYPE, _ mechanism: CK_MECHANISM_TYPE) throws(CKError) {
-        guard attributes.flag(usage), let key else { throw CKError(CKR_KEY_FUNCTION_NOT_PERMITTED) }
+        guard attributes.flag(usage), let key else {
+            throw CKError(CKR_KEY_FUNCTION_NOT_PERMITTED, usage, "is not set")
+        }
         if let obstacle = key.obstacle(to: usage) {
             Log.error("key \"\(label)\" is not used: \(obstacle)")
             throw CKError(CKR_KEY_FUNCTION_NOT_PERMITTED).logged
         }
-        guard allowedMechanisms?.contains(mechanism) ?? true else { throw CKError(CKR_MECHANISM_INVALID) }
+        guard allowedMechanisms?.contains(mechanism) ?? true else {
+            throw CKError(CKR_MECHANISM_INVALID, CKA_ALLOWED_MECHANISMS, "lacks the mechanism")
+        }
     }
 }
 

@@ -1,12 +1,29 @@
 package import CPKCS11
+internal import KMSSupport
 
 /// The return value of a C_* function, as an error. The only error that leaves the session layer.
 package struct CKError: Error, Equatable {
     package let rv: CK_RV
     /// The log has a line with the cause.
     private(set) var isLogged = false
+    /// The cause and the place in the source. Only the debug log shows it, so it is nil at other levels.
+    private(set) var reason: String?
 
-    package init(_ rv: CK_RV) { self.rv = rv }
+    /// - Parameter reason: may name attributes, mechanisms and lengths, but never a value or data.
+    package init(
+        _ rv: CK_RV, _ reason: @autoclosure () -> String? = nil, file: StaticString = #fileID, line: UInt = #line
+    ) {
+        self.rv = rv
+        if Log.level == .debug { self.reason = (reason().map { "\($0) " } ?? "") + "(\(file):\(line))" }
+    }
+
+    /// An error about an attribute. `problem` follows the attribute's name.
+    init(
+        _ rv: CK_RV, _ type: CK_ATTRIBUTE_TYPE, _ problem: StaticString, file: StaticString = #fileID,
+        line: UInt = #line
+    ) {
+        self.init(rv, "\(AttributeTable.name(of: type)) \(problem)", file: file, line: line)
+    }
 
     package static func == (lhs: CKError, rhs: CKError) -> Bool { lhs.rv == rhs.rv }
 
