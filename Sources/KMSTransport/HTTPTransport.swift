@@ -100,6 +100,8 @@ package struct TransportError: Error, Sendable {
 
     package var kind: Kind
     package var message: String
+    /// The cause of a `.tls` error, if it is a known one.
+    package var tlsFailure: TLSFailure?
     /// Not one byte of the request left, so that even a request with consequences may be tried again.
     package var wasNeverSent: Bool
     /// nil where nothing was sent.
@@ -143,6 +145,8 @@ extension HTTPTransport {
 package struct TransportOptions: Sendable {
     /// Equivalent nodes, `https://host[:port][/prefix]`.
     package var endpoints: [String]
+    /// What error messages call the server.
+    package var server = "the KMS"
     package var endpointChoice = EndpointChoice.lastGood
     /// Endpoints on this very machine may be `http://`: local APIs and agents.
     package var allowsLoopbackHTTP = false

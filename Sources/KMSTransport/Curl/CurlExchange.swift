@@ -170,7 +170,7 @@ struct CurlExchange {
         let isAnswered = number(CURLINFO_HEADER_SIZE) > 0 || handle.receiver.count > 0
         var error = TransportError(
             code: code, detail: String(cString: handle.errorText), endpoint: settings.address,
-            refusal: handle.receiver.refusal)
+            server: settings.options.server, refusal: handle.receiver.refusal)
         error.wasNeverSent = wasNeverSent
         let isKept = number(CURLINFO_NUM_CONNECTS) == 0
         let isBroken = error.kind == .interrupted || error.kind == .connection

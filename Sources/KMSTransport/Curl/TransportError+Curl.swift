@@ -6,15 +6,20 @@ extension TransportError {
     /// - Parameters:
     ///   - detail: libcurl's own text (CURLOPT_ERRORBUFFER), which never has headers; may be empty.
     ///   - refusal: why we ended the transfer, if it was us.
-    init(code: CURLcode, detail: String, endpoint: String, refusal: ResponseReceiver.Refusal? = nil) {
+    init(
+        code: CURLcode, detail: String, endpoint: String, server: String = "the KMS",
+        refusal: ResponseReceiver.Refusal? = nil
+    ) {
         let text = detail.isEmpty ? String(cString: curl_easy_strerror(code)) : detail
         switch refusal {
         case .tooLarge: self.init(.protocolViolation, "\(endpoint): the answer is larger than allowed")
         case .noMemory: self.init(.noMemory, "\(endpoint): there is too little memory for the answer")
         case nil:
             let kind = TransportError.kind(of: code, text)
-            let remedy = TransportError.remedy(kind, code, text).map { "; " + $0 } ?? ""
-            self.init(kind, "\(endpoint): \(text)\(remedy)")
+            let failure = kind == .tls ? TLSFailure(curlMessage: text) : nil
+            let remedy = failure?.remedy(server: server) ?? TransportError.remedy(kind, code, text, server)
+            self.init(kind, "\(endpoint): \(text)" + (remedy.map { "; " + $0 } ?? ""))
+            tlsFailure = failure
         }
     }
 
@@ -58,7 +63,7 @@ extension TransportError {
     /// How libcurl begins when a proxy answers CONNECT with something else than 200.
     private static var refusedTunnel: String { "CONNECT tunnel failed" }
 
-    private static func remedy(_ kind: Kind, _ code: CURLcode, _ text: String) -> String? {
+    private static func remedy(_ kind: Kind, _ code: CURLcode, _ text: String, _ server: String) -> String? {
         switch kind {
         case .resolution where code == CURLE_COULDNT_RESOLVE_PROXY:
             return "check the host name of the proxy (proxy in the configuration, else HTTPS_PROXY)"
@@ -66,46 +71,10 @@ extension TransportError {
         case .connection where text.contains("response 407"):
             return "the proxy wants a user name and a password: proxy = \"http://user:password@host:port\""
         case .connection where text.contains(refusedTunnel):
-            return "the proxy does not let through to the KMS: allow it there, or name the KMS in no_proxy"
+            return "the proxy does not let through to \(server): allow it there, or name \(server) in no_proxy"
         case .connection where code == CURLE_PROXY: return "check that the proxy is of the kind that its scheme says"
-        case .connection: return "check that the KMS runs and that endpoint, port and firewall are right"
-        case .tls: break
-        case .timedOut, .interrupted, .protocolViolation, .refused, .noMemory: return nil
+        case .connection: return "check that \(server) runs and that endpoint, port and firewall are right"
+        case .tls, .timedOut, .interrupted, .protocolViolation, .refused, .noMemory: return nil
         }
-        for (part, remedy) in tlsRemedies where text.contains(part) { return remedy }
-        return nil
-    }
-
-    private static var tlsRemedies: [(part: String, remedy: String)] {
-        let authority = "set ca_certs_file to the file with the KMS's CA certificate, or add it to the system's"
-        let ownCertificate = "the KMS wants a client certificate that it knows: check cert_file and key_file"
-        return [
-            ("unable to get local issuer", authority),
-            ("unable to get issuer", authority),
-            ("self-signed certificate", authority),
-            ("self signed certificate", authority),
-            ("unable to verify the first certificate", authority),
-            ("has expired", "renew the KMS's certificate, or correct this machine's clock"),
-            ("not yet valid", "correct this machine's clock"),
-            (
-                "subject name",
-                "use a host name that the KMS's certificate contains as endpoint, or name it in tls_server_name"
-            ),
-            (
-                "pinned public key",
-                "the KMS has another key than pinned_public_keys allow: was it replaced, or is it not yours?"
-            ),
-            ("wrong version number", "this port does not speak TLS: check the endpoint"),
-            ("alert certificate required", ownCertificate),
-            ("alert bad certificate", ownCertificate),
-            ("alert unsupported certificate", ownCertificate),
-            ("alert certificate expired", ownCertificate),
-            ("alert certificate revoked", ownCertificate),
-            ("alert certificate unknown", ownCertificate),
-            ("alert unknown ca", ownCertificate),
-            ("alert handshake failure", "the KMS accepts none of this machine's TLS versions and ciphers"),
-            ("alert protocol version", "the KMS does not speak TLS 1.2 or newer, or not what min_tls_version asks for"),
-            ("unsupported protocol", "the KMS does not speak TLS 1.2 or newer, or not what min_tls_version asks for"),
-        ]
     }
 }

@@ -84,7 +84,7 @@ extension TransportError {
     static func foreign(_ response: HTTPResponse, _ address: String) -> TransportError {
         TransportError(
             .protocolViolation,
-            "\(address): the answer is \(response.contentType.prefix(64)) instead of JSON; is something else than the KMS "
+            "\(address): the answer is \(response.contentType.prefix(64)) instead of JSON; is another server "
                 + "at this address, or in between?")
     }
 

@@ -18,6 +18,7 @@ final class NginxAPI {
             var url = try EndpointURL(address, allowsLoopbackHTTP: true)
             if url.path.isEmpty { url = try EndpointURL(url.text + "/api", allowsLoopbackHTTP: true) }
             var options = TransportOptions(endpoint: url.text)
+            options.server = "NGINX"
             options.allowsLoopbackHTTP = true
             options.tls.authorities = try caFile.map { try KeyFileInput.authorities($0) }
             self.address = url.text
@@ -42,8 +43,7 @@ final class NginxAPI {
         } catch {
             throw AgentFailure(
                 error.kind == .protocolViolation ? .protocolError : .unavailable,
-                // The transport speaks of the only server that it usually has.
-                "cannot reach NGINX's API: \(error.message.replacing("the KMS", with: "NGINX"))",
+                "cannot reach NGINX's API: \(error.message)",
                 remedy: "Check that NGINX runs and that --nginx is the server with `location /api`.")
         }
     }

@@ -1,6 +1,6 @@
 import KMSTransport
 
-/// What helps against a connection that does not come about. The message names the cause; that decides.
+/// What helps against a connection that does not come about.
 enum Remedy {
     /// Where the reader gives what is missing.
     enum Place {
@@ -14,7 +14,7 @@ enum Remedy {
         _ error: TransportError, at url: EndpointURL, place: Place, proxy: ProxySettings, hasClientCertificate: Bool
     ) -> String? {
         switch error.kind {
-        case .tls: return ofTLS(error.message, at: url, place: place)
+        case .tls: return ofTLS(error.tlsFailure, at: url, place: place)
         case .refused:
             return hasClientCertificate
                 ? "Check cert_file and key_file: the key must be the one of the certificate, in PEM, without a passphrase."
@@ -46,36 +46,26 @@ enum Remedy {
         return "Is \(url) the API of the KMS?" + hint
     }
 
-    private static func ofTLS(_ message: String, at url: EndpointURL, place: Place) -> String {
-        func says(_ parts: String...) -> Bool { parts.contains { message.contains($0) } }
-        if says("wrong version number", "packet length too long", "http request", "record layer failure") {
-            return "Port \(url.port) of \(url.host) does not speak TLS: check the port of the endpoint."
-        }
-        if says("key values mismatch", "private key", "client certificate") {
-            return "Check cert_file and key_file: the key must be the one of the certificate."
-        }
-        if says("subject name") {
-            return "Use a host name or address in the endpoint that the KMS's certificate contains, or give that in"
+    private static func ofTLS(_ failure: TLSFailure?, at url: EndpointURL, place: Place) -> String {
+        switch failure {
+        case .notTLS: "Port \(url.port) of \(url.host) does not speak TLS: check the port of the endpoint."
+        case .unusableClientKey: "Check cert_file and key_file: the key must be the one of the certificate."
+        case .wrongName:
+            "Use a host name or address in the endpoint that the KMS's certificate contains, or give that in"
                 + " tls_server_name; the setting tls.names of kmsd puts names into it."
-        }
-        if says("pinned public key") {
-            return "The KMS has another key than pinned_public_keys allow. If that is on purpose, pin the new one as"
+        case .wrongPin:
+            "The KMS has another key than pinned_public_keys allow. If that is on purpose, pin the new one as"
                 + " well. Otherwise something is intercepting the connection."
+        case .wrongVersion: "The KMS does not speak the version of TLS that min_tls_version asks for."
+        case .expired: "Renew the KMS's certificate, or correct this machine's clock."
+        case .notYetValid: "Correct this machine's clock."
+        case .clientCertificateRejected:
+            "The KMS wants a client certificate that it knows: check cert_file and key_file."
+        case .unknownCA where place == .commandLine:
+            "For kmsctl the KMS's certificate authority is --ca-file or KMSCTL_CA_FILE."
+        case .unknownCA: "Give the KMS's certificate authority in ca_certs_file (or --ca-file)."
+        case .noCommonCipher, nil:
+            "The TLS handshake fails: compare TLS versions, ciphers and certificates of this machine and the KMS."
         }
-        if says("protocol version", "unsupported protocol") {
-            return "The KMS does not speak the version of TLS that min_tls_version asks for."
-        }
-        if says("has expired") { return "Renew the KMS's certificate, or correct this machine's clock." }
-        if says("not yet valid") { return "Correct this machine's clock." }
-        if says("alert certificate required", "alert bad certificate", "alert unknown ca") {
-            return "The KMS wants a client certificate that it knows: check cert_file and key_file."
-        }
-        if says("local issuer", "get issuer", "self-signed", "self signed", "verify the first", "unable to verify") {
-            switch place {
-            case .commandLine: return "For kmsctl the KMS's certificate authority is --ca-file or KMSCTL_CA_FILE."
-            case .module: return "Give the KMS's certificate authority in ca_certs_file (or --ca-file)."
-            }
-        }
-        return "The TLS handshake fails: compare TLS versions, ciphers and certificates of this machine and the KMS."
     }
 }

@@ -71,11 +71,7 @@ final class AWSAssumedRole: AWSTemporaryCredentials {
             response = try transport.perform(request, deadline: deadline)
         } catch {
             var failure = BackendError(error)
-            // The transport calls every server "the KMS".
-            let words = failure.message.split(separator: " ").map {
-                $0.hasPrefix("KMS") ? "STS endpoint" + String($0.dropFirst(3)) : String($0)
-            }
-            let cause = words.joined(separator: " ")
+            let cause = failure.message
             guard error.kind != .protocolViolation else { throw foreignAnswer(cause) }
             failure.message = "\(origin) cannot be asked for: \(cause)"
             failure.remedy = service.remedy
@@ -166,6 +162,7 @@ struct AWSTokenService: Sendable {
         self.region = region
         self.endpoint = endpoint
         var options = TransportOptions(endpoint: endpoint.value)
+        options.server = "the STS endpoint"
         options.allowsLoopbackHTTP = true
         options.tls = slot.tls
         options.tls.serverName = nil
