@@ -29,6 +29,8 @@ package struct BackendError: Error, Sendable, CustomStringConvertible {
     package var remedy: String?
     /// The connection failed because of the configuration or of this process, such as a CA that is not trusted.
     package var isLocalFailure = false
+    /// A `.notFound` concerns the API path, not an object.
+    var isUnknownRoute = false
     /// Set if another node may serve the request.
     var refusal: NodeRefusal?
 

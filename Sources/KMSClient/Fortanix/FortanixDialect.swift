@@ -51,7 +51,7 @@ struct FortanixDialect: Dialect {
     func isSessionLost(_ response: HTTPResponse) -> Bool {
         response.status == 401
             || (response.status == 403 && response.body.count < 1_024
-                && response.text(self).contains("Session does not exist"))
+                && KnownRefusal(message: response.text(self)) == .noSession)
     }
 
     func message(in body: [UInt8]) -> String? {

@@ -45,6 +45,8 @@ struct OpenBaoDialect: Dialect {
             || errors.contains { $0.contains("invalid token") || $0.contains(OpenBao.malformedToken) }
     }
 
+    func isUnknownRoute(_ message: String) -> Bool { message.contains("no handler") }
+
     func message(in body: [UInt8]) -> String? {
         let errors = OpenBao.errors(in: body)
         return errors.isEmpty ? nil : errors.joined(separator: "; ")

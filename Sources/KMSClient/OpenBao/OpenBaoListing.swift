@@ -70,7 +70,7 @@ extension OpenBaoTransit {
         } catch {
             // Of an empty list the status is the same as of a key that is not there, and there is no text. Without the
             // engine there is one.
-            guard error.kind == .notFound, !error.message.contains("no handler") else { throw error }
+            guard error.kind == .notFound, !error.isUnknownRoute else { throw error }
             return []
         }
     }

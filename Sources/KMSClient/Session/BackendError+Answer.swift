@@ -38,6 +38,7 @@ extension BackendError {
         var answer = text.isEmpty ? "\(response.status)" : "\(response.status) \(text)"
         if let seconds = response.retryAfterSeconds { answer += " (to be tried again in \(seconds) s)" }
         self.init(dialect.kind(of: response, said), "\(doing): \(answer)" + BackendError.note(response.trace))
+        isUnknownRoute = dialect.isUnknownRoute(said)
     }
 }
 

@@ -30,10 +30,15 @@ protocol Dialect: Sendable {
 
     /// - Parameter message: what `message(in:)` says, in one line.
     func kind(of response: HTTPResponse, _ message: String) -> BackendError.Kind
+
+    /// Whether a 404 with this message means that the server has no such API.
+    func isUnknownRoute(_ message: String) -> Bool
 }
 
 extension Dialect {
     var headers: RequestHeaders? { nil }
 
     var locksOut: Bool { true }
+
+    func isUnknownRoute(_ message: String) -> Bool { false }
 }

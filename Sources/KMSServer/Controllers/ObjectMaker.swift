@@ -6,23 +6,6 @@ internal import Hummingbird
 struct ObjectMaker: Sendable {
     let core: KMSCore
 
-    /// As in `App "web" generated "key" (AES)`.
-    enum Verb: String, CaseIterable {
-        case generated, imported, derived
-        case agreed = "agreed on"
-        case unwrapped, persisted, copied, rotated
-
-        /// Whether an audit message says that an object was created. The verb follows the actor's quoted name; the same
-        /// words inside a name or value are ignored.
-        static func isIn(_ message: String) -> Bool {
-            var rest = message.utf8.drop { $0 != UInt8(ascii: "\"") }.dropFirst()
-            while let byte = rest.popFirst(), byte != UInt8(ascii: "\"") {
-                if byte == UInt8(ascii: "\\") { rest = rest.dropFirst() }
-            }
-            return allCases.contains { rest.starts(with: " \($0.rawValue) \"".utf8) }
-        }
-    }
-
     /// Checks the request and whether the caller may create objects in the group.
     func draft(
         _ request: SobjectRequest, _ source: ObjectDraft.Source, _ principal: Principal
@@ -40,7 +23,7 @@ struct ObjectMaker: Sendable {
     ///   - before: other changes in the same transaction, ahead of the new object. Its result ends the audit message.
     ///   - material: makes or reads the key material; it may take seconds.
     func make(
-        _ draft: ObjectDraft, _ verb: Verb, _ context: KMSContext, detail: String = "",
+        _ draft: ObjectDraft, _ verb: CreationVerb, _ context: KMSContext, detail: String = "",
         before: @escaping @Sendable (Database, Sobject) throws -> String = { _, _ in "" },
         material: @escaping @Sendable () throws -> KeyMaterial
     ) async throws -> Sobject {
@@ -74,10 +57,9 @@ struct ObjectMaker: Sendable {
     }
 
     private func event(
-        _ verb: Verb, _ detail: String, _ object: Sobject, _ draft: ObjectDraft, _ context: KMSContext
+        _ verb: CreationVerb, _ detail: String, _ object: Sobject, _ draft: ObjectDraft, _ context: KMSContext
     ) -> AuditEvent {
-        let what = "\(object.quotedLabel) (\(object.objType.rawValue))"
-        let message = "\(draft.principal.name) \(verb.rawValue) \(what)\(detail)"
+        let message = verb.message(by: draft.principal, of: object) + detail
         var event = AuditEvent(.cryptoOperation, message, by: draft.principal, context).about(object)
         event.isMaking = true
         event.uses = draft.source.uses.compactMap { key, action in

@@ -104,7 +104,7 @@ extension KeyMaterial {
         do throws(CryptoError) {
             _ = try PrivateKey(der: Secret(bytes), in: context)
         } catch {
-            if type == .ec || !error.description.contains("PKCS") {
+            if type == .ec || !error.isUnknownFormat {
                 return "Field \"value\" is not an \(type.rawValue) key that can be imported: \(error.description)"
             }
         }

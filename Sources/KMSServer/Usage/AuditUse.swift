@@ -23,7 +23,7 @@ struct AuditUse: Sendable, Hashable {
         self.init(
             severity: record.severity, action: record.actionType, actor: record.actorID, account: record.acctID,
             group: record.groupIDs.first,
-            object: ObjectMaker.Verb.isIn(record.message) ? nil : record.objectID)
+            object: CreationVerb(message: record.message) == nil ? record.objectID : nil)
     }
 
     init?(severity: String?, action: String, actor: String?, account: String?, group: String?, object: String?) {

@@ -45,7 +45,8 @@ enum UsageHistory {
         while let row = try rows.next() {
             var object: String? = row[3]
             // Only the first record of an object can be that of its making.
-            if let id = object, known.insert(id).inserted, let message: String = row[7], ObjectMaker.Verb.isIn(message)
+            if let id = object, known.insert(id).inserted, let message: String = row[7],
+                CreationVerb(message: message) != nil
             {
                 object = nil
             }

@@ -85,6 +85,11 @@ package final class LibraryContext: @unchecked Sendable {
 /// An operation of OpenSSL failed. The message carries OpenSSL's reason, never data.
 package struct CryptoError: Error, Sendable, CustomStringConvertible {
     package var description: String
+    /// The input is in none of the expected formats, so nothing is known about its content.
+    package var isUnknownFormat: Bool
 
-    package init(_ description: String) { self.description = description }
+    package init(_ description: String, isUnknownFormat: Bool = false) {
+        self.description = description
+        self.isUnknownFormat = isUnknownFormat
+    }
 }

@@ -40,7 +40,9 @@ package final class PrivateKey: @unchecked Sendable {
                 return key
             }
         }
-        guard let key else { throw CryptoError("not a private key in PKCS#1, PKCS#8 or SEC 1 form") }
+        guard let key else {
+            throw CryptoError("not a private key in PKCS#1, PKCS#8 or SEC 1 form", isUnknownFormat: true)
+        }
         try self.init(takingOwnership: key, in: context)
     }
 }

@@ -19,7 +19,7 @@ final class Agent {
     /// Those whose entry this run has loaded, or found as it should be; no other is ever removed.
     private var hosts: Set<String> = []
     /// What was last said of each host, and of all under an empty name, so that --watch says only what is new.
-    private var said: [String: String] = [:]
+    private var said: [String: (kind: AgentEvent.Kind, message: String?)] = [:]
     private var wasCutShort = false
 
     init(
@@ -82,7 +82,7 @@ final class Agent {
             let wait = pause(after: pass)
             try tellOfDropped()
             // When all work again, each host is worth a line, whatever was said before, and so is the next time.
-            if wasCutShort, !pass.isCutShort { said = said.filter { !$0.key.isEmpty && $0.value.hasPrefix("failed") } }
+            if wasCutShort, !pass.isCutShort { said = said.filter { !$0.key.isEmpty && $0.value.kind == .failed } }
             wasCutShort = pass.isCutShort
             for event in pass.events { try tell(event, wait) }
             goOnUnheard()
@@ -131,15 +131,10 @@ final class Agent {
     /// A failure is told when it begins or changes, "unchanged" at the beginning and after a failure.
     private func tell(_ event: AgentEvent, _ wait: Int) throws {
         var event = event
-        let news = "\(event.event) \(event.message ?? "")"
-        let last = said.updateValue(news, forKey: event.host ?? "")
-        switch event.event {
-        case .failed where last == news: return
-        case .failed: event.retry_in = wait
-        case .unchanged where last != nil && last?.hasPrefix("failed") != true: return
-        case .expiring where last == news: return
-        default: break
-        }
+        let last = said.updateValue((event.event, event.message), forKey: event.host ?? "")
+        if event.event == .failed || event.event == .expiring, let last, last == (event.event, event.message) { return }
+        if event.event == .unchanged, let last, last.kind != .failed { return }
+        if event.event == .failed { event.retry_in = wait }
         try event.show(asJSON: options.connection.json)
     }
 }

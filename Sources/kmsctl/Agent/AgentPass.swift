@@ -18,9 +18,7 @@ final class AgentPass {
     /// The shortest time that a certificate in use still has; nil: none is in use, or all have ended.
     private(set) var shortestRemaining: Int?
     /// Not only single hosts have failed: KMS or NGINX is away, or the list of hosts cannot be read.
-    var isCutShort: Bool {
-        events.contains { $0.event == .failed && ($0.host == nil || $0.code == AgentFailure.Code.unavailable.name) }
-    }
+    private(set) var isCutShort = false
 
     init(
         _ options: AgentOptions, _ source: any EntrySource, _ store: any EntryStore, _ rules: CertificateRules,
@@ -155,6 +153,7 @@ final class AgentPass {
 
     private func fail(_ host: String?, _ failure: AgentFailure) {
         failures.append(failure)
+        if host == nil || failure.code == .unavailable { isCutShort = true }
         events.append(AgentEvent(failure, host, store.name))
     }
 

@@ -165,6 +165,7 @@ final class AdminClient {
                 remedy: "If the KMS is there, give that address without the path of the request: --endpoint,"
                     + " KMSCTL_ENDPOINT or the configuration. Otherwise a proxy redirects the requests.")
         }
+        let refusal = KnownRefusal(message: sentence)
         switch (response.status, identity) {
         case (401, .user):
             guard case .user(let session) = target.credential, session.endpoint != node else {
@@ -172,15 +173,15 @@ final class AdminClient {
             }
             return .notLoggedIn("the login is from \(session.endpoint), and \(node) does not know it")
         case (401, _): return CommandFailure(.unauthenticated, message, remedy: "Check the credential.")
-        case (403, _) where sentence.contains("requires approval"):
+        case (403, _) where refusal == .approvalRequired:
             return CommandFailure(
                 .refused, message,
                 remedy: "Ask for it: kmsctl approval request \(request.method.rawValue) \(request.path)"
                     + (request.body == nil ? "." : " --body FILE."))
-        case (409, _) where sentence.contains("already exists"):
+        case (409, _) where refusal == .nameTaken:
             return CommandFailure(
                 .refused, message, remedy: "Choose another name. An object that you cannot see may have this one.")
-        case (403, .app) where !sentence.contains("vote is suspended"):
+        case (403, .app) where refusal != .voteSuspended:
             return CommandFailure(
                 .refused, message,
                 remedy: "You act as an app. Give it the permission in the group (kmsctl app update), or add the"

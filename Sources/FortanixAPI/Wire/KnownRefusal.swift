@@ -1,0 +1,14 @@
+/// Refusals that a client must tell from others with the same status. The API has no error codes, only messages. The raw
+/// value is the part of the message that kmsd and DSM have in common.
+package enum KnownRefusal: String, Sendable, CaseIterable {
+    case noSession = "Session does not exist"
+    case approvalRequired = "requires approval"
+    case nameTaken = "already exists"
+    /// kmsd only.
+    case voteSuspended = "vote is suspended"
+
+    package init?(message: String) {
+        guard let found = Self.allCases.first(where: { message.contains($0.rawValue) }) else { return nil }
+        self = found
+    }
+}
