@@ -45,7 +45,7 @@ package final class KMSCore: Sendable {
         transientKeys = store.keys.transientKeys
         multiPart = MultiPart(engine: engine)
         chain = store.keys.chain
-        let directory = FileCheck.parent(of: pool.path)
+        let directory = Path.parent(of: pool.path)
         room = DiskRoom(directory: directory, logger: logger)
         storage = StorageHealth(room: room, logger: logger)
         audit = try AuditLog(

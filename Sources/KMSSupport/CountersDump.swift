@@ -55,17 +55,9 @@ package final class CountersDump: Sendable {
 
     private func write(isFirst: Bool) {
         let path = "\(directory)/\(CountersDump.prefix)\(getpid())\(CountersDump.suffix)"
-        // Beside the file, so that a reader sees the whole old or the whole new one.
-        let draft = path + ".new"
-        let descriptor = open(draft, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0o644)
-        guard descriptor >= 0 else { return complain(isFirst) }
-        let isWritten = Array(text().utf8).withUnsafeBytes { systemWrite(descriptor, $0) == $0.count }
-        close(descriptor)
-        guard isWritten, rename(draft, path) == 0 else {
-            complain(isFirst)
-            unlink(draft)
-            return
-        }
+        guard var file = AtomicFile(path, temporarySuffix: ".new", mode: 0o644),
+            writeAll(text().utf8, to: file.descriptor), file.commit(flushes: false)
+        else { return complain(isFirst) }
         if isFirst { removeOld() }
     }
 

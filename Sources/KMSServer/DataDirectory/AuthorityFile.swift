@@ -41,10 +41,10 @@ struct AuthorityFile {
 
     private func write(_ certificate: Certificate) throws {
         // Half a file would count as there at the next start.
-        let temporary = "\(file).unfinished-\(newID())"
-        try directory.write(Secret(try certificate.pem()), to: temporary, mode: 0o644)
-        defer { unlink(temporary) }
-        guard rename(temporary, file) == 0 else { throw FileCheck.failure("write", file, errno) }
+        let text = try certificate.pem()
+        guard var new = AtomicFile(file), FileOwner(of: directory.path)?.take(new.descriptor) ?? true,
+            fchmod(new.descriptor, 0o644) == 0, writeAll(text, to: new.descriptor), new.commit()
+        else { throw StartError(cannot: "write \(file)", errno) }
         logger.notice("wrote the missing CA certificate", metadata: ["file": "\(file)"])
     }
 }

@@ -40,17 +40,19 @@ package struct Backup: Sendable {
         let place = try OutputFile.place(file, outsideOf: directory)
         guard overwrites || access(place, F_OK) != 0 else { throw exists }
         try refuseIrreplaceable(place)
-        let temporary = try makeTemporary(beside: place)
-        defer { for suffix in ["", "-journal", "-wal", "-shm"] { unlink(temporary + suffix) } }
+        guard var new = AtomicFile(place) else { throw failure(errno) }
+        // A file system that knows no owners is as good a place as any.
+        _ = FileOwner(of: Path.parent(of: place))?.take(new.descriptor)
+        let temporary = new.temporaryPath
+        defer { for suffix in ["-journal", "-wal", "-shm"] { unlink(temporary + suffix) } }
         let result: Result
         do {
             result = try fill(temporary)
         } catch let error as DatabaseError {
             throw StartError(cannotWrite: "the backup \(file)", error, at: temporary)
         }
-        try FileCheck.sync(file: temporary)
-        try publish(temporary, as: place)
-        try FileCheck.sync(directory: FileCheck.parent(of: place))
+        guard new.commit(overwrites: overwrites) else { throw errno == EEXIST ? exists : failure(errno) }
+        try FileCheck.sync(Path.parent(of: place))
         return result
     }
 
@@ -65,15 +67,6 @@ package struct Backup: Sendable {
         throw StartError(
             "\(file) \(isDatabase ? "is the database" : "may hold a key") and was not changed; name another file",
             .cannotCreate)
-    }
-
-    /// Beside the file, so that it can be renamed; mode 0600, and of the owner of the directory that it is in.
-    private func makeTemporary(beside place: String) throws(StartError) -> String {
-        guard let made = TemporaryPath.makeFile(place + ".unfinished-") else { throw failure(errno) }
-        // A file system that knows no owners is as good a place as any.
-        _ = FileOwner(of: FileCheck.parent(of: place))?.take(made.descriptor)
-        close(made.descriptor)
-        return made.path
     }
 
     private func fill(_ temporary: String) throws -> Result {
@@ -109,23 +102,6 @@ package struct Backup: Sendable {
         return Result(
             size: Int(status.st_size), objects: result.objects, auditRecords: result.auditRecords,
             archives: try folder.archives().isEmpty ? nil : folder.path)
-    }
-
-    /// Gives the file its name; a link, other than a renaming, never replaces what is there.
-    private func publish(_ temporary: String, as place: String) throws(StartError) {
-        if overwrites {
-            guard rename(temporary, place) == 0 else { throw failure(errno) }
-            return
-        }
-        guard link(temporary, place) != 0 else { return }
-        switch errno {
-        case EEXIST: throw exists
-        // File systems of memory sticks and of some networks know no links.
-        case EPERM, EOPNOTSUPP, ENOSYS:
-            guard access(place, F_OK) != 0 else { throw exists }
-            guard rename(temporary, place) == 0 else { throw failure(errno) }
-        default: throw failure(errno)
-        }
     }
 
     private func failure(_ number: Int32) -> StartError {

@@ -28,14 +28,14 @@ package struct DataDirectory: Sendable {
         let descriptor = open(file, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode)
         guard descriptor >= 0 else { throw StartError(cannot: "write \(file)", errno, otherwise: .cannotCreate) }
         defer { close(descriptor) }
-        let elsewhere = former.flatMap { FileCheck.parent(of: $0) == path ? nil : FileOwner(of: $0) }
+        let elsewhere = former.flatMap { Path.parent(of: $0) == path ? nil : FileOwner(of: $0) }
         do throws(StartError) {
             guard (elsewhere ?? FileOwner(of: path))?.take(descriptor) ?? true else {
                 throw StartError(cannot: "change the owner of \(file)", errno)
             }
-            let written = content.withBytes { Glibc.write(descriptor, $0.baseAddress, $0.count) }
-            guard written < 0 || written == content.count else { throw StartError(cannot: "write \(file)", ENOSPC) }
-            guard written >= 0, fchmod(descriptor, mode) == 0, fsync(descriptor) == 0 else {
+            guard content.withBytes({ writeAll($0, to: descriptor) }), fchmod(descriptor, mode) == 0,
+                fsync(descriptor) == 0
+            else {
                 throw StartError(cannot: "write \(file)", errno)
             }
         } catch {

@@ -1,5 +1,6 @@
 internal import FoundationEssentials
 internal import Glibc
+internal import KMSSupport
 
 /// A directory that this process fills with a new database. It is locked meanwhile, and a marker file stays in it if the
 /// process is killed.
@@ -73,7 +74,7 @@ struct DirectoryClaim {
         }
         guard fchmod(descriptor, 0o700) == 0 else { throw failure("set the mode of", path) }
         // One that was there has the owner that somebody gave it.
-        guard !isOurs || FileOwner(of: FileCheck.parent(of: path))?.take(descriptor) ?? true else {
+        guard !isOurs || FileOwner(of: Path.parent(of: path))?.take(descriptor) ?? true else {
             throw failure("change the owner of", path)
         }
         let file = open(marker, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
@@ -113,11 +114,11 @@ struct DirectoryClaim {
     }
 
     private func finish() throws(StartError) {
-        try FileCheck.sync(directory: directory.path)
+        try FileCheck.sync(directory.path)
         guard unlink(marker) == 0 else { throw failure("remove", marker) }
         fsync(descriptor)
         close(descriptor)
-        if isOurs { try? FileCheck.sync(directory: FileCheck.parent(of: directory.path)) }
+        if isOurs { try? FileCheck.sync(Path.parent(of: directory.path)) }
     }
 
     /// Removes what was written, and the directory if it was made here.

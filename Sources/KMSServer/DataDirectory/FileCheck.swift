@@ -1,4 +1,5 @@
 internal import Glibc
+internal import KMSSupport
 
 /// Looks at files and directories that nobody else may look into.
 enum FileCheck {
@@ -39,7 +40,7 @@ enum FileCheck {
             return StartError(cannot: "\(what) \(file)", number)
         }
         // Root may have made it for the user whose directory it is in.
-        let isMisplaced = FileOwner(of: parent(of: file))?.user == user
+        let isMisplaced = FileOwner(of: Path.parent(of: file))?.user == user
         let remedy =
             isMisplaced
             ? "run as root: chown -R \(FileOwner.name(user)): \(file)" : "run this as \(FileOwner.name(owner))"
@@ -48,10 +49,10 @@ enum FileCheck {
 
     /// Where the disk is mounted that a path is on.
     static func mountPoint(of path: String) -> String {
-        guard let resolved = realpath(parent(of: path), nil) else { return parent(of: path) }
-        defer { free(resolved) }
-        var directory = String(cString: resolved)
-        while directory != "/", device(parent(of: directory)) == device(directory) { directory = parent(of: directory) }
+        guard var directory = Path.resolved(Path.parent(of: path)) else { return Path.parent(of: path) }
+        while directory != "/", device(Path.parent(of: directory)) == device(directory) {
+            directory = Path.parent(of: directory)
+        }
         return directory
     }
 
@@ -60,45 +61,11 @@ enum FileCheck {
         return stat(path, &status) == 0 ? status.st_dev : nil
     }
 
-    /// Flushes a directory, so that a name that was made or changed in it survives a power cut.
-    static func sync(directory: String) throws(StartError) {
-        let descriptor = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-        guard descriptor >= 0 else { throw StartError(cannot: "open \(directory)", errno) }
+    /// Flushes a file, or a directory so that a name that was made or changed in it survives a power cut.
+    static func sync(_ path: String) throws(StartError) {
+        let descriptor = open(path, O_RDONLY | O_CLOEXEC)
+        guard descriptor >= 0 else { throw StartError(cannot: "open \(path)", errno) }
         defer { close(descriptor) }
-        guard fsync(descriptor) == 0 else { throw StartError(cannot: "flush \(directory)", errno) }
-    }
-
-    /// Flushes what was written to a file.
-    static func sync(file: String) throws(StartError) {
-        let descriptor = open(file, O_RDONLY | O_CLOEXEC)
-        guard descriptor >= 0 else { throw StartError(cannot: "open \(file)", errno) }
-        defer { close(descriptor) }
-        guard fsync(descriptor) == 0 else { throw StartError(cannot: "flush \(file)", errno) }
-    }
-
-    /// Whether anything has this name, a dangling symbolic link included.
-    static func isTaken(_ path: String) -> Bool {
-        var status = stat()
-        return lstat(path, &status) == 0
-    }
-
-    /// The path that a chain of symbolic links ends at, whether it exists or not. Any other path is returned as it is.
-    static func target(of path: String) -> String {
-        var path = path
-        var buffer = [CChar](repeating: 0, count: Int(PATH_MAX))
-        // Linux follows at most 40 links.
-        for _ in 0..<40 {
-            let count = readlink(path, &buffer, buffer.count)
-            guard count > 0 else { break }
-            let next = String(decoding: buffer[..<count].map { UInt8(bitPattern: $0) }, as: UTF8.self)
-            path = next.hasPrefix("/") ? next : parent(of: path) + "/" + next
-        }
-        return path
-    }
-
-    /// The directory that a path is in.
-    static func parent(of path: String) -> String {
-        guard let slash = path.lastIndex(of: "/") else { return "." }
-        return slash == path.startIndex ? "/" : String(path[..<slash])
+        guard fsync(descriptor) == 0 else { throw StartError(cannot: "flush \(path)", errno) }
     }
 }

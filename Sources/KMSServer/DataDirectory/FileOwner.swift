@@ -1,4 +1,5 @@
 internal import Glibc
+internal import KMSSupport
 
 /// Who gets the files that kmsd makes. Root may run a command on the data directory of a service, and the service's user
 /// must be able to read what that leaves.
@@ -29,7 +30,7 @@ struct FileOwner: Sendable {
     static func open(_ file: String, _ flags: Int32) -> Int32 {
         let made = Glibc.open(file, flags | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
         guard made >= 0 else { return errno == EEXIST ? Glibc.open(file, flags | O_CLOEXEC) : made }
-        guard FileOwner(of: FileCheck.parent(of: file))?.take(made) ?? true else {
+        guard FileOwner(of: Path.parent(of: file))?.take(made) ?? true else {
             let number = errno
             close(made)
             unlink(file)

@@ -93,7 +93,7 @@ package struct Initialization: Sendable {
         if let text = try newMasterKey.text(of: masterKey, in: context) {
             let file = masterKeyFile ?? directory.masterKeyFile
             try directory.write(text, to: file, mode: 0o600)
-            try? FileCheck.sync(directory: FileCheck.parent(of: file))
+            try? FileCheck.sync(Path.parent(of: file))
         }
         return Result(generatedPassword: generated, accountID: account.acctID, hosts: names.all)
     }

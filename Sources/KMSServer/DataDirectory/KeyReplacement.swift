@@ -30,10 +30,10 @@ struct KeyReplacement: Codable, Sendable {
     }
 
     /// Where the new key is until it replaces `file`.
-    func newFile(for file: String) -> String { "\(FileCheck.target(of: file)).new-\(tag)" }
+    func newFile(for file: String) -> String { "\(Path.target(of: file)).new-\(tag)" }
 
     /// Where the old key is kept.
-    func oldFile(for file: String) -> String { "\(FileCheck.target(of: file)).old-\(tag)" }
+    func oldFile(for file: String) -> String { "\(Path.target(of: file)).old-\(tag)" }
 
     /// Stores this record, then writes the new key to disk.
     ///
@@ -41,15 +41,15 @@ struct KeyReplacement: Codable, Sendable {
     func begin(_ text: Secret?, for file: String, in directory: DataDirectory, _ pool: DatabasePool) throws {
         try pool.write { db in try SettingStore.set(.keyReplacement, Array(try JSONEncoder().encode(self)), in: db) }
         guard let text else { return }
-        try directory.write(text, to: newFile(for: file), mode: 0o600, replacing: FileCheck.target(of: file))
-        try FileCheck.sync(directory: FileCheck.parent(of: newFile(for: file)))
+        try directory.write(text, to: newFile(for: file), mode: 0o600, replacing: Path.target(of: file))
+        try FileCheck.sync(Path.parent(of: newFile(for: file)))
     }
 
     /// Moves the new key to `file`, which must be missing or hold the old key.
     ///
     /// - Parameter keepingOld: false if only the passphrase changes; the old passphrase must stop working.
     func install(at file: String, keepingOld: Bool) throws {
-        let (target, new, old) = (FileCheck.target(of: file), newFile(for: file), oldFile(for: file))
+        let (target, new, old) = (Path.target(of: file), newFile(for: file), oldFile(for: file))
         if let present = try MasterKeyFile.read(target) {
             guard present.id == oldKeyID else {
                 throw StartError("\(target) now holds another key, so the new master key stays in \(new)", .data)
@@ -60,22 +60,22 @@ struct KeyReplacement: Codable, Sendable {
             }
         }
         guard rename(new, target) == 0 else { throw StartError(cannot: "rename \(new) to \(target)", errno) }
-        try FileCheck.sync(directory: FileCheck.parent(of: target))
+        try FileCheck.sync(Path.parent(of: target))
     }
 
     /// Renames `file` to the name of the old key.
     func retire(_ file: String) throws(StartError) {
-        let (target, old) = (FileCheck.target(of: file), oldFile(for: file))
+        let (target, old) = (Path.target(of: file), oldFile(for: file))
         let failure = "rename \(target) to \(old)"
-        guard !FileCheck.isTaken(old) else { throw StartError(cannot: failure, EEXIST) }
+        guard !Path.isTaken(old) else { throw StartError(cannot: failure, EEXIST) }
         guard rename(target, old) == 0 else { throw StartError(cannot: failure, errno) }
-        try FileCheck.sync(directory: FileCheck.parent(of: target))
+        try FileCheck.sync(Path.parent(of: target))
     }
 
     /// Removes the new key if this attempt ended before the database was encrypted with it.
     func discardUnused(for file: String, in directory: DataDirectory, currentKey: MasterKey) throws {
         guard try currentKey.id(in: try ProcessContext.get()) == oldKeyID,
-            database == FileIdentity(of: directory.databaseFile), FileCheck.isTaken(newFile(for: file))
+            database == FileIdentity(of: directory.databaseFile), Path.isTaken(newFile(for: file))
         else { return }
         unlink(newFile(for: file))
     }

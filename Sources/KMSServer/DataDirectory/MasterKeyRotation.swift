@@ -38,8 +38,7 @@ package struct MasterKeyRotation {
             throw StartError("the new master key is the old one; nothing was changed", .usage)
         }
         newText = try kind.text(of: newKey, in: context)
-        if newText != nil, case .variable(let name) = store.masterKey.place, FileCheck.isTaken(directory.masterKeyFile)
-        {
+        if newText != nil, case .variable(let name) = store.masterKey.place, Path.isTaken(directory.masterKeyFile) {
             throw StartError(
                 "\(directory.masterKeyFile) is there, though the master key is in \(name), and nothing was changed; move "
                     + "that file away", .cannotCreate)
@@ -76,7 +75,7 @@ package struct MasterKeyRotation {
         try store.pool.close()
         guard case .file = store.masterKey.place else { return Result(newKey: newPlace) }
         let kept = replacement.oldFile(for: file)
-        return Result(newKey: newPlace, oldKeyFile: FileCheck.isTaken(kept) ? kept : file)
+        return Result(newKey: newPlace, oldKeyFile: Path.isTaken(kept) ? kept : file)
     }
 
     /// Writes the same master key under another passphrase; nothing is encrypted again.

@@ -61,7 +61,7 @@ package struct FoundMasterKey: Sendable {
         switch fallback {
         case .pending(let file)?, .unrecorded(let file)?:
             "the master key of this data directory is in \(place.description), not in \(file); keep the old key "
-                + "elsewhere, then move the new one to \(FileCheck.target(of: file))"
+                + "elsewhere, then move the new one to \(Path.target(of: file))"
         case nil: nil
         }
     }

@@ -1,4 +1,5 @@
 internal import Glibc
+internal import KMSSupport
 
 /// A file that the operator has a command write. A wrong name must not cost what is there.
 enum OutputFile {
@@ -20,7 +21,7 @@ enum OutputFile {
     private static func resolved(_ path: String) throws(StartError) -> String {
         var status = stat()
         if lstat(path, &status) == 0 {
-            guard let place = real(path) else { throw failure(path) }
+            guard let place = Path.resolved(path) else { throw failure(path) }
             guard stat(place, &status) == 0 else { throw failure(path) }
             guard status.st_mode & S_IFMT == S_IFREG else {
                 throw StartError(
@@ -29,7 +30,7 @@ enum OutputFile {
             return place
         }
         guard errno == ENOENT, path.last != "/", let name = path.split(separator: "/").last,
-            let parent = real(FileCheck.parent(of: path))
+            let parent = Path.resolved(Path.parent(of: path))
         else { throw failure(path) }
         return (parent == "/" ? "" : parent) + "/" + name
     }
@@ -40,17 +41,11 @@ enum OutputFile {
         guard let wanted = FileIdentity(of: directory) else { return false }
         var above = place
         while above != "/" {
-            above = FileCheck.parent(of: above)
+            above = Path.parent(of: above)
             guard let identity = FileIdentity(of: above) else { throw failure(above) }
             if identity == wanted { return true }
         }
         return false
-    }
-
-    private static func real(_ path: String) -> String? {
-        guard let place = realpath(path, nil) else { return nil }
-        defer { free(place) }
-        return String(cString: place)
     }
 
     private static func failure(_ path: String) -> StartError {

@@ -133,7 +133,7 @@ package struct Restoration: Sendable {
         let link = try store.pool.read { db in try AuditStore.link(in: db) } ?? AuditLink()
         try store.pool.writeWithoutTransaction { db in _ = try db.checkpoint(.truncate) }
         try store.pool.close()
-        try FileCheck.sync(file: temporary.databaseFile)
+        try FileCheck.sync(temporary.databaseFile)
         // The key is written last, so that an interrupted restore rarely leaves a copy of it.
         if let keyText { try temporary.write(keyText, to: temporary.masterKeyFile, mode: 0o600) }
         return Result(

@@ -12,11 +12,11 @@ struct RestoreTarget {
     init(_ directory: DataDirectory) throws(StartError) {
         try directory.checkName()
         let path = directory.path
-        let isLink = FileCheck.target(of: path) != path
+        let isLink = Path.target(of: path) != path
         // Renaming "." always fails. Linux checks first whether both names are on one mount, also for a bind mount.
         let isMountPoint = !isLink && rename(path + "/.", path) != 0 && errno == EXDEV
         let isEmpty = !isLink && (try? GivenFile.names(inFolder: path))?.isEmpty ?? false
-        guard isMountPoint || isEmpty || !FileCheck.isTaken(path) else {
+        guard isMountPoint || isEmpty || !Path.isTaken(path) else {
             let what = isLink ? "a symbolic link" : "not an empty directory"
             throw StartError("\(path) is \(what); nothing was changed. Name a new directory", .cannotCreate)
         }
@@ -35,7 +35,7 @@ struct RestoreTarget {
             guard rename(staging.path, directory.path) == 0 else {
                 throw StartError(cannot: "make \(directory.path)", errno, otherwise: .cannotCreate)
             }
-            try FileCheck.sync(directory: FileCheck.parent(of: directory.path))
+            try FileCheck.sync(Path.parent(of: directory.path))
             return value
         } catch {
             try? FileManager.default.removeItem(atPath: staging.path)
@@ -45,7 +45,7 @@ struct RestoreTarget {
 
     private func makeStaging() throws(StartError) -> DataDirectory {
         // An empty directory that is there tells for whom the new one is.
-        let owner = FileOwner(of: directory.path) ?? FileOwner(of: FileCheck.parent(of: directory.path))
+        let owner = FileOwner(of: directory.path) ?? FileOwner(of: Path.parent(of: directory.path))
         guard let path = TemporaryPath.makeFolder(stagingPrefix) else {
             throw StartError(cannot: "make \(directory.path)", errno, otherwise: .cannotCreate)
         }
@@ -63,14 +63,14 @@ struct RestoreTarget {
     ///
     /// - Returns: the other ones.
     func removeLeftovers() -> [String] {
-        let parent = FileCheck.parent(of: directory.path)
+        let parent = Path.parent(of: directory.path)
         let prefix = stagingPrefix.split(separator: "/").last.map(String.init) ?? stagingPrefix
         let names = ((try? GivenFile.names(inFolder: parent)) ?? []).filter { $0.hasPrefix(prefix) }
         return names.sorted().map { parent + "/" + $0 }.filter { !remove(DataDirectory($0)) }
     }
 
     private func remove(_ leftover: DataDirectory) -> Bool {
-        guard FileCheck.target(of: leftover.path) == leftover.path,
+        guard Path.target(of: leftover.path) == leftover.path,
             DirectoryClaim.Command.unfinished(in: leftover) == .restore,
             let claim = try? DirectoryClaim(leftover, for: .restore)
         else { return false }

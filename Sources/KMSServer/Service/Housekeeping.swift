@@ -123,7 +123,7 @@ struct Housekeeping: Sendable {
 
 extension KMSCore {
     var archiver: AuditArchiver {
-        let directory = DataDirectory(FileCheck.parent(of: pool.path))
+        let directory = DataDirectory(Path.parent(of: pool.path))
         return AuditArchiver(database: pool, chain: chain, folder: ArchiveFolder(of: directory))
     }
 }

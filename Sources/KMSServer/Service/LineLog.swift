@@ -1,5 +1,6 @@
 package import FoundationEssentials
 internal import Glibc
+internal import KMSSupport
 package import Logging
 internal import Synchronization
 
@@ -81,13 +82,5 @@ package struct LineLog: LogHandler {
     }
 
     /// In one piece, so that lines of several threads do not mix.
-    private static func write(_ line: String) {
-        var bytes = Array(line.utf8)[...]
-        while !bytes.isEmpty {
-            let count = bytes.withUnsafeBytes { Glibc.write(STDERR_FILENO, $0.baseAddress, $0.count) }
-            if count < 0, errno == EINTR { continue }
-            guard count > 0 else { return }
-            bytes = bytes.dropFirst(count)
-        }
-    }
+    private static func write(_ line: String) { writeAll(line.utf8, to: STDERR_FILENO) }
 }

@@ -1,5 +1,6 @@
 internal import FoundationEssentials
 package import GRDB
+internal import KMSSupport
 
 /// The one SQLite file. WAL with synchronous=FULL: what was answered survives `kill -9` and a power cut.
 package enum KMSDatabase {
@@ -42,8 +43,8 @@ package enum KMSDatabase {
     /// SQLite creates the write-ahead log and its index for a reader too, but only a connection that could write removes
     /// them. Such a connection would also merge a log that is already there, so it is used only if there is none.
     static func openWithoutTrace(_ path: String) throws -> DatabaseQueue {
-        let hasLog = FileCheck.isTaken(FileCheck.target(of: path) + "-wal")
-        return try queue(path, isReadOnly: hasLog || !FileCheck.isTaken(path), "restore it from a backup")
+        let hasLog = Path.isTaken(Path.target(of: path) + "-wal")
+        return try queue(path, isReadOnly: hasLog || !Path.isTaken(path), "restore it from a backup")
     }
 
     private static func queue(_ path: String, isReadOnly: Bool, _ remedy: String) throws -> DatabaseQueue {

@@ -54,7 +54,7 @@ struct FolderContent {
     ///
     /// - Throws: `AgentFailure` when that is no generation of the same folder.
     static func target(in path: String) throws -> String? {
-        guard let target = PrivateFile.link("\(path)/\(link)") else { return nil }
+        guard let target = Path.link(at: "\(path)/\(link)") else { return nil }
         let parts = target.split(separator: "/", omittingEmptySubsequences: false)
         guard parts.count == 2, parts[0] == Generation.parent, !["", ".", ".."].contains(parts[1]) else {
             throw AgentFailure(

@@ -75,7 +75,7 @@ struct Generation {
         guard descriptor >= 0 else { throw OutputFolder.failure(file) }
         defer { close(descriptor) }
         try folder.access.apply(to: descriptor, file)
-        guard PrivateFile.writeAll(bytes, to: descriptor), fsync(descriptor) == 0 else {
+        guard writeAll(bytes, to: descriptor), fsync(descriptor) == 0 else {
             throw OutputFolder.failure(file)
         }
     }

@@ -52,7 +52,7 @@ struct CredentialSearch {
 
     /// Searches a file. One that this user cannot read is not readable by every user either, so it is ignored.
     mutating func add(_ path: String, _ format: Format) {
-        guard depth < Self.maxDepth, let real = Self.realPath(path),
+        guard depth < Self.maxDepth, let real = Path.resolved(path),
             visits.insert(Visit(path: real, format: format)).inserted,
             var file = try? GivenFile(path: real, limit: 16 << 20)
         else { return }
@@ -119,12 +119,6 @@ struct CredentialSearch {
         else { return false }
         let bytes = Array(start)
         return bytes[36] == UInt8(ascii: ":") && UUID(uuidString: String(decoding: bytes[..<36], as: UTF8.self)) != nil
-    }
-
-    private static func realPath(_ path: String) -> String? {
-        guard let real = realpath(path, nil) else { return nil }
-        defer { free(real) }
-        return String(cString: real)
     }
 
     /// Whether every user can enter all folders above the file.

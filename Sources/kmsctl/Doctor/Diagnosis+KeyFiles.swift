@@ -144,8 +144,6 @@ struct OwnProvider {
     }
 
     static func isOwn(_ path: String) -> Bool {
-        guard let real = realpath(path, nil) else { return false }
-        defer { free(real) }
-        return ["kms_openssl.so", "libkms_openssl.so"].contains(String(cString: real).split(separator: "/").last ?? "")
+        ["kms_openssl.so", "libkms_openssl.so"].contains(Path.resolved(path)?.split(separator: "/").last ?? "")
     }
 }

@@ -172,7 +172,7 @@ enum Output {
                     errno = EAGAIN
                     return false
                 }
-                guard PrivateFile.writeAll(Array(part), to: descriptor) else { return false }
+                guard KMSSupport.writeAll(part, to: descriptor) else { return false }
                 rest = rest.dropFirst(part.count)
             }
             return true

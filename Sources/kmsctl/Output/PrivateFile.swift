@@ -19,11 +19,11 @@ enum PrivateFile {
         var status = stat()
         guard stat(path, &status) == 0 else {
             guard errno == ENOENT else { throw failure(path) }
-            return .file(try afterLinks(path))
+            return .file(Path.target(of: path))
         }
         if isDevicePath(path), let descriptor = standardStream(status) { return .standard(descriptor) }
         switch status.st_mode & S_IFMT {
-        case S_IFREG: return .file(try afterLinks(path))
+        case S_IFREG: return .file(Path.target(of: path))
         case S_IFCHR, S_IFIFO: return .stream
         case S_IFDIR: throw CommandFailure(.input, "cannot write \(path): it is a folder", remedy: "Name a file in it.")
         default:
@@ -36,14 +36,16 @@ enum PrivateFile {
     static func checkPlace(_ path: String) throws {
         guard case .file(let file) = try place(of: path) else { return }
         try refuseKey(at: file)
-        guard access(folder(of: file), W_OK | X_OK) == 0 else { throw failure(path) }
+        guard access(Path.parent(of: file), W_OK | X_OK) == 0 else { throw failure(path) }
     }
 
     static func write(_ bytes: [UInt8], to path: String) throws {
         switch try place(of: path) {
         case .file(let file):
             try refuseKey(at: file)
-            try replace(file, with: bytes)
+            guard var new = AtomicFile(file), fchmod(new.descriptor, 0o600) == 0, writeAll(bytes, to: new.descriptor),
+                new.commit()
+            else { throw failure(file) }
         case .standard(let descriptor):
             guard writeAll(bytes, to: descriptor) else { throw failure(path) }
         case .stream:
@@ -86,63 +88,6 @@ enum PrivateFile {
         guard KeyFileKind.isIrreplaceable(path) else { return }
         throw CommandFailure(
             .input, "\(path) holds a private key or a master key, and was not changed", remedy: "Name another file.")
-    }
-
-    private static func replace(_ path: String, with bytes: [UInt8]) throws {
-        guard let (temporary, descriptor) = TemporaryPath.makeFile("\(path).") else { throw failure(path) }
-        do {
-            defer { close(descriptor) }
-            guard fchmod(descriptor, 0o600) == 0, writeAll(bytes, to: descriptor), fsync(descriptor) == 0,
-                rename(temporary, path) == 0
-            else { throw failure(path) }
-        } catch {
-            unlink(temporary)
-            throw error
-        }
-    }
-
-    /// false: see errno.
-    static func writeAll(_ bytes: [UInt8], to descriptor: CInt) -> Bool {
-        bytes.withUnsafeBytes { writeAll($0, to: descriptor) }
-    }
-
-    static func writeAll(_ bytes: UnsafeRawBufferPointer, to descriptor: CInt) -> Bool {
-        var rest = bytes
-        while !rest.isEmpty {
-            let count = Glibc.write(descriptor, rest.baseAddress, rest.count)
-            if count < 0, errno == EINTR { continue }
-            guard count > 0 else { return false }
-            rest = UnsafeRawBufferPointer(rebasing: rest.dropFirst(count))
-        }
-        return true
-    }
-
-    // MARK: - Paths
-
-    /// The path with the symbolic links at its end followed, also when the last one leads to nothing yet. At most 40 of
-    /// them, as for the kernel.
-    private static func afterLinks(_ path: String) throws -> String {
-        var path = path
-        for _ in 0..<40 {
-            guard let target = link(path) else { return path }
-            path = target.hasPrefix("/") ? target : folder(of: path) + "/" + target
-        }
-        errno = ELOOP
-        throw failure(path)
-    }
-
-    /// What a symbolic link says; nil: it is none.
-    static func link(_ path: String) -> String? {
-        var bytes = [UInt8](repeating: 0, count: Int(PATH_MAX))
-        let count = bytes.withUnsafeMutableBytes { buffer in
-            buffer.baseAddress.map { readlink(path, $0, buffer.count) } ?? -1
-        }
-        return count > 0 ? String(decoding: bytes.prefix(count), as: UTF8.self) : nil
-    }
-
-    private static func folder(of path: String) -> String {
-        guard let slash = path.lastIndex(of: "/") else { return "." }
-        return slash == path.startIndex ? "/" : String(path[..<slash])
     }
 
     private static func isDevicePath(_ path: String) -> Bool { path.hasPrefix("/dev/") || path.hasPrefix("/proc/") }

@@ -1,6 +1,7 @@
 internal import FoundationEssentials
 internal import Glibc
 internal import KMSModel
+internal import KMSSupport
 
 /// A folder with archives of the audit log; `audit-archive` in the data directory is kmsd's own.
 package struct ArchiveFolder: Sendable {
@@ -61,10 +62,10 @@ package struct ArchiveFolder: Sendable {
         }
         let descriptor = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
         defer { close(descriptor) }
-        guard FileOwner(of: FileCheck.parent(of: path))?.take(descriptor) ?? true else {
+        guard FileOwner(of: Path.parent(of: path))?.take(descriptor) ?? true else {
             throw StartError(cannot: "change the owner of \(path)", errno)
         }
-        try FileCheck.sync(directory: FileCheck.parent(of: path))
+        try FileCheck.sync(Path.parent(of: path))
     }
 
     /// Lets one archiver at a time work here: a server, or a command beside it.

@@ -1,6 +1,7 @@
 internal import CStorage
 internal import Glibc
 internal import KMSModel
+internal import KMSSupport
 
 /// Writes an archive: lines (`ArchiveLine`), compressed with gzip. Without a chain value for each record it takes a
 /// fortieth of the room that the records have in the database.
@@ -9,7 +10,7 @@ final class ArchiveWriter {
     private static var interval: Int64 { 100 }
 
     private let path: String
-    private let descriptor: Int32
+    private var file: AtomicFile
     private var stream: gzFile?
     /// The end of the last record.
     private(set) var end: AuditLink.Mark
@@ -20,16 +21,17 @@ final class ArchiveWriter {
     init(_ path: String, after begin: AuditLink.Mark) throws(StartError) {
         self.path = path
         end = begin
-        descriptor = FileOwner.open(path, O_WRONLY | O_TRUNC | O_NOFOLLOW)
-        guard descriptor >= 0 else { throw FileCheck.failure("write", path, errno) }
+        guard let new = AtomicFile(path, temporarySuffix: ".unfinished", mode: 0o600),
+            FileOwner(of: Path.parent(of: path))?.take(new.descriptor) ?? true
+        else { throw FileCheck.failure("write", path, errno) }
+        file = new
         // It takes what it closes; the other one is for the flush.
-        stream = gzdopen(dup(descriptor), "wb3")
+        stream = gzdopen(dup(file.descriptor), "wb3")
         try mark()
     }
 
     deinit {
         if let stream { gzclose_w(stream) }
-        if descriptor >= 0 { close(descriptor) }
     }
 
     func append(_ sequence: Int64, record: UnsafeRawBufferPointer, chain: UnsafeRawBufferPointer) throws(StartError) {
@@ -41,14 +43,14 @@ final class ArchiveWriter {
         if sequence.isMultiple(of: ArchiveWriter.interval) { try mark() }
     }
 
-    /// Brings everything on the disk.
+    /// Flushes the archive and gives it its name.
     ///
     /// - Parameter time: of the last record; the file gets it as the time of its last change.
     func finish(at time: Timestamp) throws(StartError) {
         if !text.isEmpty { try mark() }
         guard let stream = stream.take(), gzclose_w(stream) == Z_OK else { throw failure }
         let moment = timespec(tv_sec: Int(time.seconds), tv_nsec: 0)
-        guard futimens(descriptor, [moment, moment]) == 0, fsync(descriptor) == 0 else { throw failure }
+        guard futimens(file.descriptor, [moment, moment]) == 0, file.commit() else { throw failure }
     }
 
     /// Writes the waiting lines and a mark.

@@ -73,9 +73,7 @@ struct AuditArchiver {
     private func write(
         _ path: String, after begin: AuditLink.Mark, through last: Int64
     ) throws -> AuditLink.Mark? {
-        let temporary = path + ".unfinished"
-        let writer = try ArchiveWriter(temporary, after: begin)
-        defer { unlink(temporary) }
+        let writer = try ArchiveWriter(path, after: begin)
         var end = begin
         while end.sequence < last {
             try database.read { db in
@@ -89,8 +87,7 @@ struct AuditArchiver {
         guard end != begin else { return nil }
         let time = try database.read { db in try AuditStore.time(after: end.sequence - 1, in: db) }
         try writer.finish(at: Timestamp(seconds: time ?? Timestamp.now.seconds))
-        guard rename(temporary, path) == 0 else { throw FileCheck.failure("write", path, errno) }
-        try FileCheck.sync(directory: folder.path)
+        try FileCheck.sync(folder.path)
         return end
     }
 
