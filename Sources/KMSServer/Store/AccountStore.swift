@@ -1,5 +1,4 @@
 package import FortanixAPI
-internal import FoundationEssentials
 package import GRDB
 internal import KMSModel
 
@@ -60,12 +59,12 @@ package enum AccountStore {
         account.description = row["description"]
         let metadata: String? = row["custom_metadata"]
         account.customMetadata = try metadata.map {
-            try JSONDecoder().decode([String: String].self, from: Data($0.utf8))
+            try StoredJSON.value([String: String].self, $0)
         }
         return account
     }
 
     private static func metadata(_ account: Account) throws -> String? {
-        try account.customMetadata.map { String(decoding: try JSONEncoder().encode($0), as: UTF8.self) }
+        try account.customMetadata.map { try StoredJSON.text($0) }
     }
 }

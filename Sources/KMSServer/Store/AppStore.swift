@@ -100,10 +100,10 @@ package enum AppStore {
         app.isAdministrative = (row["role"] as String) == "admin"
         app.defaultGroup = row["default_group"]
         if let text: String = row["ip_addresses"] {
-            app.addressPolicy = try JSONDecoder().decode(AddressPolicy.self, from: Data(text.utf8))
+            app.addressPolicy = try StoredJSON.value(AddressPolicy.self, text)
         }
         if let text: String = row["credential"] {
-            app.credential = try JSONDecoder().decode(AppCredential.self, from: Data(text.utf8))
+            app.credential = try StoredJSON.value(AppCredential.self, text)
         }
         app.certificateHash = (row["certificate_hash"] as Data?).map(Array.init)
         if let hash: Data = row["previous_hash"], let until: Int64 = row["previous_until"] {
@@ -113,6 +113,6 @@ package enum AppStore {
     }
 
     static func json(_ value: some Encodable) throws -> String {
-        String(decoding: try JSONEncoder().encode(value), as: UTF8.self)
+        try StoredJSON.text(value)
     }
 }

@@ -71,14 +71,14 @@ enum ApprovalStore {
                 """,
             arguments: [
                 record.id, record.acctID, record.requester.id, record.createdAt.seconds, record.expiry.seconds,
-                record.status.rawValue, try json(record), sealedBody.map { Data($0) },
+                record.status.rawValue, try StoredJSON.text(record), sealedBody.map { Data($0) },
             ])
     }
 
     static func update(_ record: ApprovalRecord, in db: Database) throws {
         try db.execute(
             sql: "UPDATE approval_request SET status = ?, attributes = ? WHERE request_id = ?",
-            arguments: [record.status.rawValue, try json(record), record.id])
+            arguments: [record.status.rawValue, try StoredJSON.text(record), record.id])
     }
 
     /// - Returns: whether this was the first start.
@@ -152,10 +152,6 @@ enum ApprovalStore {
     }
 
     private static func record(_ json: String) throws -> ApprovalRecord {
-        try JSONDecoder().decode(ApprovalRecord.self, from: Data(json.utf8))
-    }
-
-    private static func json(_ record: ApprovalRecord) throws -> String {
-        String(decoding: try JSONEncoder().encode(record), as: UTF8.self)
+        try StoredJSON.value(ApprovalRecord.self, json)
     }
 }

@@ -50,7 +50,7 @@ struct AuditBlock: Equatable {
             var traits = AuditTraits(
                 object: row[2], actor: row[3], action: row[4], severity: row[5], actorType: row[6], account: row[7])
             if let text: String = row[8] {
-                traits.groups = try lists[text] ?? JSONDecoder().decode([String].self, from: Data(text.utf8))
+                traits.groups = try lists[text] ?? StoredJSON.value([String].self, text)
                 lists[text] = traits.groups
             }
             let place = AuditBlock.place(of: row[0])

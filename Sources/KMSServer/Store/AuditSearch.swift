@@ -103,7 +103,7 @@ private struct Wanted {
     static let condition = "name = ? AND +value IN (SELECT value FROM json_each(?))"
 
     var arguments: StatementArguments {
-        get throws { [trait.rawValue, String(decoding: try JSONEncoder().encode(values), as: UTF8.self)] }
+        get throws { [trait.rawValue, try StoredJSON.text(values)] }
     }
 
     func places(in block: AuditBlock) -> AuditPlaces {

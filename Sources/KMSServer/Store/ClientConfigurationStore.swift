@@ -1,5 +1,4 @@
 internal import FortanixAPI
-internal import FoundationEssentials
 internal import GRDB
 
 /// `client_configurations` of accounts, groups and apps: settings that clients read from the KMS. They are JSON that
@@ -21,12 +20,12 @@ enum ClientConfigurationStore {
         let (table, key, id) = owner.place
         let text = try String.fetchOne(
             db, sql: "SELECT client_configurations FROM \(table) WHERE \(key) = ?", arguments: [id])
-        return try text.map { try JSONDecoder().decode(JSONValue.self, from: Data($0.utf8)) }
+        return try text.map { try StoredJSON.value(JSONValue.self, $0) }
     }
 
     static func set(_ value: JSONValue, of owner: Owner, in db: Database) throws {
         let (table, key, id) = owner.place
-        let text = String(decoding: try JSONEncoder().encode(value), as: UTF8.self)
+        let text = try StoredJSON.text(value)
         try db.execute(
             sql: "UPDATE \(table) SET client_configurations = ? WHERE \(key) = ?", arguments: [text, id])
     }

@@ -1,5 +1,4 @@
 package import FortanixAPI
-internal import FoundationEssentials
 package import GRDB
 internal import KMSModel
 
@@ -95,7 +94,7 @@ package enum GroupStore {
     }
 
     private static func policyJSON(_ group: Group) throws -> String? {
-        try group.approvalPolicy.map { String(decoding: try JSONEncoder().encode($0), as: UTF8.self) }
+        try group.approvalPolicy.map { try StoredJSON.text($0) }
     }
 
     private static func group(_ row: Row) throws -> Group {
@@ -105,7 +104,7 @@ package enum GroupStore {
         group.creator = Creator(user: row["creator"])
         // One that cannot be read is an error: without it the group would be unprotected.
         group.approvalPolicy = try (row["approval_policy"] as String?).map {
-            try JSONDecoder().decode(ApprovalPolicy.self, from: Data($0.utf8))
+            try StoredJSON.value(ApprovalPolicy.self, $0)
         }
         return group
     }

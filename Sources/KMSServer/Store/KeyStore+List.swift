@@ -1,5 +1,4 @@
 internal import FortanixAPI
-internal import FoundationEssentials
 package import GRDB
 package import KMSModel
 
@@ -154,7 +153,7 @@ extension KeyStore {
         var arguments: StatementArguments = [query.account]
         if let groups = query.groups {
             condition += " AND \(plus)group_id IN (SELECT value FROM json_each(?))"
-            arguments += [String(decoding: try JSONEncoder().encode(groups), as: UTF8.self)]
+            arguments += [try StoredJSON.text(groups)]
         }
         for (column, value) in [
             ("name", query.name), ("group_id", query.groupID), ("obj_type", query.objType?.rawValue),

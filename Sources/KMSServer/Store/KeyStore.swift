@@ -71,7 +71,7 @@ package enum KeyStore {
     static func record(_ row: Row) throws -> KeyRecord {
         let attributes: String = row["attributes"]
         let sealed: Data? = row["sealed_value"]
-        var object = try JSONDecoder().decode(Sobject.self, from: Data(attributes.utf8)).settled
+        var object = try StoredJSON.value(Sobject.self, attributes).settled
         object.lastusedAt = (row["last_use"] as Int64?).map(Timestamp.init(seconds:)) ?? .never
         return KeyRecord(kid: row["kid"], object: object, sealedValue: sealed.map(Array.init))
     }
@@ -84,6 +84,6 @@ package enum KeyStore {
         // That is the tally's.
         var object = object
         object.lastusedAt = nil
-        return String(decoding: try JSONEncoder().encode(object), as: UTF8.self)
+        return try StoredJSON.text(object)
     }
 }

@@ -1,5 +1,4 @@
 internal import FortanixAPI
-internal import FoundationEssentials
 package import GRDB
 
 /// The `filter` of a listing: a boolean expression over the attributes of what it lists, for example
@@ -46,7 +45,7 @@ package struct ListFilter: Sendable {
         } catch {
             throw ListFilter.wrong(error.sentence)
         }
-        guard let expression = try? JSONDecoder().decode(JSONValue.self, from: Data(text.utf8)) else {
+        guard let expression = try? StoredJSON.value(JSONValue.self, text) else {
             throw ListFilter.wrong("is not valid JSON")
         }
         var writer = Writer(fields: fields)

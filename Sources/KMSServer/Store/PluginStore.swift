@@ -1,5 +1,4 @@
 package import FortanixAPI
-internal import FoundationEssentials
 package import GRDB
 package import KMSModel
 
@@ -9,7 +8,7 @@ package enum PluginStore {
         try checkName(plugin, in: db)
         try db.execute(
             sql: "INSERT INTO plugin (plugin_id, acct_id, name, attributes) VALUES (?, ?, ?, ?)",
-            arguments: [plugin.pluginID, plugin.acctID, plugin.name, try json(plugin)])
+            arguments: [plugin.pluginID, plugin.acctID, plugin.name, try StoredJSON.text(plugin)])
         try insertGroups(of: plugin, in: db)
     }
 
@@ -17,7 +16,7 @@ package enum PluginStore {
         try checkName(plugin, in: db)
         try db.execute(
             sql: "UPDATE plugin SET name = ?, attributes = ? WHERE plugin_id = ?",
-            arguments: [plugin.name, try json(plugin), plugin.pluginID])
+            arguments: [plugin.name, try StoredJSON.text(plugin), plugin.pluginID])
         try db.execute(sql: "DELETE FROM plugin_group WHERE plugin_id = ?", arguments: [plugin.pluginID])
         try insertGroups(of: plugin, in: db)
     }
@@ -68,10 +67,6 @@ package enum PluginStore {
     }
 
     private static func plugin(_ json: String) throws -> Plugin {
-        try JSONDecoder().decode(Plugin.self, from: Data(json.utf8))
-    }
-
-    private static func json(_ plugin: Plugin) throws -> String {
-        String(decoding: try JSONEncoder().encode(plugin), as: UTF8.self)
+        try StoredJSON.value(Plugin.self, json)
     }
 }

@@ -1,5 +1,4 @@
 internal import FortanixAPI
-internal import FoundationEssentials
 internal import GRDB
 internal import KMSModel
 internal import OpenSSLCrypto
@@ -35,7 +34,7 @@ extension Migrations {
         while let row = try rows.next() {
             let attributes: String = row[1]
             // What cannot be read is a finding of `kmsd verify`, and no reason not to start.
-            let object = try? JSONDecoder().decode(Sobject.self, from: Data(attributes.utf8))
+            let object = try? StoredJSON.value(Sobject.self, attributes)
             if let end = object?.end(in: context) { ends.append((row[0], end)) }
         }
         for (kid, end) in ends {
