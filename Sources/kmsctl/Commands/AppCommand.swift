@@ -5,7 +5,7 @@ struct AppCommand: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
             commandName: "app", abstract: "Apps: programs that log in with an API key.",
-            subcommands: [Create.self, List.self, Update.self, ShowKey.self, ResetKey.self, Delete.self])
+            subcommands: [Create.self, List.self, Update.self, ShowKey.self, ResetKey.self, DeleteCommand<Self>.self])
     }
 
     /// 64 random bytes, as the vendor's own client asks for: an API key of 164 characters.
@@ -87,25 +87,15 @@ struct AppCommand: ParsableCommand {
             }
         }
     }
+}
 
-    struct Delete: ParsableCommand {
-        static var configuration: CommandConfiguration {
-            CommandConfiguration(abstract: "Delete an app and its API key. kmsctl asks first.")
-        }
+extension AppCommand: DeletesByName {
+    static let noun = "app"
+    static let deleteAbstract = "Delete an app and its API key."
 
-        @OptionGroup var options: ConnectionOptions
-        @Argument(help: "Name or id of the app.")
-        var name: String
-        @OptionGroup var deletion: DeletionOptions
-
-        func run() throws {
-            let client = try AdminClient.connect(options)
-            defer { client.close() }
-            let app = try client.app(name)
-            let thing = Deletion(
-                kind: "app", id: app.appID, name: app.name, path: "/sys/v1/apps", idKey: "app_id")
-            try deletion.delete([thing], client, options)
-        }
+    static func deletion(of name: String, _ client: AdminClient) throws -> Deletion {
+        let app = try client.app(name)
+        return Deletion(kind: noun, id: app.appID, name: app.name, path: "/sys/v1/apps", idKey: "app_id")
     }
 }
 

@@ -5,7 +5,7 @@ struct GroupCommand: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
             commandName: "group", abstract: "Groups: which apps may use which keys.",
-            subcommands: [Create.self, List.self, Update.self, Delete.self])
+            subcommands: [Create.self, List.self, Update.self, DeleteCommand<Self>.self])
     }
 
     struct Create: ParsableCommand {
@@ -65,5 +65,15 @@ struct GroupView: Encodable {
         description = group.description
         approval_policy = group.approvalPolicy
         created_at = group.createdAt?.rfc3339
+    }
+}
+
+extension GroupCommand: DeletesByName {
+    static let noun = "group"
+    static let deleteAbstract = "Delete an empty group."
+
+    static func deletion(of name: String, _ client: AdminClient) throws -> Deletion {
+        let group = try client.group(named: name)
+        return Deletion(kind: noun, id: group.groupID, name: group.name, path: "/sys/v1/groups", idKey: "group_id")
     }
 }

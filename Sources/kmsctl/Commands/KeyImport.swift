@@ -93,13 +93,8 @@ struct KeyImport: ParsableCommand {
 
     /// What the options say of every object, and what the file has.
     private func request(_ material: SobjectRequest, _ client: AdminClient) throws -> SobjectRequest {
-        var request = try object.request(name: name, client: client)
-        request.objType = material.objType
-        request.keySize = material.keySize
-        request.ellipticCurve = material.ellipticCurve
-        request.keyOps = material.keyOps
+        var request = try object.request(name: name, client: client, from: material)
         request.rsa = OperationOptions.rules(for: material)
-        request.value = material.value
         return request
     }
 

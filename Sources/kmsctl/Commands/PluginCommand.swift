@@ -6,7 +6,7 @@ struct PluginCommand: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
             commandName: "plugin", abstract: "Plugins of the KMS, such as a certificate authority.",
-            subcommands: [Install.self, List.self, Invoke.self, Delete.self])
+            subcommands: [Install.self, List.self, Invoke.self, DeleteCommand<Self>.self])
     }
 
     struct Install: ParsableCommand {
@@ -117,25 +117,15 @@ struct PluginCommand: ParsableCommand {
             }
         }
     }
+}
 
-    struct Delete: ParsableCommand {
-        static var configuration: CommandConfiguration {
-            CommandConfiguration(abstract: "Delete a plugin. kmsctl asks first.")
-        }
+extension PluginCommand: DeletesByName {
+    static let noun = "plugin"
+    static let deleteAbstract = "Delete a plugin."
 
-        @OptionGroup var options: ConnectionOptions
-        @Argument(help: "Name or id of the plugin.")
-        var name: String
-        @OptionGroup var deletion: DeletionOptions
-
-        func run() throws {
-            let client = try AdminClient.connect(options)
-            defer { client.close() }
-            let plugin = try client.plugin(name)
-            let thing = Deletion(
-                kind: "plugin", id: plugin.pluginID, name: plugin.name, path: "/sys/v1/plugins", idKey: "plugin_id")
-            try deletion.delete([thing], client, options)
-        }
+    static func deletion(of name: String, _ client: AdminClient) throws -> Deletion {
+        let plugin = try client.plugin(name)
+        return Deletion(kind: noun, id: plugin.pluginID, name: plugin.name, path: "/sys/v1/plugins", idKey: "plugin_id")
     }
 }
 

@@ -18,8 +18,10 @@ struct ObjectOptions: ParsableArguments {
     @Option(help: "What the object is for.")
     var description: String?
 
-    func request(name: String, client: AdminClient) throws -> SobjectRequest {
-        var request = SobjectRequest()
+    func request(name: String, client: AdminClient, from material: SobjectRequest = SobjectRequest()) throws
+        -> SobjectRequest
+    {
+        var request = material
         request.name = name
         request.description = description
         request.groupID = try client.group(group)
