@@ -1,5 +1,4 @@
 internal import FortanixAPI
-internal import FoundationEssentials
 package import GRDB
 internal import KMSModel
 internal import KMSSupport
@@ -122,6 +121,3 @@ extension KMSCore {
             limits: limits, logger: logger)
     }
 }
-
-/// Lower-case, hyphenated, random: ids of everything.
-package func newID() -> String { UUID().uuidString.lowercased() }

@@ -1,6 +1,5 @@
 package import FortanixAPI
 package import HTTPTypes
-package import Hummingbird
 
 /// What the KMS answers when it does not do what was asked: a status and one plain-text sentence, as Fortanix does.
 package struct KMSError: Error, Sendable, Equatable {
@@ -59,14 +58,5 @@ package struct KMSError: Error, Sendable, Equatable {
     }
     package static var internalError: KMSError {
         KMSError(.internalServerError, "Internal error; the server's log says more")
-    }
-}
-
-extension KMSError: HTTPResponseError {
-    package func response(from request: Request, context: some RequestContext) throws -> Response {
-        var headers: HTTPFields = [.contentType: "text/plain; charset=utf-8"]
-        if status == .tooManyRequests || status == .serviceUnavailable { headers[.retryAfter] = "\(retryAfter ?? 1)" }
-        if status == .unauthorized { headers[.wwwAuthenticate] = "Basic realm=\"kmsd\", Bearer" }
-        return Response(status: status, headers: headers, body: .init(byteBuffer: ByteBuffer(string: message)))
     }
 }

@@ -37,10 +37,6 @@ package struct AuditEvent: Sendable {
     package var clientAddress: String?
     package var started: ContinuousClock.Instant?
 
-    package init(_ actionType: ActionType, _ message: String, by principal: Principal, _ context: KMSContext) {
-        self.init(actionType, message, by: principal, from: context.origin)
-    }
-
     package init(
         _ actionType: ActionType, _ message: String, by principal: Principal, from origin: RequestOrigin? = nil
     ) {
@@ -58,32 +54,6 @@ package struct AuditEvent: Sendable {
         actionType = .administrative
         self.message = message
         actorType = AuditEvent.systemActor
-    }
-
-    /// One or more failed logins. Without an account, only the operator of the machine sees the record.
-    init(failedLogins message: String, _ source: FailedLogins.Source) {
-        actionType = .authentication
-        self.message = message
-        actorType = source.actorType
-        actorID = source.actor
-        acctID = source.account
-        severity = .warning
-        outcome = .refusal
-        clientAddress = source.address
-    }
-
-    /// A request of a known caller that was refused.
-    ///
-    /// - Parameter route: method and path pattern.
-    package init(refusal error: KMSError, of route: String, by principal: Principal, _ context: KMSContext) {
-        let object = error.subject.map { " on \($0.name.quoted)" } ?? ""
-        self.init(
-            route.contains("/crypto/") ? .cryptoOperation : .administrative,
-            "\(principal.name) was refused \(route)\(object): \(error.message)", by: principal, context)
-        objectID = error.subject?.id ?? (context.parameters.get("kid") ?? context.parameters.get("id"))?.lowercased()
-        groupIDs = error.subject?.groups ?? []
-        severity = .warning
-        outcome = .refusal
     }
 
     /// The event is about a security object.

@@ -40,7 +40,7 @@ struct LogController {
 
     private func filter(_ query: Query) throws(KMSError) -> AuditStore.Filter {
         var filter = AuditStore.Filter()
-        filter.size = min(try query.number("size") ?? Query.longestPage, Query.longestPage)
+        filter.size = min(try query.number("size") ?? ListRange.longestPage, ListRange.longestPage)
         filter.from = try query.number("from") ?? 0
         filter.rangeFrom = try query.number("range_from")
         filter.rangeTo = try query.number("range_to")

@@ -46,7 +46,10 @@ struct StatisticsController {
         let shares = min(
             try query.number("top_count") ?? StatisticsController.usualShares, StatisticsController.mostShares)
         let series = UsageSeries(
-            subject: subject, account: principal.acctID, span: try UsageSpan(query), shares: shares)
+            subject: subject, account: principal.acctID,
+            span: try UsageSpan(
+                from: query.number("range_from"), to: query.number("range_to"), points: query.number("num_points")),
+            shares: shares)
         try await core.audit.settle()
         let points = try await core.logs.read { db in
             try series.points(in: db) { id, group in

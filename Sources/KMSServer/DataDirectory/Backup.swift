@@ -80,7 +80,7 @@ package struct Backup: Sendable {
         // A snapshot: whoever writes meanwhile is neither in it nor held up by it.
         try source.backup(to: copy)
         try source.close()
-        let manifest = Manifest(kmsd: Server.version, time: Timestamp.now.rfc3339)
+        let manifest = Manifest(kmsd: ProductVersion.text, time: Timestamp.now.rfc3339)
         let result = try copy.writeWithoutTransaction { db in
             // One file, without a write-ahead log beside it.
             try db.execute(sql: "PRAGMA journal_mode = DELETE; PRAGMA synchronous = FULL")

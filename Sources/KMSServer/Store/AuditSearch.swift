@@ -3,7 +3,7 @@ package import GRDB
 
 extension AuditStore {
     package struct Filter: Sendable {
-        package var size = Query.longestPage
+        package var size = ListRange.longestPage
         package var from = 0
         /// Seconds since the epoch, inclusive.
         package var rangeFrom: Int?

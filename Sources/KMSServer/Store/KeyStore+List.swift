@@ -36,7 +36,7 @@ package struct KeyQuery: Sendable {
     package var isDescending = false
     /// Exclusive: the last kid or name of the page before. Not in the order of ends, which several objects may share.
     package var start: String?
-    package var limit = Query.longestPage
+    package var limit = ListRange.longestPage
     package var offset = 0
 
     package init(account: String, groups: [String]?) {

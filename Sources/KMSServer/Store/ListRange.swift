@@ -2,6 +2,9 @@ internal import GRDB
 
 /// What a list of groups, apps, users or plugins has to read: in the order of the list, from where the page begins.
 package struct ListRange: Sendable {
+    /// What the most entries of a list are, unless the API has another number for it.
+    package static var longestPage: Int { 1000 }
+
     /// Else by name.
     package var isByID = false
     package var isDescending = false

@@ -21,14 +21,14 @@ struct UsageSpan: Sendable {
     var count: Int { Int((last - start) / length) + 1 }
 
     /// `num_points`, `range_from` and `range_to`. Without them: the last 24 hours.
-    init(_ query: Query) throws(KMSError) {
+    init(from: Int?, to: Int?, points: Int?) throws(KMSError) {
         let now = Timestamp.now.seconds
-        last = min(try query.number("range_to").map(Int64.init) ?? now, UsageSpan.end)
-        let first = try query.number("range_from").map(Int64.init) ?? max(last - UsageUnit.day.rawValue, 0)
+        last = min(to.map(Int64.init) ?? now, UsageSpan.end)
+        let first = from.map(Int64.init) ?? max(last - UsageUnit.day.rawValue, 0)
         guard first <= last else {
             throw .badRequest("Query parameter \"range_from\" must not be after \"range_to\"")
         }
-        let points = Int64(min(max(try query.number("num_points") ?? UsageSpan.usual, 1), UsageSpan.most))
+        let points = Int64(min(max(points ?? UsageSpan.usual, 1), UsageSpan.most))
         let shortest = (last - first + points - 1) / points
         let hours = UsageSpan.hours.map { $0 * UsageUnit.hour.rawValue }
         if first > now - UsageStore.hoursKept, let length = hours.first(where: { $0 >= shortest }) {
