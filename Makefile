@@ -35,6 +35,7 @@ TOOLSET := .ci/toolset
 CXX_MODULE := -fmodules -fcxx-modules -fno-implicit-module-maps -fmodules-cache-path="$$PWD/.build/cxx" \
 	-fmodule-map-file="$$PWD/$(TOOLSET)/common.modulemap" --include="$$PWD/$(TOOLSET)/common.h"
 RELEASE := -c release --disable-local-rpath -debug-info-format $(DEBUG_INFO) --toolset $(TOOLSET)/toolset.json \
+	--explicit-target-dependency-import-check error \
 	$(SWIFT_FRONTEND:%=-Xswiftc -Xfrontend -Xswiftc %) $(CXX_MODULE:%=-Xcxx %) -Xcc -ffile-prefix-map="$$PWD"=.
 BUILT := .build/release
 BENCH_SECONDS ?= 3

@@ -93,11 +93,14 @@ let package = Package(
     dependencies: [
         .package(url: "https://github.com/apple/swift-argument-parser", from: "1.5.0"),
         .package(url: "https://github.com/apple/swift-log", from: "1.6.0"),
+        .package(url: "https://github.com/apple/swift-http-types", from: "1.3.0", traits: []),
+        .package(url: "https://github.com/apple/swift-nio", from: "2.83.0"),
         .package(url: "https://github.com/apple/swift-configuration", from: "1.0.2", traits: []),
         .package(url: "https://github.com/hummingbird-project/hummingbird", from: "2.20.0"),
         .package(url: "https://github.com/groue/GRDB.swift", from: "7.5.0"),
         .package(url: "https://github.com/LebJe/TOMLKit", from: "0.6.0"),
     ],
+    // `make` refuses an import that does not follow from these dependencies. docs/architecture.md draws them.
     targets: [
         // C: system libraries and the places where Swift cannot say what must be said.
         .systemLibrary(name: "CPKCS11", path: "Include"),
@@ -114,7 +117,8 @@ let package = Package(
 
         // What module, server and tool share.
         .target(
-            name: "KMSSupport", dependencies: ["CForkSupport", "CSystemSymbols", "CTaskScheduler"], swiftSettings: strict),
+            name: "KMSSupport", dependencies: ["CForkSupport", "CSystemSymbols", "CTaskScheduler"],
+            swiftSettings: strict),
         .target(name: "KMSModel", swiftSettings: strict),
         .target(name: "FortanixAPI", dependencies: ["KMSModel"], swiftSettings: strict),
         .target(name: "KMSConfiguration", dependencies: ["KMSSupport", "TOMLKit"], swiftSettings: strict),
@@ -147,22 +151,30 @@ let package = Package(
 
         // The embedded KMS and the command line tool.
         .target(
-            name: "KMSServer",
+            name: "KMSStore",
             dependencies: [
-                "CConsole", "CStorage", "FortanixAPI", "KMSConfiguration", "KMSModel", "KMSSupport",
-                "OpenSSLCrypto",
-                .product(name: "Configuration", package: "swift-configuration"),
+                "CStorage", "FortanixAPI", "KMSModel", "KMSSupport", "OpenSSLCrypto",
                 .product(name: "GRDB", package: "GRDB.swift"),
                 .product(name: "GRDBSQLite", package: "GRDB.swift"),
+                .product(name: "HTTPTypes", package: "swift-http-types"),
+                .product(name: "Logging", package: "swift-log"),
+                .product(name: "NIOPosix", package: "swift-nio"),
+            ],
+            swiftSettings: strict),
+        .target(name: "KMSMaintenance", dependencies: ["KMSStore"], swiftSettings: strict),
+        .target(
+            name: "KMSServer",
+            dependencies: [
+                "CConsole", "KMSConfiguration", "KMSStore",
+                .product(name: "Configuration", package: "swift-configuration"),
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "HummingbirdTLS", package: "hummingbird"),
-                .product(name: "Logging", package: "swift-log"),
             ],
             swiftSettings: strict),
         .executableTarget(
             name: "kmsd",
             dependencies: [
-                "CProcess", "KMSServer",
+                "CProcess", "KMSMaintenance", "KMSServer",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ],
             swiftSettings: strict, linkerSettings: programLinkerSettings),
@@ -190,7 +202,7 @@ let package = Package(
             swiftSettings: unoptimised),
         .testTarget(name: "KMSSupportTests", dependencies: ["KMSSupport"], swiftSettings: unoptimised),
         .testTarget(
-            name: "KMSServerTests", dependencies: ["FortanixAPI", "KMSServer", "KMSModel", "OpenSSLCrypto"],
+            name: "KMSServerTests", dependencies: ["KMSMaintenance", "KMSServer"],
             swiftSettings: unoptimised),
         .testTarget(
             name: "OpenSSLCryptoTests", dependencies: ["COpenSSL", "KMSModel", "KMSSupport", "OpenSSLCrypto"],

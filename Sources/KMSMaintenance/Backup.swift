@@ -2,6 +2,7 @@ internal import FoundationEssentials
 internal import GRDB
 internal import Glibc
 internal import KMSModel
+package import KMSStore
 internal import KMSSupport
 
 /// `kmsd backup`: one file with everything of a data directory but the master key, whether a server works with it or not.

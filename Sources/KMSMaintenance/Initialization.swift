@@ -1,6 +1,7 @@
 internal import FortanixAPI
 internal import GRDB
 internal import Glibc
+package import KMSStore
 package import KMSSupport
 internal import OpenSSLCrypto
 

@@ -1,5 +1,6 @@
 internal import GRDB
 internal import KMSModel
+package import KMSStore
 package import Logging
 
 /// `kmsd archive-log`: moves audit records to archives at once, also beside a running server, and gives the room back. It is

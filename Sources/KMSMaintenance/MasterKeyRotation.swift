@@ -1,4 +1,5 @@
 internal import GRDB
+package import KMSStore
 internal import KMSSupport
 
 /// `kmsd rotate-master-key`: seals everything under a new master key.

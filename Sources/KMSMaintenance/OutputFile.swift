@@ -1,4 +1,5 @@
 internal import Glibc
+internal import KMSStore
 internal import KMSSupport
 
 /// A file that the operator has a command write. A wrong name must not cost what is there.

@@ -1,4 +1,5 @@
 internal import GRDB
+package import KMSStore
 package import KMSSupport
 
 /// `kmsd reset-password`: a new password for a user of a data directory that nobody serves.

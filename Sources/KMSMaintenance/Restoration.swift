@@ -1,6 +1,7 @@
 internal import FoundationEssentials
 internal import GRDB
 internal import Glibc
+package import KMSStore
 internal import KMSSupport
 
 /// `kmsd restore`: a data directory from a backup and the master key.

@@ -1,5 +1,6 @@
 internal import FoundationEssentials
 internal import Glibc
+internal import KMSStore
 internal import KMSSupport
 
 /// The directory that `kmsd restore` creates. It is filled under another name and then renamed, so that it is complete or

@@ -1,5 +1,6 @@
 internal import GRDB
 internal import Glibc
+internal import KMSStore
 
 /// What is to be seen to of the files on the disk, beside the requests.
 extension KMSCore {

@@ -1,6 +1,7 @@
 internal import FortanixAPI
 package import GRDB
 internal import KMSModel
+package import KMSStore
 internal import KMSSupport
 package import Logging
 package import NIOPosix

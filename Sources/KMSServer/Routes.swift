@@ -1,4 +1,5 @@
 package import Hummingbird
+internal import KMSStore
 
 /// The whole API.
 package enum Routes {

@@ -2,6 +2,7 @@ internal import GRDB
 internal import Hummingbird
 internal import HummingbirdCore
 internal import HummingbirdTLS
+package import KMSStore
 internal import KMSSupport
 package import Logging
 internal import NIOCore

@@ -1,5 +1,6 @@
 import ArgumentParser
-import KMSServer
+import KMSMaintenance
+import KMSStore
 import Logging
 
 struct ArchiveLog: ParsableCommand {

@@ -1,5 +1,6 @@
 import ArgumentParser
-import KMSServer
+import KMSMaintenance
+import KMSStore
 
 struct BackupCommand: ParsableCommand {
     static var configuration: CommandConfiguration {

@@ -1,6 +1,7 @@
 import ArgumentParser
 import Glibc
 import KMSServer
+import KMSStore
 
 /// How the program ends when it does not do what it was asked for: one sentence and an exit code of `sysexits.h`.
 enum Failure {

@@ -1,5 +1,6 @@
 import ArgumentParser
-import KMSServer
+import KMSMaintenance
+import KMSStore
 import KMSSupport
 
 /// Where the master key of a data directory is.

@@ -1,4 +1,4 @@
-import KMSServer
+import KMSStore
 import KMSSupport
 
 /// A password or passphrase that a command sets.

@@ -1,5 +1,6 @@
 import ArgumentParser
-import KMSServer
+import KMSMaintenance
+import KMSStore
 
 struct ResetPassword: ParsableCommand {
     static var configuration: CommandConfiguration {

@@ -1,5 +1,6 @@
 import ArgumentParser
-import KMSServer
+import KMSMaintenance
+import KMSStore
 
 struct RotateMasterKey: ParsableCommand {
     static var configuration: CommandConfiguration {

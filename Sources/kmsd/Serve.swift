@@ -1,6 +1,7 @@
 import ArgumentParser
 import FoundationEssentials
 import KMSServer
+import KMSStore
 import Logging
 
 struct Serve: AsyncParsableCommand {

@@ -1,5 +1,6 @@
 import ArgumentParser
-import KMSServer
+import KMSMaintenance
+import KMSStore
 
 struct VerifyCommand: ParsableCommand {
     static var configuration: CommandConfiguration {

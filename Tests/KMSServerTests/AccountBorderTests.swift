@@ -1,5 +1,5 @@
 import FortanixAPI
-import KMSServer
+import KMSStore
 import Testing
 
 @Suite("What one account's administrators can do to another's")

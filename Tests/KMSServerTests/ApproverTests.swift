@@ -1,7 +1,7 @@
 import FortanixAPI
 import HTTPTypes
 import KMSModel
-import KMSServer
+import KMSStore
 import Testing
 
 @Suite("Approvers keep their votes")

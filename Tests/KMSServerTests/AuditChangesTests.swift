@@ -1,7 +1,6 @@
 import FortanixAPI
 import FoundationEssentials
 import HTTPTypes
-import KMSServer
 import Testing
 
 @Suite("The audit log says what changed")

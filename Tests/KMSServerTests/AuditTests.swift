@@ -1,7 +1,7 @@
 import FortanixAPI
 import GRDB
 import KMSModel
-import KMSServer
+import KMSStore
 import Testing
 
 @Suite("Audit log")

@@ -1,6 +1,5 @@
 import FortanixAPI
 import FoundationEssentials
-import KMSServer
 import Testing
 
 @Suite("Batches")

@@ -1,6 +1,7 @@
 import FoundationEssentials
 import GRDB
 import KMSServer
+import KMSStore
 import Logging
 import Testing
 

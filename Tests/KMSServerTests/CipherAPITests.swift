@@ -1,7 +1,6 @@
 import FortanixAPI
 import FoundationEssentials
 import KMSModel
-import KMSServer
 import KMSSupport
 import OpenSSLCrypto
 import Testing

@@ -2,7 +2,6 @@ import FortanixAPI
 import FoundationEssentials
 import HTTPTypes
 import KMSModel
-import KMSServer
 import Testing
 
 @Suite("The browser console")

@@ -1,4 +1,4 @@
-import KMSServer
+import KMSStore
 import Testing
 
 @Suite("JSON from outside")

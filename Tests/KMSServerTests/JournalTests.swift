@@ -1,8 +1,10 @@
 import FortanixAPI
 import Foundation
 import GRDB
+import KMSMaintenance
 import KMSModel
 import KMSServer
+import KMSStore
 import Logging
 import Testing
 

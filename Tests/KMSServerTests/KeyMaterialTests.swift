@@ -1,7 +1,7 @@
 import FortanixAPI
 import FoundationEssentials
 import KMSModel
-import KMSServer
+import KMSStore
 import KMSSupport
 import OpenSSLCrypto
 import Testing

@@ -1,6 +1,6 @@
 import FortanixAPI
 import FoundationEssentials
-import KMSServer
+import KMSStore
 import OpenSSLCrypto
 import Testing
 

@@ -2,6 +2,7 @@ import Dispatch
 import FortanixAPI
 import GRDB
 import KMSServer
+import KMSStore
 import NIOPosix
 import Testing
 

@@ -1,6 +1,7 @@
 import FortanixAPI
 import KMSModel
 import KMSServer
+import KMSStore
 import Testing
 
 @Suite("What a failed login tells")

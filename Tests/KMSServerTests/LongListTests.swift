@@ -1,7 +1,7 @@
 import FortanixAPI
 import FoundationEssentials
 import KMSModel
-import KMSServer
+import KMSStore
 import Testing
 
 /// Lists that are sent in several parts. That this keeps the memory small is shown by the integration tests.

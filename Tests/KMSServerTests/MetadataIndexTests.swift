@@ -2,7 +2,7 @@ import FortanixAPI
 import FoundationEssentials
 import GRDB
 import KMSModel
-import KMSServer
+import KMSStore
 import Testing
 
 @Suite("Looking for metadata")

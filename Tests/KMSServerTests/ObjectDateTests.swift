@@ -2,7 +2,7 @@ import FortanixAPI
 import FoundationEssentials
 import GRDB
 import KMSModel
-import KMSServer
+import KMSStore
 import Testing
 
 private let past = "20200101T000000Z"

@@ -1,5 +1,6 @@
 import FoundationEssentials
 import KMSServer
+import KMSStore
 import Logging
 import NIOCore
 import NIOEmbedded

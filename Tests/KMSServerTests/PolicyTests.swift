@@ -1,6 +1,6 @@
 import FortanixAPI
 import KMSModel
-import KMSServer
+import KMSStore
 import KMSSupport
 import Testing
 

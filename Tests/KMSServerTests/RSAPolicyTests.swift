@@ -1,7 +1,6 @@
 import FortanixAPI
 import FoundationEssentials
 import KMSModel
-import KMSServer
 import Testing
 
 @Suite("Policies of RSA keys")

@@ -1,5 +1,5 @@
 import KMSModel
-import KMSServer
+import KMSStore
 import Testing
 
 @Suite("Retention of the audit log")

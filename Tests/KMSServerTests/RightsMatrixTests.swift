@@ -2,6 +2,7 @@ import FortanixAPI
 import FoundationEssentials
 import HTTPTypes
 import KMSServer
+import KMSStore
 import Testing
 
 /// Every route, asked by everybody, about objects in every condition. The statuses that are expected come from

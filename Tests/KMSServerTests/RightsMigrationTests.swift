@@ -1,6 +1,6 @@
 import GRDB
 import KMSModel
-import KMSServer
+import KMSStore
 import Testing
 
 @Suite("Users of the version before")

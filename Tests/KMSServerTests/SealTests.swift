@@ -1,4 +1,4 @@
-import KMSServer
+import KMSStore
 import KMSSupport
 import OpenSSLCrypto
 import Testing

@@ -1,4 +1,5 @@
 import KMSServer
+import KMSStore
 import KMSSupport
 import OpenSSLCrypto
 import Testing

@@ -1,5 +1,6 @@
 import FoundationEssentials
 import KMSServer
+import KMSStore
 import Testing
 
 @Suite("Settings of kmsd serve")

@@ -1,5 +1,5 @@
 import GRDB
-import KMSServer
+import KMSStore
 import Testing
 
 @Suite("Failing storage")

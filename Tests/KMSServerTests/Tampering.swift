@@ -1,5 +1,5 @@
 import GRDB
-import KMSServer
+import KMSMaintenance
 import Testing
 
 /// What a verification finds in the database as this connection sees it.

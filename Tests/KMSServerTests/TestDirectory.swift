@@ -1,6 +1,7 @@
 import FoundationEssentials
 import GRDB
-import KMSServer
+import KMSMaintenance
+import KMSStore
 import KMSSupport
 import OpenSSLCrypto
 

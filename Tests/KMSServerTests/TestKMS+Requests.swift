@@ -1,6 +1,7 @@
 import FoundationEssentials
 import Hummingbird
 import KMSServer
+import KMSStore
 import KMSSupport
 import Logging
 import NIOCore

@@ -3,6 +3,7 @@ import FoundationEssentials
 import Glibc
 import Hummingbird
 import KMSServer
+import KMSStore
 import KMSSupport
 import Logging
 import NIOPosix

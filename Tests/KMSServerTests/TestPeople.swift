@@ -1,6 +1,6 @@
 import FortanixAPI
 import FoundationEssentials
-import KMSServer
+import KMSStore
 import Testing
 
 /// Users of a test KMS beside its administrator.

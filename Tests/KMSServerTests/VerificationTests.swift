@@ -1,7 +1,8 @@
 import FortanixAPI
 import FoundationEssentials
 import GRDB
-import KMSServer
+import KMSMaintenance
+import KMSStore
 import Testing
 
 @Suite("Verification of a data directory")

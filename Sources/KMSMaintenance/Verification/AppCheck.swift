@@ -1,5 +1,6 @@
 internal import FoundationEssentials
 internal import GRDB
+internal import KMSStore
 internal import KMSSupport
 internal import OpenSSLCrypto
 

@@ -1,3 +1,5 @@
+package import KMSStore
+
 /// The archives of the audit log, from the first that was not deleted because of the settings to the one that the log in the
 /// database continues.
 struct ArchiveCheck {

@@ -1,6 +1,7 @@
 internal import FortanixAPI
 internal import FoundationEssentials
 internal import GRDB
+internal import KMSStore
 
 /// The audit log in the database, from the first record after the archives to the last one that its head knows.
 struct AuditCheck {

@@ -1,4 +1,5 @@
 internal import GRDB
+internal import KMSStore
 
 /// The index of the audit log must say of each block what its records say, or queries leave some out.
 struct AuditIndexCheck {

@@ -1,4 +1,5 @@
 internal import GRDB
+internal import KMSStore
 
 /// The SQLite file itself: its structure, its schema, and that what rows refer to is there.
 enum DatabaseCheck {

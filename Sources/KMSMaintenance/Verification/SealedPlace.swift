@@ -1,6 +1,7 @@
 internal import FoundationEssentials
 internal import GRDB
 internal import KMSModel
+internal import KMSStore
 
 /// A column with boxes that are sealed under the master key. Verification opens each of them and a new master key seals
 /// each anew, so whoever adds such a column, which is named `sealed_…`, adds it to `all`.

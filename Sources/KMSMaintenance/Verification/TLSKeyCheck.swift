@@ -1,4 +1,5 @@
 internal import GRDB
+internal import KMSStore
 
 /// The certificates of the server's own TLS: each belongs to its sealed key.
 struct TLSKeyCheck {

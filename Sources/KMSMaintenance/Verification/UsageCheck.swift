@@ -1,5 +1,6 @@
 internal import GRDB
 internal import KMSModel
+internal import KMSStore
 
 /// The tally of uses must have what the audit log tells of, and more only where records have left the log for archives.
 ///

@@ -2,6 +2,7 @@ internal import FortanixAPI
 internal import FoundationEssentials
 package import GRDB
 internal import KMSModel
+package import KMSStore
 
 /// `kmsd verify`: whether everything in the database is whole, belongs together and opens under the master key.
 ///

@@ -2,6 +2,7 @@ internal import FortanixAPI
 internal import FoundationEssentials
 internal import GRDB
 internal import Hummingbird
+internal import KMSStore
 internal import KMSSupport
 
 /// What everything about approval requests needs: to find one, to show it, to tell the audit log of it.

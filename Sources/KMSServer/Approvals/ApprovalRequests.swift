@@ -1,5 +1,6 @@
 internal import FortanixAPI
 internal import KMSModel
+internal import KMSStore
 
 /// POST /sys/v1/approval_requests.
 struct ApprovalDraft: Decodable, Sendable {
@@ -57,16 +58,5 @@ struct ApprovalResponse: Encodable, Sendable {
         subjects = record.subjects
         description = record.description
         expiry = record.expiry
-    }
-}
-
-extension ApprovalPolicy {
-    /// As the API names users and apps.
-    var reviewers: [Creator] {
-        switch self {
-        case .user(let id): [Creator(user: id)]
-        case .app(let id): [Creator(app: id)]
-        case .quorum(_, let members): members.flatMap(\.reviewers)
-        }
     }
 }

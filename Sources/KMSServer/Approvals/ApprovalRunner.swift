@@ -3,6 +3,7 @@ internal import FoundationEssentials
 internal import GRDB
 internal import HTTPTypes
 internal import Hummingbird
+internal import KMSStore
 internal import KMSSupport
 
 /// Runs approved requests.

@@ -1,5 +1,6 @@
 internal import FortanixAPI
 internal import GRDB
+internal import KMSStore
 
 /// Finds out what a request is about, to ask the right approvers: the ids in its path, and the objects that its body
 /// names.

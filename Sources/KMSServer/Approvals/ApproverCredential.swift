@@ -1,5 +1,6 @@
 internal import FortanixAPI
 internal import GRDB
+internal import KMSStore
 internal import KMSSupport
 
 /// Who may read and replace the credential of an app that approval policies name.

@@ -1,4 +1,5 @@
 internal import GRDB
+internal import KMSStore
 internal import OpenSSLCrypto
 
 /// Finds the URL at which apps reach the API, for a console that has an address of its own.

@@ -2,6 +2,7 @@ internal import FortanixAPI
 internal import HTTPTypes
 internal import Hummingbird
 internal import KMSModel
+internal import KMSStore
 
 /// /console/session: users of the browser console sign in and out.
 ///

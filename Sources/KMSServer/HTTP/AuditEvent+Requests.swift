@@ -1,3 +1,5 @@
+package import KMSStore
+
 // Audit events that describe a request.
 extension AuditEvent {
     package init(_ actionType: ActionType, _ message: String, by principal: Principal, _ context: KMSContext) {

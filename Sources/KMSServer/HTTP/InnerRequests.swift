@@ -3,6 +3,7 @@ internal import FoundationEssentials
 internal import HTTPTypes
 internal import Hummingbird
 internal import KMSModel
+internal import KMSStore
 internal import KMSSupport
 internal import NIOCore
 

@@ -1,4 +1,5 @@
 package import Hummingbird
+package import KMSStore
 internal import NIOCore
 internal import NIOSSL
 

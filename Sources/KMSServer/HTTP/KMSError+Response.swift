@@ -1,4 +1,5 @@
 package import Hummingbird
+package import KMSStore
 
 extension KMSError: HTTPResponseError {
     package func response(from request: Request, context: some RequestContext) throws -> Response {

@@ -1,6 +1,7 @@
 package import FortanixAPI
 package import Hummingbird
 internal import KMSModel
+package import KMSStore
 
 /// The query string, with a sentence for every value that does not fit.
 package struct Query {

@@ -1,6 +1,7 @@
 internal import GRDB
 internal import HTTPTypes
 package import Hummingbird
+internal import KMSStore
 internal import Logging
 
 /// Outermost middleware: turns every error into its plain-text answer, counts and logs the request.

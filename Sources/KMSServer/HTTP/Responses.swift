@@ -3,6 +3,7 @@ internal import FoundationEssentials
 package import HTTPTypes
 package import Hummingbird
 package import KMSModel
+internal import KMSStore
 
 extension JSONEncoder {
     static var ofAnswers: JSONEncoder {

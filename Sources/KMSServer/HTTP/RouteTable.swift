@@ -1,5 +1,6 @@
 package import HTTPTypes
 package import Hummingbird
+package import KMSStore
 
 /// Collects the routes of all controllers, so that a known path with another method is 405 and not 404.
 package final class RouteTable {

@@ -1,3 +1,5 @@
+package import KMSStore
+
 /// Prometheus' text format, version 0.0.4.
 package struct Exposition {
     package typealias Labels = KeyValuePairs<String, String>

@@ -1,3 +1,5 @@
+package import KMSStore
+
 /// What a server counts while it works. Labels never hold names or ids of objects.
 package final class Metrics: Sendable {
     package let requests = RequestMetrics()

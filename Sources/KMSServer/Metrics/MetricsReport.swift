@@ -1,6 +1,7 @@
 internal import FoundationEssentials
 internal import GRDB
 internal import Glibc
+internal import KMSStore
 
 /// Everything there is to measure of a running server, in the order of kmsd.md.
 struct MetricsReport {

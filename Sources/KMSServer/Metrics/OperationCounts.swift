@@ -1,3 +1,4 @@
+internal import KMSStore
 internal import KMSSupport
 
 /// Cryptographic operations by kind and algorithm. Both come from tables of this program, never from a request, so that

@@ -1,5 +1,6 @@
 package import HTTPTypes
 internal import Hummingbird
+package import KMSStore
 internal import KMSSupport
 
 /// Requests by route pattern, method and class of the status, and how long they took.

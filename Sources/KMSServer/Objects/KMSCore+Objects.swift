@@ -1,6 +1,7 @@
 package import FortanixAPI
 internal import FoundationEssentials
 package import GRDB
+package import KMSStore
 
 extension KMSCore {
     /// The object that a request names, if the caller may do `action` with it; parsed keys come from the cache.
@@ -107,11 +108,6 @@ private enum Name {
                 "Field \"key\" must name the object by exactly one of \"kid\", \"name\" and \"transient_key\"")
         }
     }
-}
-
-extension Sobject {
-    /// For messages.
-    package var quotedLabel: String { (name ?? kid).map(\.quoted) ?? "a transient key" }
 }
 
 extension KMSContext {

@@ -1,5 +1,6 @@
 package import FortanixAPI
 internal import Hummingbird
+internal import KMSStore
 
 /// A request to use one key, which the older path-style endpoints name in the path and the others in the body.
 package protocol KeyUseRequest: Decodable, Sendable {

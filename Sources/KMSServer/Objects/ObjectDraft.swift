@@ -1,6 +1,7 @@
 internal import FortanixAPI
 internal import GRDB
 internal import KMSModel
+internal import KMSStore
 
 /// A new security object on the way from its request to the store or, if it is transient, to the client.
 struct ObjectDraft: Sendable {

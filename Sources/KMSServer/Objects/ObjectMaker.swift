@@ -1,6 +1,7 @@
 internal import FortanixAPI
 internal import GRDB
 internal import Hummingbird
+internal import KMSStore
 
 /// Makes new security objects for every request that asks for one: in the store, or transient.
 struct ObjectMaker: Sendable {

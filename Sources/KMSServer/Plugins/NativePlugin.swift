@@ -1,4 +1,5 @@
 internal import FortanixAPI
+internal import KMSStore
 
 /// A plugin that is part of the server: one file, and one line in `NativePlugins.all`.
 protocol NativePlugin: Sendable {

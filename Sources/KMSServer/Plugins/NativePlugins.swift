@@ -1,4 +1,5 @@
 internal import FortanixAPI
+internal import KMSStore
 
 /// The plugins that this server has, and how a stored plugin says which of them it is.
 enum NativePlugins {

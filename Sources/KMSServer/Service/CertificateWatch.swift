@@ -1,4 +1,5 @@
 package import FoundationEssentials
+internal import KMSStore
 internal import KMSSupport
 package import Logging
 internal import OpenSSLCrypto

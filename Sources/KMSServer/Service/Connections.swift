@@ -1,3 +1,4 @@
+internal import KMSStore
 internal import KMSSupport
 package import NIOCore
 internal import Synchronization

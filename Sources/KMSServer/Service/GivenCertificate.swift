@@ -1,5 +1,6 @@
 internal import FoundationEssentials
 internal import Glibc
+package import KMSStore
 internal import KMSSupport
 internal import NIOSSL
 internal import OpenSSLCrypto

@@ -1,5 +1,6 @@
 internal import GRDB
 internal import KMSModel
+internal import KMSStore
 internal import KMSSupport
 internal import Logging
 internal import NIOPosix

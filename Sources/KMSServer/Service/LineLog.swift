@@ -1,5 +1,6 @@
 package import FoundationEssentials
 internal import Glibc
+internal import KMSStore
 internal import KMSSupport
 package import Logging
 internal import Synchronization

@@ -1,6 +1,7 @@
 internal import Glibc
 internal import Hummingbird
 internal import HummingbirdCore
+internal import KMSStore
 internal import KMSSupport
 internal import Logging
 internal import NIOCore

@@ -1,4 +1,5 @@
 internal import FoundationEssentials
+internal import KMSStore
 internal import KMSSupport
 internal import Logging
 internal import NIOSSL

@@ -1,5 +1,6 @@
 internal import HTTPTypes
 package import Hummingbird
+internal import KMSStore
 
 /// In front of the router: counts the requests that are being answered, and refuses those beyond the limit at once,
 /// so that the others are answered in time. A server that stops says so, and the client does not send its next request

@@ -1,4 +1,5 @@
 internal import Glibc
+internal import KMSStore
 internal import KMSSupport
 internal import Logging
 internal import NIOCore

@@ -1,3 +1,4 @@
+internal import KMSStore
 internal import Synchronization
 
 /// Whether the server starts, serves or stops.

@@ -1,5 +1,6 @@
 internal import GRDB
 package import Hummingbird
+package import KMSStore
 
 /// Lets requests in.
 ///

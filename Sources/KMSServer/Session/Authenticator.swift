@@ -1,6 +1,7 @@
 internal import GRDB
 package import Hummingbird
 internal import KMSModel
+package import KMSStore
 package import KMSSupport
 internal import NIOPosix
 internal import OpenSSLCrypto

@@ -1,6 +1,7 @@
 internal import FortanixAPI
 internal import FoundationEssentials
 internal import KMSModel
+internal import KMSStore
 internal import OpenSSLCrypto
 
 /// The certificate that a client has shown in the TLS handshake.

@@ -1,6 +1,7 @@
 internal import FoundationEssentials
 internal import HTTPTypes
 package import Hummingbird
+package import KMSStore
 package import KMSSupport
 
 /// The Authorization header, taken apart.

@@ -1,3 +1,4 @@
+internal import KMSStore
 package import Logging
 
 extension KMSCore {

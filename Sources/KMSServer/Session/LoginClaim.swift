@@ -1,4 +1,5 @@
 internal import GRDB
+internal import KMSStore
 
 /// Who somebody who logs in claims to be.
 enum LoginClaim: Sendable {

@@ -1,3 +1,4 @@
+package import KMSStore
 internal import KMSSupport
 
 /// Slows down guessing of passwords and API keys: after some failures in a row from one address for one user or app, each

@@ -1,3 +1,4 @@
+package import KMSStore
 internal import KMSSupport
 package import OpenSSLCrypto
 

@@ -1,3 +1,5 @@
+internal import KMSStore
+
 /// HOST:PORT. IPv6 addresses stand in brackets; port 0 picks a free one.
 package struct ListenAddress: Sendable, Equatable, CustomStringConvertible {
     package let host: String

@@ -1,4 +1,5 @@
 internal import Configuration
+internal import KMSStore
 internal import Logging
 
 /// What can be set of `kmsd serve`, one row each. Flags, variables, file, `--check` and the sample file follow this table.

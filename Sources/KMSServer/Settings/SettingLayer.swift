@@ -1,4 +1,5 @@
 internal import Configuration
+internal import KMSStore
 
 /// One source of settings: flags, environment, file or defaults. Each is checked on its own, so that a mistake is found
 /// where it was made, also when another layer overrides it.

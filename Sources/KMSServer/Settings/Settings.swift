@@ -1,5 +1,6 @@
 internal import Configuration
 internal import FoundationEssentials
+package import KMSStore
 internal import KMSSupport
 package import Logging
 

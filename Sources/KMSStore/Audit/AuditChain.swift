@@ -19,7 +19,7 @@ package struct AuditChain: Sendable {
     /// than reading it and checking its code.
     private let trusted = Locked<End?>(nil)
     /// Nanoseconds of processor time that the tally of uses took.
-    let tallyTime = Counter()
+    package let tallyTime = Counter()
 
     package init(key: Secret, in context: LibraryContext) throws(CryptoError) {
         hash = try KeyedHash(key: key, in: context)
@@ -85,7 +85,7 @@ package struct AuditChain: Sendable {
     }
 
     /// The chain value of a record.
-    func value(of record: some Collection<UInt8>, after previous: [UInt8]) -> [UInt8] { code(previous, record) }
+    package func value(of record: some Collection<UInt8>, after previous: [UInt8]) -> [UInt8] { code(previous, record) }
 
     /// No link is computed over the same bytes: after 32 bytes of chain, or none, those begin with "{".
     private func code(_ head: AuditHead) -> [UInt8] {

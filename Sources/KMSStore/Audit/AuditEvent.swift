@@ -28,9 +28,9 @@ package struct AuditEvent: Sendable {
     package var objectID: String?
     package var groupIDs: [String] = []
     /// The object is new.
-    var isMaking = false
+    package var isMaking = false
     /// What was done with other keys for it, which get records of their own before this one.
-    var uses: [AuditEvent] = []
+    package var uses: [AuditEvent] = []
     package var message: String
     package var severity = Severity.info
     package var outcome = Outcome.success

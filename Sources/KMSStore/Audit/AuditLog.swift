@@ -75,10 +75,10 @@ package final class AuditLog: Sendable {
     /// Whether the journal can be written.
     ///
     /// - Throws: `DatabaseError` when it cannot.
-    func probeJournal() throws { try state.withLock { state in try state.journal.probe() } }
+    package func probeJournal() throws { try state.withLock { state in try state.journal.probe() } }
 
     /// How many records the log had after the last commit.
-    var count: Int64 { max(0, state.withLock { $0.settled.count }) }
+    package var count: Int64 { max(0, state.withLock { $0.settled.count }) }
 
     deinit { state.withLock { $0.journal.close() } }
 

@@ -1,15 +1,15 @@
 internal import FortanixAPI
-internal import GRDB
+package import GRDB
 internal import KMSModel
 internal import KMSSupport
 
 /// Snapshots of the objects that have more fields than the API shows.
 extension AuditSnapshot {
-    init(_ object: some Encodable, configured owner: ClientConfigurationStore.Owner, in db: Database) throws {
+    package init(_ object: some Encodable, configured owner: ClientConfigurationStore.Owner, in db: Database) throws {
         try self.init(object, extra: ["client_configurations": try ClientConfigurationStore.value(of: owner, in: db)])
     }
 
-    init(app: AppRecord, in db: Database) throws {
+    package init(app: AppRecord, in db: Database) throws {
         let groups = app.groups.mapValues { granted -> JSONValue in
             guard let granted else { return .text("all") }
             return .array(AppPermission.allCases.filter(granted.contains).map { .text($0.rawValue) })

@@ -1,4 +1,4 @@
-internal import FortanixAPI
+package import FortanixAPI
 internal import FoundationEssentials
 
 /// The fields of an object at one moment. Two snapshots yield the part of an audit message that says what changed:
@@ -7,7 +7,7 @@ internal import FoundationEssentials
 ///
 /// Text is in single quotes and never contains a double quote. Readers of the log take what is in double quotes for the
 /// name of an actor or object, and find the verb by it.
-struct AuditSnapshot: Sendable {
+package struct AuditSnapshot: Sendable {
     private var fields: [[String]: JSONValue] = [:]
 
     /// Fields that can hold a secret. The record only says that they changed.
@@ -28,7 +28,7 @@ struct AuditSnapshot: Sendable {
     /// - Parameters:
     ///   - object: the object as the API shows it.
     ///   - extra: fields to add or replace; nil leaves a field out.
-    init(_ object: some Encodable, extra: [String: JSONValue?] = [:]) throws {
+    package init(_ object: some Encodable, extra: [String: JSONValue?] = [:]) throws {
         var top = try JSONDecoder().decode([String: JSONValue].self, from: JSONEncoder().encode(object))
         for (name, value) in extra { top[name] = value }
         add(.object(top), at: [])
@@ -44,7 +44,7 @@ struct AuditSnapshot: Sendable {
     }
 
     /// The end of an audit message; empty if nothing changed.
-    func changes(since old: AuditSnapshot) throws -> String {
+    package func changes(since old: AuditSnapshot) throws -> String {
         let encoder = JSONEncoder()
         encoder.outputFormatting = .sortedKeys
         let paths = try Set(fields.keys).union(old.fields.keys)

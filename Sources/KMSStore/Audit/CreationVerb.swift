@@ -1,14 +1,14 @@
-internal import FortanixAPI
+package import FortanixAPI
 
 /// The audit message of a new object, as in `App "web" generated "key" (AES)`.
 ///
 /// A stored record has no other sign of a creation, so this text is a storage format. Only this type writes and parses it.
-enum CreationVerb: String, CaseIterable {
+package enum CreationVerb: String, CaseIterable {
     case generated, imported, derived
     case agreed = "agreed on"
     case unwrapped, persisted, copied, rotated
 
-    func message(by actor: Principal, of object: Sobject) -> String {
+    package func message(by actor: Principal, of object: Sobject) -> String {
         "\(actor.name) \(rawValue) \(object.quotedLabel) (\(object.objType.rawValue))"
     }
 

@@ -4,13 +4,13 @@ package import GRDB
 /// meanwhile, and each is told within the time limit.
 package struct LogReaders: Sendable {
     /// At the same time; a further query waits.
-    static var most: Int { 2 }
+    package static var most: Int { 2 }
     package static var limit: Duration { .seconds(10) }
 
     private let pool: DatabasePool
 
     /// - Parameter pool: with `most` readers, for nothing else.
-    init(_ pool: DatabasePool) { self.pool = pool }
+    package init(_ pool: DatabasePool) { self.pool = pool }
 
     /// - Parameter limit: from now until the end of the query.
     /// - Throws: `KMSError` 503 at the limit.
@@ -33,5 +33,5 @@ package struct LogReaders: Sendable {
         }
     }
 
-    func close() throws { try pool.close() }
+    package func close() throws { try pool.close() }
 }

@@ -1,3 +1,5 @@
+package import FortanixAPI
+
 extension StringProtocol {
     /// In quotation marks, for messages: what is inside cannot be taken for what is around it.
     package var quoted: String {
@@ -17,4 +19,9 @@ extension StringProtocol {
         }
         return text + "\""
     }
+}
+
+extension Sobject {
+    /// For messages.
+    package var quotedLabel: String { (name ?? kid).map(\.quoted) ?? "a transient key" }
 }

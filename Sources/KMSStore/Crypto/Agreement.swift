@@ -1,10 +1,10 @@
-internal import KMSModel
-internal import KMSSupport
+package import KMSModel
+package import KMSSupport
 internal import OpenSSLCrypto
 
 /// Diffie-Hellman on an elliptic curve: the raw shared secret, or for a smaller key its leading bytes.
-struct Agreement: Sendable {
-    let curve: EllipticCurve
+package struct Agreement: Sendable {
+    package let curve: EllipticCurve
     private let privateKey: PrivateKey
     private let publicKey: PublicKey
     /// In bytes.
@@ -12,7 +12,7 @@ struct Agreement: Sendable {
 
     /// - Parameter bits: of the key that is wanted; nil: all of the secret.
     /// - Throws: `KMSError` 400 when the objects cannot agree or the secret is shorter than the key.
-    init(_ own: LoadedKey, _ peer: LoadedKey, bits: Int?, type: ObjectType) throws {
+    package init(_ own: LoadedKey, _ peer: LoadedKey, bits: Int?, type: ObjectType) throws {
         guard let privateKey = own.privateKey, let curve = own.object.ellipticCurve, curve.family != .edwards else {
             throw KMSError.badRequest("Field \"private_key\" must name an EC private key that is not Ed25519 or Ed448")
         }
@@ -35,7 +35,7 @@ struct Agreement: Sendable {
         }
     }
 
-    func run() throws -> Secret {
+    package func run() throws -> Secret {
         let secret: Secret
         do {
             secret = try privateKey.agree(with: publicKey)

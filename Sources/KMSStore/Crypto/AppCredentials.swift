@@ -1,11 +1,11 @@
-internal import FortanixAPI
+package import FortanixAPI
 internal import FoundationEssentials
 internal import KMSModel
 internal import KMSSupport
 internal import OpenSSLCrypto
 
 /// Gives apps their credentials: secrets, which are stored hashed and sealed, certificates and authorities.
-struct AppCredentials: Sendable {
+package struct AppCredentials: Sendable {
     /// Of a chosen secret, in characters: what 32 random bytes have in base64url.
     static var shortestSecret: Int { 43 }
     static var longestSecret: Int { 512 }
@@ -14,13 +14,15 @@ struct AppCredentials: Sendable {
     /// Seconds; thirty days.
     static var longestMigration: Int { 2_592_000 }
 
-    let engine: CryptoEngine
+    package let engine: CryptoEngine
+
+    package init(engine: CryptoEngine) { self.engine = engine }
 
     /// - Parameters:
     ///   - size: random bytes of a secret that is made here; 64 unless asked otherwise.
     ///   - migration: seconds for which the secret before works on.
     /// - Throws: 400 for a credential that cannot be one.
-    func set(_ credential: AppCredential?, size: Int?, migration: Int?, of app: inout AppRecord) throws {
+    package func set(_ credential: AppCredential?, size: Int?, migration: Int?, of app: inout AppRecord) throws {
         switch credential {
         case nil, .secret(nil)?:
             try set(secret: try newSecret(size ?? 64), migration, of: &app)

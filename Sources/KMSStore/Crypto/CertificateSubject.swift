@@ -2,7 +2,7 @@ internal import OpenSSLCrypto
 
 /// Subjects as sorted lists of "OID=value", so that the order of the attributes does not matter. As bytes: to `String`,
 /// texts are equal that an authority may have given to two different clients.
-enum CertificateSubject {
+package enum CertificateSubject {
     /// The abbreviations that people write.
     private static var names: [String: String] {
         [
@@ -13,14 +13,14 @@ enum CertificateSubject {
     }
 
     /// A DNS name without the difference between ASCII's upper and lower case, and no other.
-    static func folded(_ name: String) -> [UInt8] {
+    package static func folded(_ name: String) -> [UInt8] {
         name.utf8.map { (UInt8(ascii: "A")...UInt8(ascii: "Z")).contains($0) ? $0 | 0x20 : $0 }
     }
 
     /// As an administrator would write them.
     ///
     /// - Parameter name: DER Name.
-    static func pairs(_ name: [UInt8]) -> [[String]] {
+    package static func pairs(_ name: [UInt8]) -> [[String]] {
         NameAttribute.all(of: name)?.map { ["\($0.type)", $0.value] } ?? []
     }
 
@@ -34,7 +34,7 @@ enum CertificateSubject {
     }
 
     /// nil when a pair is none or the list is empty.
-    static func normalized(_ pairs: [[String]]) -> [[UInt8]]? {
+    package static func normalized(_ pairs: [[String]]) -> [[UInt8]]? {
         var entries: [String] = []
         for pair in pairs {
             guard pair.count == 2, let oid = oid(pair[0]) else { return nil }
@@ -44,7 +44,7 @@ enum CertificateSubject {
     }
 
     /// - Parameter name: DER Name.
-    static func normalized(_ name: [UInt8]) -> [[UInt8]]? {
+    package static func normalized(_ name: [UInt8]) -> [[UInt8]]? {
         NameAttribute.all(of: name).flatMap { sorted($0.map { "\($0.type)=" + $0.value }) }
     }
 }

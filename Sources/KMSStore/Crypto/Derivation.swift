@@ -1,11 +1,11 @@
-internal import FortanixAPI
+package import FortanixAPI
 internal import FoundationEssentials
-internal import KMSModel
-internal import KMSSupport
-internal import OpenSSLCrypto
+package import KMSModel
+package import KMSSupport
+package import OpenSSLCrypto
 
 /// A key out of another one: HKDF, or the encryption of given bytes.
-struct Derivation: Sendable {
+package struct Derivation: Sendable {
     private enum Method {
         case hkdf(HashAlgorithm, salt: [UInt8], info: [UInt8], Secret)
         case encryption(KeyCipher, Secret)
@@ -17,7 +17,7 @@ struct Derivation: Sendable {
     private let context: LibraryContext
 
     /// - Parameter wanted: the new object; its size and type are needed.
-    init(
+    package init(
         _ mechanism: DerivationMechanism, of key: LoadedKey, _ wanted: SobjectRequest, in context: LibraryContext
     ) throws {
         guard let bits = wanted.keySize else {
@@ -35,7 +35,7 @@ struct Derivation: Sendable {
     }
 
     /// The request for the new object, which must be a symmetric key.
-    static func object(_ request: SobjectRequest, _ type: ObjectType) throws(KMSError) -> SobjectRequest {
+    package static func object(_ request: SobjectRequest, _ type: ObjectType) throws(KMSError) -> SobjectRequest {
         guard [.aes, .hmac, .secret].contains(type) else {
             throw .badRequest("Field \"key_type\" must be AES, HMAC or SECRET")
         }
@@ -47,14 +47,14 @@ struct Derivation: Sendable {
         return request
     }
 
-    var label: String {
+    package var label: String {
         switch method {
         case .hkdf(let hash, _, _, _): "HKDF \(hash.rawValue)"
         case .encryption(let cipher, _): cipher.method.label
         }
     }
 
-    func run() throws -> Secret {
+    package func run() throws -> Secret {
         switch method {
         case .hkdf(let hash, let salt, let info, let secret):
             return try KeyDerivation.hkdf(

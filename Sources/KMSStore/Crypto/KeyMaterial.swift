@@ -38,7 +38,7 @@ package struct KeyMaterial: Sendable {
     }
 
     /// What everybody may see of a private key; to encode the key itself takes as long as all of this.
-    init(publicHalfOf key: PrivateKey) throws(CryptoError) {
+    package init(publicHalfOf key: PrivateKey) throws(CryptoError) {
         self.init(type: key.kind.objectType, kind: key.kind)
         publicKey = try key.subjectPublicKeyInfo()
     }

@@ -1,12 +1,12 @@
-internal import FortanixAPI
-internal import KMSModel
-internal import KMSSupport
-internal import OpenSSLCrypto
+package import FortanixAPI
+package import KMSModel
+package import KMSSupport
+package import OpenSSLCrypto
 
 /// What is wrapped, and what may come out of a wrapped key.
-enum KeyWrapping {
+package enum KeyWrapping {
     /// The bytes to encrypt: a symmetric key as it is, a private key in DER.
-    static func bytes(
+    package static func bytes(
         of subject: StoredValue, as format: KeyFormat?, for method: CipherRules.Method, in context: LibraryContext
     ) throws -> Secret {
         let type = subject.object.objType
@@ -30,7 +30,7 @@ enum KeyWrapping {
 
     /// - Parameter type: of the key inside.
     /// - Throws: 400 when no such key goes into what the method makes.
-    static func check(_ type: ObjectType?, for method: CipherRules.Method) throws(KMSError) {
+    package static func check(_ type: ObjectType?, for method: CipherRules.Method) throws(KMSError) {
         switch type {
         case .rsa?, .ec?:
             if case .rsa = method {
@@ -47,7 +47,7 @@ enum KeyWrapping {
     ///
     /// Where nothing authenticates the wrapped key, an answer that tells what is wrong with the bytes inside would tell
     /// about the bytes: it is that of a decryption that failed.
-    static func material(
+    package static func material(
         _ value: Secret, _ request: SobjectRequest, _ method: CipherRules.Method, in context: LibraryContext
     ) throws -> KeyMaterial {
         do {

@@ -1,11 +1,11 @@
-internal import FortanixAPI
+package import FortanixAPI
 internal import KMSModel
 
 /// `encryption_policy` or `signature_policy` of an RSA key: which paddings, with which hashes.
 ///
 /// The entries are looked at in their order. The first one that fits the mode allows it, and says what the mode leaves
 /// open; without a mode that is the first entry. No entry, or none that fits: the operation is not allowed.
-struct PaddingPolicy {
+package struct PaddingPolicy {
     enum Use: String {
         case encryption, signature
 
@@ -28,7 +28,7 @@ struct PaddingPolicy {
     }
 
     /// - Throws: 400 for policies that nothing could ever fit, which would be a misspelling.
-    static func check(_ options: RSAOptions) throws(KMSError) {
+    package static func check(_ options: RSAOptions) throws(KMSError) {
         for (use, entries) in [(Use.encryption, options.encryptionPolicy), (.signature, options.signaturePolicy)] {
             for padding in (entries ?? []).compactMap(\.padding) { try check(padding, use) }
         }

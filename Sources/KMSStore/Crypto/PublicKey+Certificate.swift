@@ -1,12 +1,12 @@
 internal import KMSModel
-internal import OpenSSLCrypto
+package import OpenSSLCrypto
 
 extension PublicKey {
     /// A key as certificates have them: RSA with 2048 bits or more, P-256, P-384, P-521 and Ed25519. TLS knows no others.
     ///
     /// - Parameter info: DER SubjectPublicKeyInfo.
     /// - Returns: nil for all other keys.
-    convenience init?(ofCertificate info: [UInt8], in context: LibraryContext) {
+    package convenience init?(ofCertificate info: [UInt8], in context: LibraryContext) {
         do {
             try self.init(subjectPublicKeyInfo: info, in: context)
             switch try kind() {

@@ -82,6 +82,11 @@ package struct StoredValue: Sendable {
     /// nil for public keys and certificates.
     package var secret: Secret?
 
+    package init(object: Sobject, secret: Secret?) {
+        self.object = object
+        self.secret = secret
+    }
+
     /// As an import would bring it: the private key, certificate, public key or bytes.
     package var material: Secret? { secret ?? (object.value ?? object.pubKey).map { Secret($0) } }
 }

@@ -1,6 +1,6 @@
 internal import FoundationEssentials
-internal import Glibc
-internal import KMSSupport
+package import Glibc
+package import KMSSupport
 
 /// The directory that holds everything of a kmsd: database, master key, the CA certificate for clients.
 package struct DataDirectory: Sendable {
@@ -13,7 +13,7 @@ package struct DataDirectory: Sendable {
     package var authorityFile: String { path + "/ca.pem" }
     var lockFile: String { path + "/kmsd.lock" }
 
-    func checkName() throws(StartError) {
+    package func checkName() throws(StartError) {
         guard !path.isEmpty else { throw StartError("--data is empty; name a directory", .usage) }
     }
 
@@ -22,7 +22,7 @@ package struct DataDirectory: Sendable {
     /// Writes a new file, flushed to disk, for the owner of the directory.
     ///
     /// - Parameter former: a file that it will take the place of. Elsewhere than in the directory it keeps that one's owner.
-    func write(
+    package func write(
         _ content: Secret, to file: String, mode: mode_t, replacing former: String? = nil
     ) throws(StartError) {
         let descriptor = open(file, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode)
@@ -45,14 +45,14 @@ package struct DataDirectory: Sendable {
     }
 
     /// Creates the files of the audit journal, so that a start notices if they are removed.
-    func makeJournal(_ content: [UInt8] = []) throws(StartError) {
+    package func makeJournal(_ content: [UInt8] = []) throws(StartError) {
         for (file, content) in zip(AuditJournal.paths(in: path), [content, []]) {
             try write(Secret(content), to: file, mode: 0o600)
         }
     }
 
     /// An empty file, which SQLite takes for a new database; its files beside it get the same owner and mode.
-    func makeDatabaseFile() throws(StartError) { try write(Secret(""), to: databaseFile, mode: 0o600) }
+    package func makeDatabaseFile() throws(StartError) { try write(Secret(""), to: databaseFile, mode: 0o600) }
 
     // MARK: Opening one
 

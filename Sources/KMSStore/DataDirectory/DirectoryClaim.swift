@@ -4,12 +4,12 @@ internal import KMSSupport
 
 /// A directory that this process fills with a new database. It is locked meanwhile, and a marker file stays in it if the
 /// process is killed.
-struct DirectoryClaim {
-    enum Command: String, CaseIterable {
+package struct DirectoryClaim {
+    package enum Command: String, CaseIterable {
         case initialize = "init"
         case restore
 
-        static func unfinished(in directory: DataDirectory) -> Command? {
+        package static func unfinished(in directory: DataDirectory) -> Command? {
             allCases.first { access($0.marker(in: directory), F_OK) == 0 }
         }
 
@@ -32,7 +32,7 @@ struct DirectoryClaim {
     /// Makes the directory, or takes an empty one that exists, with mode 0700.
     ///
     /// - Throws: `StartError` when there is something in it or another command fills it; nothing is touched then.
-    init(_ directory: DataDirectory, for command: Command) throws(StartError) {
+    package init(_ directory: DataDirectory, for command: Command) throws(StartError) {
         self.command = command
         self.directory = directory
         let path = directory.path
@@ -102,7 +102,7 @@ struct DirectoryClaim {
     }
 
     /// Runs `body` and ends the claim. If that fails, its files are removed.
-    func fill<Value>(_ body: () throws -> Value) throws -> Value {
+    package func fill<Value>(_ body: () throws -> Value) throws -> Value {
         do {
             let value = try body()
             try finish()
@@ -122,7 +122,7 @@ struct DirectoryClaim {
     }
 
     /// Removes what was written, and the directory if it was made here.
-    func discard() {
+    package func discard() {
         for file in ownFiles + [marker] { unlink(file) }
         if isOurs { rmdir(directory.path) }
         close(descriptor)

@@ -2,7 +2,7 @@ internal import Glibc
 internal import KMSSupport
 
 /// Looks at files and directories that nobody else may look into.
-enum FileCheck {
+package enum FileCheck {
     enum Kind {
         case directory, file
     }
@@ -62,7 +62,7 @@ enum FileCheck {
     }
 
     /// Flushes a file, or a directory so that a name that was made or changed in it survives a power cut.
-    static func sync(_ path: String) throws(StartError) {
+    package static func sync(_ path: String) throws(StartError) {
         let descriptor = open(path, O_RDONLY | O_CLOEXEC)
         guard descriptor >= 0 else { throw StartError(cannot: "open \(path)", errno) }
         defer { close(descriptor) }

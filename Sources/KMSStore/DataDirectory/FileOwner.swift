@@ -3,12 +3,12 @@ internal import KMSSupport
 
 /// Who gets the files that kmsd makes. Root may run a command on the data directory of a service, and the service's user
 /// must be able to read what that leaves.
-struct FileOwner: Sendable {
+package struct FileOwner: Sendable {
     let user: uid_t
     private let group: gid_t
 
     /// The same as of a file or directory that is there; nil: there is none.
-    init?(of path: String) {
+    package init?(of path: String) {
         var status = stat()
         guard stat(path, &status) == 0 else { return nil }
         (user, group) = (status.st_uid, status.st_gid)
@@ -18,7 +18,7 @@ struct FileOwner: Sendable {
     /// be a link to any file of the machine.
     ///
     /// - Returns: false: see errno. Only root can give files away; for others this does nothing.
-    func take(_ descriptor: Int32) -> Bool {
+    package func take(_ descriptor: Int32) -> Bool {
         var status = stat()
         guard geteuid() == 0, fstat(descriptor, &status) != 0 || status.st_uid != user else { return true }
         return fchown(descriptor, user, group) == 0

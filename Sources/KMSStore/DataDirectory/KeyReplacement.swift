@@ -1,21 +1,21 @@
 internal import FoundationEssentials
-internal import GRDB
+package import GRDB
 internal import Glibc
 internal import KMSModel
-internal import KMSSupport
+package import KMSSupport
 
 /// The database's record of the latest attempt to replace the master key file.
 ///
 /// It is stored before any file is written, and it is the only proof that a key file is kmsd's own leftover. All methods
 /// take the key file as the operator named it, and work on the target of a symbolic link.
-struct KeyReplacement: Codable, Sendable {
+package struct KeyReplacement: Codable, Sendable {
     /// The date and random digits. They end the names of the files of this attempt.
     private let tag: String
     private let oldKeyID: String
     /// A copy of the database has this record too, but cannot tell whether the original uses the new key.
     private let database: FileIdentity?
 
-    init(of oldKey: MasterKey, in directory: DataDirectory) throws {
+    package init(of oldKey: MasterKey, in directory: DataDirectory) throws {
         tag = "\(Timestamp.now.rfc3339.prefix(10))-\(newID().suffix(12))"
         oldKeyID = try oldKey.id(in: try ProcessContext.get())
         database = FileIdentity(of: directory.databaseFile)
@@ -33,12 +33,12 @@ struct KeyReplacement: Codable, Sendable {
     func newFile(for file: String) -> String { "\(Path.target(of: file)).new-\(tag)" }
 
     /// Where the old key is kept.
-    func oldFile(for file: String) -> String { "\(Path.target(of: file)).old-\(tag)" }
+    package func oldFile(for file: String) -> String { "\(Path.target(of: file)).old-\(tag)" }
 
     /// Stores this record, then writes the new key to disk.
     ///
     /// - Parameter text: nil if the new key has no file.
-    func begin(_ text: Secret?, for file: String, in directory: DataDirectory, _ pool: DatabasePool) throws {
+    package func begin(_ text: Secret?, for file: String, in directory: DataDirectory, _ pool: DatabasePool) throws {
         try pool.write { db in try SettingStore.set(.keyReplacement, Array(try JSONEncoder().encode(self)), in: db) }
         guard let text else { return }
         try directory.write(text, to: newFile(for: file), mode: 0o600, replacing: Path.target(of: file))
@@ -48,7 +48,7 @@ struct KeyReplacement: Codable, Sendable {
     /// Moves the new key to `file`, which must be missing or hold the old key.
     ///
     /// - Parameter keepingOld: false if only the passphrase changes; the old passphrase must stop working.
-    func install(at file: String, keepingOld: Bool) throws {
+    package func install(at file: String, keepingOld: Bool) throws {
         let (target, new, old) = (Path.target(of: file), newFile(for: file), oldFile(for: file))
         if let present = try MasterKeyFile.read(target) {
             guard present.id == oldKeyID else {
@@ -64,7 +64,7 @@ struct KeyReplacement: Codable, Sendable {
     }
 
     /// Renames `file` to the name of the old key.
-    func retire(_ file: String) throws(StartError) {
+    package func retire(_ file: String) throws(StartError) {
         let (target, old) = (Path.target(of: file), oldFile(for: file))
         let failure = "rename \(target) to \(old)"
         guard !Path.isTaken(old) else { throw StartError(cannot: failure, EEXIST) }

@@ -1,10 +1,10 @@
 internal import FoundationEssentials
 internal import Glibc
-internal import KMSSupport
+package import KMSSupport
 internal import OpenSSLCrypto
 
 /// Content of a file with a master key: the key itself, or the key under a passphrase.
-enum MasterKeyFile {
+package enum MasterKeyFile {
     case plain(MasterKey, id: String)
     case wrapped(WrappedMasterKey)
 
@@ -30,7 +30,7 @@ enum MasterKeyFile {
     }
 
     /// Whether a file holds a master key or a PEM private key, whatever its mode, or is small enough and cannot be read.
-    static func mayBe(at file: String) -> Bool {
+    package static func mayBe(at file: String) -> Bool {
         var status = stat()
         guard stat(file, &status) == 0, (1...32_768).contains(status.st_size) else { return false }
         do {
@@ -43,7 +43,7 @@ enum MasterKeyFile {
     }
 
     /// The file as it is; nil when there is none.
-    static func content(_ file: String) throws(StartError) -> Secret? {
+    package static func content(_ file: String) throws(StartError) -> Secret? {
         var status = stat()
         if stat(file, &status) != 0, errno == ENOENT { return nil }
         try FileCheck.check(

@@ -1,4 +1,4 @@
-internal import GRDB
+package import GRDB
 internal import Glibc
 package import KMSSupport
 internal import OpenSSLCrypto
@@ -31,9 +31,9 @@ package struct FoundMasterKey: Sendable {
     package var key: MasterKey
     package var place: Place
     /// Set if the key is not in the file that was named, but beside it.
-    var fallback: Fallback?
+    package var fallback: Fallback?
 
-    enum Fallback: Sendable {
+    package enum Fallback: Sendable {
         /// An interrupted rotation has not moved the key to `file` yet.
         case pending(file: String)
         /// The key is in `FILE.new`, where a rotation of an earlier version or the operator put it.
@@ -57,7 +57,7 @@ package struct FoundMasterKey: Sendable {
     package var name: String { FoundMasterKey.name(place) }
 
     /// Tells the operator that the named file is not the one to keep a copy of.
-    var fallbackNotice: String? {
+    package var fallbackNotice: String? {
         switch fallback {
         case .pending(let file)?, .unrecorded(let file)?:
             "the master key of this data directory is in \(place.description), not in \(file); keep the old key "
@@ -74,7 +74,7 @@ extension DataDirectory {
     /// the directory's own file.
     ///
     /// A rotation that was interrupted leaves two keys, of which the database knows one.
-    func masterKey(from source: MasterKeySource, in db: Database) throws -> FoundMasterKey {
+    package func masterKey(from source: MasterKeySource, in db: Database) throws -> FoundMasterKey {
         let id = try DataStore.masterKeyID(in: db)
         let context = try ProcessContext.get()
         if source.file == nil, let variable = source.variable {

@@ -4,7 +4,7 @@ internal import OpenSSLCrypto
 /// Names and addresses in the KMS's own certificate.
 package struct ServerNames: Sendable {
     /// Those that somebody chose, and always those by which programs of this machine call it.
-    let all: [String]
+    package let all: [String]
 
     /// - Parameter chosen: empty: the name of the machine.
     package init(_ chosen: [String]) {
@@ -18,10 +18,10 @@ package struct ServerNames: Sendable {
     }
 
     /// What `isPossible` accepts, for messages.
-    static var form: String { "a host name or an address, without https:// and port" }
+    package static var form: String { "a host name or an address, without https:// and port" }
 
     /// More than RFC 1123 allows: some names of containers have an underscore.
-    static func isPossible(_ name: String) -> Bool {
+    package static func isPossible(_ name: String) -> Bool {
         if ServerIdentity.address(name) != nil { return true }
         return (1...253).contains(name.utf8.count)
             && name.utf8.allSatisfy { byte in
@@ -34,7 +34,7 @@ package struct ServerNames: Sendable {
 
     var alternativeNames: [AlternativeName] { all.map(ServerNames.alternativeName) }
 
-    func areThose(of identity: ServerIdentity) -> Bool {
+    package func areThose(of identity: ServerIdentity) -> Bool {
         let names = try? identity.certificate.alternativeNames(in: identity.key.context)
         return names.map(Set.init) == Set(alternativeNames)
     }

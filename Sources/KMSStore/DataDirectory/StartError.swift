@@ -34,7 +34,7 @@ package struct StartError: Error, Sendable, CustomStringConvertible {
     ///   - what: `write /a/file`, as in "cannot write /a/file: No space left on device".
     ///   - number: its `errno`.
     ///   - otherwise: the cause where `errno` does not name a better one.
-    init(cannot what: String, _ number: Int32, otherwise: Cause = .inputOutput) {
+    package init(cannot what: String, _ number: Int32, otherwise: Cause = .inputOutput) {
         let cause: Cause =
             switch number {
             case EACCES, EPERM, EROFS: .permission

@@ -32,7 +32,7 @@ package struct DataStore: Sendable {
     }
 
     /// Finds the master key, and proves that it is the database's. Nothing is written.
-    static func masterKey(of directory: DataDirectory, from source: MasterKeySource) throws -> FoundMasterKey {
+    package static func masterKey(of directory: DataDirectory, from source: MasterKeySource) throws -> FoundMasterKey {
         let journal = try JournalFiles(in: directory.path)
         return try KMSDatabase.openForReading(directory.databaseFile).read { db in
             let found = try directory.masterKey(from: source, in: db)
@@ -61,7 +61,9 @@ package struct DataStore: Sendable {
     }
 
     /// - Throws: `StartError` when the master key is not the database's.
-    static func engine(_ directory: DataDirectory, _ found: FoundMasterKey, in db: Database) throws -> CryptoEngine {
+    package static func engine(_ directory: DataDirectory, _ found: FoundMasterKey, in db: Database) throws
+        -> CryptoEngine
+    {
         let engine = try CryptoEngine(masterKey: found.key, in: try ProcessContext.get())
         guard try StoreKeys.check(engine, in: db) != .foreign else { throw directory.wrongMasterKey(found.place) }
         return engine

@@ -5,11 +5,11 @@ internal import KMSSupport
 /// The one SQLite file. WAL with synchronous=FULL: what was answered survives `kill -9` and a power cut.
 package enum KMSDatabase {
     /// "kmsd" in SQLite's header: what `file` and a restore look at.
-    static var applicationID: Int32 { 0x6B6D_7364 }
+    package static var applicationID: Int32 { 0x6B6D_7364 }
     /// In bytes. The write-ahead log is checkpointed when it has 4 MB.
     private static var logLimit: Int { 16_777_216 }
     /// Seconds that a writer waits for another one.
-    static var patience: Int { 5 }
+    package static var patience: Int { 5 }
 
     /// Opens the database to work with it, and brings it up to date.
     ///
@@ -42,7 +42,7 @@ package enum KMSDatabase {
     ///
     /// SQLite creates the write-ahead log and its index for a reader too, but only a connection that could write removes
     /// them. Such a connection would also merge a log that is already there, so it is used only if there is none.
-    static func openWithoutTrace(_ path: String) throws -> DatabaseQueue {
+    package static func openWithoutTrace(_ path: String) throws -> DatabaseQueue {
         let hasLog = Path.isTaken(Path.target(of: path) + "-wal")
         return try queue(path, isReadOnly: hasLog || !Path.isTaken(path), "restore it from a backup")
     }
@@ -58,7 +58,7 @@ package enum KMSDatabase {
     }
 
     /// Further connections that read, beside those of `open`. Whoever uses these waits for nobody else.
-    static func readers(_ path: String, most: Int) throws -> DatabasePool {
+    package static func readers(_ path: String, most: Int) throws -> DatabasePool {
         try describingFailure(path, "restore it from a backup") {
             var configuration = configuration()
             configuration.readonly = true
@@ -101,13 +101,13 @@ package enum KMSDatabase {
 
     /// Lets a database give free pages back to the disk (`AuditArchiver.release`). SQLite wants to know that before there is
     /// anything in it, and writes one that has something anew.
-    static func makeShrinkable(_ db: Database) throws {
+    package static func makeShrinkable(_ db: Database) throws {
         guard try Int.fetchOne(db, sql: "PRAGMA auto_vacuum") != 2 else { return }
         try db.execute(sql: "PRAGMA auto_vacuum = INCREMENTAL; VACUUM")
     }
 
     /// Changes how long this connection waits for others.
-    static func setPatience(_ seconds: Int, _ db: Database) throws {
+    package static func setPatience(_ seconds: Int, _ db: Database) throws {
         _ = try Row.fetchAll(db, sql: "PRAGMA busy_timeout = \(seconds * 1_000)")
     }
 
@@ -143,7 +143,7 @@ extension DatabaseError {
 
 extension StartError {
     /// SQLite could not write a file. A full disk is named by the place where it is mounted.
-    init(cannotWrite what: String, _ error: DatabaseError, at path: String) {
+    package init(cannotWrite what: String, _ error: DatabaseError, at path: String) {
         guard error.resultCode == .SQLITE_FULL else {
             self.init("cannot write \(what): \(error.reason)", error.cause)
             return

@@ -1,7 +1,7 @@
-internal import GRDB
+package import GRDB
 
 /// The pages of the database.
-struct DatabaseSize {
+package struct DatabaseSize {
     /// In bytes.
     let page: Int
     let pages: Int
@@ -11,9 +11,9 @@ struct DatabaseSize {
     let canShrink: Bool
 
     var usedBytes: Int { (pages - free) * page }
-    var freeBytes: Int { free * page }
+    package var freeBytes: Int { free * page }
 
-    init(_ db: Database) throws {
+    package init(_ db: Database) throws {
         func value(_ name: String) throws -> Int { try Int.fetchOne(db, sql: "PRAGMA \(name)") ?? 0 }
         page = max(512, try value("page_size"))
         pages = try value("page_count")

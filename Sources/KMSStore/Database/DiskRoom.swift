@@ -36,7 +36,7 @@ package final class DiskRoom: Sendable {
     package var isShort: Bool { isShortNow.load(ordering: .relaxed) }
 
     /// Whether it depends on the free pages of the database, too, if apps are served.
-    var isReserveGiven: Bool { reserve == .given }
+    package var isReserveGiven: Bool { reserve == .given }
 
     private var file: String { directory + "/reserve" }
 
@@ -87,7 +87,7 @@ package final class DiskRoom: Sendable {
     }
 
     /// The bytes that have to become free before apps are served again.
-    func lack(free: Int, freeInDatabase: Int) -> Int {
+    package func lack(free: Int, freeInDatabase: Int) -> Int {
         guard isReserveGiven else { return 0 }
         return max(0, DiskRoom.reserveBytes + DiskRoom.margin - free - min(freeInDatabase, 1 << 60))
     }
@@ -123,7 +123,7 @@ package final class DiskRoom: Sendable {
     }
 
     /// Before a server or a command opens the database of a full disk, for which SQLite needs some room.
-    static func giveWhenFull(_ directory: DataDirectory, logger: Logger) {
+    package static func giveWhenFull(_ directory: DataDirectory, logger: Logger) {
         let room = DiskRoom(directory: directory.path, logger: logger)
         if let space = DiskSpace(of: directory.path), space.free < least, room.reserve == .kept { room.give() }
     }

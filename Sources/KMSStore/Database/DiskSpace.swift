@@ -1,14 +1,14 @@
 internal import Glibc
 
 /// What the file system that a path is on has, in bytes.
-struct DiskSpace {
+package struct DiskSpace {
     /// For everybody, without what is kept for root.
-    let free: Int
-    let total: Int
+    package let free: Int
+    package let total: Int
     let isReadOnly: Bool
 
     /// nil when the file system does not say.
-    init?(of path: String) {
+    package init?(of path: String) {
         var status = statvfs()
         guard statvfs(path, &status) == 0 else { return nil }
         free = DiskSpace.bytes(status.f_bavail, status.f_frsize)

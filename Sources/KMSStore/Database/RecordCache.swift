@@ -1,14 +1,14 @@
-internal import KMSSupport
+public import KMSSupport
 
 /// Values that cost something to load, by id. A write to the store calls `forget`, and a value that was being loaded
 /// at that moment is not kept, so that the cache never shows what the store no longer says.
-package final class RecordCache<Value: Sendable>: Sendable {
-    private struct State: Sendable {
-        var values: [String: Value] = [:]
+public final class RecordCache<Value: Sendable>: Sendable {
+    @usableFromInline struct State: Sendable {
+        @usableFromInline var values: [String: Value] = [:]
         var generation = 0
     }
 
-    private let state = Locked(State())
+    @usableFromInline let state = Locked(State())
     private let limit: Int
 
     /// - Parameter limit: number of values; when it is reached the cache starts afresh.
@@ -28,8 +28,8 @@ package final class RecordCache<Value: Sendable>: Sendable {
         return value
     }
 
-    /// The value if it is known already.
-    package func cached(_ id: String) -> Value? { state.withLock { $0.values[id] } }
+    /// The value if it is known already. Inlinable, because each signature calls it from another target.
+    @inlinable public func cached(_ id: String) -> Value? { state.withLock { $0.values[id] } }
 
     package func forget(_ id: String) {
         state.withLock { state in

@@ -65,7 +65,7 @@ package final class StorageHealth: Sendable {
     /// Looks at the disk.
     ///
     /// - Parameter freeInDatabase: see `DiskRoom.look`.
-    func look(freeInDatabase: Int) {
+    package func look(freeInDatabase: Int) {
         let isWritable = room.look(freeInDatabase: freeInDatabase)
         if !isWritable { failed(.readOnly, "the file system is mounted read-only") }
         if room.isShort { failed(.diskFull, "the rest of the disk is kept for people who log in") }

@@ -21,7 +21,7 @@ package struct StoreKeys: Sendable {
     }
 
     /// Writes the keys of a new data directory.
-    static func make(_ masterKey: MasterKey, in db: Database) throws -> StoreKeys {
+    package static func make(_ masterKey: MasterKey, in db: Database) throws -> StoreKeys {
         let context = try ProcessContext.get()
         return try write(
             masterKey, auditKey: Secret(Random.bytes(32, in: context)),
@@ -53,7 +53,7 @@ package struct StoreKeys: Sendable {
     }
 
     /// Says whose database this is.
-    static func writeCheck(_ masterKey: MasterKey, _ engine: CryptoEngine, in db: Database) throws {
+    package static func writeCheck(_ masterKey: MasterKey, _ engine: CryptoEngine, in db: Database) throws {
         try SettingStore.set(.masterKeyCheck, try engine.seal(text, as: .masterKeyCheck), in: db)
         try SettingStore.set(.masterKeyID, Array(try masterKey.id(in: engine.context).utf8), in: db)
     }

@@ -1,19 +1,23 @@
-internal import GRDB
+package import GRDB
 
 /// What a list of apps asks for.
-struct AppQuery: Sendable {
+package struct AppQuery: Sendable {
     /// Which apps somebody sees (`Policy.visibleApps`).
-    enum Scope: Sendable {
+    package enum Scope: Sendable {
         case all
         case one(String)
         case ofGroups([String])
     }
 
-    var account: String
-    var scope: Scope
-    var group: String?
-    var role: String?
-    var filter: ListFilter?
+    package var account: String
+    package var scope: Scope
+    package var group: String?
+    package var role: String?
+    package var filter: ListFilter?
+
+    package init(account: String, scope: Scope, group: String?, role: String? = nil, filter: ListFilter? = nil) {
+        (self.account, self.scope, self.group, self.role, self.filter) = (account, scope, group, role, filter)
+    }
 
     fileprivate var condition: (sql: String, arguments: StatementArguments) {
         get throws {
@@ -46,7 +50,7 @@ extension AppStore {
     /// Ids and names of the apps of a list: with all that an app may do, a thousand would take ten times as long.
     ///
     /// - Parameter body: answers whether it wants another one.
-    static func forEach(
+    package static func forEach(
         _ query: AppQuery, _ range: ListRange, in db: Database, _ body: (_ id: String, _ name: String) -> Bool
     ) throws {
         let condition = try query.condition

@@ -24,13 +24,17 @@ package struct ListFilter: Sendable {
     }
 
     /// - Throws: as the others.
-    static func ofApps(_ text: String) throws(KMSError) -> ListFilter { try ListFilter(text, FilterField.app) }
+    package static func ofApps(_ text: String) throws(KMSError) -> ListFilter { try ListFilter(text, FilterField.app) }
 
     /// - Throws: as the others.
-    static func ofGroups(_ text: String) throws(KMSError) -> ListFilter { try ListFilter(text, FilterField.group) }
+    package static func ofGroups(_ text: String) throws(KMSError) -> ListFilter {
+        try ListFilter(text, FilterField.group)
+    }
 
     /// - Throws: as the others.
-    static func ofUsers(_ text: String) throws(KMSError) -> ListFilter { try ListFilter(text, FilterField.user) }
+    package static func ofUsers(_ text: String) throws(KMSError) -> ListFilter {
+        try ListFilter(text, FilterField.user)
+    }
 
     /// - Parameter fields: what the filter can look at.
     private init(_ text: String, _ fields: @escaping FilterField.Fields) throws(KMSError) {

@@ -1,7 +1,7 @@
 /// How often values of which size occurred; any number of threads, no lock.
 package final class Histogram: Sendable {
     /// Upper bounds, ascending, in the unit of the values.
-    let bounds: [UInt64]
+    package let bounds: [UInt64]
     /// One per bound, and one for what is above all of them.
     private let counters: [Counter]
     private let total = Counter()

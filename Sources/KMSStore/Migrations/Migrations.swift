@@ -29,7 +29,7 @@ package enum Migrations {
     }
 
     /// The last migration of the first release. `kmsd verify` reads every schema from there on.
-    static var firstRelease: String { "7: several records in a line of the journal" }
+    package static var firstRelease: String { "7: several records in a line of the journal" }
 
     private static var usageName: String { "10: tally of uses" }
 

@@ -64,7 +64,7 @@ extension AddressPolicy {
     /// nil: every address.
     ///
     /// - Throws: 400 that names the entry which is no address.
-    func ranges() throws(KMSError) -> [AddressRange]? {
+    package func ranges() throws(KMSError) -> [AddressRange]? {
         switch self {
         case .allowAll: return nil
         case .whitelist(let texts):

@@ -1,16 +1,16 @@
-internal import FortanixAPI
+package import FortanixAPI
 
 /// `client_configurations` (reference, section 8): sections of settings for programs that use the KMS.
-struct ClientConfigurations: Decodable, Sendable {
+package struct ClientConfigurations: Decodable, Sendable {
     /// nil: the request says nothing about them.
-    var value: JSONValue?
+    package var value: JSONValue?
 
     private enum CodingKeys: String, CodingKey { case value = "client_configurations" }
 
     static var sections: [String] { ["common", "pkcs11", "kmip", "tep"] }
 
     /// - Throws: 400 for anything but known sections of settings.
-    func check() throws(KMSError) {
+    package func check() throws(KMSError) {
         guard let value else { return }
         guard case .object(let sections) = value else {
             throw .badRequest("Field \"client_configurations\" must be an object of sections")
@@ -29,7 +29,7 @@ struct ClientConfigurations: Decodable, Sendable {
     }
 
     /// One over the other: the fields of objects one by one, anything else as a whole. null says nothing.
-    static func merge(_ weak: JSONValue, _ strong: JSONValue) -> JSONValue {
+    package static func merge(_ weak: JSONValue, _ strong: JSONValue) -> JSONValue {
         switch (weak, strong) {
         case (_, .null): weak
         case (.object(let below), .object(let above)): .object(below.merging(above) { merge($0, $1) })

@@ -22,7 +22,7 @@ package final class GuardedGroups: Sendable {
     package var all: Set<String> { state.withLock { $0.ids } }
 
     /// Groups that a request may neither change nor use: all but those whose policies are content with its approvals now.
-    func closed(to approval: ApprovalRecord?) -> Set<String> {
+    package func closed(to approval: ApprovalRecord?) -> Set<String> {
         let state = state.withLock { $0 }
         guard let approval else { return state.ids }
         return state.ids.subtracting(
@@ -30,7 +30,7 @@ package final class GuardedGroups: Sendable {
     }
 
     /// Groups in whose decisions the app or user has a part.
-    func decided(by id: String) -> Set<String> {
+    package func decided(by id: String) -> Set<String> {
         Set(state.withLock { $0.policies }.filter { $0.value.approvers.contains(id) }.keys)
     }
 

@@ -1,14 +1,14 @@
 internal import KMSModel
-internal import KMSSupport
+package import KMSSupport
 internal import OpenSSLCrypto
 
 /// What the password of a user must be, whoever sets it.
-enum PasswordRules {
+package enum PasswordRules {
     /// In bytes.
-    static var lengths: ClosedRange<Int> { 8...1024 }
+    package static var lengths: ClosedRange<Int> { 8...1024 }
 
     /// For a password that a command of kmsd sets.
-    static func check(_ password: Secret) throws(StartError) {
+    package static func check(_ password: Secret) throws(StartError) {
         guard password.count >= lengths.lowerBound else {
             throw StartError(
                 "the password is shorter than \(lengths.lowerBound) characters; choose a longer one", .usage)
@@ -23,7 +23,7 @@ enum PasswordRules {
     }
 
     /// One that nobody has to think of: 24 characters.
-    static func make() throws -> Secret {
+    package static func make() throws -> Secret {
         Secret(Base64.urlEncode(try Random.bytes(18, in: try ProcessContext.get())))
     }
 }

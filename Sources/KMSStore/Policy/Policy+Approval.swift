@@ -1,5 +1,5 @@
 package import FortanixAPI
-internal import GRDB
+package import GRDB
 
 /// Objects of a group with an approval policy are used and changed with approvals only, by apps and users alike.
 extension Policy {
@@ -20,7 +20,7 @@ extension Policy {
     /// - Parameter old: the group's current policy, whose approvers may stay.
     /// - Throws: `KMSError` 400 for a policy that could never be satisfied, or by fewer than it seems; 403 for an approver
     ///   that the caller may not name; 409 when too many of its approvers cannot vote.
-    static func check(
+    package static func check(
         _ principal: Principal, maySet policy: ApprovalPolicy, replacing old: ApprovalPolicy?, in db: Database
     ) throws {
         for id in policy.approvers.subtracting(old?.approvers ?? []).sorted() {

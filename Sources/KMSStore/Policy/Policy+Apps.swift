@@ -1,7 +1,7 @@
 /// Apps: whoever may change one can have its rights.
 extension Policy {
     /// For which apps `isVisible` is true.
-    static func visibleApps(to principal: Principal) -> AppQuery.Scope {
+    package static func visibleApps(to principal: Principal) -> AppQuery.Scope {
         if let groups = principal.groups {
             return switch principal {
             case .app(let caller): .one(caller.id)
@@ -13,7 +13,7 @@ extension Policy {
 
     /// - Parameter forms: of the app, before and after the change.
     /// - Throws: 403 unless all that the app has and gets is the caller's to give.
-    static func check(
+    package static func check(
         _ principal: Principal, may action: Administration, _ forms: AppRecord...
     ) throws(KMSError) {
         let groups = forms.reduce(into: Set<String>()) { $0.formUnion($1.groups.keys) }
@@ -25,14 +25,16 @@ extension Policy {
     /// in which the vote counts.
     ///
     /// - Throws: 403 when one of the groups has not approved it.
-    static func checkApproval(
+    package static func checkApproval(
         _ principal: Principal, credentialOf approver: String, _ guarded: GuardedGroups
     ) throws(KMSError) {
         guard isApproved(principal, credentialOf: approver, guarded) else { throw .approvalRequired }
     }
 
     /// Whether all groups in which the user or app has a vote have approved the request.
-    static func isApproved(_ principal: Principal, credentialOf approver: String, _ guarded: GuardedGroups) -> Bool {
+    package static func isApproved(_ principal: Principal, credentialOf approver: String, _ guarded: GuardedGroups)
+        -> Bool
+    {
         principal.guardedGroups.isDisjoint(with: guarded.decided(by: approver))
     }
 }

@@ -89,7 +89,7 @@ package struct AppRecord: Sendable, Equatable {
 /// Here and not at the record, of which each call would copy all fields.
 extension Shared<AppRecord> {
     /// Whether the app is enabled, and the credential is its current one or its previous API key within the grace period.
-    func accepts(_ credential: CredentialTag?) -> Bool {
+    package func accepts(_ credential: CredentialTag?) -> Bool {
         guard value.enabled else { return false }
         if credential == value.credentialTag { return true }
         guard let previous = value.previous else { return false }

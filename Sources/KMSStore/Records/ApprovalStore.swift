@@ -1,11 +1,11 @@
-internal import FortanixAPI
+package import FortanixAPI
 internal import FoundationEssentials
-internal import GRDB
-internal import KMSModel
+package import GRDB
+package import KMSModel
 
 /// A request that waits for approvals, without its body and its answer, which are sealed beside it.
-struct ApprovalRecord: Codable, Sendable {
-    enum Status: String, WireEnum {
+package struct ApprovalRecord: Codable, Sendable {
+    package enum Status: String, WireEnum {
         case pending = "PENDING"
         case approved = "APPROVED"
         case denied = "DENIED"
@@ -14,50 +14,65 @@ struct ApprovalRecord: Codable, Sendable {
     }
 
     /// What the request is about: one of the fields is there.
-    struct Subject: Codable, Sendable, Hashable {
-        var sobject: String?
-        var group: String?
-        var plugin: String?
-        var app: String?
-        var user: String?
+    package struct Subject: Codable, Sendable, Hashable {
+        package var sobject: String?
+        package var group: String?
+        package var plugin: String?
+        package var app: String?
+        package var user: String?
 
-        var id: String? { sobject ?? group ?? plugin ?? app ?? user }
+        package init(
+            sobject: String? = nil, group: String? = nil, plugin: String? = nil, app: String? = nil, user: String? = nil
+        ) {
+            (self.sobject, self.group, self.plugin, self.app, self.user) = (sobject, group, plugin, app, user)
+        }
+
+        package var id: String? { sobject ?? group ?? plugin ?? app ?? user }
     }
 
     /// Seconds from the making of a request to the end of everything about it.
     static var lifetime: Int64 { 7 * 86_400 }
 
-    var id: String
-    var acctID: String
-    var requester: Creator
-    var method: String
+    package var id: String
+    package var acctID: String
+    package var requester: Creator
+    package var method: String
     /// Path and query.
-    var operation: String
-    var description: String?
-    var subjects: [Subject]
+    package var operation: String
+    package var description: String?
+    package var subjects: [Subject]
     /// Those with a policy, whose approvers decide.
-    var groups: [String]
-    var approvers: [Creator] = []
-    var denier: Creator?
-    var status = Status.pending
-    var createdAt: Timestamp
+    package var groups: [String]
+    package var approvers: [Creator] = []
+    package var denier: Creator?
+    package var status = Status.pending
+    package var createdAt: Timestamp
 
-    var expiry: Timestamp { Timestamp(seconds: createdAt.seconds + ApprovalRecord.lifetime) }
+    package init(
+        id: String, acctID: String, requester: Creator, method: String, operation: String, description: String?,
+        subjects: [Subject], groups: [String], createdAt: Timestamp
+    ) {
+        (self.id, self.acctID, self.requester, self.createdAt) = (id, acctID, requester, createdAt)
+        (self.method, self.operation, self.description) = (method, operation, description)
+        (self.subjects, self.groups) = (subjects, groups)
+    }
+
+    package var expiry: Timestamp { Timestamp(seconds: createdAt.seconds + ApprovalRecord.lifetime) }
 
     /// Ids of those who have approved.
     var approvals: Set<String> { Set(approvers.compactMap(\.id)) }
 }
 
 extension Creator {
-    var id: String? { app ?? user }
+    package var id: String? { app ?? user }
 }
 
-enum ApprovalStore {
+package enum ApprovalStore {
     /// Open requests of one app or user.
     private static var most: Int { 100 }
 
     /// - Throws: `KMSError` 409 when the requester has too many open ones.
-    static func insert(_ record: ApprovalRecord, sealedBody: [UInt8]?, in db: Database) throws {
+    package static func insert(_ record: ApprovalRecord, sealedBody: [UInt8]?, in db: Database) throws {
         let count = try Int.fetchOne(
             db, sql: "SELECT count(*) FROM approval_request WHERE requester = ?", arguments: [record.requester.id])
         guard count ?? 0 < most else {
@@ -75,14 +90,14 @@ enum ApprovalStore {
             ])
     }
 
-    static func update(_ record: ApprovalRecord, in db: Database) throws {
+    package static func update(_ record: ApprovalRecord, in db: Database) throws {
         try db.execute(
             sql: "UPDATE approval_request SET status = ?, attributes = ? WHERE request_id = ?",
             arguments: [record.status.rawValue, try StoredJSON.text(record), record.id])
     }
 
     /// - Returns: whether this was the first start.
-    static func start(_ id: String, in db: Database) throws -> Bool {
+    package static func start(_ id: String, in db: Database) throws -> Bool {
         try db.execute(
             sql: "UPDATE approval_request SET started_at = ? WHERE request_id = ? AND started_at IS NULL",
             arguments: [Timestamp.now.seconds, id])
@@ -90,27 +105,27 @@ enum ApprovalStore {
     }
 
     /// nil: it was never started.
-    static func startTime(_ id: String, in db: Database) throws -> Timestamp? {
+    package static func startTime(_ id: String, in db: Database) throws -> Timestamp? {
         try Int64.fetchOne(
             db, sql: "SELECT started_at FROM approval_request WHERE request_id = ? AND started_at IS NOT NULL",
             arguments: [id]
         ).map { Timestamp(seconds: $0) }
     }
 
-    static func setResult(_ id: String, _ sealed: [UInt8], in db: Database) throws {
+    package static func setResult(_ id: String, _ sealed: [UInt8], in db: Database) throws {
         try db.execute(
             sql: "UPDATE approval_request SET sealed_result = ? WHERE request_id = ?", arguments: [Data(sealed), id])
     }
 
-    static func delete(_ id: String, in db: Database) throws {
+    package static func delete(_ id: String, in db: Database) throws {
         try db.execute(sql: "DELETE FROM approval_request WHERE request_id = ?", arguments: [id])
     }
 
-    static func deleteExpired(in db: Database) throws {
+    package static func deleteExpired(in db: Database) throws {
         try db.execute(sql: "DELETE FROM approval_request WHERE expiry <= ?", arguments: [Timestamp.now.seconds])
     }
 
-    static func find(id: String, account: String, in db: Database) throws -> ApprovalRecord? {
+    package static func find(id: String, account: String, in db: Database) throws -> ApprovalRecord? {
         try String.fetchOne(
             db, sql: "SELECT attributes FROM approval_request WHERE request_id = ? AND acct_id = ? AND expiry > ?",
             arguments: [id, account, Timestamp.now.seconds]
@@ -118,7 +133,7 @@ enum ApprovalStore {
     }
 
     /// Email of the user, or name of the app, that asks. nil: it is gone.
-    static func requesterName(_ record: ApprovalRecord, in db: Database) throws -> String? {
+    package static func requesterName(_ record: ApprovalRecord, in db: Database) throws -> String? {
         let sql =
             record.requester.app == nil
             ? "SELECT email FROM user WHERE user_id = ?" : "SELECT name FROM app WHERE app_id = ?"
@@ -126,7 +141,7 @@ enum ApprovalStore {
     }
 
     /// Newest first.
-    static func forEach(account: String, in db: Database, _ body: (ApprovalRecord) throws -> Void) throws {
+    package static func forEach(account: String, in db: Database, _ body: (ApprovalRecord) throws -> Void) throws {
         let rows = try String.fetchCursor(
             db,
             sql: """
@@ -137,14 +152,14 @@ enum ApprovalStore {
         while let row = try rows.next() { try body(record(row)) }
     }
 
-    static func sealedBody(_ id: String, in db: Database) throws -> [UInt8]? {
+    package static func sealedBody(_ id: String, in db: Database) throws -> [UInt8]? {
         try Data.fetchOne(
             db, sql: "SELECT sealed_body FROM approval_request WHERE request_id = ? AND sealed_body IS NOT NULL",
             arguments: [id]
         ).map(Array.init)
     }
 
-    static func sealedResult(_ id: String, in db: Database) throws -> [UInt8]? {
+    package static func sealedResult(_ id: String, in db: Database) throws -> [UInt8]? {
         try Data.fetchOne(
             db, sql: "SELECT sealed_result FROM approval_request WHERE request_id = ? AND sealed_result IS NOT NULL",
             arguments: [id]

@@ -1,8 +1,8 @@
 internal import FortanixAPI
-internal import GRDB
+package import GRDB
 
 /// Which of the users and apps that approval policies name can vote.
-enum ApproverStore {
+package enum ApproverStore {
     /// Those of the ids whose users and apps can log in and whose vote is not suspended.
     static func able(_ ids: Set<String>, account: String, in db: Database) throws -> Set<String> {
         try ids.subtracting(SuspendedVotes.apps(in: db)).filter { id in
@@ -30,7 +30,7 @@ enum ApproverStore {
 
     /// Takes an approver's votes out of all requests that have not run. An attacker may have cast them, so they do not
     /// return when the approver does.
-    static func withdrawVotes(of id: String, account: String, in db: Database) throws {
+    package static func withdrawVotes(of id: String, account: String, in db: Database) throws {
         var records: [ApprovalRecord] = []
         try ApprovalStore.forEach(account: account, in: db) { record in
             if record.status != .denied, record.approvals.contains(id) { records.append(record) }

@@ -1,10 +1,10 @@
-internal import FortanixAPI
-internal import GRDB
+package import FortanixAPI
+package import GRDB
 
 /// `client_configurations` of accounts, groups and apps: settings that clients read from the KMS. They are JSON that
 /// the server keeps and merges and does not interpret.
-enum ClientConfigurationStore {
-    enum Owner {
+package enum ClientConfigurationStore {
+    package enum Owner {
         case account(String), group(String), app(String)
 
         fileprivate var place: (table: String, key: String, id: String) {
@@ -16,14 +16,14 @@ enum ClientConfigurationStore {
         }
     }
 
-    static func value(of owner: Owner, in db: Database) throws -> JSONValue? {
+    package static func value(of owner: Owner, in db: Database) throws -> JSONValue? {
         let (table, key, id) = owner.place
         let text = try String.fetchOne(
             db, sql: "SELECT client_configurations FROM \(table) WHERE \(key) = ?", arguments: [id])
         return try text.map { try StoredJSON.value(JSONValue.self, $0) }
     }
 
-    static func set(_ value: JSONValue, of owner: Owner, in db: Database) throws {
+    package static func set(_ value: JSONValue, of owner: Owner, in db: Database) throws {
         let (table, key, id) = owner.place
         let text = try StoredJSON.text(value)
         try db.execute(

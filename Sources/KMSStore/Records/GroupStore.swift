@@ -61,7 +61,7 @@ package enum GroupStore {
     /// Ids and names of the groups of a list.
     ///
     /// - Parameter body: answers whether it wants another one.
-    static func forEach(
+    package static func forEach(
         _ range: ListRange, _ filter: ListFilter?, account: String, in db: Database,
         _ body: (_ id: String, _ name: String) -> Bool
     ) throws {
@@ -76,7 +76,7 @@ package enum GroupStore {
     /// How many objects that are not destroyed and how many apps somebody sees in a group.
     ///
     /// - Parameter scope: of the apps.
-    static func count(
+    package static func count(
         in group: String, account: String, _ scope: AppQuery.Scope, in db: Database
     ) throws -> (objects: Int, apps: Int) {
         func count(_ sql: String, _ arguments: StatementArguments) throws -> Int {

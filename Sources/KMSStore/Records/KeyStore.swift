@@ -9,6 +9,10 @@ package struct KeyRecord: Sendable {
     package var object: Sobject
     /// nil for public keys and certificates, whose value is public.
     package var sealedValue: [UInt8]?
+
+    package init(kid: String, object: Sobject, sealedValue: [UInt8]?) {
+        (self.kid, self.object, self.sealedValue) = (kid, object, sealedValue)
+    }
 }
 
 package enum KeyStore {
@@ -68,7 +72,7 @@ package enum KeyStore {
         guard owner == nil || owner == record.kid else { throw KMSError.objectExists }
     }
 
-    static func record(_ row: Row) throws -> KeyRecord {
+    package static func record(_ row: Row) throws -> KeyRecord {
         let attributes: String = row["attributes"]
         let sealed: Data? = row["sealed_value"]
         var object = try StoredJSON.value(Sobject.self, attributes).settled

@@ -49,11 +49,11 @@ extension KeyStore {
 }
 
 /// `activation_date` and `deactivation_date` of a request, checked.
-struct ObjectDates: Sendable {
+package struct ObjectDates: Sendable {
     var activation: Timestamp?
     var deactivation: Timestamp?
 
-    init(_ request: SobjectRequest) {
+    package init(_ request: SobjectRequest) {
         activation = request.activationDate
         deactivation = request.deactivationDate
     }
@@ -63,7 +63,7 @@ struct ObjectDates: Sendable {
     /// - Parameters:
     ///   - wanted: `state` of the request.
     ///   - parent: the object of which it is a copy, which must not outlive it nor come to life before.
-    func apply(to object: inout Sobject, wanted: ObjectState?, parent: Sobject?) throws(KMSError) {
+    package func apply(to object: inout Sobject, wanted: ObjectState?, parent: Sobject?) throws(KMSError) {
         let now = Timestamp.now
         object.activationDate = try within(activation, parent?.activationDate, "activation_date", isStart: true)
         object.deactivationDate = try within(
@@ -79,7 +79,7 @@ struct ObjectDates: Sendable {
     }
 
     /// Later changes. What has begun stays begun.
-    func change(_ object: inout Sobject) throws(KMSError) {
+    package func change(_ object: inout Sobject) throws(KMSError) {
         let now = Timestamp.now
         if let activation, activation != object.activationDate {
             guard object.currentState == .preActive else {

@@ -1,16 +1,16 @@
 internal import FortanixAPI
 
 /// What an audit record says about use: who did something, and with which object. An empty text stands for none.
-struct AuditUse: Sendable, Hashable {
+package struct AuditUse: Sendable, Hashable {
     let account: String
     /// The object's, where one was used.
     let group: String
     /// What was used. That an object was made is no use of it.
-    let object: String
+    package let object: String
     /// An app or a user.
-    let actor: String
+    package let actor: String
     /// Else it only shows that the actor is there.
-    let isOperation: Bool
+    package let isOperation: Bool
 
     /// nil: it was refused, or nobody did it whom an account knows.
     init?(_ event: AuditEvent) {
@@ -26,7 +26,8 @@ struct AuditUse: Sendable, Hashable {
             object: CreationVerb(message: record.message) == nil ? record.objectID : nil)
     }
 
-    init?(severity: String?, action: String, actor: String?, account: String?, group: String?, object: String?) {
+    package init?(severity: String?, action: String, actor: String?, account: String?, group: String?, object: String?)
+    {
         guard severity == AuditEvent.Severity.info.rawValue, let actor, let account else { return nil }
         self.actor = actor
         self.account = account
@@ -36,13 +37,13 @@ struct AuditUse: Sendable, Hashable {
     }
 
     /// Whether it is an operation makes no other use: the tally has one row for both.
-    static func == (left: AuditUse, right: AuditUse) -> Bool {
+    package static func == (left: AuditUse, right: AuditUse) -> Bool {
         left.object == right.object && left.actor == right.actor && left.group == right.group
             && left.account == right.account
     }
 
     /// Those of one object and actor hardly differ in the rest.
-    func hash(into hasher: inout Hasher) {
+    package func hash(into hasher: inout Hasher) {
         hasher.combine(object)
         hasher.combine(actor)
     }

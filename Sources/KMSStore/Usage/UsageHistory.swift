@@ -1,7 +1,7 @@
-internal import GRDB
+package import GRDB
 
 /// The uses that the audit log in the database tells of.
-enum UsageHistory {
+package enum UsageHistory {
     /// Fills the tally of a database that a kmsd without one wrote.
     static func fill(in db: Database) throws {
         var uses: [AuditUse: (id: Int, count: Int64, last: Int64)] = [:]
@@ -30,7 +30,7 @@ enum UsageHistory {
     }
 
     /// - Parameter body: gets a use and its time.
-    static func forEach(in db: Database, _ body: (AuditUse, Int64) throws -> Void) throws {
+    package static func forEach(in db: Database, _ body: (AuditUse, Int64) throws -> Void) throws {
         // What is no JSON is a finding of `kmsd verify`, and no reason not to start. The operator makes a text of whatever
         // a record may have there.
         let rows = try Row.fetchCursor(

@@ -1,9 +1,9 @@
-internal import FortanixAPI
-internal import GRDB
+package import FortanixAPI
+package import GRDB
 
 /// How often something was used over time, and by whom or of what the most.
-struct UsageSeries: Sendable {
-    enum Subject: Sendable {
+package struct UsageSeries: Sendable {
+    package enum Subject: Sendable {
         /// Its shares are those of apps and users.
         case object(String)
         /// Its shares are those of objects.
@@ -14,15 +14,21 @@ struct UsageSeries: Sendable {
         case objects, apps, groups
     }
 
-    let subject: Subject
-    let account: String
-    let span: UsageSpan
+    package let subject: Subject
+    package let account: String
+    package let span: UsageSpan
     /// Of the shares of a point, at the most.
-    let shares: Int
+    package let shares: Int
+
+    package init(subject: Subject, account: String, span: UsageSpan, shares: Int) {
+        (self.subject, self.account, self.span, self.shares) = (subject, account, span, shares)
+    }
 
     /// - Parameter shows: whether the caller may see what has a share, by its id and the group in which it was used. What
     ///   is hidden counts for an object, an app and a group, and not where all apps or groups are added up.
-    func points(in db: Database, shows: (_ id: String, _ group: String) throws -> Bool) throws -> [Statistics.Point] {
+    package func points(in db: Database, shows: (_ id: String, _ group: String) throws -> Bool) throws -> [Statistics
+        .Point]
+    {
         let count = span.count
         var totals = [Int](repeating: 0, count: count)
         var top = [[Statistics.Share]](repeating: [], count: count)

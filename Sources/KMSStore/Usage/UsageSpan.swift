@@ -1,7 +1,7 @@
 internal import KMSModel
 
 /// A stretch of time in parts of equal length, which begin on whole hours or days of UTC.
-struct UsageSpan: Sendable {
+package struct UsageSpan: Sendable {
     /// Parts, at the most; a further one comes where the stretch does not begin with one.
     private static var most: Int { 1_000 }
     private static var usual: Int { 24 }
@@ -21,7 +21,7 @@ struct UsageSpan: Sendable {
     var count: Int { Int((last - start) / length) + 1 }
 
     /// `num_points`, `range_from` and `range_to`. Without them: the last 24 hours.
-    init(from: Int?, to: Int?, points: Int?) throws(KMSError) {
+    package init(from: Int?, to: Int?, points: Int?) throws(KMSError) {
         let now = Timestamp.now.seconds
         last = min(to.map(Int64.init) ?? now, UsageSpan.end)
         let first = from.map(Int64.init) ?? max(last - UsageUnit.day.rawValue, 0)

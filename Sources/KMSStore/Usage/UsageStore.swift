@@ -32,7 +32,7 @@ package enum UsageStore {
     ///
     /// - Parameter id: where to go on.
     /// - Returns: where the next part begins; nil: that was all.
-    static func removeHours(before time: Int64, from id: Int64, in db: Database) throws -> Int64? {
+    package static func removeHours(before time: Int64, from id: Int64, in db: Database) throws -> Int64? {
         let part: Int64 = 1_000
         var isMore = false
         for (table, key) in [("usage", "usage_id"), ("usage_total", "total_id")] {

@@ -116,10 +116,10 @@ struct UsageTally {
 }
 
 /// In what the tally counts: hours for some months, and days for good. In seconds.
-enum UsageUnit: Int64, CaseIterable {
+package enum UsageUnit: Int64, CaseIterable {
     case hour = 3_600
     case day = 86_400
 
     /// - Parameter time: not before 1970.
-    func start(of time: Int64) -> Int64 { time - time % rawValue }
+    package func start(of time: Int64) -> Int64 { time - time % rawValue }
 }

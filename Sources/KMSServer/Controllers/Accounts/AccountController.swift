@@ -1,5 +1,6 @@
 internal import FortanixAPI
 internal import Hummingbird
+internal import KMSStore
 
 /// /sys/v1/accounts.
 struct AccountController {

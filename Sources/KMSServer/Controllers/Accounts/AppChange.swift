@@ -1,5 +1,6 @@
 internal import FortanixAPI
 internal import GRDB
+internal import KMSStore
 
 /// POST and PATCH of /sys/v1/apps: the request's fields, checked, and what they do to an app.
 struct AppChange: Decodable, Sendable {

@@ -1,6 +1,7 @@
 internal import FortanixAPI
 internal import Hummingbird
 internal import KMSModel
+internal import KMSStore
 
 /// /sys/v1/apps.
 struct AppController {

@@ -1,6 +1,7 @@
 internal import FortanixAPI
 internal import GRDB
 internal import Hummingbird
+internal import KMSStore
 
 /// /sys/v1/apps/{id}/credential and /reset_secret.
 struct AppCredentialController {

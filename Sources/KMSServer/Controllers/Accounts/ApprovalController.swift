@@ -4,6 +4,7 @@ internal import GRDB
 internal import HTTPTypes
 internal import Hummingbird
 internal import KMSModel
+internal import KMSStore
 internal import KMSSupport
 
 /// /sys/v1/approval_requests: requests that need approvals are filed, approved or denied, and run.

@@ -1,5 +1,6 @@
 internal import FortanixAPI
 internal import Hummingbird
+internal import KMSStore
 internal import KMSSupport
 
 /// What users do for themselves, before or without selecting an account.

@@ -1,5 +1,6 @@
 internal import FortanixAPI
 internal import GRDB
+internal import KMSStore
 
 /// What a request makes of a plugin, new or old: fields that are absent or null stay as they are.
 struct PluginChange: Sendable {

@@ -1,6 +1,7 @@
 internal import FortanixAPI
 internal import GRDB
 internal import Hummingbird
+internal import KMSStore
 
 /// /sys/v1/plugins: stored, listed, changed and run.
 struct PluginController {

@@ -1,6 +1,7 @@
 internal import FortanixAPI
 internal import HTTPTypes
 internal import Hummingbird
+internal import KMSStore
 
 /// /sys/v1/session: login, renewal, choice of account, logout.
 ///

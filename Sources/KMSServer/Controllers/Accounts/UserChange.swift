@@ -1,5 +1,6 @@
 internal import FortanixAPI
 internal import GRDB
+internal import KMSStore
 internal import KMSSupport
 
 /// POST and PATCH of /sys/v1/users: the request's fields, checked, and what they do to a user.

@@ -1,6 +1,7 @@
 internal import FortanixAPI
 internal import GRDB
 internal import Hummingbird
+internal import KMSStore
 internal import KMSSupport
 
 /// /sys/v1/users: the members of an account.

@@ -3,6 +3,7 @@ internal import FoundationEssentials
 internal import GRDB
 internal import HTTPTypes
 internal import Hummingbird
+internal import KMSStore
 internal import Logging
 
 /// POST /crypto/v1/keys/batch/{sign,verify,encrypt,decrypt,mac,macverify}: many requests of one kind in an array. The

@@ -1,6 +1,7 @@
 internal import FortanixAPI
 internal import FoundationEssentials
 internal import Hummingbird
+internal import KMSStore
 internal import KMSSupport
 internal import OpenSSLCrypto
 

@@ -1,6 +1,7 @@
 internal import FortanixAPI
 internal import Hummingbird
 internal import KMSModel
+internal import KMSStore
 internal import OpenSSLCrypto
 
 /// POST /crypto/v1/sign, /verify and /digest, with the older path-style twins under /crypto/v1/keys/{kid}.

@@ -1,5 +1,6 @@
 internal import FortanixAPI
 internal import Hummingbird
+internal import KMSStore
 internal import KMSSupport
 internal import OpenSSLCrypto
 

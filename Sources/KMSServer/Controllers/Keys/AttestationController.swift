@@ -1,6 +1,7 @@
 internal import FortanixAPI
 internal import FoundationEssentials
 internal import Hummingbird
+internal import KMSStore
 
 /// POST /crypto/v1/keys/key_attestation: the KMS certifies that it holds a private key, and how it may be used.
 struct AttestationController {

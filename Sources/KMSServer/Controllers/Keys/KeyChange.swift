@@ -1,4 +1,5 @@
 internal import FortanixAPI
+internal import KMSStore
 
 /// PATCH /crypto/v1/keys/{kid}: which permissions a change needs, and the change itself.
 struct KeyChange: Sendable {

@@ -1,5 +1,6 @@
 internal import FortanixAPI
 internal import Hummingbird
+internal import KMSStore
 internal import OpenSSLCrypto
 
 /// POST /crypto/v1/keys/digest, /crypto/v1/keys/kcv and /crypto/v1/keys/kcv/verify: what tells one key from another without showing it.

@@ -1,5 +1,6 @@
 internal import FortanixAPI
 internal import Hummingbird
+internal import KMSStore
 
 /// /crypto/v1/keys: security objects are made, listed, shown, changed, exported and deleted.
 struct KeyController {

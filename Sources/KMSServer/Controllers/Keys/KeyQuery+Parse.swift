@@ -1,5 +1,6 @@
 internal import FortanixAPI
 internal import KMSModel
+internal import KMSStore
 
 extension KeyQuery {
     /// The query string of GET /crypto/v1/keys. Unknown parameters are ignored.

@@ -2,6 +2,7 @@ internal import FortanixAPI
 internal import GRDB
 internal import Hummingbird
 internal import KMSModel
+internal import KMSStore
 internal import OpenSSLCrypto
 
 /// What happens to security objects between their making and their deletion.

@@ -1,5 +1,6 @@
 internal import FortanixAPI
 internal import KMSModel
+internal import KMSStore
 
 extension RekeyRequest {
     /// The request for the object that takes the place of `old`: like it, but for what this one says and may say.

@@ -1,6 +1,7 @@
 internal import FortanixAPI
 internal import GRDB
 internal import Hummingbird
+internal import KMSStore
 
 /// POST /crypto/v1/keys/replace: rotation to an object that is there already.
 struct ReplacementController {

@@ -1,4 +1,5 @@
 internal import FortanixAPI
+internal import KMSStore
 
 /// Body of POST /crypto/v1/keys/{kid}/revoke.
 struct RevocationRequest: Decodable {

@@ -1,5 +1,6 @@
 internal import GRDB
 internal import Hummingbird
+internal import KMSStore
 
 /// GET /sys/v1/health, as Fortanix has it: does the service work? GET /sys/v1/health/ready: shall requests be sent here?
 /// Both without authentication.

@@ -2,6 +2,7 @@ internal import FortanixAPI
 internal import GRDB
 internal import Hummingbird
 internal import KMSModel
+internal import KMSStore
 
 /// GET /sys/v1/logs: the audit log, newest first.
 struct LogController {

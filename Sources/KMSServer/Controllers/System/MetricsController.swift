@@ -1,4 +1,5 @@
 internal import Hummingbird
+internal import KMSStore
 
 /// GET /metrics in Prometheus' text format, for whoever may read the audit log, or for anybody.
 struct MetricsController {

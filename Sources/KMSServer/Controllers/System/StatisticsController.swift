@@ -1,6 +1,7 @@
 internal import FortanixAPI
 internal import GRDB
 internal import Hummingbird
+internal import KMSStore
 
 /// /sys/v1/stats: how often keys were used, over time. Who sees something sees how often it was used.
 struct StatisticsController {

@@ -1,4 +1,5 @@
 internal import FoundationEssentials
+internal import KMSStore
 
 /// A field of the API that changes what is allowed to whom, and that this server cannot honour. To ignore it would
 /// leave its sender with less protection than asked for, so it is refused, unless it asks for what holds anyway.

@@ -1,6 +1,7 @@
 package import FortanixAPI
 internal import FoundationEssentials
 package import Hummingbird
+internal import KMSStore
 internal import NIOCore
 
 extension Request {

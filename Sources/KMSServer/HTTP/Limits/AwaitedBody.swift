@@ -1,4 +1,5 @@
 internal import Hummingbird
+internal import KMSStore
 internal import NIOCore
 
 /// A long body, for which the client is asked when somebody begins to read it.

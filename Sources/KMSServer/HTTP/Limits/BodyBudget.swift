@@ -1,4 +1,5 @@
 internal import Hummingbird
+internal import KMSStore
 internal import KMSSupport
 
 /// The memory for all long bodies together, from the moment when a client is asked for one until its request is answered.

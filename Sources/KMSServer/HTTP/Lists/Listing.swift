@@ -1,5 +1,6 @@
 internal import GRDB
 internal import Hummingbird
+internal import KMSStore
 
 /// The lists of /sys/v1 (groups, apps, users, plugins): order, page and the form of the answer.
 ///

@@ -1,4 +1,5 @@
 internal import Hummingbird
+internal import KMSStore
 internal import NIOCore
 internal import NIOHTTP1
 

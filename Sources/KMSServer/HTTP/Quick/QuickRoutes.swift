@@ -1,6 +1,7 @@
 internal import FortanixAPI
 internal import Hummingbird
 internal import KMSModel
+internal import KMSStore
 internal import KMSSupport
 internal import NIOCore
 internal import NIOHTTP1

@@ -1,3 +1,4 @@
+internal import KMSStore
 internal import NIOCore
 
 /// The requests that an event loop found on its connections in one turn. They are answered when all of them have been

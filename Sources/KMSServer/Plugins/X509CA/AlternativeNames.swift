@@ -1,3 +1,4 @@
+internal import KMSStore
 internal import OpenSSLCrypto
 
 /// `dns_names` and `ip_addresses`, checked.

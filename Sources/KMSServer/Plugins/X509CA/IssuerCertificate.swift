@@ -1,5 +1,6 @@
 internal import FortanixAPI
 internal import FoundationEssentials
+internal import KMSStore
 internal import OpenSSLCrypto
 
 /// The CA's certificate, after all that a certificate below it depends on has been checked.

@@ -1,5 +1,6 @@
 internal import FoundationEssentials
 internal import KMSModel
+internal import KMSStore
 internal import OpenSSLCrypto
 
 /// The CA's key, and how it signs certificates.

@@ -1,4 +1,5 @@
 internal import FortanixAPI
+internal import KMSStore
 internal import OpenSSLCrypto
 
 /// `key_usage`: the names of RFC 5280, without those of certificate authorities, which this plugin does not make.

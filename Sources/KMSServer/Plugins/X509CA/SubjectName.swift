@@ -1,4 +1,5 @@
 internal import FortanixAPI
+internal import KMSStore
 internal import OpenSSLCrypto
 
 /// `subject_dn`: attribute types, as dotted OIDs or short names, with a string or an array of strings each.

@@ -1,5 +1,6 @@
 internal import FortanixAPI
 internal import KMSModel
+internal import KMSStore
 internal import KMSSupport
 internal import OpenSSLCrypto
 

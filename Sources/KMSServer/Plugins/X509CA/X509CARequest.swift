@@ -1,6 +1,7 @@
 internal import FortanixAPI
 internal import FoundationEssentials
 internal import KMSModel
+internal import KMSStore
 internal import KMSSupport
 
 /// The input of x509-ca, read from its JSON. The sentences about missing fields are those of the vendor's plugin.

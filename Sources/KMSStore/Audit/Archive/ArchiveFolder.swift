@@ -5,12 +5,12 @@ internal import KMSSupport
 
 /// A folder with archives of the audit log; `audit-archive` in the data directory is kmsd's own.
 package struct ArchiveFolder: Sendable {
-    struct Archive: Sendable {
-        var path: String
+    package struct Archive: Sendable {
+        package var path: String
         /// Number of its first record.
-        var first: Int64
+        package var first: Int64
         /// On the disk.
-        var bytes: Int
+        package var bytes: Int
         /// When its last record was made.
         var time: Timestamp
     }
@@ -32,7 +32,7 @@ package struct ArchiveFolder: Sendable {
     func path(first: Int64) -> String { path + "/" + ArchiveFolder.name(first: first) }
 
     /// In the order of the log. A folder that does not exist has none.
-    func archives() throws(StartError) -> [Archive] {
+    package func archives() throws(StartError) -> [Archive] {
         guard access(path, F_OK) == 0 || errno != ENOENT else { return [] }
         guard let names = try? FileManager.default.contentsOfDirectory(atPath: path) else {
             throw StartError("cannot list the folder \(path) of archives of the audit log", .permission)
@@ -55,7 +55,7 @@ package struct ArchiveFolder: Sendable {
     }
 
     /// Makes the folder, for the owner of the data directory, if it is not there.
-    func make() throws(StartError) {
+    package func make() throws(StartError) {
         guard mkdir(path, 0o700) == 0 else {
             guard errno == EEXIST else { throw StartError(cannot: "make \(path)", errno, otherwise: .cannotCreate) }
             return
@@ -72,7 +72,7 @@ package struct ArchiveFolder: Sendable {
     ///
     /// - Parameter waits: for the other one to finish.
     /// - Returns: nil when another one works here.
-    func locked<Value>(waits: Bool, _ body: () throws -> Value) throws -> Value? {
+    package func locked<Value>(waits: Bool, _ body: () throws -> Value) throws -> Value? {
         let descriptor = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         guard descriptor >= 0 else { throw FileCheck.failure("open", path, errno) }
         defer { close(descriptor) }

@@ -3,7 +3,7 @@ internal import KMSSupport
 
 /// A line of an archive: a record, exactly the bytes that the chain covers, or a mark, which says where in the chain it
 /// stands. The first and the last line are marks, and there are some between, so that a change can be located.
-enum ArchiveLine {
+package enum ArchiveLine {
     case record(ArraySlice<UInt8>)
     case mark(AuditLink.Mark)
 

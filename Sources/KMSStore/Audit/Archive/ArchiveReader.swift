@@ -2,13 +2,13 @@ internal import CStorage
 internal import Glibc
 
 /// Reads an archive, a line at a time.
-enum ArchiveReader {
+package enum ArchiveReader {
     /// No record has as many bytes. What unpacks to more takes no more memory than this.
     private static var longestLine: Int { 16 << 20 }
 
     /// - Returns: false when there is no such file.
     /// - Throws: `StartError` for a file that cannot be read or is damaged; what the body throws.
-    static func read(_ path: String, _ body: (ArchiveLine) throws -> Void) throws -> Bool {
+    package static func read(_ path: String, _ body: (ArchiveLine) throws -> Void) throws -> Bool {
         let descriptor = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK)
         guard descriptor >= 0 else {
             guard errno == ENOENT else { throw FileCheck.failure("read", path, errno) }

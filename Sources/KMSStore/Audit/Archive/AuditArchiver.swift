@@ -1,4 +1,4 @@
-internal import GRDB
+package import GRDB
 internal import Glibc
 internal import KMSModel
 internal import KMSSupport
@@ -8,18 +8,22 @@ internal import Logging
 /// on the disk. Killed at any moment, it goes on where it was.
 ///
 /// It may work beside requests and beside another process: each of its transactions takes some milliseconds.
-struct AuditArchiver {
+package struct AuditArchiver {
     /// Records of one archive.
-    static var most: Int64 { 100_000 }
+    package static var most: Int64 { 100_000 }
     /// Records that are read or removed at once.
     private static var part: Int { 1_000 }
 
-    let database: any DatabaseWriter
-    let chain: AuditChain
-    let folder: ArchiveFolder
+    package let database: any DatabaseWriter
+    package let chain: AuditChain
+    package let folder: ArchiveFolder
+
+    package init(database: any DatabaseWriter, chain: AuditChain, folder: ArchiveFolder) {
+        (self.database, self.chain, self.folder) = (database, chain, folder)
+    }
 
     /// - Throws: `StartError` when somebody else than kmsd has written it.
-    func link(in db: Database) throws -> AuditLink {
+    package func link(in db: Database) throws -> AuditLink {
         guard let link = try AuditStore.link(in: db) else { return AuditLink() }
         guard chain.isAuthentic(link) else {
             throw StartError(
@@ -33,7 +37,7 @@ struct AuditArchiver {
     /// Archives the records up to `last` that are in no archive yet.
     ///
     /// - Returns: how many these were.
-    func archive(through last: Int64) throws -> Int64 {
+    package func archive(through last: Int64) throws -> Int64 {
         let begin = try database.read { db in try link(in: db).archived }
         guard last > begin.sequence else { return 0 }
         // Now, while their numbers still tell them from this log's archives.
@@ -94,7 +98,7 @@ struct AuditArchiver {
     // MARK: Out of the database
 
     /// Removes what is in archives from the database.
-    func removeArchived() throws {
+    package func removeArchived() throws {
         while try removePart() {}
     }
 
@@ -115,7 +119,7 @@ struct AuditArchiver {
 
     /// Gives free pages of the database back to the disk, but for some that the next records need. A database that was made
     /// before kmsd had archives keeps them all: SQLite can only shrink files that were made for it.
-    func release(butFor bytes: Int) throws {
+    package func release(butFor bytes: Int) throws {
         while try releasePart(bytes) {}
     }
 

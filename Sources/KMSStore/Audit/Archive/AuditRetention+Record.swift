@@ -1,5 +1,5 @@
 internal import FoundationEssentials
-internal import GRDB
+package import GRDB
 
 /// The database remembers the limits, so that a change is audited even if it comes with a restart.
 extension AuditRetention {
@@ -11,7 +11,7 @@ extension AuditRetention {
     }
 
     /// Stores these limits, and returns an audit event for each one that changed.
-    func store(in db: Database) throws -> [AuditEvent] {
+    package func store(in db: Database) throws -> [AuditEvent] {
         // Earlier versions did not store the limits.
         let stored = try SettingStore.value(.auditLimits, in: db).flatMap {
             try? JSONDecoder().decode([String: Int].self, from: Data($0))
@@ -25,5 +25,5 @@ extension AuditRetention {
         }
     }
 
-    static func text(_ limit: Int?) -> String { limit.map { "\($0)" } ?? "none" }
+    package static func text(_ limit: Int?) -> String { limit.map { "\($0)" } ?? "none" }
 }

@@ -1,6 +1,6 @@
 package import GRDB
 package import KMSModel
-internal import Logging
+package import Logging
 
 /// How long and how much of the audit log is kept; nil: without a limit.
 package struct AuditRetention: Sendable, Equatable {
@@ -85,7 +85,7 @@ extension AuditArchiver {
     ///   - isThorough: also looks at the archives that are there.
     ///   - logger: is told of each archive that is deleted.
     /// - Returns: whether records were moved, so that there may be more.
-    func keep(to retention: AuditRetention, pace: Int64, isThorough: Bool, logger: Logger) throws -> Bool {
+    package func keep(to retention: AuditRetention, pace: Int64, isThorough: Bool, logger: Logger) throws -> Bool {
         let (link, last, removes) = try database.read { db -> (AuditLink, Int64?, Bool) in
             let link = try self.link(in: db)
             let due = try retention.last(after: link, in: db)

@@ -58,13 +58,13 @@ extension AuditStore {
     }
 
     /// When the first record after `sequence` was made, in seconds since 1970.
-    static func time(after sequence: Int64, in db: Database) throws -> Int64? {
+    package static func time(after sequence: Int64, in db: Database) throws -> Int64? {
         try Int64.fetchOne(
             db, sql: "SELECT time FROM audit WHERE sequence > ? ORDER BY sequence LIMIT 1", arguments: [sequence])
     }
 
     /// The last record in a part of the log that was made before `time`.
-    static func last(
+    package static func last(
         before time: Int64, after sequence: Int64, through last: Int64, in db: Database
     ) throws -> Int64? {
         try Int64.fetchOne(

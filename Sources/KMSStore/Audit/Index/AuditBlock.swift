@@ -1,5 +1,5 @@
 internal import FoundationEssentials
-internal import GRDB
+package import GRDB
 
 /// By what records of the audit log are looked for. The first ones are usually the rarest, which decide soonest.
 enum AuditTrait: String {
@@ -10,7 +10,7 @@ enum AuditTrait: String {
 }
 
 /// As many records of the audit log as have places, one after the other: where among them those with each trait are.
-struct AuditBlock: Equatable {
+package struct AuditBlock: Equatable {
     struct Key: Hashable {
         var trait: AuditTrait
         var value: String
@@ -24,7 +24,7 @@ struct AuditBlock: Equatable {
     /// The block that a record belongs to.
     static func number(of sequence: Int64) -> Int64 { sequence >> 10 }
 
-    static func sequences(of number: Int64) -> ClosedRange<Int64> { number << 10...number << 10 | 1_023 }
+    package static func sequences(of number: Int64) -> ClosedRange<Int64> { number << 10...number << 10 | 1_023 }
 
     /// Where a record is in its block.
     static func place(of sequence: Int64) -> Int { Int(sequence & 1_023) }
@@ -34,7 +34,7 @@ struct AuditBlock: Equatable {
     /// Reads the records themselves.
     ///
     /// - Throws: `DatabaseError` also for a record that is no JSON.
-    init(_ number: Int64, in db: Database) throws {
+    package init(_ number: Int64, in db: Database) throws {
         self.number = number
         let range = AuditBlock.sequences(of: number)
         let statement = try db.cachedStatement(
@@ -91,7 +91,7 @@ struct AuditBlock: Equatable {
     }
 
     /// What the index has of it.
-    init(stored number: Int64, in db: Database) throws {
+    package init(stored number: Int64, in db: Database) throws {
         self.number = number
         if let row = try Row.fetchOne(
             db, sql: "SELECT oldest, newest FROM audit_block WHERE number = ? AND oldest <= newest", arguments: [number]

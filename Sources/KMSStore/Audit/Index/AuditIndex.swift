@@ -33,7 +33,7 @@ package enum AuditIndex {
     }
 
     /// The first and the last record of the log; nil: it is empty.
-    static func range(in db: Database) throws -> ClosedRange<Int64>? {
+    package static func range(in db: Database) throws -> ClosedRange<Int64>? {
         // Two aggregates in one query would read the whole table.
         let row = try Row.fetchOne(
             try db.cachedStatement(

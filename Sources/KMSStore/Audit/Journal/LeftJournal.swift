@@ -5,13 +5,13 @@ internal import KMSModel
 
 /// What is in the files of a journal. It has to be read before the database: a server that is at work brings records from
 /// the one into the other.
-struct JournalFiles {
-    let contents: [[UInt8]]
+package struct JournalFiles {
+    package let contents: [[UInt8]]
     /// Whether all its files exist.
     let isComplete: Bool
 
     /// - Throws: `StartError` when there are files that cannot be read.
-    init(in directory: String) throws(StartError) {
+    package init(in directory: String) throws(StartError) {
         var contents: [[UInt8]] = []
         for path in AuditJournal.paths(in: directory) { contents.append(try JournalFiles.bytes(path)) }
         self.contents = contents
@@ -37,9 +37,9 @@ struct JournalFiles {
 }
 
 /// What a server that ended left in the files of the journal.
-struct LeftJournal {
+package struct LeftJournal {
     /// Records that the database does not have, in their order, and the position of the last one.
-    private(set) var records: [UnsettledRecord] = []
+    package private(set) var records: [UnsettledRecord] = []
     private(set) var position: Int64
     /// Lines that are no records of this log. A power cut may leave some at the end of a file.
     private(set) var damaged = 0
@@ -52,7 +52,7 @@ struct LeftJournal {
     private let isComplete: Bool
 
     /// - Parameter position: up to which the database has the journal's records.
-    init(_ files: JournalFiles, _ chain: AuditChain, after position: Int64) {
+    package init(_ files: JournalFiles, _ chain: AuditChain, after position: Int64) {
         self.position = position
         isComplete = files.isComplete
         var found: [Int64: UnsettledRecord] = [:]
@@ -76,7 +76,7 @@ struct LeftJournal {
     }
 
     /// For `kmsd verify`; nil when all is well.
-    var finding: String? {
+    package var finding: String? {
         if damaged > 0 {
             let lines = damaged == 1 ? "1 line is" : "\(damaged) lines are"
             return "audit journal: \(lines) not kmsd's; after a power cut, or because another program wrote there"
@@ -103,7 +103,7 @@ struct LeftJournal {
     /// What the database lacks of the records that it had; nil: nothing.
     ///
     /// - Parameter records: of the log in the database.
-    func gap(after records: Int64) -> String? {
+    package func gap(after records: Int64) -> String? {
         guard count > records else { return nil }
         return
             "the database lacks the changes of the audit records \(records + 1) to \(count), which the journal beside it "
