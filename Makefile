@@ -311,12 +311,12 @@ fork-soak: build venv
 
 # kmsd is killed during a mixed load that many times.
 kill-rounds: build venv
-	KILL_ROUNDS=$(KILL_ROUNDS) .venv/bin/pytest -s Tests/Integration/kmsd/test_kill_rounds.py -m soak
+	KILL_ROUNDS=$(KILL_ROUNDS) .venv/bin/pytest -s Tests/Integration/kmsd/data/test_kill_rounds.py -m soak
 
 # With a limit for the audit log, so many signatures stay within it.
 log-limit: build venv
 	LOG_LIMIT_SIGNATURES=$(LOG_LIMIT_SIGNATURES) .venv/bin/pytest -s -o timeout=7200 \
-		Tests/Integration/kmsd/test_audit_archives.py -k limit
+		Tests/Integration/kmsd/data/test_audit_archives.py -k limit
 
 # NGINX with two endpoints that are killed, hung and restarted in turn, for so many seconds.
 failover: test-packages build venv

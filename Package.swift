@@ -60,7 +60,7 @@ let sanitizer = Context.environment["KMS_PKCS11_SANITIZE"]
 let hostSettings: [CSetting] = [.headerSearchPath("../../../Include"), .define("STATIC_MODULE")]
 let hostPrograms: [Target] = [
     .target(
-        name: "HostSupport", dependencies: ["COpenSSL"], path: "Tests/Integration/support",
+        name: "HostSupport", dependencies: ["COpenSSL"], path: "Tests/Integration/support/c",
         sources: ["calls.c", "children.c", "host.c", "report.c", "return_values.c", "signature.c"],
         publicHeadersPath: ".", cSettings: hostSettings),
     .executableTarget(

@@ -8,7 +8,7 @@ import pytest
 from certificates import Authority
 from kms import KMS, Binaries, running_kms, write_configuration
 from processes import clean_environment, output_of, run
-from sdkms_client import print_verdicts
+from clients.sdkms_client import print_verdicts
 
 ROOT = Path(__file__).resolve().parents[2]
 

@@ -15,7 +15,7 @@ from kms import KMS
 from plus_api import PlusAPI
 from processes import PATIENCE, clean_environment, run, wait_until
 from tls_material import CA, key_der
-from wire import client_context
+from kmsd_checks.wire import client_context
 
 GROUP = APP = "agents"
 ZONE = "sdkms_ssl_pem"

@@ -14,7 +14,7 @@ from agent_kms import ZONE, Agent, AgentKMS  # noqa: E402
 from kms import running_kms  # noqa: E402
 from plus_api import PlusAPI  # noqa: E402
 from processes import free_port  # noqa: E402
-from small_disk import SmallDisk  # noqa: E402
+from kmsd_checks.small_disk import SmallDisk  # noqa: E402
 from tls_material import make_ca  # noqa: E402
 
 

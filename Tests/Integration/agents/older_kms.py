@@ -8,7 +8,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 from processes import PATIENCE
-from wire import client_context
+from kmsd_checks.wire import client_context
 
 
 class OlderKMS:

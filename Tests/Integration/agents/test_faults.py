@@ -11,7 +11,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding
 from kms import wrong_secret
 from processes import NEVER, open_files, wait_until
-from small_disk import SmallDisk
+from kmsd_checks.small_disk import SmallDisk
 from tls_material import DAY, NOW, make_key
 
 pytestmark = pytest.mark.slow

@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from aws_kms import ACCESS_KEY, AWSKMS, NO_METADATA
+from services.aws_kms import ACCESS_KEY, AWSKMS, NO_METADATA
 
 TYPES = {"rsa": "RSA_2048", "p256": "ECC_NIST_P256", "ed25519": "ECC_NIST_EDWARDS25519"}
 

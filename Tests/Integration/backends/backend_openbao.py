@@ -6,8 +6,8 @@ from pathlib import Path
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
-from openbao import OpenBao, Transit
 from pages import FOLDER, blocks
+from services.openbao import OpenBao, Transit
 
 TYPES = {"rsa": "rsa-2048", "p256": "ecdsa-p256", "ed25519": "ed25519"}
 

@@ -2,7 +2,7 @@
 
 import backend_openbao
 
-from vault import Vault
+from services.vault import Vault
 
 
 class Backend(backend_openbao.Backend):

@@ -17,8 +17,8 @@ from pathlib import Path
 
 import pytest
 
+from clients.pkcs11_tool import PKCS11Tool
 from module_host import ModuleHost
-from pkcs11_tool import PKCS11Tool
 
 sys.path.insert(0, str(Path(__file__).parent))
 

@@ -13,10 +13,10 @@ from pathlib import Path
 
 from any_backend import make_backend
 
-from aws_kms import NO_METADATA, Metadata, refusal
 from certificates import Authority, make_rsa_key, public_half
-from fault_server import FaultServer
 from processes import wait_until
+from services.aws_kms import NO_METADATA, Metadata, refusal
+from services.fault_server import FaultServer
 
 JSON = {"Content-Type": "application/json"}
 

@@ -6,13 +6,13 @@ import re
 import pytest
 
 import cryptoki as ck
-from aws_kms import ACCESS_KEY, AWSKMS, NO_METADATA, Metadata, refusal
+from clients.pkcs11_tool import PKCS11Tool
 from kms import toml
 from module_host import PRIVATE, ModuleHost
 from pages import FOLDER, blocks
-from pkcs11_tool import PKCS11Tool
 from processes import PATIENCE, clean_environment, output_of, run, wait_until
-from tls_front import ConnectProxy
+from services.aws_kms import ACCESS_KEY, AWSKMS, NO_METADATA, Metadata, refusal
+from services.tls_front import ConnectProxy
 
 KEYS = {"AWS_ACCESS_KEY_ID": ACCESS_KEY[0], "AWS_SECRET_ACCESS_KEY": ACCESS_KEY[1]}
 PIN = ":".join(ACCESS_KEY)

@@ -15,12 +15,12 @@ from botocore.exceptions import BotoCoreError, ClientError, EndpointVariantError
 from botocore.httpsession import URLLib3Session
 
 import cryptoki as ck
-from aws_identities import CONTAINER_ROLE, Identities, secret_of
-from aws_kms import ACCESS_KEY, AWSKMS, NO_METADATA, REGION
-from aws_sts import error_xml
 from kms import toml
 from module_host import ModuleHost
 from processes import clean_environment, output_of, run, wait_until
+from services.aws_identities import CONTAINER_ROLE, Identities, secret_of
+from services.aws_kms import ACCESS_KEY, AWSKMS, NO_METADATA, REGION
+from services.aws_sts import error_xml
 
 ARN = "arn:aws:iam::111122223333:role/"
 LOADER = botocore.loaders.create_loader()

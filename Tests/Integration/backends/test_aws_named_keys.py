@@ -6,17 +6,17 @@ from pathlib import Path
 
 import pytest
 
-from aws_account import OTHER_ACCOUNT, OWN_ACCOUNT, refusal
-from aws_kms import ACCESS_KEY, AWSKMS, NO_METADATA, REGION
-from custom_nginx import CustomNginx, http, server
+from clients.pkcs11_tool import PKCS11Tool
+from clients.reference_pem import reference_uri
+from clients.tls_client import both_versions, visit
 from kms import toml
 from module_host import PRIVATE, ModuleHost
 from pages import FOLDER, blocks
-from pkcs11_tool import PKCS11Tool
 from processes import PATIENCE, clean_environment, output_of, run
-from reference_pem import reference_uri
 from samples import render_openssl_cnf
-from tls_client import both_versions, visit
+from services.aws_account import OTHER_ACCOUNT, OWN_ACCOUNT, refusal
+from services.aws_kms import ACCESS_KEY, AWSKMS, NO_METADATA, REGION
+from services.custom_nginx import CustomNginx, http, server
 
 pytestmark = pytest.mark.slow
 PIN = ":".join(ACCESS_KEY)

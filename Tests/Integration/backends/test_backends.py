@@ -9,11 +9,11 @@ from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.serialization import load_pem_public_key
 
 import cryptoki as ck
+from clients.openssl_program import verify_eddsa
 from documents import ROLES, documented
+from kmsd_checks.verification import verify_message
 from module_host import PRIVATE, PUBLIC
-from openssl_program import verify_eddsa
 from processes import output_of, run
-from verification import verify_message
 
 PSS = ("rsa_padding_mode:pss", "rsa_pss_saltlen:digest")
 

@@ -7,12 +7,12 @@ from contextlib import contextmanager
 import backend_openbao
 import pytest
 
+from clients.tls_client import Traffic, both_versions
 from kms import toml
 from nginx import Nginx
-from openbao import Cluster
 from processes import clean_environment, wait_until
 from samples import render_openssl_cnf
-from tls_client import Traffic, both_versions
+from services.openbao import Cluster
 
 pytestmark = pytest.mark.slow
 

@@ -10,12 +10,12 @@ import pytest
 from any_backend import NAMES
 from life_cycle import KINDS, Throttle, Transit
 
-from custom_nginx import CustomNginx, http, server
+from clients.tls_client import both_versions, handshakes
 from kms import toml
 from module_host import PRIVATE, ModuleHost
 from processes import clean_environment, output_of, run, wait_until
 from samples import render_openssl_cnf
-from tls_client import both_versions, handshakes
+from services.custom_nginx import CustomNginx, http, server
 
 pytestmark = pytest.mark.slow
 

@@ -2,10 +2,10 @@
 
 import pytest
 
-from custom_nginx import CustomNginx, http, server
+from clients.reference_pem import write_reference
+from clients.tls_client import both_versions, visit
 from processes import free_port, output_of, run
-from reference_pem import write_reference
-from tls_client import both_versions, visit
+from services.custom_nginx import CustomNginx, http, server
 
 pytestmark = pytest.mark.slow
 FEW, MANY = 10, 16

@@ -2,9 +2,9 @@
 
 import pytest
 
+from clients.tls_client import both_versions, handshakes
 from nginx import Nginx
 from samples import render_openssl_cnf
-from tls_client import both_versions, handshakes
 
 VISITS = 24
 

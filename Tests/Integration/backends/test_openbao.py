@@ -9,12 +9,12 @@ from backend_openbao import public_key_file
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
 
 import cryptoki as ck
+from clients.openssl_program import encrypt_to, hmac, make_key, to_der
+from clients.pkcs11_tool import PKCS11Tool
+from kmsd_checks.verification import verify_message
 from module_host import PRIVATE, SECRET, ModuleHost
-from openbao import Transit
-from openssl_program import encrypt_to, hmac, make_key, to_der
-from pkcs11_tool import PKCS11Tool
 from processes import output_of, run
-from verification import verify_message
+from services.openbao import Transit
 
 OAEP = ("rsa_padding_mode:oaep", "rsa_oaep_md:sha256", "rsa_mgf1_md:sha256")
 

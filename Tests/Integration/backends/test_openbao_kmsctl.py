@@ -14,10 +14,10 @@ from cryptography.hazmat.primitives.serialization import Encoding, load_pem_priv
 
 from certificates import HOST
 from kms import P256_KEY, toml
+from kmsd_checks.verification import verify_message
 from pages import FOLDER
 from processes import Service, output_of, run, wait_until
 from tls_material import make_ca
-from verification import verify_message
 
 pytestmark = pytest.mark.slow
 

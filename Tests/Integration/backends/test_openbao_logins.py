@@ -14,14 +14,14 @@ from any_backend import TRANSIT_PARAMS, environment, make_backend
 from backend_openbao import example, public_key_file
 
 import cryptoki as ck
-from jwt_issuer import AUDIENCE, SUBJECT, Issuer, TokenReview
+from clients.tls_client import both_versions, handshakes
+from kmsd_checks.verification import verify_message
 from module_host import PRIVATE, ModuleHost
 from nginx import Nginx
 from processes import as_root, clean_environment, free_port, is_listening, output_of, run, wait_until
-from recording_server import RecordingServer
 from samples import render_openssl_cnf
-from tls_client import both_versions, handshakes
-from verification import verify_message
+from services.jwt_issuer import AUDIENCE, SUBJECT, Issuer, TokenReview
+from services.recording_server import RecordingServer
 
 pytestmark = pytest.mark.slow
 

@@ -5,11 +5,11 @@ from pathlib import Path
 import pytest
 from any_backend import NAMES, make_backend
 
+from clients.tls_client import both_versions, handshakes
 from kms import toml
 from nginx import Nginx
 from processes import clean_environment
 from samples import render_openssl_cnf
-from tls_client import both_versions, handshakes
 
 pytestmark = pytest.mark.slow
 

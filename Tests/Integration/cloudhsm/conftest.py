@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
+from clients.reference_pem import write_hardware_reference
 from kms import KMS, write_configuration
 from processes import clean_environment, run
-from reference_pem import write_hardware_reference
 
 OPENSSL4 = Path(__file__).resolve().parents[3] / ".build-conda/openssl"
 

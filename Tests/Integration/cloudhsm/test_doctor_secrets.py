@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
+from clients.reference_pem import write_reference
 from kms import P256_KEY, RSA_KEY
 from processes import output_of, run
-from reference_pem import write_reference
 
 # Not in the format of an API key, so only the name of its setting reveals it.
 PIN = "hvs.CanaryOfThisTest"

@@ -2,11 +2,11 @@
 
 import pytest
 
+from clients.tls_client import both_versions, handshakes
 from kms import P256_KEY, RSA_KEY
+from kmsd_checks.verification import verify_message
 from nginx import Nginx
 from processes import output_of, run
-from tls_client import both_versions, handshakes
-from verification import verify_message
 
 pytestmark = pytest.mark.every_openssl
 

@@ -3,10 +3,10 @@
 import re
 import ssl
 
-from custom_nginx import CustomNginx, http, server
+from clients.tls_client import client_context, visit
 from kms import RSA_KEY
 from processes import wait_until
-from tls_client import client_context, visit
+from services.custom_nginx import CustomNginx, http, server
 
 # A line with which NGINX, HAProxy or Squid serves TLS.
 TLS_SERVER = re.compile(r"^ *(listen .* ssl\b|bind .* ssl |https_port )", re.MULTILINE)

@@ -6,7 +6,7 @@ from certificates import make_rsa_key, public_half
 from kms import P256_KEY, RSA_KEY, write_configuration, wrong_secret
 from nginx import Nginx
 from processes import output_of, run
-from recording_server import RecordingServer
+from services.recording_server import RecordingServer
 
 pytestmark = pytest.mark.every_openssl
 

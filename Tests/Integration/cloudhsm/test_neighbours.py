@@ -4,11 +4,11 @@ from pathlib import Path
 
 import pytest
 
+from clients.tls_client import both_versions, handshakes
 from kms import P256_KEY, RSA_KEY
+from kmsd_checks.verification import verify_message
 from processes import output_of, run
-from tls_client import both_versions, handshakes
-from tls_services import Apache, HAProxy
-from verification import verify_message
+from services.tls_services import Apache, HAProxy
 
 pytestmark = [pytest.mark.slow, pytest.mark.provider]
 

@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 
 from certificates import HOST, make_rsa_key, public_half
+from clients.tls_client import Traffic, both_versions, handshakes
 from kms import P256_KEY, RSA_KEY
 from nginx import Nginx
 from processes import output_of, run, wait_until
-from tls_client import Traffic, both_versions, handshakes
 
 PUBLISHED = Path(__file__).with_name("published.conf")
 

@@ -3,8 +3,8 @@
 import pytest
 
 from kms import P256_KEY, RSA_KEY
+from kmsd_checks.verification import verify_message
 from processes import clean_environment, output_of, run
-from verification import verify_message
 
 pytestmark = pytest.mark.every_openssl
 

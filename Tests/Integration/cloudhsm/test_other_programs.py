@@ -7,11 +7,11 @@ import sys
 
 import pytest
 
+from clients.tls_client import both_versions, handshakes
 from kms import P256_KEY, RSA_KEY
+from kmsd_checks.verification import verify_message
 from processes import Service, clean_environment, free_port, is_listening, output_of, run, wait_until
-from tls_client import both_versions, handshakes
-from tls_services import PAGE, PLAIN_SERVER
-from verification import verify_message
+from services.tls_services import PAGE, PLAIN_SERVER
 
 pytestmark = pytest.mark.slow
 

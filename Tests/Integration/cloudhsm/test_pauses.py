@@ -10,12 +10,12 @@ from pathlib import Path
 import pytest
 
 from certificates import HOST, make_rsa_key, public_half
-from distant_kms import DistantKMS
+from clients.tls_client import Traffic, both_versions, handshakes
 from kms import P256_KEY, RSA_KEY, write_configuration
 from processes import NEVER, free_port, open_files, own_kib, wait_until
-from tls_client import Traffic, both_versions, handshakes
-from tls_services import HAProxy
-from traffic_server import TrafficServer
+from services.distant_kms import DistantKMS
+from services.tls_services import HAProxy
+from services.traffic_server import TrafficServer
 
 # `make pauses` has 100,000.
 HANDSHAKES = int(os.environ.get("PAUSED_HANDSHAKES", "1600"))

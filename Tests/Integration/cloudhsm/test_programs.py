@@ -4,11 +4,11 @@ import os
 
 import pytest
 
-from client_certificate import ask_with_certificate
+from clients.client_certificate import ask_with_certificate
+from clients.tls_client import Traffic, both_versions, handshakes
 from kms import P256_KEY, RSA_KEY
 from processes import Service, free_port, is_listening, output_of, run, wait_until
-from tls_client import Traffic, both_versions, handshakes
-from tls_services import Apache, HAProxy
+from services.tls_services import Apache, HAProxy
 
 pytestmark = pytest.mark.slow
 

@@ -3,10 +3,10 @@
 import pytest
 
 from certificates import make_rsa_key
+from clients.openssl_program import decrypt_with, describe, sign
 from kms import P256_KEY, RSA_KEY
-from openssl_program import decrypt_with, describe, sign
+from kmsd_checks.verification import verify_message
 from processes import output_of, run
-from verification import verify_message
 
 pytestmark = pytest.mark.every_openssl
 

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from kms import P256_KEY, RSA_KEY, wrong_secret
+from kmsd_checks.verification import verify_message
 from processes import output_of, run
-from verification import verify_message
 
 pytestmark = pytest.mark.slow
 

@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
+from clients.openssl_program import make_key, public_key
 from kms import P256_KEY
-from openssl_program import make_key, public_key
 from processes import clean_environment, output_of, run
 
 

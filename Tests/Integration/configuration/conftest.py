@@ -3,7 +3,7 @@
 from pathlib import Path
 
 import pytest
-from pkcs11_tool import PKCS11Tool
+from clients.pkcs11_tool import PKCS11Tool
 from processes import clean_environment, run
 
 

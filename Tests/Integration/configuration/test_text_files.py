@@ -5,9 +5,9 @@ import json
 
 import pytest
 
-from pkcs11_tool import PKCS11Tool
+from clients.pkcs11_tool import PKCS11Tool
+from clients.saved_forms import TEXT_FORMS
 from processes import clean_environment, output_of, run
-from saved_forms import TEXT_FORMS
 
 # On the third line of each file.
 WORD = "für uns"

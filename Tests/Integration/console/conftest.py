@@ -2,7 +2,7 @@
 
 import pytest
 
-from browser import Visitor, chromium
+from clients.browser import Visitor, chromium
 
 
 @pytest.fixture(scope="session")

@@ -8,10 +8,10 @@ from pathlib import Path
 
 from playwright.sync_api import Browser, Route
 
-from browser import Visitor, chromium
 from certificates import Authority, make_rsa_key, public_half
+from clients.browser import Visitor, chromium
 from kms import KMS, Binaries, running_kms
-from people import Person
+from kmsd_checks.people import Person
 
 ROOT = Path(__file__).resolve().parents[3]
 PLACE = ROOT / "docs/console"

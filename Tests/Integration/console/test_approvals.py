@@ -5,8 +5,8 @@ import json
 import pytest
 from playwright.sync_api import expect
 
-from browser import Visitor, tab_to
-from people import Person
+from clients.browser import Visitor, tab_to
+from kmsd_checks.people import Person
 
 pytestmark = pytest.mark.slow
 

@@ -3,8 +3,8 @@
 import pytest
 from playwright.sync_api import expect
 
-from audit_archives import archive_log
 from kms import RSA_KEY
+from kmsd_checks.audit_archives import archive_log
 
 pytestmark = pytest.mark.slow
 

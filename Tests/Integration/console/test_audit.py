@@ -8,9 +8,9 @@ import re
 import pytest
 from playwright.sync_api import expect
 
-from browser import Visitor, tab_to
+from clients.browser import Visitor, tab_to
 from kms import RSA_KEY
-from people import Person
+from kmsd_checks.people import Person
 
 pytestmark = pytest.mark.slow
 

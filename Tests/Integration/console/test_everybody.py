@@ -4,7 +4,7 @@ import pytest
 from axe_playwright_python.sync_playwright import Axe
 from playwright.sync_api import expect
 
-from browser import Visitor, tab_to
+from clients.browser import Visitor, tab_to
 from kms import P256_KEY, RSA_KEY
 
 pytestmark = pytest.mark.slow

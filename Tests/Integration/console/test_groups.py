@@ -3,9 +3,9 @@
 import pytest
 from playwright.sync_api import expect
 
-from browser import Visitor, tab_to
+from clients.browser import Visitor, tab_to
 from kms import KMS
-from people import Person
+from kmsd_checks.people import Person
 
 pytestmark = pytest.mark.slow
 

@@ -5,7 +5,7 @@ import secrets
 import pytest
 from playwright.sync_api import expect
 
-from people import Person
+from kmsd_checks.people import Person
 
 pytestmark = pytest.mark.slow
 

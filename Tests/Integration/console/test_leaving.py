@@ -5,9 +5,9 @@ import secrets
 import pytest
 from playwright.sync_api import expect
 
-from browser import Visitor
+from clients.browser import Visitor
 from kms import RSA_KEY
-from people import Person
+from kmsd_checks.people import Person
 
 pytestmark = pytest.mark.slow
 

@@ -3,8 +3,8 @@
 import pytest
 from playwright.sync_api import expect
 
-from browser import Visitor
-from people import Person
+from clients.browser import Visitor
+from kmsd_checks.people import Person
 
 pytestmark = pytest.mark.slow
 

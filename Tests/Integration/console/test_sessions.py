@@ -6,7 +6,7 @@ import ssl
 import pytest
 from playwright.sync_api import expect
 
-from browser import Visitor
+from clients.browser import Visitor
 from kms import RSA_KEY, running_kms
 from processes import free_port, run
 

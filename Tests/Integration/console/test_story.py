@@ -5,11 +5,11 @@ import re
 import pytest
 from playwright.sync_api import expect
 
-from browser import Visitor
 from certificates import make_rsa_key, public_half
+from clients.browser import Visitor
+from clients.tls_client import both_versions, handshakes
 from kms import running_kms
-from tls_client import both_versions, handshakes
-from web_server import recipe
+from services.web_server import recipe
 
 pytestmark = pytest.mark.slow
 

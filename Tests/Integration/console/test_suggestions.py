@@ -3,7 +3,7 @@
 import pytest
 from playwright.sync_api import expect
 
-from browser import Visitor
+from clients.browser import Visitor
 from kms import running_kms
 from processes import free_port
 

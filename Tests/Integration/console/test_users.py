@@ -3,8 +3,8 @@
 import pytest
 from playwright.sync_api import expect
 
-from browser import PASSWORD, Visitor, tab_to
-from people import Person, sign_in
+from clients.browser import PASSWORD, Visitor, tab_to
+from kmsd_checks.people import Person, sign_in
 
 pytestmark = pytest.mark.slow
 

@@ -6,7 +6,7 @@ import pytest
 from playwright.sync_api import expect
 
 from kms import RSA_KEY
-from people import Person
+from kmsd_checks.people import Person
 
 pytestmark = pytest.mark.slow
 

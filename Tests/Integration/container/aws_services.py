@@ -8,8 +8,8 @@ import shlex
 import signal
 from pathlib import Path
 
-from aws_kms import AWSKMS, NO_METADATA, REGION, Metadata, refusal
 from certificates import Authority
+from services.aws_kms import AWSKMS, NO_METADATA, REGION, Metadata, refusal
 
 
 def apply_policy(operation: str, fields: dict) -> tuple[int, dict] | None:

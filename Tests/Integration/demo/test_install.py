@@ -3,7 +3,7 @@
 import os
 from pathlib import Path
 
-from pkcs11_tool import PKCS11Tool
+from clients.pkcs11_tool import PKCS11Tool
 from processes import clean_environment, output_of, run
 
 

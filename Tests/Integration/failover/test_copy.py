@@ -5,11 +5,11 @@ from pathlib import Path
 
 import pytest
 
-from distant_kms import DistantKMS
+from clients.tls_client import begin_handshake, both_versions, get, handshakes, visit
 from kms import P256_KEY
-from pausing_nginx import PausingNginx
 from processes import wait_until
-from tls_client import begin_handshake, both_versions, get, handshakes, visit
+from services.distant_kms import DistantKMS
+from services.pausing_nginx import PausingNginx
 
 pytestmark = pytest.mark.slow
 

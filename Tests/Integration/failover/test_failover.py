@@ -6,8 +6,8 @@ from contextlib import contextmanager
 
 import pytest
 from processes import wait_until
-from tls_client import Traffic, both_versions
-from web_server import ec_by_label, recipe, rsa_by_label
+from clients.tls_client import Traffic, both_versions
+from services.web_server import ec_by_label, recipe, rsa_by_label
 
 pytestmark = pytest.mark.slow
 

@@ -12,7 +12,7 @@ from processes import PATIENCE, clean_environment, wait_until
 
 sys.path.insert(0, str(Path(__file__).parent))
 
-from fault_server import FaultServer  # noqa: E402
+from services.fault_server import FaultServer  # noqa: E402
 from server_certificates import Issuer, refused_contexts  # noqa: E402
 
 HERE = Path(__file__).parent

@@ -7,7 +7,7 @@ from statistics import median
 
 import pytest
 from kms import P256_KEY, RSA_KEY, write_configuration
-from openssl_program import make_key
+from clients.openssl_program import make_key
 from processes import clean_environment, run
 
 pytestmark = pytest.mark.slow

@@ -7,7 +7,7 @@ import pytest
 
 from certificates import make_rsa_key, public_half
 from kms import KMS
-from tls_front import TLSFront
+from services.tls_front import TLSFront
 
 sys.path.insert(0, str(Path(__file__).parent))
 pytest.register_assert_rewrite("file_places")

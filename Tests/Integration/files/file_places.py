@@ -12,10 +12,10 @@ from pathlib import Path
 
 from file_forms import PASSPHRASE
 
+from clients.pkcs11_tool import PKCS11Tool
 from kms import KMS, toml
-from pkcs11_tool import PKCS11Tool
 from processes import clean_environment, output_of, run, wait_until
-from tls_front import TLSFront
+from services.tls_front import TLSFront
 
 
 @dataclass

@@ -8,11 +8,11 @@ import subprocess
 
 import pytest
 
-from client_token import ClientToken, make_token
-from java_token import JavaToken
-from nss_database import NSSDatabase
+from clients.client_token import ClientToken, make_token
+from clients.java_token import JavaToken
+from clients.nss_database import NSSDatabase
+from clients.token_tool import TokenTool
 from processes import PATIENCE, output_of, run
-from token_tool import TokenTool
 
 pytestmark = pytest.mark.slow
 

@@ -1,9 +1,9 @@
 """Fixtures of the tests with Java."""
 
 import pytest
-from client_token import ClientToken, token  # noqa: F401, a fixture
-from java_token import JavaToken
-from token_tool import TokenTool
+from clients.client_token import ClientToken, token  # noqa: F401, a fixture
+from clients.java_token import JavaToken
+from clients.token_tool import TokenTool
 
 
 @pytest.fixture

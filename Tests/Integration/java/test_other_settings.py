@@ -4,12 +4,12 @@ from pathlib import Path
 
 import pytest
 
-from aws_kms import ACCESS_KEY, AWSKMS, NO_METADATA
-from client_token import ClientToken
-from java_token import JavaToken
+from clients.client_token import ClientToken
+from clients.java_token import JavaToken
 from kms import toml
 from pages import FOLDER, blocks
 from processes import clean_environment
+from services.aws_kms import ACCESS_KEY, AWSKMS, NO_METADATA
 
 pytestmark = pytest.mark.slow
 

@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from audit_archives import archive_log
+from kmsd_checks.audit_archives import archive_log
 
 pytestmark = pytest.mark.slow
 

@@ -12,10 +12,10 @@ from email.utils import formatdate
 import pytest
 from certificates import make_rsa_key, public_half
 from kms import write_configuration
-from pkcs11_tool import PKCS11Tool
+from clients.pkcs11_tool import PKCS11Tool
 from processes import as_root, clean_environment, free_port, run
 from samples import render_openssl_cnf
-from tls_front import ConnectProxy, TLSFront
+from services.tls_front import ConnectProxy, TLSFront
 
 STEPS = ["configuration", "dns", "tcp", "tls", "clock", "authentication", "list", "signature"]
 

@@ -6,12 +6,12 @@ import time
 
 import pytest
 
-from dsm_api import Violation, published_api
-from dsm_proxy import CHOSEN_PASSWORD, DSMProxy, is_use_of, kmsd_only_commands
 from interface import commands
 from kms import P256_KEY
 from module_host import ModuleHost
 from processes import run
+from services.dsm_api import Violation, published_api
+from services.dsm_proxy import CHOSEN_PASSWORD, DSMProxy, is_use_of, kmsd_only_commands
 
 pytestmark = pytest.mark.slow
 

@@ -6,8 +6,8 @@ import uuid
 
 import pytest
 
-from copied_rows import copy_row
 from kms import running_kms
+from kmsd_checks.copied_rows import copy_row
 from processes import PATIENCE
 
 pytestmark = pytest.mark.slow

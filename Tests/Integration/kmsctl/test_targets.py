@@ -20,8 +20,8 @@ from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
 from kms import toml
 from processes import clean_environment, free_port, output_of, run
-from recording_server import RecordingServer
-from tls_front import ConnectProxy
+from services.recording_server import RecordingServer
+from services.tls_front import ConnectProxy
 from tls_material import key_der, make_ca, make_key, written
 
 ID = "00000000-0000-4000-8000-000000000000"

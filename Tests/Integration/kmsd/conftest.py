@@ -5,7 +5,7 @@ from contextlib import ExitStack, contextmanager
 import pytest
 from kmsd_api import REST, Server
 from processes import run
-from sdkms_client import PROPERTY, Client
+from clients.sdkms_client import PROPERTY, Client
 
 
 @contextmanager

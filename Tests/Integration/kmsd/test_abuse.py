@@ -10,7 +10,7 @@ import time
 
 import pytest
 from processes import wait_until
-from wire import client_context, connect, connect_many, connect_plain, read_all, request, statuses
+from kmsd_checks.wire import client_context, connect, connect_many, connect_plain, read_all, request, statuses
 
 pytestmark = pytest.mark.slow
 

@@ -4,7 +4,7 @@ import os
 
 import pytest
 import yaml
-from api_fuzzer import APIFuzzer
+from kmsd_checks.api_fuzzer import APIFuzzer
 from openapi_spec_validator import validate
 
 pytestmark = pytest.mark.slow

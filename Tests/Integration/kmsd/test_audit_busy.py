@@ -6,7 +6,7 @@ from contextlib import closing, suppress
 
 import pytest
 
-from audit_archives import archives, make_signer, records, sign
+from kmsd_checks.audit_archives import archives, make_signer, records, sign
 from processes import wait_until
 
 pytestmark = pytest.mark.slow

@@ -8,7 +8,7 @@ import ssl
 
 import pytest
 from processes import PATIENCE, wait_until
-from wire import client_context, connect, read_all, request, statuses
+from kmsd_checks.wire import client_context, connect, read_all, request, statuses
 
 pytestmark = pytest.mark.slow
 

@@ -11,7 +11,7 @@ import urllib.request
 from contextlib import ExitStack, suppress
 
 import pytest
-import wire
+from kmsd_checks import wire
 from certificates import make_rsa_key, public_half
 from processes import NEVER, PATIENCE, free_port, is_listening, wait_until
 from prometheus_client.parser import text_string_to_metric_families

@@ -2,7 +2,7 @@
 
 import pytest
 
-from steady_work import KEYS
+from kmsd_checks.steady_work import KEYS
 
 
 @pytest.fixture(scope="module")

@@ -12,7 +12,7 @@ import pytest
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, padding
 from processes import PATIENCE, wait_until
-from wire import client_context, connect, exchange, request, statuses
+from kmsd_checks.wire import client_context, connect, exchange, request, statuses
 
 SIGN = "/crypto/v1/sign"
 CLOSE = "Connection: close"

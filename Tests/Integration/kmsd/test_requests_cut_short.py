@@ -7,7 +7,7 @@ import time
 
 import pytest
 from processes import wait_until
-from wire import connect, request, statuses
+from kmsd_checks.wire import connect, request, statuses
 
 pytestmark = pytest.mark.slow
 

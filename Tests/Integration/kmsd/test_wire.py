@@ -7,7 +7,7 @@ import time
 
 import pytest
 from processes import PATIENCE
-from wire import client_context, connect, exchange, read_all, request, statuses
+from kmsd_checks.wire import client_context, connect, exchange, read_all, request, statuses
 
 pytestmark = pytest.mark.slow
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 from kms import running_kms, toml
-from pkcs11_tool import PKCS11Tool
+from clients.pkcs11_tool import PKCS11Tool
 from processes import clean_environment
 
 

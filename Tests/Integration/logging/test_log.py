@@ -7,7 +7,7 @@ import pytest
 from certificates import make_rsa_key, public_half
 from kms import wrong_secret
 from processes import PATIENCE, free_port, output_of
-from wiretap import Wiretap
+from services.wiretap import Wiretap
 
 pytestmark = pytest.mark.slow
 

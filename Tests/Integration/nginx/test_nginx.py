@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 from kms import P256_KEY, RSA_KEY
-from pkcs11_tool import PKCS11Tool
+from clients.pkcs11_tool import PKCS11Tool
 from processes import as_root, output_of, run, wait_until
-from tls_client import Traffic, both_versions, handshakes
-from web_server import by_uri, ec_by_label, recipe, recipe_with_system_files, rsa_by_label
+from clients.tls_client import Traffic, both_versions, handshakes
+from services.web_server import by_uri, ec_by_label, recipe, recipe_with_system_files, rsa_by_label
 
 TLS_VERSIONS = ["TLSv1.2", "TLSv1.3"]
 

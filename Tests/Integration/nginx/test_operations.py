@@ -4,8 +4,8 @@ import time
 
 import pytest
 from kms import RSA_KEY
-from tls_client import both_versions, handshakes
-from web_server import ec_by_label, recipe, rsa_by_label
+from clients.tls_client import both_versions, handshakes
+from services.web_server import ec_by_label, recipe, rsa_by_label
 
 pytestmark = pytest.mark.slow
 

@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
+from clients.tls_client import Traffic, both_versions
 from kms import P256_KEY
 from processes import NEVER, wait_until
-from tls_client import Traffic, both_versions
-from web_server import ec_by_label, recipe
+from services.web_server import ec_by_label, recipe
 
 pytestmark = pytest.mark.slow
 

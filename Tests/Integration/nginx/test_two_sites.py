@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
+from clients.tls_client import client_context, handshakes
 from kms import RSA_KEY, toml
-from tls_client import client_context, handshakes
-from web_server import by_uri, recipe
+from services.web_server import by_uri, recipe
 
 NAME = "second-site"
 

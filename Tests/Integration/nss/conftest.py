@@ -1,9 +1,9 @@
 """Fixtures of the tests with NSS."""
 
 import pytest
-from client_token import ClientToken, token  # noqa: F401, a fixture
-from nss_database import NSSDatabase
-from token_tool import TokenTool
+from clients.client_token import ClientToken, token  # noqa: F401, a fixture
+from clients.nss_database import NSSDatabase
+from clients.token_tool import TokenTool
 
 
 @pytest.fixture

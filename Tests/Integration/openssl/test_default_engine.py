@@ -6,9 +6,9 @@ import pytest
 from kms import P256_KEY, RSA_KEY
 from processes import clean_environment, output_of, run
 from samples import make_engine_the_default, render_openssl_cnf
-from tls_client import both_versions, handshakes
-from verification import verify_message
-from web_server import ec_by_label, recipe, rsa_by_label
+from clients.tls_client import both_versions, handshakes
+from kmsd_checks.verification import verify_message
+from services.web_server import ec_by_label, recipe, rsa_by_label
 
 pytestmark = pytest.mark.slow
 

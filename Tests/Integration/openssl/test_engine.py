@@ -8,7 +8,7 @@ from host_program import host, program_directory  # noqa: F401, fixtures
 from kms import P256_KEY, RSA_KEY
 from processes import clean_environment, output_of, run
 from samples import render_openssl_cnf
-from verification import verify_message
+from kmsd_checks.verification import verify_message
 
 ENGINE = ("-engine", "pkcs11", "-keyform", "engine")
 MESSAGE = b"Signed through the engine.\n"

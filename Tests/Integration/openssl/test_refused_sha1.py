@@ -4,10 +4,10 @@ from pathlib import Path
 
 import pytest
 
+from clients.pkcs11_tool import PKCS11Tool
 from kms import RSA_KEY
-from pkcs11_tool import PKCS11Tool
+from kmsd_checks.verification import verify_message
 from processes import output_of, run
-from verification import verify_message
 
 pytestmark = pytest.mark.slow
 

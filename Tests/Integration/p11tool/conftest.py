@@ -1,9 +1,9 @@
 """Fixtures of the tests with GnuTLS and p11-kit."""
 
 import pytest
-from client_token import ClientToken, token  # noqa: F401, a fixture
-from p11_kit import P11Kit
-from token_tool import TokenTool
+from clients.client_token import ClientToken, token  # noqa: F401, a fixture
+from clients.p11_kit import P11Kit
+from clients.token_tool import TokenTool
 
 
 @pytest.fixture

@@ -2,7 +2,7 @@
 
 import re
 
-import openssl_program as openssl
+from clients import openssl_program as openssl
 import pytest
 from processes import output_of, run
 

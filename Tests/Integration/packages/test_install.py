@@ -9,10 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from bare_server import bare_server, put_packages
 from isolated_host import NO_TIMEOUT, IsolatedHost
 from pages import FOLDER, examples
 from processes import wait_until
+from services.bare_server import bare_server, put_packages
 
 # They take some minutes: `make packaging-tests`.
 pytestmark = [pytest.mark.slow, pytest.mark.soak]

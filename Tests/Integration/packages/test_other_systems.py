@@ -2,7 +2,7 @@
 
 import pytest
 
-from bare_server import bare_server, put_packages
+from services.bare_server import bare_server, put_packages
 
 pytestmark = [pytest.mark.slow, pytest.mark.soak]
 # Starts the KMS, changes a configuration, and looks at both.

@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
-from distant_kms import DistantKMS
-from pausing_nginx import PausingNginx
-from tls_client import both_versions
+from clients.tls_client import both_versions
+from services.distant_kms import DistantKMS
+from services.pausing_nginx import PausingNginx
 
 
 @pytest.fixture

@@ -5,10 +5,10 @@ import random
 
 import pytest
 
-from custom_nginx import http, server
+from clients.reference_pem import reference_uri, write_reference
 from kms import P256_KEY, RSA_KEY
 from processes import run
-from reference_pem import reference_uri, write_reference
+from services.custom_nginx import http, server
 
 
 @pytest.fixture

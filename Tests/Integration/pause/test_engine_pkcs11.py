@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from custom_nginx import http, server
+from clients.tls_client import visit
 from kms import P256_KEY, RSA_KEY, write_configuration, wrong_secret
-from overlap import assert_handshakes_overlap
 from processes import NEVER, output_of, run
-from tls_client import visit
+from services.custom_nginx import http, server
+from services.overlap import assert_handshakes_overlap
 
 OPENSSL_CNF = """openssl_conf=openssl_def
 [openssl_def]

@@ -5,10 +5,10 @@ import socket
 
 import pytest
 
-from custom_nginx import PAGE
-from overlap import pause_handshakes
+from clients.tls_client import connect, get, handshakes, reset, visit
 from processes import wait_until
-from tls_client import connect, get, handshakes, reset, visit
+from services.custom_nginx import PAGE
+from services.overlap import pause_handshakes
 
 pytestmark = pytest.mark.slow
 

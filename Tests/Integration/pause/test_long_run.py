@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from distant_kms import DistantKMS
+from clients.tls_client import Traffic, begin_handshake, reset, visit
 from kms import RSA_KEY
 from processes import open_files, own_kib, run, wait_until
-from tls_client import Traffic, begin_handshake, reset, visit
+from services.distant_kms import DistantKMS
 
 pytestmark = pytest.mark.slow
 

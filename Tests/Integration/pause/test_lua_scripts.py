@@ -5,9 +5,9 @@ from functools import partial
 
 import pytest
 
-from overlap import assert_handshakes_overlap, paused
+from clients.tls_client import handshakes, visit
 from processes import run
-from tls_client import handshakes, visit
+from services.overlap import assert_handshakes_overlap, paused
 
 pytestmark = pytest.mark.slow
 

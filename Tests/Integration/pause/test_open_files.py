@@ -5,11 +5,11 @@ from functools import partial
 
 import pytest
 
-from custom_nginx import PAGE
+from clients.tls_client import begin_handshake, connect, get, handshakes, visit
 from kms import P256_KEY
-from overlap import assert_handshakes_overlap, pause_handshakes, paused
 from processes import wait_until
-from tls_client import begin_handshake, connect, get, handshakes, visit
+from services.custom_nginx import PAGE
+from services.overlap import assert_handshakes_overlap, pause_handshakes, paused
 
 pytestmark = pytest.mark.slow
 

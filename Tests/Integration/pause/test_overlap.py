@@ -4,10 +4,10 @@ from functools import partial
 
 import pytest
 
-from custom_nginx import PAGE
+from clients.tls_client import connect, get, handshakes, visit
 from kms import P256_KEY, RSA_KEY
-from overlap import assert_handshakes_overlap, paused
-from tls_client import connect, get, handshakes, visit
+from services.custom_nginx import PAGE
+from services.overlap import assert_handshakes_overlap, paused
 
 
 @pytest.mark.parametrize("key", [RSA_KEY, P256_KEY])

@@ -7,11 +7,11 @@ from functools import partial
 
 import pytest
 
-from custom_nginx import PAGE, server
-from distant_kms import DistantKMS
-from overlap import assert_handshakes_overlap, overlapping, pause_handshakes
+from clients.tls_client import connect, get, visit
 from processes import NEVER, PATIENCE, is_alive, wait_until
-from tls_client import connect, get, visit
+from services.custom_nginx import PAGE, server
+from services.distant_kms import DistantKMS
+from services.overlap import assert_handshakes_overlap, overlapping, pause_handshakes
 
 pytestmark = pytest.mark.slow
 

@@ -4,11 +4,11 @@ import shutil
 
 import pytest
 
-from custom_nginx import http, server
+from clients.reference_pem import reference_uri, write_reference
+from clients.tls_client import handshakes, visit
 from kms import P256_KEY, RSA_KEY, write_configuration, wrong_secret
 from processes import free_port, output_of, run
-from reference_pem import reference_uri, write_reference
-from tls_client import handshakes, visit
+from services.custom_nginx import http, server
 
 WARNING = "is unreachable, so its keys are loaded without a check"
 

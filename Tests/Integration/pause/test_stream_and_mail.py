@@ -6,9 +6,9 @@ from functools import partial
 import pytest
 
 from certificates import HOST
-from overlap import overlapping
+from clients.tls_client import connect
 from processes import PATIENCE
-from tls_client import connect
+from services.overlap import overlapping
 
 pytestmark = pytest.mark.slow
 

@@ -8,12 +8,12 @@ from functools import partial
 import pytest
 
 from certificates import HOST
-from custom_nginx import PAGE, server
+from clients.tls_client import connect, get, visit
 from kms import P256_KEY, RSA_KEY
-from ocsp_responder import OCSPResponder
-from overlap import assert_handshakes_overlap, overlapping
 from processes import PATIENCE, output_of, run, wait_until
-from tls_client import connect, get, visit
+from services.custom_nginx import PAGE, server
+from services.ocsp_responder import OCSPResponder
+from services.overlap import assert_handshakes_overlap, overlapping
 
 pytestmark = pytest.mark.slow
 

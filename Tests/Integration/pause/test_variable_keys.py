@@ -5,11 +5,11 @@ from contextlib import closing
 import pytest
 
 from certificates import HOST
-from custom_nginx import PAGE, server
+from clients.tls_client import begin_handshake, get, handshakes
 from kms import P256_KEY, RSA_KEY
-from overlap import assert_handshakes_overlap
 from processes import NEVER, wait_until
-from tls_client import begin_handshake, get, handshakes
+from services.custom_nginx import PAGE, server
+from services.overlap import assert_handshakes_overlap
 
 pytestmark = pytest.mark.slow
 

@@ -2,8 +2,8 @@
 
 import pytest
 
+from clients.tls_client import handshakes
 from processes import run
-from tls_client import handshakes
 
 pytestmark = pytest.mark.slow
 

@@ -1,8 +1,8 @@
 """Fixtures of the tests that need a token of their own."""
 
 import pytest
-from client_token import ClientToken, shared_token, token  # noqa: F401, fixtures
-from token_tool import TokenTool
+from clients.client_token import ClientToken, shared_token, token  # noqa: F401, fixtures
+from clients.token_tool import TokenTool
 
 
 @pytest.fixture

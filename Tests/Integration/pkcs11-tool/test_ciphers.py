@@ -5,7 +5,7 @@ OpenSC 0.23 knows AES in ECB and CBC for both directions, and decryption with RS
 
 import os
 
-import openssl_program as openssl
+from clients import openssl_program as openssl
 import pytest
 
 IV = bytes(range(100, 116))

@@ -2,9 +2,9 @@
 
 import re
 
-import openssl_program as openssl
+from clients import openssl_program as openssl
 import pytest
-from verification import verify_digest, verify_message
+from kmsd_checks.verification import verify_digest, verify_message
 
 pytestmark = pytest.mark.slow
 

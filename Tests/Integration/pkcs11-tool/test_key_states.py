@@ -4,7 +4,7 @@ import secrets
 
 import pytest
 
-import openssl_program as openssl
+from clients import openssl_program as openssl
 from processes import output_of
 
 

@@ -2,7 +2,7 @@
 
 import os
 
-import openssl_program as openssl
+from clients import openssl_program as openssl
 import pytest
 from cryptography.hazmat.primitives.keywrap import aes_key_unwrap, aes_key_unwrap_with_padding, aes_key_wrap
 

@@ -1,8 +1,8 @@
 """Every way of signing and verifying that pkcs11-tool knows; openssl makes or checks the other half."""
 
-import openssl_program as openssl
+from clients import openssl_program as openssl
 import pytest
-from verification import verify_digest, verify_message
+from kmsd_checks.verification import verify_digest, verify_message
 
 MESSAGES = {"empty": b"", "short": b"abc", "long": bytes(range(256)) * 13}
 HASHES = ["sha1", "sha224", "sha256", "sha384", "sha512"]

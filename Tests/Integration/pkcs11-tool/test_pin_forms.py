@@ -2,7 +2,7 @@
 
 import pytest
 from kms import wrong_secret
-from pkcs11_tool import PKCS11Tool
+from clients.pkcs11_tool import PKCS11Tool
 from processes import output_of
 
 

@@ -5,9 +5,9 @@ import re
 
 import pytest
 from kms import GENERATED, P256_KEY, RSA_KEY
-from pkcs11_tool import NO_SIGNING_KEY, PKCS11Tool
+from clients.pkcs11_tool import NO_SIGNING_KEY, PKCS11Tool
 from processes import output_of
-from verification import verify_digest, verify_message
+from kmsd_checks.verification import verify_digest, verify_message
 
 RSA_KEYS = [RSA_KEY, "rsa3072-key", "rsa4096-key"]
 EC_KEYS = [P256_KEY, "p384-key", "p521-key"]

@@ -1,7 +1,7 @@
 """What pkcs11-tool asks wrongly: the standard's error, and a token that is as it was."""
 
 import pytest
-from pkcs11_tool import NO_SIGNING_KEY
+from clients.pkcs11_tool import NO_SIGNING_KEY
 from processes import output_of
 
 pytestmark = pytest.mark.slow

@@ -1,9 +1,9 @@
 """What a key's maker forbids, and what every use of it asks for."""
 
-import openssl_program as openssl
+from clients import openssl_program as openssl
 import pytest
 from processes import output_of
-from verification import verify_message
+from kmsd_checks.verification import verify_message
 
 
 def test_allowed_mechanisms(own):

@@ -2,10 +2,10 @@
 
 import re
 
-import openssl_program as openssl
+from clients import openssl_program as openssl
 import pytest
 from processes import run
-from verification import verify_message
+from kmsd_checks.verification import verify_message
 
 pytestmark = pytest.mark.slow
 

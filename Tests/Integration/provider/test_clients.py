@@ -2,7 +2,7 @@
 
 import pytest
 
-from client_certificate import ask_with_certificate
+from clients.client_certificate import ask_with_certificate
 from kms import P256_KEY, RSA_KEY, write_configuration
 from processes import output_of, run
 

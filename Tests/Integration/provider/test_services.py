@@ -2,11 +2,11 @@
 
 import pytest
 
+from clients.tls_client import Traffic, both_versions, handshakes
 from kms import P256_KEY, RSA_KEY
 from nginx import Nginx
 from processes import wait_until
-from tls_client import Traffic, both_versions, handshakes
-from tls_services import Apache, HAProxy, PostgreSQL, PythonServer, Stunnel
+from services.tls_services import Apache, HAProxy, PostgreSQL, PythonServer, Stunnel
 
 pytestmark = [pytest.mark.slow, pytest.mark.provider]
 

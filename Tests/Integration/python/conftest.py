@@ -1,3 +1,3 @@
 """Fixtures of the tests with packages from PyPI."""
 
-from client_token import token  # noqa: F401, a fixture
+from clients.client_token import token  # noqa: F401, a fixture

@@ -3,7 +3,7 @@
 from pathlib import Path
 
 import pytest
-from python_client import checks, run_check
+from clients.python_client import checks, run_check
 
 pytestmark = pytest.mark.slow
 

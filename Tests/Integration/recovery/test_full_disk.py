@@ -10,12 +10,12 @@ from contextlib import closing
 
 import pytest
 
-from audit_archives import archive_log, archives, records, sign
+from clients.tls_client import Traffic, both_versions
 from kms import KMS, P256_KEY
+from kmsd_checks.audit_archives import archive_log, archives, records, sign
+from kmsd_checks.small_disk import SmallDisk, wait_for_reserve
 from processes import free_port, output_of, run, wait_until, wait_until_settled
-from small_disk import SmallDisk, wait_for_reserve
-from tls_client import Traffic, both_versions
-from web_server import ec_by_label, recipe, rsa_by_label
+from services.web_server import ec_by_label, recipe, rsa_by_label
 
 pytestmark = pytest.mark.slow
 

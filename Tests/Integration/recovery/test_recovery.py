@@ -4,8 +4,8 @@ import time
 
 import pytest
 from processes import wait_until
-from tls_client import Traffic, both_versions
-from web_server import ec_by_label, recipe, rsa_by_label
+from clients.tls_client import Traffic, both_versions
+from services.web_server import ec_by_label, recipe, rsa_by_label
 
 # The timeout of one call, in seconds.
 DEADLINE = 2.0

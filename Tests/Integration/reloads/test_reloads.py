@@ -11,8 +11,8 @@ import pytest
 from kms import KMS
 from nginx import Nginx
 from processes import free_port, open_files, own_kib, wait_until
-from tls_client import Traffic, both_versions, handshakes
-from web_server import ec_by_label, recipe, rsa_by_label
+from clients.tls_client import Traffic, both_versions, handshakes
+from services.web_server import ec_by_label, recipe, rsa_by_label
 
 pytestmark = pytest.mark.slow
 

@@ -2,10 +2,10 @@
 
 import pytest
 
+from clients.pkcs11_tool import PKCS11Tool
+from clients.saved_forms import TEXT_FORMS, WORD_FORMS, WRAPPED_FORMS
 from kms import KMS, RSA_KEY, toml
-from pkcs11_tool import PKCS11Tool
 from processes import clean_environment, output_of, run
-from saved_forms import TEXT_FORMS, WORD_FORMS, WRAPPED_FORMS
 
 pytestmark = pytest.mark.slow
 

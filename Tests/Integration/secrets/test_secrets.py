@@ -5,12 +5,12 @@ import base64
 import pytest
 from certificates import make_rsa_key, public_half
 from kms import P256_KEY, RSA_KEY, running_kms
-from pkcs11_tool import PKCS11Tool
+from clients.pkcs11_tool import PKCS11Tool
 from processes import output_of, run
 from samples import render_openssl_cnf
-from tls_client import both_versions, handshakes
-from web_server import recipe, rsa_by_label
-from wiretap import Wiretap
+from clients.tls_client import both_versions, handshakes
+from services.web_server import recipe, rsa_by_label
+from services.wiretap import Wiretap
 
 
 @pytest.fixture(scope="module")

@@ -1,8 +1,8 @@
 """Fixtures of the tests with OpenSSH."""
 
 import pytest
-from client_token import ClientToken, shared_token  # noqa: F401, a fixture
-from token_tool import Pair, TokenTool
+from clients.client_token import ClientToken, shared_token  # noqa: F401, a fixture
+from clients.token_tool import Pair, TokenTool
 
 KINDS = {
     "rsa2048": "rsa:2048",

@@ -1,9 +1,9 @@
 """ssh-keygen -D prints the public keys of a token, for authorized_keys."""
 
 import pytest
-from client_token import make_token
+from clients.client_token import make_token
 from processes import output_of, run
-from token_tool import TokenTool
+from clients.token_tool import TokenTool
 
 pytestmark = pytest.mark.slow
 

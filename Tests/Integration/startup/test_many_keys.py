@@ -8,12 +8,12 @@ from contextlib import closing
 
 import pytest
 from certificates import make_rsa_key, public_half
-from copied_rows import copy_row
-from fault_server import FaultServer
+from kmsd_checks.copied_rows import copy_row
+from services.fault_server import FaultServer
 from kms import RSA_KEY, running_kms, write_configuration
 from module_host import PRIVATE, SECRET, ModuleHost
 from processes import PATIENCE, clean_environment
-from web_server import recipe, rsa_by_label
+from services.web_server import recipe, rsa_by_label
 
 pytestmark = pytest.mark.slow
 

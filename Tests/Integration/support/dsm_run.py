@@ -1,4 +1,4 @@
-"""A pytest plugin: with `--dsm`, the programs reach kmsd through the strict proxy of dsm_proxy.py.
+"""A pytest plugin: with `--dsm`, the programs reach kmsd through the strict proxy of services/dsm_proxy.py.
 
 A request that Fortanix's published API does not have fails the test that caused it. Tests with the mark `kmsd_only` are
 left out.
@@ -21,7 +21,7 @@ def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "kmsd_only(reason): cannot pass through the proxy of --dsm")
     if config.getoption("dsm"):
         # Other runs need no `sdkms`.
-        from dsm_proxy import DSMProxy
+        from services.dsm_proxy import DSMProxy
 
         KMS.make_proxy = lambda kms: DSMProxy(kms, VIOLATIONS)
 

@@ -12,7 +12,7 @@ from processes import output_of, run
 
 INTEGRATION = Path(__file__).resolve().parents[1]
 INCLUDE = INTEGRATION.parents[1] / "Include"
-SUPPORT = INTEGRATION / "support"
+SUPPORT = INTEGRATION / "support/c"
 
 # What each program is made of, beside the C files of this directory.
 PROGRAMS = {

@@ -9,10 +9,10 @@ from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import BinaryIO
 
-from distant_kms import DistantKMS
-from overlap import assert_handshakes_overlap
+from clients.tls_client import client_context
 from processes import NEVER, wait_until
-from tls_client import client_context
+from services.distant_kms import DistantKMS
+from services.overlap import assert_handshakes_overlap
 
 # A line for kms-pkcs11.conf: a signature lasts as long as the test holds it.
 NO_TIMEOUT = f"retry_timeout_millis = {NEVER * 1000}\n"

@@ -2,7 +2,7 @@
 
 import pytest
 from certificates import Authority, make_rsa_key, public_half
-from fault_server import FaultServer
+from services.fault_server import FaultServer
 from kms import write_configuration
 from module_host import ModuleHost, despite_timeouts
 from processes import PATIENCE, clean_environment

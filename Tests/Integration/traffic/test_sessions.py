@@ -4,9 +4,9 @@ import time
 
 import pytest
 
+from clients.pkcs11_tool import PKCS11Tool
 from kms import write_configuration
 from module_host import PRIVATE
-from pkcs11_tool import PKCS11Tool
 from processes import NEVER, clean_environment
 
 LOGIN, REFRESH, END = (f"POST /sys/v1/session/{name}" for name in ("auth", "refresh", "terminate"))

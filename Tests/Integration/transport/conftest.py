@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 from certificates import make_rsa_key, public_half
 from kms import toml
-from pkcs11_tool import PKCS11Tool
+from clients.pkcs11_tool import PKCS11Tool
 from processes import clean_environment, output_of, run
-from tls_front import TLSFront
+from services.tls_front import TLSFront
 
 
 @pytest.fixture(scope="session")

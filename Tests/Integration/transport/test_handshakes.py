@@ -8,7 +8,7 @@ import pytest
 from kms import P256_KEY
 from module_host import PRIVATE, ModuleHost
 from processes import clean_environment
-from tls_front import Relay
+from services.tls_front import Relay
 
 pytestmark = pytest.mark.slow
 

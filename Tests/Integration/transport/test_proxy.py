@@ -2,7 +2,7 @@
 
 import pytest
 from processes import free_port
-from tls_front import ConnectProxy
+from services.tls_front import ConnectProxy
 
 pytestmark = pytest.mark.slow
 

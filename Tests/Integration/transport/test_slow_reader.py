@@ -7,7 +7,7 @@ import pytest
 
 from module_host import ModuleHost
 from processes import NEVER, clean_environment
-from tls_front import Relay
+from services.tls_front import Relay
 
 pytestmark = pytest.mark.slow
 

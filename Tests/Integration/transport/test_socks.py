@@ -3,7 +3,7 @@
 import time
 
 import pytest
-from tls_front import SOCKSProxy
+from services.tls_front import SOCKSProxy
 
 pytestmark = pytest.mark.slow
 

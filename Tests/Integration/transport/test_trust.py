@@ -8,7 +8,7 @@ import subprocess
 import pytest
 from certificates import Authority
 from processes import run, wait_until
-from tls_front import TLSFront
+from services.tls_front import TLSFront
 
 # openssl's words for a certificate that leads to no trusted authority.
 UNTRUSTED = "certificate"

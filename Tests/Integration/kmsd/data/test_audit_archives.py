@@ -12,9 +12,9 @@ from contextlib import closing, suppress
 
 import pytest
 
-from audit_archives import archive_log, archives, lines, make_signer, records, sign
+from kmsd_checks.audit_archives import archive_log, archives, lines, make_signer, records, sign
+from kmsd_checks.small_disk import FaultyDisk
 from processes import clean_environment, output_of, run, wait_until
-from small_disk import FaultyDisk
 
 pytestmark = pytest.mark.slow
 

@@ -10,8 +10,8 @@ import pytest
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from processes import clean_environment, output_of, run, wait_until
-from small_disk import FaultyDisk
-from steady_work import KEYS, Work, recorded_signatures
+from kmsd_checks.small_disk import FaultyDisk
+from kmsd_checks.steady_work import KEYS, Work, recorded_signatures
 
 pytestmark = pytest.mark.slow
 

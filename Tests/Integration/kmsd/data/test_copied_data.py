@@ -8,8 +8,8 @@ from contextlib import closing
 
 import pytest
 
+from kmsd_checks.small_disk import FaultyDisk
 from processes import clean_environment, output_of, run, wait_until
-from small_disk import FaultyDisk
 
 pytestmark = pytest.mark.slow
 

@@ -9,8 +9,8 @@ from contextlib import closing
 
 import pytest
 from processes import PATIENCE, output_of, run, wait_until
-from small_disk import FaultyDisk, small_disk, wait_for_reserve  # noqa: F401 (a fixture)
-from steady_work import KEYS, Work
+from kmsd_checks.small_disk import FaultyDisk, small_disk, wait_for_reserve  # noqa: F401 (a fixture)
+from kmsd_checks.steady_work import KEYS, Work
 
 pytestmark = pytest.mark.slow
 

@@ -10,8 +10,8 @@ import time
 
 import pytest
 from processes import Service, clean_environment, output_of, run
-from small_disk import FaultyDisk
-from steady_work import KEYS
+from kmsd_checks.small_disk import FaultyDisk
+from kmsd_checks.steady_work import KEYS
 
 pytestmark = pytest.mark.slow
 

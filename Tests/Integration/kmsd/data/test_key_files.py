@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from kmsd_api import Server
+from kmsd_checks.small_disk import FaultyDisk, small_disk  # noqa: F401 (a fixture)
 from processes import clean_environment, output_of, run
-from small_disk import FaultyDisk, small_disk  # noqa: F401 (a fixture)
 
 PASSPHRASES = {"KMSD_PASSPHRASE": "the first passphrase", "KMSD_NEW_PASSPHRASE": "the second passphrase"}
 NEW_KEY = "5a" * 32

@@ -7,9 +7,9 @@ import threading
 import time
 
 import pytest
-from kill_check import Tables, check_material, listing
-from kill_clients import KeyClient, RightsClient, SigningClient
-from kill_model import Seen
+from kmsd_checks.kill_check import Tables, check_material, listing
+from kmsd_checks.kill_clients import KeyClient, RightsClient, SigningClient
+from kmsd_checks.kill_model import Seen
 
 SHORT = 6
 ROUNDS = int(os.environ.get("KILL_ROUNDS", "200"))

@@ -9,7 +9,7 @@ from contextlib import closing
 
 import pytest
 from processes import run, wait_until
-from steady_work import KEYS, Work
+from kmsd_checks.steady_work import KEYS, Work
 
 pytestmark = pytest.mark.slow
 

@@ -4,8 +4,8 @@ import os
 
 import pytest
 
+from kmsd_checks.small_disk import small_disk  # noqa: F401 (a fixture)
 from processes import output_of, run
-from small_disk import small_disk  # noqa: F401 (a fixture)
 
 pytestmark = pytest.mark.slow
 

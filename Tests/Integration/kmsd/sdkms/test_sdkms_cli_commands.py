@@ -3,7 +3,7 @@
 import importlib.util
 from pathlib import Path
 
-from sdkms_client import all_commands
+from clients.sdkms_client import all_commands
 
 
 def claimed() -> set[str]:

@@ -6,7 +6,7 @@ import json
 import pytest
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from processes import run
-from sdkms_client import KID
+from clients.sdkms_client import KID
 
 pytestmark = pytest.mark.slow
 

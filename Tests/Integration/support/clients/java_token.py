@@ -5,7 +5,7 @@ import subprocess
 import zipfile
 from pathlib import Path
 
-from client_token import ClientToken
+from clients.client_token import ClientToken
 from processes import run
 
 # By itself Java does not say whether keys of curves may agree on secrets, nor whether it may have the secret's value.

@@ -4,7 +4,7 @@ import secrets
 import subprocess
 from pathlib import Path
 
-from client_token import ClientToken
+from clients.client_token import ClientToken
 from processes import output_of, run
 
 

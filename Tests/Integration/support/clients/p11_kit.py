@@ -9,7 +9,7 @@ import re
 import subprocess
 from pathlib import Path
 
-from client_token import ClientToken
+from clients.client_token import ClientToken
 from processes import output_of, run
 
 MODULES = Path("/usr/share/p11-kit/modules")

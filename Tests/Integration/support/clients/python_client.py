@@ -4,7 +4,7 @@ import re
 import sys
 from pathlib import Path
 
-from client_token import ClientToken
+from clients.client_token import ClientToken
 from processes import run
 
 

@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 from certificates import Authority
-from client_token import ClientToken
+from clients.client_token import ClientToken
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
-from pkcs11_tool import PKCS11Tool
+from clients.pkcs11_tool import PKCS11Tool
 from processes import output_of, run
 
 # CKA_EC_PARAMS as the tool prints it.

@@ -7,7 +7,7 @@ from collections import Counter, defaultdict
 from dataclasses import dataclass, field
 from pathlib import Path
 
-import api_recipes
+from kmsd_checks import api_recipes
 import hypothesis
 import requests
 import schemathesis

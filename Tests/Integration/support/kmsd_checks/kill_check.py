@@ -8,7 +8,7 @@ from contextlib import closing
 from pathlib import Path
 
 from cryptography.hazmat.primitives import serialization
-from kill_clients import KEYS, public_half, secret_of
+from kmsd_checks.kill_clients import KEYS, public_half, secret_of
 
 # Each finds rows that only half of a change can have left; there must be none.
 HALVES = {

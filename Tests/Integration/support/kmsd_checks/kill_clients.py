@@ -4,7 +4,7 @@ import base64
 
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
-from kill_model import Anything, Change, Client, NotThis, Thing
+from kmsd_checks.kill_model import Anything, Change, Client, NotThis, Thing
 
 KEYS = "/crypto/v1/keys"
 HASHES = {"SHA256": hashes.SHA256(), "SHA384": hashes.SHA384(), "SHA512": hashes.SHA512()}

@@ -3,7 +3,7 @@
 import base64
 import secrets
 
-from browser import PASSWORD
+from clients.browser import PASSWORD
 from kms import KMS
 
 

@@ -10,9 +10,9 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from urllib.parse import parse_qsl
 
-from aws_kms import REGION, signature_problem
-from aws_sts import credentials_xml, error_xml
 from certificates import Authority, make_rsa_key, public_half
+from services.aws_kms import REGION, signature_problem
+from services.aws_sts import credentials_xml, error_xml
 
 ROLES = "/latest/meta-data/iam/security-credentials/"
 CONTAINER_ROLE = "arn:aws:iam::111122223333:role/task"

@@ -20,10 +20,10 @@ from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat, load_der_public_key
 
-from aws_account import Account, refusal
-from aws_sts import credentials_xml, error_xml
 from certificates import Authority, make_rsa_key, public_half
 from processes import PATIENCE, Service, clean_environment, free_port, is_listening, wait_until
+from services.aws_account import Account, refusal
+from services.aws_sts import credentials_xml, error_xml
 
 REGION = "eu-central-1"
 # What ministack knows from the beginning.

@@ -4,7 +4,7 @@ import socket
 import threading
 import time
 
-from tls_front import Relay
+from services.tls_front import Relay
 
 
 class DistantKMS(Relay):

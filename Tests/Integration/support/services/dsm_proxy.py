@@ -11,11 +11,11 @@ from contextlib import contextmanager, suppress
 from http.server import BaseHTTPRequestHandler
 from pathlib import Path
 
-from dsm_api import Violation, published_api
 from processes import free_port, run
-from tls_front import Relay
+from services.dsm_api import Violation, published_api
+from services.tls_front import Relay
 
-DOCUMENT = Path(__file__).resolve().parents[3] / "docs/kmsctl.md"
+DOCUMENT = Path(__file__).resolve().parents[4] / "docs/kmsctl.md"
 # The password that an invited user chooses after DSM's email.
 CHOSEN_PASSWORD = "chosen after the invitation"
 KMSD_PAGE = 1000

@@ -9,7 +9,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, utils
 from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
-from recording_server import RecordingServer
+from services.recording_server import RecordingServer
 
 AUDIENCE = "kms"
 SUBJECT = "system:serviceaccount:web:www"

@@ -9,7 +9,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.x509 import ocsp
 
 from certificates import Authority
-from tls_front import Relay
+from services.tls_front import Relay
 
 
 class OCSPResponder(Relay):

@@ -9,9 +9,9 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager
 from functools import partial
 
-from distant_kms import DistantKMS
+from clients.tls_client import begin_handshake, visit
 from processes import wait_until
-from tls_client import begin_handshake, visit
+from services.distant_kms import DistantKMS
 
 
 @contextmanager

@@ -7,9 +7,9 @@ from contextlib import suppress
 from pathlib import Path
 
 from certificates import Authority, public_half
-from custom_nginx import CustomNginx, http, server
 from kms import KMS, P256_KEY, Binaries, write_configuration
 from processes import NEVER, clean_environment, free_port, run, wait_until
+from services.custom_nginx import CustomNginx, http, server
 
 
 class PausingNginx(CustomNginx):

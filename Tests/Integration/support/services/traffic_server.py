@@ -3,7 +3,7 @@
 import sys
 
 from processes import Service, run, wait_until
-from tls_services import PAGE, PLAIN_SERVER, TLSService
+from services.tls_services import PAGE, PLAIN_SERVER, TLSService
 
 RECORDS = """CONFIG proxy.config.ssl.async.handshake.enabled INT 1
 CONFIG proxy.config.http.server_ports STRING {port}:ssl

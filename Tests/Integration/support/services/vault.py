@@ -3,10 +3,10 @@
 import secrets
 from pathlib import Path
 
-from openbao import Transit
 from processes import Service, clean_environment, wait_until
+from services.openbao import Transit
 
-PROGRAM = Path(__file__).parents[3] / ".build-conda/vault/bin/vault"
+PROGRAM = Path(__file__).parents[4] / ".build-conda/vault/bin/vault"
 
 CONFIGURATION = """
 api_addr = "https://127.0.0.1:{port}"

@@ -5,7 +5,7 @@ import socket
 from collections import defaultdict
 from pathlib import Path
 
-from tls_front import TLSFront
+from services.tls_front import TLSFront
 
 
 class Wiretap(TLSFront):
