@@ -34,7 +34,7 @@ package struct KeyParts: Sendable {
     private static func secretKey(_ draft: ObjectDraft, _ context: LibraryContext) throws(CKError) -> KeyParts {
         guard let subtype = draft.subtype, let type = SecretKeyType.of(subtype), let value = draft[CKA_VALUE],
             type.accepts(length: value.count)
-        else { throw CKError(CKR_ATTRIBUTE_VALUE_INVALID, CKA_VALUE, "has no length of this key type") }
+        else { throw CKError(CKR_ATTRIBUTE_VALUE_INVALID, CKA_VALUE, "has a wrong length for the key type") }
         let parts = KeyParts(type: type.type, bits: value.count * 8, value: Secret(value))
         // Empty: no check value is wanted (section 4.10.2).
         if let given = draft[CKA_CHECK_VALUE], !given.isEmpty {

@@ -2,11 +2,12 @@
 
 import re
 import socket
+import sys
 
 import pytest
 from certificates import make_rsa_key, public_half
 from kms import wrong_secret
-from processes import PATIENCE, free_port, output_of
+from processes import PATIENCE, free_port, output_of, run
 from services.wiretap import Wiretap
 
 pytestmark = pytest.mark.slow
@@ -132,3 +133,16 @@ def test_no_secret_in_any_place(tool, kms, authority, identity, tmp_path, system
         assert "kms-pkcs11[" in place or "kms_pkcs11_requests_total" in place
         assert not any(secret in place for secret in travelled | {canary, kms.api_key[:-8]}), "a place shows a secret"
 
+
+
+def test_the_debug_log_has_the_reason_of_an_error(binaries, root, tool):
+    environment = tool(level="debug").env | {"PYTHONPATH": str(root / "Tests/Integration/support")}
+    host = root / "Tests/Integration/logging/refused_template.py"
+    log = run(sys.executable, host, binaries.module, env=environment).stderr.decode()
+    assert re.findall(r"debug: C_CreateObject: (.*) \(Cryptoki/\w+\.swift:\d+\)$", log, re.MULTILINE) == [
+        "CKR_TEMPLATE_INCOMPLETE: CKA_VALUE is missing",
+        "CKR_ATTRIBUTE_VALUE_INVALID: CKA_VALUE has a wrong length for the key type",
+        "CKR_ATTRIBUTE_TYPE_INVALID: CKA_MODULUS does not apply to this object",
+        "CKR_ATTRIBUTE_TYPE_INVALID: attribute 0x80001234 does not apply to this object",
+    ]
+    assert "secret" not in log
