@@ -78,7 +78,7 @@ DSM_TESTS := kmsctl $(patsubst %,agents/test_%.py,ephemeral keyval withdrawal) \
 # These have servers or a proxy of their own.
 DSM_SKIPS := kmsctl/test_targets.py kmsctl/test_dsm.py
 BENCH_PROGRAMS := load request sign answer handshakes distance
-SWIFT_FILES := Sources Tests Package.swift
+SWIFT_FILES := Sources Tests Benchmarks/shortcuts Package.swift
 MAN := docs/man
 
 # The module's place does not follow PREFIX: openssl.cnf and every PKCS#11 program name it in full.
@@ -93,7 +93,7 @@ AWS := pkcs11-conf/aws
 	conda-programs privileges unit-tests integration-tests whole-tests dsm-tests test test-all sanitizer-build bounds \
 	demo image-files image stacks install clean debian13 unit-asan tsan tsan-build asan asan-build \
 	fuzz fuzz-api fork-soak kill-rounds key-replacements failover cluster reloads pauses nginx-pauses live-log verification-cost soak signature-soak log-limit bench \
-	bench-packages bench-programs bench-distance growth
+	bench-packages bench-programs bench-distance bench-shortcuts growth
 
 help:
 	@sed -n 's/^# \(make .*\)/\1/p' Makefile
@@ -390,6 +390,10 @@ bench bench-distance: export OPENSSL_CONF := /dev/null
 bench-distance: bench-packages products .venv-bench/installed bench-programs
 	.venv-bench/bin/python Benchmarks/distance.py --kmsd $(BUILT)/kmsd --module $(BUILT)/libkms_pkcs11.so \
 		--nginx-modules .build/nginx --programs .bench --bao .venv-bench/bin/bao --page docs/async.md
+
+bench-shortcuts: packages
+	@KMS_PKCS11_BENCH=1 $(BUILD) $(RELEASE) --product shortcuts >&2
+	@$(BUILT)/shortcuts
 
 # The tables are written to Benchmarks/GROWTH.md. GROWTH_KEYS and GROWTH_RECORDS are the most that there are.
 growth: bench-packages products .venv-bench/installed

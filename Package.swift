@@ -231,3 +231,11 @@ if sanitizer == "address" {
         target.swiftSettings = strict + [.unsafeFlags(["-sanitize=address,fuzzer"])]
     }
 }
+
+// `make bench-shortcuts`.
+if Context.environment["KMS_PKCS11_BENCH"] != nil {
+    package.targets.append(
+        .executableTarget(
+            name: "shortcuts", dependencies: ["KMSStore"], path: "Benchmarks/shortcuts",
+            linkerSettings: programLinkerSettings))
+}

@@ -1,10 +1,10 @@
 internal import Foundation
-internal import GRDB
+package import GRDB
 internal import GRDBSQLite
 
 /// A statement that runs for each signature or has very many rows, with its values passed between SQLite and the caller as
 /// they are: GRDB's conversions take several times as long as the statement. It is for transactions that GRDB began.
-struct DirectStatement {
+package struct DirectStatement {
     /// A row of a query, while that stands at it.
     struct Row {
         fileprivate let statement: OpaquePointer
@@ -23,7 +23,7 @@ struct DirectStatement {
         }
     }
 
-    enum Argument {
+    package enum Argument {
         case integer(Int64)
         case text(String?)
         case utf8([UInt8])
@@ -34,14 +34,14 @@ struct DirectStatement {
     /// Of the connection's cache, which owns it.
     private let statement: Statement
 
-    init(_ sql: String, in db: Database) throws {
+    package init(_ sql: String, in db: Database) throws {
         self.db = db
         statement = try db.cachedStatement(sql: sql)
     }
 
     /// - Returns: the number of rows that were changed.
     @discardableResult
-    func run(_ arguments: Argument...) throws -> Int {
+    package func run(_ arguments: Argument...) throws -> Int {
         try step(arguments, SQLITE_DONE) { _ in db.changesCount }
     }
 
