@@ -1,0 +1,57 @@
+"""The source tree is what docs/architecture.md says, and stays small enough to find one's way in."""
+
+import re
+from collections import Counter
+
+from pages import FOLDER, ROOT
+
+PAGE = (FOLDER / "architecture.md").read_text()
+SOURCES = ROOT / "Sources"
+DEPENDENCIES = {
+    target: re.findall(r"`(\w+)`", uses)
+    for target, uses in re.findall(r"^\| `(\w+)` \| [^|]+ \|([^|]*)\|$", PAGE, re.MULTILINE)
+}
+
+
+def below(target):
+    return {name for direct in DEPENDENCIES[target] for name in {direct} | below(direct)}
+
+
+def swift_files(target):
+    return [file.read_text() for file in (SOURCES / target).rglob("*.swift")]
+
+
+def imports(target):
+    return {name for text in swift_files(target) for name in re.findall(r"^(?:\w+ )?import (\w+)", text, re.MULTILINE)}
+
+
+def test_the_page_is_short_and_names_every_folder():
+    assert len(PAGE.splitlines()) <= 150
+    folders = {folder.name for folder in SOURCES.iterdir()}
+    assert {name for name in folders if f"`{name}`" not in PAGE} == set()
+    assert {name for name in folders if swift_files(name)} == set(DEPENDENCIES)
+
+
+def test_its_paths_exist():
+    paths = re.findall(r"`(\w+/[\w/+.]+)`", PAGE)
+    assert len(paths) > 20
+    assert [path for path in paths if not (SOURCES / path).exists() and not (ROOT / path).exists()] == []
+
+
+def test_imports_follow_the_arrows():
+    against = {target: imports(target) & set(DEPENDENCIES) - below(target) for target in DEPENDENCIES}
+    assert {target: names for target, names in against.items() if names} == {}
+    server = {"Hummingbird", "HummingbirdCore", "NIOHTTP1", "NIOSSL"}
+    assert imports("KMSServer") >= server
+    assert (imports("KMSStore") | imports("KMSMaintenance")) & server == set()
+
+
+def test_no_target_is_too_large():
+    lines = {target: sum(text.count("\n") for text in swift_files(target)) for target in DEPENDENCIES}
+    assert {target: count for target, count in lines.items() if count > 12_000} == {}
+
+
+def test_no_folder_has_more_than_30_files():
+    files = [file for top in ("Sources", "Tests", "Benchmarks") for file in (ROOT / top).rglob("*") if file.is_file()]
+    counts = Counter(file.parent for file in files if "__pycache__" not in file.parts)
+    assert {str(folder.relative_to(ROOT)): count for folder, count in counts.items() if count > 30} == {}
