@@ -46,6 +46,12 @@ final class AtomicFileTests {
         #expect(try content == "old" && names == ["file"])
     }
 
+    @Test func longName() throws {
+        let name = String(repeating: "n", count: 248)
+        if var file = AtomicFile(folder + "/" + name) { _ = file.commit() }
+        #expect(try names == ["file", name])
+    }
+
     @Test func danglingLinks() {
         symlink("second", folder + "/first")
         symlink(folder + "/missing", folder + "/second")

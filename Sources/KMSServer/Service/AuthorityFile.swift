@@ -45,7 +45,7 @@ struct AuthorityFile {
         let text = try certificate.pem()
         guard var new = AtomicFile(file), FileOwner(of: directory.path)?.take(new.descriptor) ?? true,
             fchmod(new.descriptor, 0o644) == 0, writeAll(text, to: new.descriptor), new.commit()
-        else { throw StartError(cannot: "write \(file)", errno) }
+        else { throw StartError(cannot: "write \(file)", errno, otherwise: .cannotCreate) }
         logger.notice("wrote the missing CA certificate", metadata: ["file": "\(file)"])
     }
 }

@@ -12,7 +12,9 @@ package struct AtomicFile: ~Copyable {
 
     /// The temporary file has a unique name and mode 0600.
     package init?(_ path: String) {
-        guard let made = TemporaryPath.makeFile(path + ".unfinished-") else { return nil }
+        var made = TemporaryPath.makeFile(path + ".unfinished-")
+        if made == nil, errno == ENAMETOOLONG { made = TemporaryPath.makeFile(path + ".") }
+        guard let made else { return nil }
         self.path = path
         (temporaryPath, descriptor) = made
     }
