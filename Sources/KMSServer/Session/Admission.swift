@@ -37,16 +37,16 @@ package struct Admission: Sendable {
 
     /// Who makes a request, with the rights of this moment.
     package func principal(of request: Request, _ context: KMSContext) async throws -> Principal {
-        admitted(try await authenticator.principal(of: request, context: context), approval: context.approval)
+        try admitted(await authenticator.principal(of: request, context: context), approval: context.approval)
     }
 
     /// The same for the fast path, from memory only. Returns nil if the request must take the ordinary path.
     func knownPrincipal(_ authorization: String, from origin: RequestOrigin) throws -> Principal? {
-        try authenticator.known(authorization, from: origin.clientAddress).map { admitted($0, approval: nil) }
+        try authenticator.known(authorization, from: origin.clientAddress).map { try admitted($0, approval: nil) }
     }
 
     /// Applies the rules for an authenticated caller. Both paths and `check` use it, so a new rule belongs here.
-    private func admitted(_ caller: Principal, approval: ApprovalRecord?) -> Principal {
+    private func admitted(_ caller: Principal, approval: ApprovalRecord?) throws(KMSError) -> Principal {
         var caller = caller
         let closed = guardedGroups.closed(to: approval)
         // The setter copies the caller's record.
@@ -62,7 +62,7 @@ package struct Admission: Sendable {
             case .user(let user):
                 try UserStore.find(id: user.id, account: user.acctID, in: db).map { .user(Shared($0)) }
             }
-        guard current.map({ admitted($0, approval: context.approval) }) == principal else {
+        guard try current.map({ try admitted($0, approval: context.approval) }) == principal else {
             authenticator.apps.forget(principal.id)
             throw Stale()
         }
