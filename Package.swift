@@ -62,7 +62,7 @@ let hostPrograms: [Target] = [
     .target(
         name: "HostSupport", dependencies: ["COpenSSL"], path: "Tests/Integration/support/c",
         sources: ["calls.c", "children.c", "host.c", "report.c", "return_values.c", "signature.c"],
-        publicHeadersPath: ".", cSettings: hostSettings),
+        publicHeadersPath: ".", cSettings: [.headerSearchPath("../../../../Include"), .define("STATIC_MODULE")]),
     .executableTarget(
         name: "cryptoki-threads", dependencies: ["Cryptoki", "HostSupport"], path: "Tests/Integration/threads",
         sources: ["errands.c", "threads.c", "worker.c"], cSettings: hostSettings),

@@ -1,6 +1,6 @@
 internal import CCurl
-internal import CTransport
 internal import COpenSSL
+internal import CTransport
 
 /// libcurl's process-wide part.
 package enum CurlLibrary {
