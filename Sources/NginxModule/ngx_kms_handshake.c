@@ -4,8 +4,9 @@
  *
  * 1. NGINX's first call finds nothing to read. Its caller sets the timer and c->ssl->handler, and returns to the loop.
  * 2. A posted event replaces the event handlers of the connection and makes the call again, in a job.
- * 3. The provider pauses the job for the signature. Socket events and timeouts wait until the job has finished.
- * 4. The provider's notifier fires, the job finishes, and c->ssl->handler gets the result.
+ * 3. The provider pauses the job before the signature. Socket events and timeouts wait until the job has finished.
+ * 4. The job resumes with its batch. The provider starts the signature, and pauses the job again.
+ * 5. The provider's notifier fires, the job finishes, and c->ssl->handler gets the result.
  */
 #include "ngx_kms_handshake.h"
 
@@ -13,11 +14,13 @@
 #include <poll.h>
 #include <sys/epoll.h>
 
+#include "ngx_kms_batch.h"
 #include "ngx_kms_job.h"
 
 /* Lives in the pool of its connection. */
 typedef struct {
     ngx_connection_t *connection;
+    /* Posted to start the job, and to start its signature. */
     ngx_event_t start;
     ngx_kms_job_t job;
 } handshake_t;
@@ -49,6 +52,11 @@ static ngx_int_t run_job(handshake_t *handshake) {
     ngx_connection_t *c = handshake->connection;
     for (;;) {
         ngx_int_t result = ngx_kms_job_run(&handshake->job, c);
+        if (result == NGX_DECLINED) {
+            if (!is_signing(c)) continue;
+            ngx_kms_batch_add(&handshake->start);
+            return NGX_BUSY;
+        }
         if (result != NGX_BUSY || (is_signing(c) && watch_notifier(handshake, EPOLL_CTL_ADD))) return result;
         struct pollfd notifier = {.fd = ngx_kms_job_notifier(&handshake->job), .events = POLLIN};
         poll(&notifier, 1, notifier.fd == -1 ? 1 : -1);
@@ -157,4 +165,5 @@ void ngx_kms_handshake_adopt(ngx_connection_t *c) {
     cleanup->handler = on_close;
     BIO_set_callback_ex(SSL_get_rbio(c->ssl->connection), refuse_reads);
     ngx_post_event(&handshake->start, &ngx_posted_events);
+    ngx_kms_batch_expect();
 }

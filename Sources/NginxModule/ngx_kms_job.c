@@ -11,6 +11,9 @@
 /* Only the pages that a handshake touches take memory. */
 enum { STACK_BYTES = 1024 * 1024, GUARD_BYTES = 64 * 1024, MAX_IDLE_STACKS = 64 };
 
+/* Our own statuses of a wait context. The provider's paused_job.c explains them. */
+enum { STATUS_BATCHING = 0x6B6D7301, STATUS_READY };
+
 static u_char *idle_stacks[MAX_IDLE_STACKS];
 static ngx_uint_t idle_count;
 
@@ -73,9 +76,10 @@ ngx_int_t ngx_kms_job_run(ngx_kms_job_t *job, ngx_connection_t *c) {
     int status = ASYNC_ERR, result = NGX_ERROR;
     if (job->wait != NULL && job->stack != NULL) {
         call_t call = {c, job->stack, NGX_ERROR};
+        ASYNC_WAIT_CTX_set_status(job->wait, STATUS_BATCHING);
         status = ASYNC_start_job(&job->paused, job->wait, &result, job_main, &call, sizeof call);
     }
-    if (status == ASYNC_PAUSE) return NGX_BUSY;
+    if (status == ASYNC_PAUSE) return ASYNC_WAIT_CTX_get_status(job->wait) == STATUS_READY ? NGX_DECLINED : NGX_BUSY;
     ngx_kms_job_release(job);
     if (status == ASYNC_FINISH) return result;
     ngx_ssl_error(NGX_LOG_ALERT, c->log, 0, "kms_pause: no memory for the job of a handshake");

@@ -15,8 +15,8 @@ typedef struct {
 } ngx_kms_job_t;
 
 /*
- * Starts the call, or resumes the paused one. Returns NGX_BUSY if it pauses, else the result of ngx_ssl_handshake(),
- * or NGX_ERROR if there is no memory for a job.
+ * Starts the call, or resumes the paused one. Returns NGX_DECLINED if it pauses before a signature, and NGX_BUSY if it
+ * pauses during one. Otherwise returns the result of ngx_ssl_handshake(), or NGX_ERROR if there is no memory for a job.
  */
 ngx_int_t ngx_kms_job_run(ngx_kms_job_t *job, ngx_connection_t *c);
 

@@ -127,13 +127,26 @@ static void pause_job(struct errand *errand) {
     } while (eventfd_read(answer.fd, &rings) != 0 || !atomic_load(&errand->is_done));
 }
 
+/*
+ * Our NGINX module starts signatures in batches, and says so with the status of the wait context. The job then pauses
+ * without a descriptor, and the module resumes it with its batch. Each side also works with one that lacks this.
+ */
+static void wait_for_batch(ASYNC_WAIT_CTX *context) {
+    enum { STATUS_BATCHING = 0x6B6D7301, STATUS_READY };
+    if (ASYNC_WAIT_CTX_get_status(context) != STATUS_BATCHING) return;
+    ASYNC_WAIT_CTX_set_status(context, STATUS_READY);
+    ASYNC_pause_job();
+}
+
 void paused_job_sign(const struct signing_request *request, struct signing_result *result) {
     const struct kms_tasks *tasks = module_tasks();
     if (tasks == NULL) {
         result->code = CKR_FUNCTION_NOT_SUPPORTED;
         return;
     }
-    struct bell *bell = find_bell(ASYNC_get_wait_ctx(ASYNC_get_current_job()));
+    ASYNC_WAIT_CTX *context = ASYNC_get_wait_ctx(ASYNC_get_current_job());
+    wait_for_batch(context);
+    struct bell *bell = find_bell(context);
     struct errand *errand = bell != NULL ? new_errand(request, bell) : NULL;
     if (errand == NULL) {
         result->code = CKR_HOST_MEMORY;

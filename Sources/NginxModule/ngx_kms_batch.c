@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * A busy worker starts its signatures in batches. The task thread and the KMS then wake up once for several requests,
+ * and find their code in the CPU's caches.
+ *
+ * A batch stays open only while each pass of the event loop finds a new handshake. The worker never sleeps meanwhile:
+ * an event in ngx_posted_next_events sets the timeout of epoll_wait() to zero.
+ */
+#include "ngx_kms_batch.h"
+
+enum { MAX_SIGNATURES = 8, MAX_MILLISECONDS = 5 };
+
+static ngx_queue_t events = {&events, &events};
+static ngx_uint_t count, expects_more;
+static ngx_msec_t opened;
+
+static void on_next_pass(ngx_event_t *event) {
+    if (expects_more && count < MAX_SIGNATURES && ngx_current_msec - opened < MAX_MILLISECONDS) {
+        expects_more = 0;
+        ngx_post_event(event, &ngx_posted_next_events);
+        return;
+    }
+    count = 0;
+    ngx_event_process_posted((ngx_cycle_t *)ngx_cycle, &events);
+}
+
+void ngx_kms_batch_add(ngx_event_t *event) {
+    static ngx_event_t next_pass = {.handler = on_next_pass};
+    ngx_post_event(event, &events);
+    if (count++ > 0) return;
+    expects_more = 0;
+    opened = ngx_current_msec;
+    next_pass.log = ngx_cycle->log;
+    ngx_post_event(&next_pass, &ngx_posted_next_events);
+}
+
+void ngx_kms_batch_expect(void) { expects_more = 1; }

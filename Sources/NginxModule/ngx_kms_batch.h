@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#ifndef NGX_KMS_BATCH_H
+#define NGX_KMS_BATCH_H
+
+#include <ngx_config.h>
+#include <ngx_core.h>
+#include <ngx_event.h>
+
+/* Posts an event that starts a signature. It runs together with the other events of its batch. */
+void ngx_kms_batch_add(ngx_event_t *event);
+
+/* Reports a new handshake, so that the open batch can wait for its signature. */
+void ngx_kms_batch_expect(void);
+
+#endif
