@@ -40,7 +40,7 @@ struct DoctorCommand: ParsableCommand {
         var diagnosis = Diagnosis(showsProgress: !options.json) { step in
             guard !options.json else { return }
             let name = step.step.rawValue
-            let title = name + String(repeating: " ", count: 15 - name.count)
+            let title = name + String(repeating: " ", count: max(1, 15 - name.count))
             let symbol = step.state.symbol(isUTF8: isUTF8)
             let detail = step.node.map { "\($0): \(step.detail)" } ?? step.detail
             Output.print("\(symbol) \(title) \(Output.printable(detail))")
