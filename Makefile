@@ -1,7 +1,7 @@
 # make demo     NGINX in front of a key in a KMS, from nothing, on this machine (CHECK=1: verify and exit)
 # make test     lint, build and the quick tests, as continuous integration runs them
 # make test-all also the slow tests: sanitizers, fuzzers, browser, systemd, Debian 13; needs root and namespaces
-# make bench    kmsd beside openssl speed and OpenBao, module and NGINX beside libcurl, key files and SoftHSM
+# make bench    NGINX with a key in the KMS beside a key file and SoftHSM; kmsd and the module beside their alternatives
 # make growth   what commands and queries cost with up to 100,000 keys and a million audit records
 # make image    container images of NGINX with a key in the KMS, and of kmsd, with podman or docker
 # make stacks   the AWS stacks that run the first image behind a load balancer, as templates
@@ -38,8 +38,6 @@ RELEASE := -c release --disable-local-rpath -debug-info-format $(DEBUG_INFO) --t
 	--explicit-target-dependency-import-check error \
 	$(SWIFT_FRONTEND:%=-Xswiftc -Xfrontend -Xswiftc %) $(CXX_MODULE:%=-Xcxx %) -Xcc -ffile-prefix-map="$$PWD"=.
 BUILT := .build/release
-BENCH_SECONDS ?= 3
-BENCH_SIGNATURES ?= 200000
 SOAK_SIGNATURES ?= 1000000
 GROWTH_KEYS ?= 100000
 GROWTH_RECORDS ?= 1000000
@@ -77,7 +75,7 @@ DSM_TESTS := kmsctl $(patsubst %,agents/test_%.py,ephemeral keyval withdrawal) \
 	pkcs11-tool/test_written_objects.py
 # These have servers or a proxy of their own.
 DSM_SKIPS := kmsctl/test_targets.py kmsctl/test_dsm.py
-BENCH_PROGRAMS := load request sign answer handshakes distance
+BENCH_PROGRAMS := load request sign handshakes distance
 SWIFT_FILES := Sources Tests Benchmarks/shortcuts Package.swift
 MAN := docs/man
 
@@ -93,7 +91,7 @@ AWS := pkcs11-conf/aws
 	conda-programs privileges unit-tests integration-tests whole-tests dsm-tests test test-all sanitizer-build bounds \
 	demo image-files image stacks install clean debian13 unit-asan tsan tsan-build asan asan-build \
 	fuzz fuzz-api fork-soak kill-rounds key-replacements failover cluster reloads pauses nginx-pauses live-log verification-cost soak signature-soak log-limit bench \
-	bench-packages bench-programs bench-distance bench-shortcuts growth
+	bench-packages bench-programs bench-shortcuts growth
 
 help:
 	@sed -n 's/^# \(make .*\)/\1/p' Makefile
@@ -359,37 +357,34 @@ bounds: test-all-packages build venv-all
 soak: test-all-packages build venv-all
 	.venv/bin/pytest Tests/Integration -m 'soak or bounded' --bounds
 
-# kmsd's memory and disk during a million signatures over eight connections: the last lines of `make bench` alone.
-signature-soak: products bench-programs
-	$(PYTHON) Benchmarks/bench.py --kmsd $(BUILT)/kmsd --programs .bench --signatures $(SOAK_SIGNATURES) --only memory
+# kmsd's memory during a million signatures.
+signature-soak:
+	BENCH_SIGNATURES=$(SOAK_SIGNATURES) $(MAKE) bench ONLY='Memory of kmsd'
 
 bench-programs: $(BENCH_PROGRAMS:%=.bench/%) .bench/loading
 
 $(BENCH_PROGRAMS:%=.bench/%): .bench/%: Benchmarks/load/%.c Benchmarks/load/common/*.c Benchmarks/load/common/*.h
 	@mkdir -p .bench
 	$(CC) -O2 -Wall -Wextra -IBenchmarks/load/common -IInclude -o $@ $< Benchmarks/load/common/*.c \
-		-lcurl -lssl -lcrypto -ldl -lpthread
+		$(BENCH_LIBRARIES) -lssl -lcrypto -ldl -lpthread
+
+.bench/request: BENCH_LIBRARIES = -lcurl
+# A client with OpenSSL 3.0 needs more CPU time for a handshake than NGINX does.
+BORINGSSL = /usr/lib/$(shell $(CC) -print-multiarch)/android
+.bench/handshakes: BENCH_LIBRARIES = -isystem /usr/include/android -L$(BORINGSSL) -Wl,-rpath,$(BORINGSSL)
 
 # Linked with nothing, so that the module brings all that it needs.
 .bench/loading: Benchmarks/load/loading.c
 	@mkdir -p .bench
 	$(CC) -O2 -Wall -Wextra -o $@ $< -ldl
 
-# The results are written to Benchmarks/RESULTS.md, and those with a distant KMS to the page about them.
-bench: bench-packages products .venv-bench/installed bench-programs bench-distance
-	.venv-bench/bin/python Benchmarks/bench.py --kmsd $(BUILT)/kmsd --module $(BUILT)/libkms_pkcs11.so \
-		--programs .bench --bao .venv-bench/bin/bao --seconds $(BENCH_SECONDS) \
-		--signatures $(BENCH_SIGNATURES) --results Benchmarks/RESULTS.md
+# A whole run writes Benchmarks/RESULTS.md. Benchmarks/README.md explains ONLY, MINUTES and BASELINE.
+bench: bench-packages products .venv-bench/installed bench-programs
+	@.venv-bench/bin/python Benchmarks/bench.py --build .build --programs .bench --results Benchmarks/RESULTS.md \
+		$${ONLY:+"--only=$$ONLY"} $${MINUTES:+"--minutes=$$MINUTES"} $${BASELINE:+"--baseline=$$BASELINE"}
 
 # The benchmarks start kmsd with the harness of the tests.
-bench bench-distance growth signature-soak: export PYTHONPATH := Tests/Integration/support
-
-# The system's openssl.cnf may ask for other groups, which cost more than all else.
-bench bench-distance: export OPENSSL_CONF := /dev/null
-
-bench-distance: bench-packages products .venv-bench/installed bench-programs
-	.venv-bench/bin/python Benchmarks/distance.py --kmsd $(BUILT)/kmsd --module $(BUILT)/libkms_pkcs11.so \
-		--nginx-modules .build/nginx --programs .bench --bao .venv-bench/bin/bao --page docs/async.md
+bench growth: export PYTHONPATH := Tests/Integration/support
 
 bench-shortcuts: packages
 	@KMS_PKCS11_BENCH=1 $(BUILD) $(RELEASE) --product shortcuts >&2

@@ -2,6 +2,7 @@
 
 import base64
 import os
+import sys
 import tempfile
 from abc import ABC, abstractmethod
 from concurrent.futures import ThreadPoolExecutor
@@ -12,30 +13,49 @@ from pathlib import Path
 from cryptography.hazmat.primitives.asymmetric.types import PublicKeyTypes
 from cryptography.hazmat.primitives.serialization import load_der_public_key, load_pem_public_key
 
-from measures import run
-from servers import Kmsd, OpenBao, Program
+import nginx
+from servers import Failure, Kmsd, OpenBao, Program, run
 from sites import P256, RSA, Site, write_certificate
 from tokens import Token, kms_token
 
 
 @dataclass(frozen=True)
 class Build:
-    """The files under test. The provider and kmsctl are beside `module`; `programs` has those of load/."""
+    """The files under test: a .build folder, and the folder with the programs of load/."""
 
-    module: Path
-    nginx_module: Path
+    folder: Path
     programs: Path
+    # OpenBao is installed in the Python environment.
+    bao = Path(sys.executable).with_name("bao")
+
+    def __post_init__(self) -> None:
+        if not self.module.exists():
+            raise Failure(f"{self.module} is missing. Name a .build folder in which `make products` has run.")
+
+    @property
+    def products(self) -> Path:
+        return self.folder / "release"
+
+    @property
+    def module(self) -> Path:
+        return self.products / "libkms_pkcs11.so"
+
+    @property
+    def nginx_module(self) -> Path:
+        module = self.folder / "nginx" / nginx.version() / "ngx_kms_pause_module.so"
+        if not module.exists():
+            raise Failure(f"{module} is missing: install nginx-dev, and run `make nginx-module`.")
+        return module
 
 
 class Kms(ABC):
-    name: str
     backend: str
 
     def __init__(self, server: Kmsd | OpenBao, credential: str, build: Build, directory: Path):
-        self._server, self._credential, self._build = server, credential, build
+        self.server, self._credential, self._build = server, credential, build
         self._directory = directory / f"{self.backend}-sites"
         self._directory.mkdir()
-        self._direct = self._token(server.port)
+        self._direct = self.token()
         self._credential_file = self._directory / "api-key"
         self._credential_file.touch(0o600)
         self._credential_file.write_text(credential)
@@ -54,17 +74,19 @@ class Kms(ABC):
         return sites
 
     def at_distance(self, milliseconds: int, running: ExitStack) -> Token:
-        """The token of this KMS behind a new relay."""
+        """The token of this KMS behind a new relay, or without one for 0 ms."""
+        if milliseconds == 0:
+            return self._direct
         log = Path(tempfile.mkdtemp(dir=self._directory)) / "relay.log"
-        relay = Program([self._build.programs / "distance", self._server.port, milliseconds * 1000], log)
+        relay = Program([self._build.programs / "distance", self.server.port, milliseconds * 1000], log)
         running.callback(relay.stop)
-        return self._token(int(relay.wait_for(r"^distance: listening on 127\.0\.0\.1:(\d+)$")[1]))
+        return self.token(int(relay.wait_for(r"^distance: listening on 127\.0\.0\.1:(\d+)$")[1]))
 
-    def _token(self, port: int) -> Token:
-        return kms_token(
-            self._build.programs, self._build.module, port, self._server.ca_file, self._credential,
-            self._directory / f"{port}.conf", backend=self.backend,
-        )  # fmt: skip
+    def token(self, port: int = 0, /, **settings: str) -> Token:
+        """The module with further settings, and with the KMS at `port` or at its own port."""
+        file = Path(tempfile.mkdtemp(dir=self._directory)) / "module.conf"
+        port, ca_file = port or self.server.port, self.server.ca_file
+        return kms_token(self._build.module, port, ca_file, self._credential, file, backend=self.backend, **settings)
 
     def _write_reference(self, name: str, site: Site) -> None:
         kmsctl, options = self._build.module.with_name("kmsctl"), ["--api-key-file", self._credential_file]
@@ -72,7 +94,8 @@ class Kms(ABC):
 
 
 class KmsdKms(Kms):
-    name, backend = "kmsd", "fortanix"
+    backend = "fortanix"
+    server: Kmsd
     KINDS: dict[str, dict[str, object]] = {
         RSA: {"obj_type": "RSA", "key_size": 2048},
         P256: {"obj_type": "EC", "elliptic_curve": "NistP256"},
@@ -80,21 +103,20 @@ class KmsdKms(Kms):
 
     def __init__(self, server: Kmsd, build: Build, directory: Path):
         super().__init__(server, server.api_key, build, directory)
-        self._app = server.app
 
     def _generate(self, name: str, kind: str) -> PublicKeyTypes:
-        key = self._app.json("POST", "/crypto/v1/keys", {"name": name, **self.KINDS[kind]})
+        key = self.server.app.json("POST", "/crypto/v1/keys", {"name": name, **self.KINDS[kind]})
         return load_der_public_key(base64.b64decode(key["pub_key"]))
 
 
 class OpenBaoKms(Kms):
-    name, backend = "OpenBao", "openbao"
+    backend = "openbao"
+    server: OpenBao
     KINDS = {RSA: "rsa-2048", P256: "ecdsa-p256"}
 
     def __init__(self, server: OpenBao, build: Build, directory: Path):
         super().__init__(server, "bench", build, directory)
-        self._bao = server
 
     def _generate(self, name: str, kind: str) -> PublicKeyTypes:
-        self._bao.make_key(name, self.KINDS[kind])
-        return load_pem_public_key(self._bao.public_key(name).encode())
+        self.server.make_key(name, self.KINDS[kind])
+        return load_pem_public_key(self.server.public_key(name).encode())

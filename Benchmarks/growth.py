@@ -101,7 +101,7 @@ def main() -> int:
             if rows:
                 parts.append(table(of, sizes, rows, values))
                 print(parts[-1], flush=True)
-    about = f"{machine(options.kmsd, with_openbao=False)}\n- Measured: {datetime.now(UTC):%Y-%m-%d}"
+    about = f"{machine(options.kmsd)}\n- Measured: {datetime.now(UTC):%Y-%m-%d}"
     print(about)
     if options.results:
         head = "# Growth\n\nWritten by `make growth`; README.md says what each line means."

@@ -3,12 +3,13 @@
 import os
 import shutil
 import socket
+import subprocess
 import time
 from pathlib import Path
 
-from measures import run
-from servers import Failure, Program
-from tokens import KEY, Token
+from processes import free_port
+from servers import Failure, Program, run
+from tokens import Token
 
 PATH = f"{os.environ['PATH']}:/usr/sbin"
 
@@ -23,7 +24,7 @@ events {{ worker_connections 1024; }}
 http {{
     access_log off;
     server {{
-        listen 127.0.0.1:{port} ssl;
+        listen 127.0.0.1:{port} ssl reuseport;
         ssl_certificate {certificate};
         ssl_certificate_key {key};
         ssl_protocols TLSv1.3;
@@ -63,12 +64,6 @@ activate = 1
 """
 
 
-def free_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        port: int = free.getsockname()[1]
-        return port
-
-
 class Server(Program):
     """Listens at `port` when it is made. `openssl` is the text of its openssl.cnf."""
 
@@ -103,18 +98,17 @@ class Server(Program):
 class Nginx(Server):
     """Full handshakes only: no resumption. `user root`, because SoftHSM's workers must read its tokens.
 
-    `module` is the NGINX module to load.
+    `main` has the first directives of the configuration.
     """
 
     def __init__(
-        self, directory: Path, workers: int, key: str | Path, certificate: Path, openssl: str | None = None,
-        environment: dict[str, str] | None = None, module: Path | None = None,
+        self, directory: Path, workers: int, key: str | Path, certificate: Path, main: str,
+        openssl: str | None = None, environment: dict[str, str] | None = None,
     ):  # fmt: skip
-        directory.mkdir()
         port = free_port()
         configuration = directory / "nginx.conf"
         configuration.write_text(
-            (f"load_module {module};" if module else "")
+            main
             + CONFIGURATION.format(workers=workers, directory=directory, port=port, certificate=certificate, key=key)
         )
         super().__init__(["nginx", "-c", configuration, "-p", directory], directory, port, openssl, environment)
@@ -129,13 +123,9 @@ def engine() -> Path:
     return path
 
 
-def local(directory: Path, workers: int, key: Path, certificate: Path) -> Nginx:
-    return Nginx(directory, workers, key, certificate)
-
-
-def remote(directory: Path, workers: int, token: Token, certificate: Path, name: str = KEY) -> Nginx:
-    openssl = OPENSSL.format(engine=engine(), module=token.module, pin=token.pin)
-    return Nginx(directory, workers, f"engine:pkcs11:label_{name}", certificate, openssl, token.environment)
+def version() -> str:
+    output = subprocess.run(["nginx", "-v"], capture_output=True, text=True, env=os.environ | {"PATH": PATH})
+    return output.stderr.split("/")[1].split()[0]
 
 
 def provider(token: Token) -> tuple[str, dict[str, str]]:
@@ -144,6 +134,7 @@ def provider(token: Token) -> tuple[str, dict[str, str]]:
     return PROVIDER.format(provider=token.module.with_name("libkms_openssl.so")), environment
 
 
-def by_key_file(directory: Path, workers: int, token: Token, certificate: Path, reference: Path) -> Nginx:
-    """`reference` is a key file that only names the key."""
-    return Nginx(directory, workers, reference, certificate, *provider(token))
+def own_engine(token: Token, directory: Path) -> dict[str, str]:
+    """The environment in which `ssl_engine kms;` loads this project's provider."""
+    (directory / "kms.so").symlink_to(token.module.with_name("libkms_openssl.so"))
+    return provider(token)[1] | {"OPENSSL_ENGINES": str(directory)}

@@ -3,6 +3,8 @@
 from pathlib import Path
 
 import nginx
+from processes import free_port
+from sites import Site
 from tokens import Token
 
 HAPROXY = """
@@ -36,25 +38,23 @@ CONFIG proxy.config.ssl.server.private_key.path STRING /
 """
 
 
-def haproxy(directory: Path, token: Token, certificate: Path, reference: Path) -> nginx.Server:
-    directory.mkdir()
-    (directory / "site.pem").write_text(certificate.read_text())
-    (directory / "site.pem.key").write_text(reference.read_text())
+def haproxy(directory: Path, token: Token, site: Site) -> nginx.Server:
+    (directory / "site.pem").write_text(site.certificate.read_text())
+    (directory / "site.pem.key").write_text(site.key.read_text())
     configuration = directory / "haproxy.cfg"
-    port = nginx.free_port()
+    port = free_port()
     configuration.write_text(HAPROXY.format(port=port, directory=directory))
     return nginx.Server(["haproxy", "-db", "-f", configuration], directory, port, *nginx.provider(token))
 
 
-def traffic_server(directory: Path, token: Token, certificate: Path, reference: Path) -> nginx.Server:
-    directory.mkdir()
-    port = nginx.free_port()
+def traffic_server(directory: Path, token: Token, site: Site) -> nginx.Server:
+    port = free_port()
     folders = "prefix exec_prefix bindir sbindir includedir libdir libexecdir sysconfdir datadir cachedir runtimedir"
     files = {
         "runroot.yaml": "".join(f"{name}: {directory}\n" for name in [*folders.split(), "logdir", "localstatedir"]),
         "records.config": RECORDS.format(port=port),
         "ip_allow.yaml": "ip_allow: [{apply: in, ip_addrs: 127.0.0.1, action: allow, methods: ALL}]\n",
-        "ssl_multicert.config": f"dest_ip=* ssl_cert_name={certificate} ssl_key_name={reference}\n",
+        "ssl_multicert.config": f"dest_ip=* ssl_cert_name={site.certificate} ssl_key_name={site.key}\n",
         "remap.config": "",
         "storage.config": "",
     }

@@ -21,6 +21,15 @@ class Failure(Exception):
     """A sentence for the person who runs the benchmark."""
 
 
+def run(command: list, environment: dict[str, str] | None = None) -> str:
+    result = subprocess.run(
+        [str(part) for part in command], capture_output=True, text=True, timeout=600, env=environment
+    )
+    if result.returncode != 0:
+        raise Failure(f"{' '.join(str(part) for part in command)} failed:\n{result.stderr}")
+    return result.stdout
+
+
 class HTTPS:
     """One kept-alive connection, opened anew after a pause: a server closes one that is idle (kmsd after 5 minutes)."""
 
@@ -87,11 +96,10 @@ class Program:
 
 
 class Kmsd(KmsdProcess):
-    """kmsd with its defaults but for `options`; an app that authenticates with a session token, as clients do."""
+    """kmsd with its defaults; an app that authenticates with a session token, as clients do."""
 
-    def __init__(self, program: Path, directory: Path, *options: str):
+    def __init__(self, program: Path, directory: Path):
         super().__init__(program, directory / "kmsd", "warning")
-        self.arguments = list(options)
         self.environment = dict(os.environ)
         self.initialize()
         self.start()
@@ -132,19 +140,6 @@ class Kmsd(KmsdProcess):
         headers = {"User-Agent": "kms-pkcs11", "Accept": "application/json", **self.app.headers}
         return http_request(self.port, "/crypto/v1/sign", headers, module_body(kid))
 
-    def answers(self, key: dict, directory: Path) -> dict[str, Path]:
-        """What a server must answer that the module takes for a KMS with this key: the file for each path."""
-        contents = {
-            "/sys/v1/session/auth": self.connect("Basic " + self.api_key).send("POST", "/sys/v1/session/auth"),
-            "/crypto/v1/keys": json.dumps([key]).encode(),
-            "/crypto/v1/sign": self.app.send("POST", "/crypto/v1/sign", module_body(key["kid"])),
-        }
-        files = {}
-        for number, (path, content) in enumerate(contents.items()):
-            files[path] = directory / f"answer-{number}.json"
-            files[path].write_bytes(content)
-        return files
-
     def check_signature(self, kid: str, message: bytes, directory: Path) -> None:
         """openssl must accept what the measured request is answered with."""
         key = self.app.json("GET", f"/crypto/v1/keys/{kid}")["pub_key"]
@@ -157,12 +152,11 @@ class Kmsd(KmsdProcess):
             check=True, capture_output=True, cwd=directory,
         )  # fmt: skip
 
-    def metric(self, name: str) -> float:
-        """One without labels."""
-        match = re.search(rf"^{name} (\S+)$", self.app.send("GET", "/metrics").decode(), re.MULTILINE)
-        if not match:
-            raise Failure(f"kmsd has no metric {name}")
-        return float(match[1])
+    def api_requests(self) -> int:
+        """The requests so far, without those for metrics."""
+        lines = self.app.send("GET", "/metrics").decode().splitlines()
+        counters = [line for line in lines if line.startswith("kmsd_requests_total{") and '"/metrics"' not in line]
+        return sum(int(line.split()[-1]) for line in counters)
 
     def stored_bytes(self) -> int:
         return sum(file.stat().st_size for file in self.data.glob("*.sqlite*"))
@@ -196,22 +190,6 @@ class OpenBao(Program):
     def sign_request(self, name: str, message: bytes) -> bytes:
         body = {"input": base64.b64encode(sha256(message).digest()).decode(), "prehashed": True}
         return http_request(self.port, f"/v1/transit/sign/{name}/sha2-256", self._headers, body)
-
-
-class Answers(Program):
-    """The server of load/answer.c: it takes no time, or a known one, and counts."""
-
-    def __init__(
-        self, program: Path, certificate: Path, key: Path, delay_us: int, idle_ms: int, files: dict[str, Path], log: Path
-    ):
-        routes = [f"{path}={file}" for path, file in files.items()]
-        super().__init__([program, certificate, key, delay_us, idle_ms, *routes], log)
-        self.ca_file = certificate
-        self.port = int(self.wait_for(r"^answer: listening on 127\.0\.0\.1:(\d+)$")[1])
-
-    def counts(self) -> dict[str, int]:
-        """Connections, this one included, and requests for each path."""
-        return HTTPS(self.port, self.ca_file, {}).json("GET", "/counts")
 
 
 def module_body(kid: str) -> dict:

@@ -1,45 +1,73 @@
-"""Servers that get the machine in short turns. Its speed changes within seconds, and so all of them see the same."""
+"""Measurements in short alternating turns. A machine's speed changes within seconds, and both sides get the same."""
 
 import os
-import signal
-import time
-from collections.abc import Callable, Mapping
-from concurrent.futures import ThreadPoolExecutor, wait
+import statistics
+import subprocess
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import ExitStack
+from dataclasses import dataclass
 
-from measures import Load
-
-# In seconds. No timer of kmsd is a multiple of it.
-TURN = 0.21
+from resource_usage import cpu_seconds
+from servers import Failure
 
 
-def in_turns(loads: dict[int, Load], seconds: float) -> dict[int, dict[str, float]]:
-    """The results of loads, by their servers' process ids. Each server runs for about `seconds`.
+@dataclass(frozen=True)
+class Sample:
+    # Operations per second.
+    rate: float
+    # CPU time of the program under test for one operation, in microseconds.
+    cpu: float
 
-    A server is stopped outside its turns, so its work in the background counts for itself alone.
-    """
-    running = dict.fromkeys(loads, 0.0)
-    with ThreadPoolExecutor(len(loads)) as pool:
+
+# Runs a load for the given number of seconds.
+Turn = Callable[[float], Sample]
+
+
+class LoadGenerator:
+    """A running program of load/. The CPU time is that of the process `server`, or of the program itself."""
+
+    def __init__(
+        self,
+        command: Sequence[object],
+        running: ExitStack,
+        server: int | None = None,
+        environment: Mapping[str, str] | None = None,
+    ):
+        self._name = command[0]
+        self._process = subprocess.Popen(
+            [str(word) for word in command],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            bufsize=0,
+            env={**os.environ, **(environment or {})},
+        )
+        running.enter_context(self._process)
+        running.callback(self._process.kill)
+        self.measured_pid = server or self._process.pid
+        self.operations = 0
+        # The first turn opens connections and fills caches.
+        self(0.3)
+
+    def __call__(self, seconds: float) -> Sample:
+        assert self._process.stdin and self._process.stdout
+        before = cpu_seconds(self.measured_pid)
         try:
-            for pid in loads:
-                os.kill(pid, signal.SIGSTOP)
-            runs = {pid: pool.submit(load.seconds, seconds * len(loads)) for pid, load in loads.items()}
-            while unfinished := [pid for pid, run in runs.items() if not run.done()]:
-                for pid in unfinished:
-                    begin = time.monotonic()
-                    os.kill(pid, signal.SIGCONT)
-                    wait([runs[pid]], TURN)
-                    os.kill(pid, signal.SIGSTOP)
-                    running[pid] += time.monotonic() - begin
-        finally:
-            for pid in loads:
-                os.kill(pid, signal.SIGCONT)
-    return {pid: run.result() | {"per_second": run.result()["requests"] / running[pid]} for pid, run in runs.items()}
+            self._process.stdin.write(f"{seconds}\n".encode())
+            count, elapsed = map(float, self._process.stdout.readline().split())
+        except (BrokenPipeError, ValueError):
+            raise Failure(f"{self._name} failed; its message is above.") from None
+        self.operations += int(count)
+        return Sample(count / elapsed, (cpu_seconds(self.measured_pid) - before) * 1e6 / count)
 
 
-def alternating(turns: Mapping[str, Callable[[], float]], rounds: int) -> list[dict[str, float]]:
-    """The result of each turn, for each round. Every second round runs in reverse order, which cancels a drift.
+def alternate(turns: Sequence[Turn], seconds: float, round_number: int) -> list[Sample]:
+    """One round: the mean of each side over about 0.4 s, or over one longer turn.
 
-    No server is stopped here: one that waits for a distant KMS would get that wait for free while it is stopped.
+    The order reverses each time, which cancels a drift.
     """
-    orders = [list(turns), list(turns)[::-1]]
-    return [{name: turns[name]() for name in orders[number % 2]} for number in range(rounds)]
+    samples: list[list[Sample]] = [[] for _ in turns]
+    sides = list(zip(turns, samples))
+    for number in range(max(1, round(0.4 / seconds))):
+        for turn, own in reversed(sides) if (round_number + number) % 2 else sides:
+            own.append(turn(seconds))
+    return [Sample(statistics.mean(s.rate for s in own), statistics.mean(s.cpu for s in own)) for own in samples]

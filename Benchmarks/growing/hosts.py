@@ -21,7 +21,7 @@ KEY = "label 500"
 def token(stage: Stage) -> Token:
     """With the module's default settings."""
     kms = stage.kms
-    return kms_token(Path(), stage.module, kms.port, kms.ca_file, kms.api_key, stage.directory / "module.conf")
+    return kms_token(stage.module, kms.port, kms.ca_file, kms.api_key, stage.directory / "module.conf")
 
 
 def openssl(stage: Stage) -> float:

@@ -2,16 +2,16 @@
  *
  * The same request again and again with bare libcurl: what the module's signatures are compared with.
  *
- *     request PORT CA_FILE REQUEST_FILE THREADS (--seconds S | --count N)
+ *     request PORT CA_FILE REQUEST_FILE THREADS
  *
  * REQUEST_FILE holds the bytes of one HTTP/1.1 POST with a body. The server is 127.0.0.1 and its certificate is
- * verified. Each thread has an easy handle and thereby a kept-alive connection of its own. Anything but an answer 200
- * ends the run with status 1. The result is one line of JSON, times in microseconds.
+ * verified. Each thread has an easy handle and thereby a kept-alive connection of its own. The program runs in
+ * turns (see turns.h), and each response must have status 200.
  */
 #define _GNU_SOURCE
-#include "crew.h"
 #include "fail.h"
 #include "file.h"
+#include "turns.h"
 
 #include <curl/curl.h>
 #include <stdio.h>
@@ -56,22 +56,22 @@ static void parse(char *request, const char *port)
     }
 }
 
-static void once(void *state)
+static size_t once(void *state, uint64_t deadline)
 {
+    (void)deadline;
     struct client *client = state;
     long status = 0;
     client->received = 0;
     CURLcode code = curl_easy_perform(client->easy);
     if (code != CURLE_OK) fail(curl_easy_strerror(code));
     curl_easy_getinfo(client->easy, CURLINFO_RESPONSE_CODE, &status);
-    if (status == 200) return;
+    if (status == 200) return 1;
     fprintf(stderr, "%.*s\n", (int)client->received, client->answer);
     fail("the answer is not 200");
 }
 
-static void *begin(int number)
+static void *begin(void)
 {
-    (void)number;
     struct client *client = calloc(1, sizeof *client);
     if (!client || !(client->easy = curl_easy_init())) fail("out of memory");
     curl_easy_setopt(client->easy, CURLOPT_URL, url);
@@ -84,25 +84,16 @@ static void *begin(int number)
     curl_easy_setopt(client->easy, CURLOPT_WRITEFUNCTION, receive);
     curl_easy_setopt(client->easy, CURLOPT_WRITEDATA, client);
     curl_easy_setopt(client->easy, CURLOPT_TIMEOUT, 30L);
-    once(client);
     return client;
-}
-
-static void end(void *state)
-{
-    struct client *client = state;
-    curl_easy_cleanup(client->easy);
-    free(client);
 }
 
 int main(int argc, char **argv)
 {
-    if (argc != 7) fail("usage: request PORT CA_FILE REQUEST_FILE THREADS (--seconds S | --count N)");
+    if (argc != 5) fail("usage: request PORT CA_FILE REQUEST_FILE THREADS");
     size_t length;
     ca_file = argv[2];
     curl_global_init(CURL_GLOBAL_ALL);
     parse(file_read(argv[3], &length), argv[1]);
-    struct work work = {.begin = begin, .once = once, .end = end};
-    crew_run(&work, atoi(argv[4]), limits_parse(argv[5], argv[6]));
+    turns_serve(atoi(argv[4]), begin, once);
     return 0;
 }

@@ -7,9 +7,4 @@
 /* Nanoseconds of the monotonic clock. */
 uint64_t now_ns(void);
 
-/* User and system time of this process, in seconds. */
-double cpu_seconds(void);
-
-void sleep_us(long microseconds);
-
 #endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
 #include "connection.h"
-#include "clock.h"
 #include "fail.h"
 
 #include <arpa/inet.h>
@@ -42,7 +41,6 @@ void connection_open(struct connection *connection, SSL_CTX *context, int port, 
 void connection_send(struct connection *connection)
 {
     connection->received = 0;
-    connection->sent_at = now_ns();
     /* A request is far smaller than a socket's buffer, which is empty in a closed loop. */
     if (SSL_write(connection->tls, connection->request->bytes, (int)connection->request->length)
         != (int)connection->request->length)
@@ -76,11 +74,4 @@ int connection_receive(struct connection *connection)
         connection->received += (size_t)count;
         if (is_whole(connection)) return 1;
     }
-}
-
-void connection_close(struct connection *connection)
-{
-    SSL_shutdown(connection->tls);
-    SSL_free(connection->tls);
-    close(connection->socket);
 }

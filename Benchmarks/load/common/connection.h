@@ -4,7 +4,6 @@
 
 #include <openssl/ssl.h>
 #include <stddef.h>
-#include <stdint.h>
 
 struct request {
     char *bytes;
@@ -15,7 +14,6 @@ struct connection {
     int socket;
     SSL *tls;
     const struct request *request;
-    uint64_t sent_at; /* nanoseconds of the monotonic clock */
     char answer[16384];
     size_t received;
 };
@@ -30,7 +28,5 @@ void connection_send(struct connection *connection);
 
 /* Takes what has arrived. Answers 1 when the answer is whole and 200; any other answer is a failure. */
 int connection_receive(struct connection *connection);
-
-void connection_close(struct connection *connection);
 
 #endif

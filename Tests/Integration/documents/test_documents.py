@@ -39,14 +39,11 @@ def test_every_page_is_one_click_from_the_readme():
 def test_the_readme_has_the_benchmarks_figures():
     results = {row[0]: row[1:] for row in rows(ROOT / "Benchmarks/RESULTS.md", "")}
     text = " ".join(README.read_text().split())
-    for name in (
-        "Module and kmsd, one thread: signatures/s", "Module and kmsd, eight threads: signatures/s",
-        "RSA-2048: signatures/s", "P-256: signatures/s",
-    ):  # fmt: skip
-        assert results[name][0] in text, f"{name}: {results[name][0]}"
-    missed = [name for name, row in results.items() if row[-1] == "MISSED"]
-    of_module = [name for name in missed if re.search("Module|NGINX|libcurl", name)]
-    assert f"miss {len(missed)} targets, {len(of_module)} of them the module's" in text
+    for name in ("RSA-2048: kmsd", "RSA-2048: kmsd at 50 ms", "P-256: kmsd", "P-256: kmsd at 50 ms"):
+        assert results[f"NGINX, {name} ÷ key file"][0] in text, name
+    assert results["Signatures, P-256: kmsd ÷ OpenBao"][0] in text
+    verdicts = [row[3] for row in results.values() if row[3]]
+    assert f"misses {verdicts.count('MISSED')} of its {len(verdicts)} targets" in text
 
 
 def test_manual_pages_are_made_from_the_pages(tmp_path):

@@ -4,16 +4,16 @@ import re
 
 import pytest
 
+import pages
 from pages import FOLDER, ROOT
 
 TEXT = (FOLDER / "sizing.md").read_text()
 
 
-def measured(name: str) -> float:
-    """A line of the results."""
-    found = re.search(rf"(?m)^\| {re.escape(name)} +\| ([\d,.]+)", (ROOT / "Benchmarks/RESULTS.md").read_text())
-    assert found, f"RESULTS.md has no line {name!r}"
-    return float(found[1].replace(",", ""))
+def measured(name: str, side: int = 0) -> float:
+    """A row of the results: its mean, or one side of a ratio."""
+    (row,) = [row for row in pages.rows(ROOT / "Benchmarks/RESULTS.md", "") if row[0] == name]
+    return number((row[-1] or row[1]).split(" ÷ ")[side])
 
 
 def rows(heading: str) -> list[list[str]]:
@@ -27,10 +27,19 @@ def number(cell: str) -> float:
 
 
 # In seconds.
-SIGNATURE = 1 / measured("Module and kmsd, one thread: signatures/s")
-TLS = 1 / measured("NGINX, module and kmsd, one worker: handshakes/s") - SIGNATURE
-KMS = {name: measured(f"{name}: server CPU per request") / 1e6 for name in ("RSA-2048", "P-256", "OpenBao, P-256")}
-CPU = TLS + (measured("Client CPU of bare libcurl") + measured("Client CPU beyond libcurl, instant KMS")) / 1e6
+SIGNATURE = 1 / measured("C_Sign, one thread: module ÷ libcurl")
+BLOCKING = 1 / measured("Handshakes/s, RSA-2048: blocking NGINX, kmsd")
+CPU, P256_CPU = (measured(f"Worker CPU, {kind}: kmsd ÷ key file") / 1e6 for kind in ("RSA-2048", "P-256"))
+KMS = {
+    "RSA-2048": measured("KMS CPU, RSA-2048: kmsd ÷ openssl speed") / 1e6,
+    "P-256": measured("KMS CPU, P-256: kmsd ÷ OpenBao") / 1e6,
+    "OpenBao, P-256": measured("KMS CPU, P-256: kmsd ÷ OpenBao", 1) / 1e6,
+}
+
+
+def test_quantities():
+    stated = [number(row[-1]) / 1000 for row in pages.rows(FOLDER / "sizing.md", "quantity")]
+    assert stated == pytest.approx([CPU, SIGNATURE, BLOCKING], rel=0.1)
 
 
 def test_workers():
@@ -39,14 +48,14 @@ def test_workers():
     for trip, _, pausing, blocking in table:
         wait = SIGNATURE + number(trip) / 1000
         assert number(pausing) == pytest.approx(min(1 / CPU, 256 / wait), rel=0.1), trip
-        assert number(blocking) == pytest.approx(1 / (TLS + wait), rel=0.1, abs=1), trip
+        assert number(blocking) == pytest.approx(1 / (BLOCKING + number(trip) / 1000), rel=0.1, abs=1), trip
 
 
 def test_example_of_a_server_that_blocks():
     rate, trip, workers = map(
         int, re.search(r"(\d+) handshakes per second at (\d+) ms need (\d+) workers", TEXT).groups()
     )
-    assert workers == pytest.approx(rate * (TLS + SIGNATURE + trip / 1000) / 0.7, abs=1)
+    assert workers == pytest.approx(rate * (BLOCKING + trip / 1000) / 0.7, abs=1)
 
 
 def test_servers():
@@ -61,5 +70,5 @@ def test_servers():
 
 def test_cores():
     for cells in rows("From a thousand to a million"):
-        for cell, seconds in zip(cells[1:], (CPU, KMS["P-256"], KMS["OpenBao, P-256"]), strict=True):
+        for cell, seconds in zip(cells[1:], (P256_CPU, KMS["P-256"], KMS["OpenBao, P-256"]), strict=True):
             assert number(cell) == pytest.approx(number(cells[0]) * seconds, rel=0.1, abs=0.1), cells

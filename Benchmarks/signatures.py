@@ -1,0 +1,110 @@
+"""Subjects that only sign: a KMS, the module, and their baselines."""
+
+import os
+import re
+import signal
+import subprocess
+from dataclasses import dataclass
+from functools import cache
+from itertools import islice
+
+from backends import KmsdKms, OpenBaoKms
+from servers import Failure, Kmsd, OpenBao
+from sites import P256, RSA
+from testbed import Testbed
+from turns import LoadGenerator, Sample, Turn
+
+CONNECTIONS = 8
+MESSAGE = b"what is signed"
+
+
+def load_command(bed: Testbed, program: str, server: Kmsd | OpenBao, request: bytes, concurrency: int) -> list[object]:
+    """The command of a load generator that repeats one request."""
+    file = bed.new_directory() / "request"
+    file.write_bytes(request)
+    return [bed.build.programs / program, server.port, server.ca_file, file, concurrency]
+
+
+@cache
+def checked_key(bed: Testbed, kind: str) -> str:
+    """The ID of a key in kmsd that is named after its kind. openssl has verified one of its signatures."""
+    kid = bed.kmsd.server.make_key(kind, **KmsdKms.KINDS[kind])
+    bed.kmsd.server.check_signature(kid, MESSAGE, bed.new_directory())
+    return kid
+
+
+@dataclass(frozen=True)
+class KmsdSigns:
+    kind: str
+    # Several commits of the audit log fall into one turn.
+    seconds = 0.3
+
+    def start(self, bed: Testbed) -> LoadGenerator:
+        kmsd = bed.kmsd.server
+        request = kmsd.sign_request(checked_key(bed, self.kind), MESSAGE)
+        return LoadGenerator(load_command(bed, "load", kmsd, request, CONNECTIONS), bed, kmsd.pid)
+
+
+@dataclass(frozen=True)
+class OpenBaoSigns:
+    kind: str
+    seconds = 0.3
+
+    def start(self, bed: Testbed) -> LoadGenerator:
+        bao = bed.openbao.server
+        bao.make_key(self.kind, OpenBaoKms.KINDS[self.kind])
+        return LoadGenerator(
+            load_command(bed, "load", bao, bao.sign_request(self.kind, MESSAGE), CONNECTIONS), bed, bao.pid
+        )
+
+
+@dataclass(frozen=True)
+class OpenSSLSpeed:
+    kind: str
+    # openssl accepts only whole seconds.
+    seconds = 1.0
+
+    def start(self, bed: Testbed) -> Turn:
+        return self._turn
+
+    def _turn(self, seconds: float) -> Sample:
+        algorithm = {RSA: "rsa2048", P256: "ecdsap256"}[self.kind]
+        command = ["openssl", "speed", "-mr", "-multi", "2", "-seconds", str(round(seconds)), algorithm]
+        with subprocess.Popen(
+            command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True, start_new_session=True
+        ) as process:
+            # Each process reports count, bits and seconds of its signatures. Its verifications are not needed.
+            reports = (re.match(r"\+R\d+:(\d+):\d+:([\d.]+)", line) for line in process.stderr or ())
+            rates = [int(report[1]) / float(report[2]) for report in islice(filter(None, reports), 2)]
+            os.killpg(process.pid, signal.SIGKILL)
+        if len(rates) != 2:
+            raise Failure(f"`{' '.join(command)}` reported no rate. Run it to see why.")
+        return Sample(sum(rates), 2e6 / sum(rates))
+
+
+@dataclass(frozen=True)
+class ModuleSigns:
+    """C_Sign with an RSA-2048 key in kmsd. By default, the module verifies each signature."""
+
+    threads: int
+    verifies: bool = True
+    seconds = 0.025
+
+    def start(self, bed: Testbed) -> LoadGenerator:
+        checked_key(bed, RSA)
+        token = bed.kmsd.token() if self.verifies else bed.kmsd.token(verify_signatures="off")
+        command = [bed.build.programs / "sign", token.module, token.label, token.pin, RSA, self.threads]
+        return LoadGenerator(command, bed, environment=token.environment)
+
+
+@dataclass(frozen=True)
+class LibcurlSigns:
+    """The module's request, sent by libcurl alone."""
+
+    threads: int
+    seconds = 0.025
+
+    def start(self, bed: Testbed) -> LoadGenerator:
+        kmsd = bed.kmsd.server
+        request = kmsd.module_request(checked_key(bed, RSA))
+        return LoadGenerator(load_command(bed, "request", kmsd, request, self.threads), bed)

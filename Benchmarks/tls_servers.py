@@ -1,0 +1,90 @@
+"""Subjects that serve full TLS handshakes."""
+
+from abc import ABC, abstractmethod
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+
+import nginx
+from sites import P256, Site, with_private_key
+from testbed import Testbed
+from tokens import KEY, Token, softhsm_token
+from turns import LoadGenerator
+
+# Concurrent clients that keep a worker busy, by the latency of the KMS in milliseconds.
+CLIENTS = {0: 32, 10: 96, 50: 320}
+
+
+@dataclass(frozen=True)
+class TLSServer(ABC):
+    kind: str = P256
+    latency: int = 0
+    workers: int = 1
+
+    @property
+    def seconds(self) -> float:
+        return {0: 0.05, 10: 0.15, 50: 0.5}[self.latency]
+
+    @property
+    def clients(self) -> int:
+        return CLIENTS[self.latency]
+
+    @abstractmethod
+    def serve(self, bed: Testbed, directory: Path) -> nginx.Server: ...
+
+    def start(self, bed: Testbed) -> LoadGenerator:
+        server = bed.own(self.serve(bed, bed.new_directory()))
+        return LoadGenerator([bed.build.programs / "handshakes", server.port, self.clients], bed, server.pid)
+
+
+@dataclass(frozen=True)
+class KeyFile(TLSServer):
+    """NGINX with a private key in a file."""
+
+    loads_module: bool = False
+
+    def serve(self, bed: Testbed, directory: Path) -> nginx.Server:
+        site = with_private_key(self.kind, "site", directory)
+        main = f"load_module {bed.build.nginx_module};" if self.loads_module else ""
+        return nginx.Nginx(directory, self.workers, site.key, site.certificate, main)
+
+
+class SoftHSM(TLSServer):
+    """NGINX with SoftHSM in its workers, through libp11's engine."""
+
+    def serve(self, bed: Testbed, directory: Path) -> nginx.Server:
+        site = with_private_key(self.kind, "site", directory)
+        token = softhsm_token(site.key, directory)
+        openssl = nginx.OPENSSL.format(engine=nginx.engine(), module=token.module, pin=token.pin)
+        key = f"engine:pkcs11:label_{KEY}"
+        return nginx.Nginx(directory, self.workers, key, site.certificate, "", openssl, token.environment)
+
+
+@dataclass(frozen=True)
+class KeyInKMS(TLSServer):
+    """NGINX as docs/nginx.md sets it up: the NGINX module, `ssl_engine kms;` and a key reference."""
+
+    openbao: bool = False
+    blocks: bool = False
+
+    @property
+    def clients(self) -> int:
+        return 4 if self.blocks else super().clients
+
+    def serve(self, bed: Testbed, directory: Path) -> nginx.Server:
+        kms = bed.openbao if self.openbao else bed.kmsd
+        (site,) = kms.sites(self.kind, [f"{directory.name}-key"])
+        environment = nginx.own_engine(kms.at_distance(self.latency, bed), directory)
+        main = ("" if self.blocks else f"load_module {bed.build.nginx_module};") + "ssl_engine kms;"
+        return nginx.Nginx(directory, self.workers, site.key, site.certificate, main, None, environment)
+
+
+@dataclass(frozen=True, kw_only=True)
+class OtherServer(TLSServer):
+    """A server of pausing.py with a key in kmsd."""
+
+    program: Callable[[Path, Token, Site], nginx.Server]
+
+    def serve(self, bed: Testbed, directory: Path) -> nginx.Server:
+        (site,) = bed.kmsd.sites(self.kind, [f"{directory.name}-key"])
+        return self.program(directory, bed.kmsd.at_distance(self.latency, bed), site)

@@ -1,0 +1,65 @@
+"""The benchmark runs, and its verdicts follow from its samples. No test here depends on a speed."""
+
+import sys
+
+import pytest
+
+from pages import ROOT, rows
+from processes import clean_environment, output_of, run
+
+
+def python(*arguments, check=True):
+    """Another process, because the benchmark and the tests have modules of the same name."""
+    environment = clean_environment(PYTHONPATH=str(ROOT / "Tests/Integration/support"))
+    return run(sys.executable, "-B", *arguments, env=environment, cwd=ROOT / "Benchmarks", check=check, timeout=300)
+
+
+def bench(*options, check=True):
+    return python("bench.py", "--build", ROOT / ".build", "--programs", ROOT / ".bench", *options, check=check)
+
+
+def test_a_verdict_needs_the_whole_spread():
+    script = """
+from ratios import *
+rounds = [[Sample(rate, 1), Sample(100, 1)] for rate in (80, 80, 90, 100, 100)]
+for target in at_least(0.8), at_least(0.85), at_least(1), at_most(0.8), at_most(0.95), at_most(1):
+    print(*Ratio("", None, None, target).result(rounds).cells()[1:5], sep="; ")
+"""
+    verdicts = [
+        "≥ 0.8; met",
+        "≥ 0.85; within spread",
+        "≥ 1; MISSED",
+        "≤ 0.8; MISSED",
+        "≤ 0.95; within spread",
+        "≤ 1; met",
+    ]
+    assert output_of(python("-c", script)).splitlines() == [f"0.90; 0.81 to 0.99; {one}" for one in verdicts]
+
+
+def test_the_results_have_the_rows_of_the_benchmark():
+    titles = output_of(python("-c", "from bench import *\nfor row in RATIOS + FIGURES: print(row.title)")).splitlines()
+    assert [row[0] for row in rows(ROOT / "Benchmarks/RESULTS.md", "")] == titles
+    assert len(titles) <= 30
+
+
+@pytest.mark.parametrize(
+    ("option", "message"),
+    [("--only=nothing", "lists the titles"), ("--baseline=load", "`make products`"), ("--minutes=nan", "from 0 to")],
+)
+def test_bad_options(option, message):
+    result = bench(option, check=False)
+    assert result.returncode in (1, 2)
+    assert message in output_of(result) and "Traceback" not in output_of(result)
+
+
+@pytest.mark.slow
+def test_partial_runs_print_their_rows_and_write_no_page(tmp_path):
+    run("make", "bench-programs", cwd=ROOT)
+    page, output = tmp_path / "RESULTS.md", tmp_path / "output"
+    output.write_bytes(bench("--only=KMS requests", "--results", page).stdout)
+    assert rows(output, "") == [["KMS requests for each handshake", "1", "", "≤ 1", "met", ""]]
+    output.write_bytes(
+        bench("--only=one thread", "--minutes=0", "--baseline", ROOT / ".build", "--results", page).stdout
+    )
+    assert [row[0].rpartition("÷ ")[2] for row in rows(output, "")] == ["baseline, rate", "baseline, CPU"]
+    assert not page.exists()
