@@ -42,14 +42,16 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--build", type=Path, required=True, help="the .build folder under test")
     parser.add_argument("--programs", type=Path, required=True, help="the folder with the programs of load/")
     parser.add_argument("--minutes", type=float, help="the time for all ratios (7; with --only: 1)")
-    parser.add_argument("--only", default="", help="measure only the rows whose title contains this text")
+    parser.add_argument(
+        "--only", type=str.lower, default="", help="measure only the rows whose title contains this text"
+    )
     parser.add_argument("--baseline", type=Path, help="compare with this .build folder instead of the alternatives")
     parser.add_argument("--results", type=Path, help="the page to write, unless --only or --baseline is given")
     options = parser.parse_args()
     if options.minutes is None:
         options.minutes = 1 if options.only else 7
     if not 0 <= options.minutes <= 600:
-        parser.error("--minutes must be from 0 to 600")
+        parser.error("MINUTES must be from 0 to 600")
     return options
 
 
@@ -93,7 +95,9 @@ def against_other_build(ratios: list[Ratio]) -> Iterator[Ratio]:
     for ratio in ratios:
         if ratio.subject not in seen:
             seen.add(ratio.subject)
-            title = f"{ratio.title.partition(' ÷ ')[0]} ÷ baseline"
+            # The first row of a subject is about its rate, and so names the subject best.
+            first = next(row for row in RATIOS if row.subject == ratio.subject)
+            title = f"{first.title.partition(' ÷ ')[0]} ÷ baseline"
             same = replace(ratio, baseline=ratio.subject, target=None)
             yield replace(same, title=f"{title}, rate", cpu=False)
             yield replace(same, title=f"{title}, CPU", cpu=True)
@@ -113,8 +117,8 @@ def publish(page: Path, report: str, rounds: Rounds) -> None:
 
 def bench(options: argparse.Namespace) -> None:
     started = time.monotonic()
-    ratios = [ratio for ratio in RATIOS if options.only in ratio.title]
-    figures = [figure for figure in FIGURES if options.only in figure.title]
+    ratios = [ratio for ratio in RATIOS if options.only in ratio.title.lower()]
+    figures = [figure for figure in FIGURES if options.only in figure.title.lower()]
     if options.baseline:
         ratios, figures = list(against_other_build(ratios)), []
     if not ratios and not figures:
@@ -151,6 +155,8 @@ def main() -> int:
     except Failure as failure:
         print(f"bench: {failure}", file=sys.stderr)
         return 1
+    except KeyboardInterrupt:
+        return 130
     return 0
 
 

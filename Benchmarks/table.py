@@ -75,7 +75,7 @@ def markdown(results: Iterable[Result]) -> str:
 def machine(kmsd: Path) -> str:
     cpu = re.search(r"^model name\s*: (.*)$", Path("/proc/cpuinfo").read_text(), re.MULTILINE)
     return (
-        f"- Machine: {os.cpu_count()} × {cpu[1] if cpu else platform.machine()}\n"
+        f"- Machine: {os.cpu_count()} cores of {cpu[1] if cpu else platform.machine()}\n"
         f"- System: {platform.freedesktop_os_release()['PRETTY_NAME']}, Linux {platform.release().split('-')[0]}\n"
         f"- kmsd {run([kmsd, '--version']).strip()}; OpenSSL {run(['openssl', 'version']).split()[1]}"
     )

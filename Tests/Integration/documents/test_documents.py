@@ -43,7 +43,8 @@ def test_the_readme_has_the_benchmarks_figures():
         assert results[f"NGINX, {name} ÷ key file"][0] in text, name
     assert results["Signatures, P-256: kmsd ÷ OpenBao"][0] in text
     verdicts = [row[3] for row in results.values() if row[3]]
-    assert f"misses {verdicts.count('MISSED')} of its {len(verdicts)} targets" in text
+    met, missed, undecided = map(verdicts.count, ("met", "MISSED", "within spread"))
+    assert f"meets {met} targets, misses {missed}, and cannot decide {undecided}" in text
 
 
 def test_manual_pages_are_made_from_the_pages(tmp_path):
