@@ -6,20 +6,20 @@ import Logging
 struct ArchiveLog: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
-            abstract: "Move the audit log to compressed archives, to make room. The server can keep running.")
+            abstract: "Move audit records to compressed archives to free up space. The server can keep running.")
     }
 
-    @Option(help: "Directory made by kmsd init.")
+    @Option(help: "Data directory created by kmsd init.")
     var data: String
 
     @OptionGroup var masterKey: MasterKeyOptions
 
-    @Option(help: ArgumentHelp("Only records that are older. Default: all.", valueName: "days"))
+    @Option(help: ArgumentHelp("Archive only records older than this. Default: all records.", valueName: "days"))
     var olderThan: Int?
 
     func validate() throws {
         guard (0...36_500).contains(olderThan ?? 0) else {
-            throw ValidationError("--older-than takes a number of days from 0 to 36500")
+            throw ValidationError("--older-than must be a number of days from 0 to 36500")
         }
     }
 
@@ -34,8 +34,8 @@ struct ArchiveLog: ParsableCommand {
         )
         guard result.lack > 0 else { return }
         Output.line(
-            "not enough:     kmsd signs again when \(megabytes(result.lack + 999_999)) more are free; "
-                + "remove other files from the disk, or move the archives to another one")
+            "not enough:     signing resumes when \(megabytes(result.lack + 999_999)) more are free; "
+                + "remove other files from the disk, or move the archives to another disk")
     }
 
     private func megabytes(_ bytes: Int) -> String { "\(bytes / 1_000_000) MB" }

@@ -5,16 +5,16 @@ import KMSStore
 struct BackupCommand: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
-            commandName: "backup", abstract: "Write a backup of a data directory. The server can keep running.")
+            commandName: "backup", abstract: "Back up a data directory. The server can keep running.")
     }
 
-    @Option(help: "Directory made by kmsd init.")
+    @Option(help: "Data directory created by kmsd init.")
     var data: String
 
-    @Flag(help: "Replace FILE if it exists: an ordinary file outside of the data directory.")
+    @Flag(help: "Overwrite the backup file if it exists. It must be a regular file outside the data directory.")
     var force = false
 
-    @Argument(help: "The backup to write.")
+    @Argument(help: "Path of the backup file to write.")
     var file: String
 
     func run() throws {
@@ -24,7 +24,7 @@ struct BackupCommand: ParsableCommand {
         Output.line("backup:         \(file) (\(result.size) bytes)")
         Output.line("holds:          \(result.objects) objects, \(result.auditRecords) audit records")
         if let archives = result.archives {
-            Output.line("does not hold:  archives of the audit log; copy the folder \(archives), too")
+            Output.line("does not hold:  archives of the audit log; also copy the directory \(archives)")
         }
         Output.line("does not hold:  the master key; keep a copy of it elsewhere, because a restore needs both")
     }

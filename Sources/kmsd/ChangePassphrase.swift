@@ -5,15 +5,15 @@ import KMSStore
 struct ChangePassphrase: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
-            abstract: "Protect the same master key with another passphrase. The server must be stopped.")
+            abstract: "Change the passphrase that protects the master key. The server must be stopped.")
     }
 
-    @Option(help: "Directory made by kmsd init.")
+    @Option(help: "Data directory created by kmsd init.")
     var data: String
 
     @OptionGroup var masterKey: MasterKeyOptions
 
-    @Option(help: "File with the new passphrase; else KMSD_NEW_PASSPHRASE; else kmsd asks for it.")
+    @Option(help: "File containing the new passphrase. Default: KMSD_NEW_PASSPHRASE if set, otherwise a prompt.")
     var newPassphraseFile: String?
 
     func run() throws {
@@ -22,6 +22,6 @@ struct ChangePassphrase: ParsableCommand {
                 option: "", variable: "", passphraseFile: ("--new-passphrase-file", newPassphraseFile),
                 passphraseVariable: "KMSD_NEW_PASSPHRASE")
         }
-        Output.line("master key:     \(file), under the new passphrase (keep a copy of both elsewhere)")
+        Output.line("master key:     \(file), protected by the new passphrase (keep a copy of both elsewhere)")
     }
 }

@@ -4,16 +4,21 @@ import KMSStore
 
 struct Init: ParsableCommand {
     static var configuration: CommandConfiguration {
-        CommandConfiguration(abstract: "Make a data directory: master key, database, CA, account, administrator.")
+        CommandConfiguration(
+            abstract: "Create a data directory with a master key, database, CA, account and administrator.")
     }
 
-    @Option(help: "Directory to make; must not exist or be empty.")
+    @Option(help: "Data directory to create. If it exists, it must be empty.")
     var data: String
 
-    @Option(help: "E-mail address of the first administrator.")
+    @Option(help: "Email address of the first administrator.")
     var adminEmail = "admin@localhost"
 
-    @Option(help: "File with the administrator's password; else KMSD_ADMIN_PASSWORD; else kmsd makes one.")
+    @Option(
+        help: """
+            File containing the administrator's password. Default: KMSD_ADMIN_PASSWORD if set, otherwise a password \
+            is generated and printed.
+            """)
     var adminPasswordFile: String?
 
     @Option(help: "Name of the account.")
@@ -21,19 +26,27 @@ struct Init: ParsableCommand {
 
     @Option(
         name: .customLong("host"),
-        help: "Name or address in the server certificate, beside localhost; may be repeated.")
+        help: """
+            Host name or IP address for the server certificate, in addition to localhost; may be repeated. Default: \
+            this machine's host name.
+            """)
     var hosts: [String] = []
 
     @Option(
         help: """
-            Where the master key is: file; environment, in KMSD_MASTER_KEY; or passphrase, in a file under a passphrase.
+            How to store the master key: in a plain file, in the environment variable KMSD_MASTER_KEY (which you \
+            must set), or in a file encrypted with a passphrase.
             """)
     var masterKey = MasterKeyKind.file
 
-    @Option(help: "File to make for the master key, outside the data directory.")
+    @Option(help: "Create the master key file at this path instead of in the data directory.")
     var masterKeyFile: String?
 
-    @Option(help: "File with the passphrase for --master-key passphrase; else KMSD_PASSPHRASE; else kmsd asks for it.")
+    @Option(
+        help: """
+            File containing the passphrase for --master-key passphrase. Default: KMSD_PASSPHRASE if set, otherwise a \
+            prompt.
+            """)
     var passphraseFile: String?
 
     func validate() throws {

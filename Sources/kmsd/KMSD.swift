@@ -8,7 +8,7 @@ import KMSServer
 struct KMSD: AsyncParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
-            commandName: "kmsd", abstract: "A small key management server that speaks Fortanix DSM's REST API.",
+            commandName: "kmsd", abstract: "A small key management server compatible with the Fortanix DSM REST API.",
             version: Server.version,
             subcommands: [
                 Init.self, Serve.self, BackupCommand.self, RestoreCommand.self, VerifyCommand.self,
@@ -39,6 +39,6 @@ struct KMSD: AsyncParsableCommand {
 
     /// `kmsd` alone.
     func run() throws {
-        throw ValidationError("no command is given: kmsd init makes a data directory, and kmsd serve serves it")
+        throw ValidationError("no command given: run kmsd init to create a data directory, then kmsd serve")
     }
 }

@@ -5,10 +5,10 @@ import KMSSupport
 
 /// Where the master key of a data directory is.
 struct MasterKeyOptions: ParsableArguments {
-    @Option(help: "File with the master key; else KMSD_MASTER_KEY; else master.key in the data directory.")
+    @Option(help: "Master key file. Default: KMSD_MASTER_KEY if set, otherwise master.key in the data directory.")
     var masterKeyFile: String?
 
-    @Option(help: "File with the passphrase of the master key; else KMSD_PASSPHRASE; else kmsd asks for it.")
+    @Option(help: "File containing the master key passphrase. Default: KMSD_PASSPHRASE if set, otherwise a prompt.")
     var passphraseFile: String?
 
     func source() -> MasterKeySource {
@@ -22,8 +22,8 @@ struct MasterKeyOptions: ParsableArguments {
             if let passphrase { return [passphrase] }
             guard let answer = Terminal.askSecret("Passphrase of the master key: "), !answer.isEmpty else {
                 throw StartError(
-                    "the master key is under a passphrase; give it with --passphrase-file FILE, in KMSD_PASSPHRASE or "
-                        + "at a terminal", .noInput)
+                    "the master key is protected by a passphrase; provide it with --passphrase-file FILE, "
+                        + "in KMSD_PASSPHRASE or at a terminal", .noInput)
             }
             return [answer]
         }
@@ -44,16 +44,17 @@ enum MasterKeyKind: String, ExpressibleByArgument, CaseIterable, Sendable {
     ) throws -> NewMasterKey {
         guard self == .passphrase || passphraseFile.path == nil else {
             throw StartError(
-                "\(passphraseFile.option) does not apply to a master key of kind \(rawValue); add \(option) passphrase, or "
-                    + "leave it out", .usage)
+                "\(passphraseFile.option) does not apply to a master key of type \(rawValue); "
+                    + "add \(option) passphrase, or leave it out", .usage)
         }
         switch self {
         case .file: return .file
         case .environment:
             guard let digits = SecretVariable.take(variable) else {
                 throw StartError(
-                    "\(variable) is not set; it takes the master key, 64 hexadecimal digits, as openssl rand -hex 32 "
-                        + "prints them", .noInput)
+                    "\(variable) is not set; it must contain the master key: 64 hexadecimal digits, "
+                        + "as printed by openssl rand -hex 32",
+                    .noInput)
             }
             return .variable(digits, name: variable)
         case .passphrase:
@@ -63,10 +64,10 @@ enum MasterKeyKind: String, ExpressibleByArgument, CaseIterable, Sendable {
                 let second = Terminal.askSecret("Repeat it: ")
             else {
                 throw StartError(
-                    "there is no passphrase; give it with \(passphraseFile.option) FILE, in \(passphraseVariable) or at "
-                        + "a terminal", .noInput)
+                    "no passphrase was given; provide it with \(passphraseFile.option) FILE, "
+                        + "in \(passphraseVariable) or at a terminal", .noInput)
             }
-            guard first.equals(second) else { throw StartError("the two passphrases differ; begin again", .usage) }
+            guard first.equals(second) else { throw StartError("the two passphrases differ; try again", .usage) }
             return .passphrase(first)
         }
     }

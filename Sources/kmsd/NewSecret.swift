@@ -7,7 +7,8 @@ enum NewSecret {
         let text = try SecretFile.line(path, what: what)
         if text.isGuess { Output.complain("\(path) is not UTF-8; the \(what) in it was read as Windows-1252") }
         if text.hasWrapping {
-            Output.complain("the \(what) in \(path) has white space or quotation marks around it, which are part of it")
+            Output.complain(
+                "the \(what) in \(path) has white space or quotation marks around it; they are treated as part of it")
         }
         return text.secret
     }

@@ -5,18 +5,22 @@ import KMSStore
 struct ResetPassword: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
-            abstract: "Give a user a new password when no administrator can. The server must be stopped.")
+            abstract: "Reset a user's password without logging in. The server must be stopped.")
     }
 
-    @Option(help: "Directory made by kmsd init.")
+    @Option(help: "Data directory created by kmsd init.")
     var data: String
 
     @OptionGroup var masterKey: MasterKeyOptions
 
-    @Option(help: "E-mail address of the user. Default: the administrator, if there is only one.")
+    @Option(help: "Email address of the user. Default: the administrator, if there is only one.")
     var user: String?
 
-    @Option(help: "File with the new password; else KMSD_NEW_PASSWORD; else one is made and printed.")
+    @Option(
+        help: """
+            File containing the new password. Default: KMSD_NEW_PASSWORD if set, otherwise a password is generated \
+            and printed.
+            """)
     var passwordFile: String?
 
     func run() throws {

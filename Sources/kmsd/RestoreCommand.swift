@@ -5,18 +5,18 @@ import KMSStore
 struct RestoreCommand: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
-            commandName: "restore", abstract: "Make a data directory from a backup and the master key.")
+            commandName: "restore", abstract: "Restore a data directory from a backup and the master key.")
     }
 
-    @Option(help: "Directory to make; must not exist or be empty.")
+    @Option(help: "Data directory to create. If it exists, it must be empty.")
     var data: String
 
-    @Flag(help: "Show on standard error how far the command is, even if that is not a terminal.")
+    @Flag(help: "Print progress to standard error even when it is not a terminal.")
     var progress = false
 
     @OptionGroup var masterKey: MasterKeyOptions
 
-    @Argument(help: "File that kmsd backup wrote.")
+    @Argument(help: "Backup file created by kmsd backup.")
     var file: String
 
     func run() throws {

@@ -4,22 +4,22 @@ import KMSStore
 
 struct RotateMasterKey: ParsableCommand {
     static var configuration: CommandConfiguration {
-        CommandConfiguration(abstract: "Encrypt everything with a new master key. The server must be stopped.")
+        CommandConfiguration(abstract: "Replace the master key and re-encrypt all secrets. The server must be stopped.")
     }
 
-    @Option(help: "Directory made by kmsd init.")
+    @Option(help: "Data directory created by kmsd init.")
     var data: String
 
     @OptionGroup var masterKey: MasterKeyOptions
 
     @Option(
         help: """
-            Where the new master key is: file; environment, in KMSD_NEW_MASTER_KEY; or passphrase, in a file under a
-            passphrase. Default: as the old one is.
+            How to store the new master key: in a plain file, in the environment variable KMSD_NEW_MASTER_KEY \
+            (which you must set), or in a file encrypted with a passphrase. Default: the same way as the old key.
             """)
     var newMasterKey: MasterKeyKind?
 
-    @Option(help: "File with the new passphrase; else KMSD_NEW_PASSPHRASE; else kmsd asks for it.")
+    @Option(help: "File containing the new passphrase. Default: KMSD_NEW_PASSPHRASE if set, otherwise a prompt.")
     var newPassphraseFile: String?
 
     func run() throws {
@@ -32,7 +32,7 @@ struct RotateMasterKey: ParsableCommand {
         let result = try rotation.run()
         switch result.newKey {
         case .file(let path, let isWrapped):
-            let form = isWrapped ? ", under the new passphrase" : ""
+            let form = isWrapped ? ", protected by the new passphrase" : ""
             Output.line("new master key: \(path)\(form) (keep a copy elsewhere)")
         case .variable:
             Output.line("new master key: the one in KMSD_NEW_MASTER_KEY; start kmsd with it in KMSD_MASTER_KEY")

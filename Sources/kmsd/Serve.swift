@@ -7,51 +7,56 @@ import Logging
 struct Serve: AsyncParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
-            abstract: "Serve a data directory over HTTPS until SIGTERM or SIGINT.",
-            discussion: "Flags override KMSD_… variables, and these override the configuration file; see kmsd(8).")
+            abstract: "Run the HTTPS server until it receives SIGTERM or SIGINT.",
+            discussion:
+                "Options override KMSD_* environment variables, which override the configuration file. See kmsd(8).")
     }
 
-    @Option(help: "Configuration file. Default: KMSD_CONFIG, else /etc/kmsd/kmsd.conf if it exists.")
+    @Option(help: "Configuration file. Default: KMSD_CONFIG if set, otherwise /etc/kmsd/kmsd.conf if it exists.")
     var config: String?
 
-    @Flag(help: "Check the settings and the TLS files that they name, print the settings with their origin, and exit.")
+    @Flag(help: "Validate the configuration and TLS files, print each setting with its source, and exit.")
     var check = false
 
-    @Option(help: "Directory made by kmsd init.")
+    @Option(help: "Data directory created by kmsd init.")
     var data: String?
 
-    @Option(help: "HOST:PORT to listen on, default 127.0.0.1:8443; may be repeated. Port 0 picks a free one.")
+    @Option(help: "HOST:PORT to listen on; may be repeated. Port 0 picks a free port. Default: 127.0.0.1:8443.")
     var listen: [String] = []
 
-    @Option(help: "File with a server certificate and its chain, instead of the data directory's.")
+    @Option(help: "File containing the server certificate and its chain. Default: a certificate from kmsd's own CA.")
     var tlsCertificate: String?
 
-    @Option(help: "File with the key of --tls-certificate.")
+    @Option(help: "Private key file for --tls-certificate.")
     var tlsKey: String?
 
-    @Option(help: "trace, debug, info, notice, warning, error or critical; on standard error. Default: info.")
+    @Option(
+        help: """
+            Log level: trace, debug, info, notice, warning, error or critical. Logs go to standard error. Default: \
+            info.
+            """)
     var logLevel: String?
 
-    @Option(help: "text or json. Default: text.")
+    @Option(help: "Log format: text or json. Default: text.")
     var logFormat: String?
 
-    @Flag(help: "Write each audit record to disk before the answer. Slower, but a power cut loses no record.")
+    @Flag(help: "Flush each audit record to disk before responding. Slower, but no record is lost on power failure.")
     var flushAudit = false
 
-    @Option(help: "127.0.0.1:PORT to serve /metrics on over plain HTTP, without login.")
+    @Option(help: "Serve /metrics on this loopback address (127.0.0.1:PORT) over plain HTTP, without authentication.")
     var metricsListen: String?
 
-    @Option(help: ArgumentHelp("Any setting of the configuration file; may be repeated.", valueName: "name=value"))
+    @Option(help: ArgumentHelp("Override a configuration setting; may be repeated.", valueName: "name=value"))
     var set: [String] = []
 
     @OptionGroup var masterKey: MasterKeyOptions
 
     func validate() throws {
         for text in set where !text.contains("=") {
-            throw ValidationError("--set takes NAME=VALUE, for example limits.requests=100, not \"\(text)\"")
+            throw ValidationError("--set expects NAME=VALUE, for example limits.requests=100, not \"\(text)\"")
         }
         guard (tlsCertificate == nil) == (tlsKey == nil) else {
-            throw ValidationError("--tls-certificate and --tls-key belong together")
+            throw ValidationError("--tls-certificate and --tls-key must be used together")
         }
         do {
             try Settings.check(flags: flags)
@@ -81,7 +86,8 @@ struct Serve: AsyncParsableCommand {
             return show(settings)
         }
         guard let data = settings.data else {
-            throw ValidationError("no data directory is named: use --data, KMSD_DATA or data in the configuration file")
+            throw ValidationError(
+                "no data directory is set: use --data, KMSD_DATA or the data setting in the configuration file")
         }
         MemoryArenas.limit()
         let level = LogLevel(settings.logLevel)
@@ -96,7 +102,7 @@ struct Serve: AsyncParsableCommand {
                 return settings
             } catch {
                 logger.error(
-                    "cannot read the settings; the log level stays as it is, and so do all others",
+                    "cannot read the settings; keeping the current ones",
                     metadata: ["reason": "\(error)"])
                 return nil
             }

@@ -7,21 +7,22 @@ struct VerifyCommand: ParsableCommand {
         CommandConfiguration(
             commandName: "verify",
             abstract: "Verify the database, its encrypted objects and the audit log. The server can keep running.",
-            discussion: "Prints a line for each fault and a summary. The exit code is 0 if there is no fault, else 65.")
+            discussion: "Prints one line per problem, then a summary. Exits with 65 if it finds a problem, otherwise 0."
+        )
     }
 
-    @Option(help: "Directory made by kmsd init.")
+    @Option(help: "Data directory created by kmsd init.")
     var data: String
 
-    @Flag(help: "Show on standard error how far the command is, even if that is not a terminal.")
+    @Flag(help: "Print progress to standard error even when it is not a terminal.")
     var progress = false
 
     @OptionGroup var masterKey: MasterKeyOptions
 
-    @Option(help: "Folder to which archives of the audit log were moved; may be repeated.")
+    @Option(help: "Additional directory to search for audit log archives; may be repeated.")
     var archives: [String] = []
 
-    @Flag(help: "Archives of the audit log that are nowhere are no fault; a line tells which records they have.")
+    @Flag(help: "Do not fail if audit log archives are missing; only report which records were not verified.")
     var allowMissingArchives = false
 
     func run() throws {
