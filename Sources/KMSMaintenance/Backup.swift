@@ -58,7 +58,7 @@ package struct Backup: Sendable {
     }
 
     private var exists: StartError {
-        StartError("\(file) exists and was not changed; name another file, or add --force", .cannotCreate)
+        StartError("\(file) exists and was not changed; specify another file, or add --force", .cannotCreate)
     }
 
     /// `--force` is for older backups. A mistyped name must not destroy a key or the database behind a symbolic link.
@@ -66,7 +66,7 @@ package struct Backup: Sendable {
         let isDatabase = FileIdentity(of: place) == FileIdentity(of: directory.databaseFile)
         guard isDatabase || MasterKeyFile.mayBe(at: place) else { return }
         throw StartError(
-            "\(file) \(isDatabase ? "is the database" : "may hold a key") and was not changed; name another file",
+            "\(file) \(isDatabase ? "is the database" : "may hold a key") and was not changed; specify another file",
             .cannotCreate)
     }
 
@@ -98,7 +98,7 @@ package struct Backup: Sendable {
         }
         try copy.close()
         var status = stat()
-        guard stat(temporary, &status) == 0 else { throw StartError(cannot: "look at \(temporary)", errno) }
+        guard stat(temporary, &status) == 0 else { throw StartError(cannot: "access \(temporary)", errno) }
         let folder = ArchiveFolder(of: directory)
         return Result(
             size: Int(status.st_size), objects: result.objects, auditRecords: result.auditRecords,

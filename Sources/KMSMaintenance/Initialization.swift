@@ -41,16 +41,16 @@ package struct Initialization: Sendable {
         try directory.checkName()
         if let masterKeyFile { _ = try OutputFile.place(masterKeyFile, outsideOf: directory) }
         guard adminEmail.contains("@"), !adminEmail.contains(where: { $0.isWhitespace || $0 == ":" }) else {
-            throw StartError("\"\(adminEmail)\" is not an e-mail address; write it as name@host", .usage)
+            throw StartError("\"\(adminEmail)\" is not an email address; write it as name@host", .usage)
         }
         if let adminPassword { try PasswordRules.check(adminPassword) }
         guard !adminEmail.unicodeScalars.contains(where: FieldRules.isDeceptive) else {
-            throw StartError("the administrator's e-mail address contains a control character", .usage)
+            throw StartError("the administrator's email address contains a control character", .usage)
         }
         do throws(KMSError) {
             _ = try FieldRules.name(account)
         } catch {
-            throw StartError("the name that --account gives is not possible: \(error.message)", .usage)
+            throw StartError("invalid --account name: \(error.message)", .usage)
         }
         for host in hosts where !ServerNames.isPossible(host) {
             throw StartError("--host \(host.quoted) is not \(ServerNames.form)", .usage)

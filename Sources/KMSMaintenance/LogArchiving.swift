@@ -54,7 +54,8 @@ package struct LogArchiving: Sendable {
             try Migrations.all.hasCompletedMigrations(db)
         }
         guard isCurrent else {
-            throw StartError("an older kmsd wrote \(directory.path) last; start this version of kmsd serve on it first")
+            throw StartError(
+                "\(directory.path) was last written by an older kmsd; start this version of kmsd serve on it first")
         }
     }
 

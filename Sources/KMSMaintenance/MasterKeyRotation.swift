@@ -36,12 +36,12 @@ package struct MasterKeyRotation {
         let kind = try new(store.masterKey.place)
         newKey = try kind.key(in: context)
         guard try newKey.id(in: context) != store.masterKey.key.id(in: context) else {
-            throw StartError("the new master key is the old one; nothing was changed", .usage)
+            throw StartError("the new master key is the same as the old one; nothing was changed", .usage)
         }
         newText = try kind.text(of: newKey, in: context)
         if newText != nil, case .variable(let name) = store.masterKey.place, Path.isTaken(directory.masterKeyFile) {
             throw StartError(
-                "\(directory.masterKeyFile) is there, though the master key is in \(name), and nothing was changed; move "
+                "\(directory.masterKeyFile) exists although the master key is in \(name), so nothing was changed; move "
                     + "that file away", .cannotCreate)
         }
         if case .file(let path, _) = store.masterKey.place { file = path } else { file = directory.masterKeyFile }
@@ -89,8 +89,9 @@ package struct MasterKeyRotation {
         defer { try? store.pool.close() }
         guard case .file(let file, true) = store.masterKey.place else {
             throw StartError(
-                "\(store.masterKey.name) is under no passphrase; kmsd rotate-master-key --new-master-key passphrase "
-                    + "makes one that is", .usage)
+                "\(store.masterKey.name) has no passphrase; to replace it with a protected key, "
+                    + "run kmsd rotate-master-key --new-master-key passphrase",
+                .usage)
         }
         guard let text = try new().text(of: store.masterKey.key, in: try ProcessContext.get()) else { return file }
         let replacement = try KeyReplacement(of: store.masterKey.key, in: directory)

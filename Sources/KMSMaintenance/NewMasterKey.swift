@@ -15,7 +15,7 @@ package enum NewMasterKey: Sendable {
         guard case .variable(let digits, let name) = self else { return try MasterKey.generate(in: context) }
         guard let key = digits.withBytes({ MasterKey(text: $0) }) else {
             throw StartError(
-                "\(name) is not a master key: expected 64 hexadecimal digits, as openssl rand -hex 32 prints them")
+                "\(name) is not a master key: expected 64 hexadecimal digits, as printed by openssl rand -hex 32")
         }
         return key
     }

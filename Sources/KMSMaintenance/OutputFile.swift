@@ -9,11 +9,11 @@ enum OutputFile {
     /// - Parameter directory: whose files kmsd alone writes; it need not exist.
     /// - Throws: `StartError` 73 for what is no ordinary file, such as a device, and for a place in the directory.
     static func place(_ path: String, outsideOf directory: DataDirectory) throws(StartError) -> String {
-        guard !path.isEmpty else { throw StartError("the name of the file to write is empty; name one", .usage) }
+        guard !path.isEmpty else { throw StartError("the output file name is empty; specify a file", .usage) }
         let place = try resolved(path)
         guard try !isInside(place, directory.path) else {
             throw StartError(
-                "\(path) is in the data directory \(directory.path), and was not changed; name a file elsewhere",
+                "\(path) is in the data directory \(directory.path), and was not changed; specify a file elsewhere",
                 .cannotCreate)
         }
         return place
@@ -26,7 +26,7 @@ enum OutputFile {
             guard stat(place, &status) == 0 else { throw failure(path) }
             guard status.st_mode & S_IFMT == S_IFREG else {
                 throw StartError(
-                    "\(path) is not an ordinary file, and was not changed; name another file", .cannotCreate)
+                    "\(path) is not a regular file, and was not changed; specify another file", .cannotCreate)
             }
             return place
         }

@@ -63,7 +63,8 @@ package struct PasswordReset: Sendable {
         let problem = user.map { "there is no user \($0.quoted)" } ?? "there are \(administrators.count) administrators"
         let more = administrators.count > 10 ? ", …" : ""
         throw StartError(
-            "\(problem); name one with --user; administrators: \(administrators.prefix(10).joined(separator: ", "))\(more)",
+            "\(problem); select one with --user; "
+                + "administrators: \(administrators.prefix(10).joined(separator: ", "))\(more)",
             user == nil ? .usage : .noInput)
     }
 }

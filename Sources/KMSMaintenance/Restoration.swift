@@ -40,7 +40,8 @@ package struct Restoration: Sendable {
         let manifest = try manifest()
         if masterKey.file == nil, masterKey.variable == nil {
             throw StartError(
-                "a backup does not hold the master key; name it with --master-key-file FILE or in KMSD_MASTER_KEY",
+                "a backup does not contain the master key; "
+                    + "specify it with --master-key-file FILE or in KMSD_MASTER_KEY",
                 .noInput)
         }
         let leftovers = target.removeLeftovers()
@@ -57,23 +58,23 @@ package struct Restoration: Sendable {
 
     private func manifest() throws -> Backup.Manifest {
         try checkHeader()
-        let source = try KMSDatabase.openForReading(file, remedy: "take another backup")
+        let source = try KMSDatabase.openForReading(file, remedy: "use another backup")
         do {
             let value = try source.read { db in try SettingStore.value(.backup, in: db) }
             guard let value else {
                 throw StartError(
-                    "\(file) is a database of kmsd, not a backup, so it may lack its latest changes; "
-                        + "make one with: kmsd backup --data DIR FILE", .data)
+                    "\(file) is a kmsd database, not a backup, so it may lack its latest changes; "
+                        + "create a backup with: kmsd backup --data DIR FILE", .data)
             }
             let manifest = try JSONDecoder().decode(Backup.Manifest.self, from: Data(value))
             guard manifest.version == Backup.Manifest(kmsd: "", time: "").version else {
-                throw StartError("a newer kmsd made the backup \(file); restore it with that version")
+                throw StartError("a newer kmsd created the backup \(file); restore it with that version")
             }
             return manifest
         } catch is DecodingError {
-            throw StartError("the backup \(file) is damaged: it does not say when it was made", .data)
+            throw StartError("the backup \(file) is damaged: its creation time is missing", .data)
         } catch let error as DatabaseError {
-            throw StartError("the backup \(file) is damaged: \(error.reason); take another one", error.cause)
+            throw StartError("the backup \(file) is damaged: \(error.reason); use another one", error.cause)
         }
     }
 
@@ -85,7 +86,7 @@ package struct Restoration: Sendable {
         defer { close(descriptor) }
         var status = stat()
         guard fstat(descriptor, &status) == 0, status.st_mode & S_IFMT == S_IFREG else {
-            throw StartError("\(file) is not an ordinary file; name a file that kmsd backup made", .data)
+            throw StartError("\(file) is not a regular file; specify a file created by kmsd backup", .data)
         }
         var header = [UInt8](repeating: 0, count: 100)
         let count = read(descriptor, &header, header.count)
@@ -93,11 +94,11 @@ package struct Restoration: Sendable {
         // SQLite's file format: magic at 0, application id at 68.
         let id = withUnsafeBytes(of: KMSDatabase.applicationID.bigEndian) { Array($0) }
         guard count == header.count, header.starts(with: Array("SQLite format 3\0".utf8)) else {
-            throw StartError("\(file) is not a backup of kmsd; name a file that kmsd backup made", .data)
+            throw StartError("\(file) is not a backup of kmsd; specify a file created by kmsd backup", .data)
         }
         guard Array(header[68..<72]) == id else {
             throw StartError(
-                "\(file) is an SQLite database of another program; name a file that kmsd backup made", .data)
+                "\(file) is an SQLite database of another program; specify a file created by kmsd backup", .data)
         }
     }
 
@@ -144,7 +145,7 @@ package struct Restoration: Sendable {
     }
 
     private func copyDatabase(to temporary: DataDirectory, _ progress: @escaping (String) -> Void) throws {
-        let source = try KMSDatabase.openForReading(file, remedy: "take another backup")
+        let source = try KMSDatabase.openForReading(file, remedy: "use another backup")
         try temporary.makeDatabaseFile()
         let copy = try DatabaseQueue(path: temporary.databaseFile)
         try source.backup(to: copy, pagesPerStep: 4_096) { done in

@@ -19,7 +19,7 @@ struct RestoreTarget {
         let isEmpty = !isLink && (try? GivenFile.names(inFolder: path))?.isEmpty ?? false
         guard isMountPoint || isEmpty || !Path.isTaken(path) else {
             let what = isLink ? "a symbolic link" : "not an empty directory"
-            throw StartError("\(path) is \(what); nothing was changed. Name a new directory", .cannotCreate)
+            throw StartError("\(path) is \(what); nothing was changed. Specify a new directory", .cannotCreate)
         }
         self.directory = directory
         self.isMountPoint = isMountPoint
@@ -34,7 +34,7 @@ struct RestoreTarget {
         do {
             let value = try DirectoryClaim(staging, for: .restore).fill { try body(staging) }
             guard rename(staging.path, directory.path) == 0 else {
-                throw StartError(cannot: "make \(directory.path)", errno, otherwise: .cannotCreate)
+                throw StartError(cannot: "create \(directory.path)", errno, otherwise: .cannotCreate)
             }
             try FileCheck.sync(Path.parent(of: directory.path))
             return value
@@ -48,7 +48,7 @@ struct RestoreTarget {
         // An empty directory that is there tells for whom the new one is.
         let owner = FileOwner(of: directory.path) ?? FileOwner(of: Path.parent(of: directory.path))
         guard let path = TemporaryPath.makeFolder(stagingPrefix) else {
-            throw StartError(cannot: "make \(directory.path)", errno, otherwise: .cannotCreate)
+            throw StartError(cannot: "create \(directory.path)", errno, otherwise: .cannotCreate)
         }
         let descriptor = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
         defer { close(descriptor) }

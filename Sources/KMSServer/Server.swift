@@ -72,7 +72,7 @@ package struct Server: Sendable {
                 await certificate.reload(new)
                 if let new { await housekeeping.reload(new.retention) }
                 guard let new, case let names = settings.needingRestart(for: new), !names.isEmpty else { return }
-                logger.warning("restart kmsd for the new values of \(names.joined(separator: ", "))")
+                logger.warning("restart kmsd to apply the new values of \(names.joined(separator: ", "))")
             }
         }
         await core.summarizeFailedLogins(logger: logger)

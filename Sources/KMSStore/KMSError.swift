@@ -57,6 +57,6 @@ package struct KMSError: Error, Sendable, Equatable {
         unauthenticated("Authentication required: send an API key as Basic or a session token as Bearer")
     }
     package static var internalError: KMSError {
-        KMSError(.internalServerError, "Internal error; the server's log says more")
+        KMSError(.internalServerError, "Internal error; see the server log for details")
     }
 }

@@ -16,7 +16,7 @@ struct ArchiveCheck {
         var count = 0
         if place.sequence > 0 {
             findings.note(
-                "\(Findings.records(1...place.sequence)): not verified, because kmsd deleted their archives for "
+                "\(Findings.records(1...place.sequence)): not verified, because kmsd deleted their archives to enforce "
                     + "audit.archive_days or audit.archive_megabytes")
         }
         for archive in try search.archives()
@@ -48,7 +48,7 @@ struct ArchiveCheck {
             findings.note("\(records), and were not verified")
         } else {
             findings.add(
-                "\(records), or not whole; take them from a copy, or name the folder where they are with --archives")
+                "\(records), or are incomplete; restore them from a copy, or specify their directory with --archives")
         }
     }
 

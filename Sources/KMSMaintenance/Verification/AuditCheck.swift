@@ -23,7 +23,7 @@ struct AuditCheck {
             count += 1
             if count.isMultiple(of: 10_000) { findings.reached("\(count) audit records") }
             guard entry.sequence > begin.sequence else {
-                findings.add("\(label(entry)): it was inserted, for the first record is number \(begin.sequence &+ 1)")
+                findings.add("\(label(entry)): it was inserted; the log starts at record number \(begin.sequence &+ 1)")
                 return
             }
             let expected = (last?.sequence ?? begin.sequence) &+ 1
@@ -37,7 +37,7 @@ struct AuditCheck {
                         + "or a record before it was")
             }
             if continues, !columnsFit {
-                findings.add("\(label(entry)): the columns for queries do not say what the record says")
+                findings.add("\(label(entry)): its query columns do not match the record")
             }
             last = entry
         }
@@ -64,9 +64,9 @@ struct AuditCheck {
             let rest = last.map { "the log now ends with \(label($0))" } ?? "nothing is left"
             findings.add("\(Findings.records((count + 1)...head.count)): removed from the end; \(rest)")
         } else if head.count < count {
-            findings.add("\(Findings.records((head.count + 1)...count)): added by another program than kmsd")
+            findings.add("\(Findings.records((head.count + 1)...count)): added by a program other than kmsd")
         } else if let last, head.chain != last.chain {
-            findings.add("\(label(last)): its chain value is not the one that the log's head has")
+            findings.add("\(label(last)): its chain value does not match the head of the log")
         }
     }
 

@@ -16,8 +16,8 @@ struct AuditIndexCheck {
             }
             let range = AuditBlock.sequences(of: number)
             findings.add(
-                "index of the audit log: it does not say what the records \(range.lowerBound) to \(range.upperBound) "
-                    + "say, so that queries leave some out")
+                "index of the audit log: it does not match records \(range.lowerBound) to \(range.upperBound), "
+                    + "so queries omit some of them")
         }
     }
 }

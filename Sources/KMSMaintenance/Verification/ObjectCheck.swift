@@ -60,12 +60,12 @@ private struct ObjectExamination: Sendable {
         }
         guard let box = record.sealedValue else { return value(of: object).map { [$0] } ?? [] }
         guard let secret = try? engine.open(box, as: .object(kid: record.kid, type: object.objType)) else {
-            return ["its value does not open under the master key"]
+            return ["its value cannot be decrypted with the master key"]
         }
         do {
             return try differences(object, secret)
         } catch {
-            return ["its value is no \(object.objType.rawValue) object: \(error)"]
+            return ["its value is not a valid \(object.objType.rawValue) object: \(error)"]
         }
     }
 
@@ -102,9 +102,9 @@ private struct ObjectExamination: Sendable {
         }
         if material.curve != object.ellipticCurve { differences.append("its value is on another curve") }
         if material.publicKey != object.pubKey.map(Array.init) {
-            differences.append("its public key is not that of its private key")
+            differences.append("its public key does not match its private key")
         }
-        if let kcv = object.kcv, kcv != material.kcv { differences.append("its check value is not that of its value") }
+        if let kcv = object.kcv, kcv != material.kcv { differences.append("its check value does not match its value") }
         if object.publicOnly { differences.append("it has a private value, and public_only says otherwise") }
         return differences
     }

@@ -65,7 +65,7 @@ package struct SealedPlace: Sendable {
         try forEach(in: db) { name, box, sealed in
             guard let secret = try? old.open(box, as: sealed) else {
                 throw StartError(
-                    "the sealed value of \(table) \(name) does not open, so nothing was changed; see what kmsd verify says",
+                    "the sealed value of \(table) \(name) cannot be decrypted, so nothing was changed; run kmsd verify",
                     .data)
             }
             try db.cachedStatement(sql: "UPDATE \(table) SET \(column) = ? WHERE \(id) = ?")
@@ -77,7 +77,7 @@ package struct SealedPlace: Sendable {
     func check(with engine: CryptoEngine, _ findings: Findings, in db: Database) throws {
         try forEach(in: db) { name, box, sealed in
             guard (try? engine.open(box, as: sealed)) == nil else { return }
-            findings.add("\(table) \(name): its \(column) does not open under the master key")
+            findings.add("\(table) \(name): its \(column) cannot be decrypted with the master key")
         }
     }
 

@@ -51,7 +51,8 @@ package struct Verification {
                     try StoreKeys.check(engine, in: db) == .whole
                 else {
                     throw StartError(
-                        "an older kmsd wrote \(directory.path) last; start kmsd serve on it once, and verify it then")
+                        "\(directory.path) was last written by an older kmsd; start kmsd serve on it once, "
+                            + "then verify it")
                 }
                 if let notice = found.fallbackNotice { tell(notice) }
                 var result = try run(db, engine, progress: progress, tell: tell)

@@ -72,7 +72,7 @@ final class InnerRequests: Sendable {
         do {
             try await response.body.write(collector)
         } catch is BodyCollector.Overflow {
-            let sentence = "The answer is over \(longest >> 20) MiB; ask for fewer entries with \"limit\""
+            let sentence = "The response exceeds \(longest >> 20) MiB; ask for fewer entries with \"limit\""
             return Answer(status: HTTPResponse.Status.contentTooLarge.code, body: .text(sentence))
         }
         let bytes = collector.bytes

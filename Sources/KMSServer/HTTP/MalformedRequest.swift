@@ -31,7 +31,7 @@ final class MalformedRequest: ChannelDuplexHandler, RemovableChannelHandler {
 
     private static func sentence(_ error: HTTPParserError) -> String {
         error == .headerOverflow
-            ? "The head of the request is too long; shorten its path and query, or send fewer and shorter headers"
+            ? "The request line or headers are too long; shorten the path and query, or send fewer and shorter headers"
             : "The request is not valid HTTP/1.1"
     }
 }

@@ -65,7 +65,7 @@ package final class RouteTable {
             let names = allowed.map(\.rawValue).joined(separator: ", ")
             for method in all where !allowed.contains(method) && !(method == .head && allowed.contains(.get)) {
                 router.on(RouterPath(path), method: method) { request, context in
-                    var response = try KMSError(.methodNotAllowed, "\(method) is not possible here; use \(names)")
+                    var response = try KMSError(.methodNotAllowed, "\(method) is not allowed here; use \(names)")
                         .response(from: request, context: context)
                     response.headers[.allow] = names
                     return response

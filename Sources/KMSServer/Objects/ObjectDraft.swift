@@ -99,7 +99,7 @@ struct ObjectDraft: Sendable {
             }
             try Policy.check(principal, may: action, current)
             guard source.parent == nil || current.gives(sameAs: object) else {
-                throw KMSError.conflict("\(object.quotedLabel) was changed meanwhile; try again").about(object)
+                throw KMSError.conflict("\(object.quotedLabel) was modified concurrently; try again").about(object)
             }
         }
     }
@@ -164,13 +164,13 @@ struct ObjectDraft: Sendable {
 
     private func checkValue(_ material: KeyMaterial) throws(KMSError) {
         if source.parent != nil, let wanted = request.rsa, wanted != source.parent?.rsa {
-            throw .badRequest("Field \"rsa\" is that of the first object; change it afterwards with PATCH")
+            throw .badRequest("Field \"rsa\" must match the source object; change it afterwards with PATCH")
         }
         guard let wanted = request.kcv else { return }
         guard let kcv = material.kcv else {
             throw .badRequest("Field \"kcv\": an object of type \(material.type.rawValue) has no key check value here")
         }
-        guard wanted.lowercased() == kcv else { throw .badRequest("Field \"kcv\" is not that of the key") }
+        guard wanted.lowercased() == kcv else { throw .badRequest("Field \"kcv\" does not match the key") }
     }
 
     private var links: ObjectLinks? {

@@ -26,7 +26,7 @@ struct AuthorityFile {
             if lstat(file, &status) != 0, errno == ENOENT { return try write(certificate) }
             guard isNeeded, !contains(certificate) else { return }
             logger.warning(
-                "the CA certificate is not in its file, so clients that get this file do not trust kmsd",
+                "the CA file does not contain the CA certificate, so clients that use it will not trust kmsd",
                 metadata: ["file": "\(file)", "remedy": "remove the file, and the next start writes it again"])
         } catch {
             logger.warning(

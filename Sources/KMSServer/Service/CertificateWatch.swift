@@ -49,7 +49,7 @@ package final class CertificateWatch: Sendable {
             try take(try await CertificateWatch.find(settings, core, logger), settings)
             logger.notice("reloaded the TLS certificate\(new == nil ? " with the earlier settings" : "")")
         } catch {
-            logger.error("the TLS certificate stays as it is", metadata: ["reason": "\(error)"])
+            logger.error("keeping the current TLS certificate", metadata: ["reason": "\(error)"])
         }
         tellOfEnd()
     }
@@ -63,7 +63,7 @@ package final class CertificateWatch: Sendable {
                 // Whoever renews the files may have forgotten the signal.
                 if new.chain != old.chain { try take(new, settings) }
             } catch {
-                logger.error("the TLS certificate stays as it is", metadata: ["reason": "\(error)"])
+                logger.error("keeping the current TLS certificate", metadata: ["reason": "\(error)"])
             }
             tellOfEnd()
         }
@@ -108,12 +108,12 @@ package final class CertificateWatch: Sendable {
         guard isNew else { return }
         let metadata: Logger.Metadata = ["until": "\(served.end)", "remedy": "\(served.remedy)"]
         if left <= 0 {
-            logger.error("the TLS certificate has ended, and clients refuse it", metadata: metadata)
+            logger.error("the TLS certificate has expired, and clients will reject it", metadata: metadata)
         } else {
             let days = Int((left / 86_400).rounded(.up))
             logger.log(
                 level: stage == 60 ? .notice : .warning,
-                "the TLS certificate ends in \(days == 1 ? "1 day" : "\(days) days")", metadata: metadata)
+                "the TLS certificate expires in \(days == 1 ? "1 day" : "\(days) days")", metadata: metadata)
         }
     }
 }

@@ -24,7 +24,7 @@ final class ConnectionGate: ChannelInboundHandler, Sendable {
             channel.close(promise: nil)
             if isDue {
                 logger.warning(
-                    "refusing connections: as many as limits.connections and its like allow are open and busy")
+                    "refusing connections: limits.connections or a related limit is reached; no connection is idle")
             }
         }
     }
@@ -32,7 +32,7 @@ final class ConnectionGate: ChannelInboundHandler, Sendable {
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
         if isDue {
             logger.warning(
-                "cannot accept connections; is the limit of open files (LimitNOFILE, ulimit -n) reached?",
+                "cannot accept connections; is the open file limit (LimitNOFILE, ulimit -n) reached?",
                 metadata: ["reason": "\(error)"])
         }
         context.fireErrorCaught(error)

@@ -20,7 +20,7 @@ enum FileLimit {
         let possible = max(1, (Int(exactly: limit.rlim_cur) ?? .max) - others)
         guard limits.connections > possible else { return limits }
         logger.notice(
-            "fewer connections than limits.connections; raise the limit of open files (LimitNOFILE, ulimit -n)",
+            "limits.connections cannot be reached; raise the open file limit (LimitNOFILE, ulimit -n)",
             metadata: ["connections": "\(possible)"])
         var limits = limits
         limits.connections = possible

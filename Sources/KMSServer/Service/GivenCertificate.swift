@@ -39,8 +39,8 @@ struct GivenCertificate {
         }
         guard let served else {
             throw StartError(
-                "the key \(keyFile) does not belong to a certificate in \(certificateFile); name the two that belong"
-                    + " together")
+                "the key \(keyFile) does not belong to a certificate in \(certificateFile); "
+                    + "specify a matching key and certificate")
         }
         return served
     }

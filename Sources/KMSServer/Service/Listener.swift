@@ -42,8 +42,8 @@ struct Listener: Sendable {
         guard let number = (error as? IOError)?.errnoCode else { return "there is no such host name or address" }
         let text = String(cString: strerror(number))
         switch number {
-        case EADDRINUSE: return text + "; stop the other program, or name another port with \(setting)"
-        case EADDRNOTAVAIL: return text + "; \(setting) takes an address of this machine, or 0.0.0.0 for all"
+        case EADDRINUSE: return text + "; stop the other program, or choose another port with \(setting)"
+        case EADDRNOTAVAIL: return text + "; \(setting) must be an address of this machine, or 0.0.0.0 for all"
         case EACCES: return text + "; ports below 1024 need the capability CAP_NET_BIND_SERVICE"
         default: return text
         }

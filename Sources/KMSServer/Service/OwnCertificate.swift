@@ -18,7 +18,7 @@ struct OwnCertificate {
         return ServedCertificate(
             chain: [certificate], key: try ServedCertificate.key(identity.key.pkcs8()), end: identity.end,
             // It would have been renewed otherwise.
-            remedy: "its CA ends, too: set tls.certificate and tls.key to a certificate of another CA")
+            remedy: "its CA also expires: set tls.certificate and tls.key to a certificate from another CA")
     }
 
     private func current() async throws -> ServerIdentity {

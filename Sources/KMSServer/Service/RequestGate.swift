@@ -31,8 +31,10 @@ package struct RequestGate: HTTPResponder {
         var response: Response
         if count > limit {
             core.metrics.requestsRefused.add()
-            response = try KMSError(.serviceUnavailable, "The server answers \(limit) requests already; try again soon")
-                .response(from: request, context: context)
+            response = try KMSError(
+                .serviceUnavailable, "The server is already handling \(limit) requests; try again soon"
+            )
+            .response(from: request, context: context)
         } else if request.head.hasLongBody, request.headers[.authorization] == nil {
             // Before the router, whose work takes 20 KB for each of them.
             response = try await log.handle(request, context: context) { _, _ in throw KMSError.noCredential }

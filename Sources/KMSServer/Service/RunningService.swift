@@ -73,7 +73,7 @@ struct RunningService: Sendable {
     /// all that was answered is stored.
     private func end(_ serving: Task<Void, any Error>, because reason: String) async {
         logger.warning(
-            "ending without the requests under way",
+            "aborting the requests in progress",
             metadata: ["reason": "\(reason)", "requests": "\(core.metrics.inFlight.value)"])
         serving.cancel()
         try? await Task.sleep(for: .seconds(1))

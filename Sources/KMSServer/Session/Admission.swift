@@ -32,7 +32,7 @@ package struct Admission: Sendable {
                 continue
             }
         }
-        throw KMSError(.serviceUnavailable, "Your rights keep changing while the request is under way; try again")
+        throw KMSError(.serviceUnavailable, "Your permissions kept changing during the request; try again")
     }
 
     /// Who makes a request, with the rights of this moment.

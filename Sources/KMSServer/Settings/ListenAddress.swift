@@ -13,7 +13,7 @@ package struct ListenAddress: Sendable, Equatable, CustomStringConvertible {
     package init(_ text: String) throws(SettingError) {
         let example = "write HOST:PORT, for example 127.0.0.1:8443 or [::1]:8443"
         guard let colon = text.lastIndex(of: ":") else {
-            throw SettingError("\"\(text)\" names no port; \(example)")
+            throw SettingError("\"\(text)\" has no port; \(example)")
         }
         guard let port = Int(text[text.index(after: colon)...]), (0...65_535).contains(port) else {
             throw SettingError("the port in \"\(text)\" is not a number from 0 to 65535; \(example)")
@@ -25,7 +25,7 @@ package struct ListenAddress: Sendable, Equatable, CustomStringConvertible {
             throw SettingError("the IPv6 address in \"\(text)\" needs brackets; \(example)")
         }
         guard !host.isEmpty, !host.contains(where: \.isWhitespace) else {
-            throw SettingError("\"\(text)\" names no host; \(example), or 0.0.0.0 for all addresses")
+            throw SettingError("\"\(text)\" has no host; \(example), or 0.0.0.0 for all addresses")
         }
         self.init(host: String(host), port: port)
     }

@@ -91,8 +91,9 @@ struct SettingLayer {
             guard let text = reader.string(forKey: key) else { throw wrong }
             guard try address(text, origin).isLoopback else {
                 throw SettingError(
-                    "\(origin): \(setting.name) must be \(setting.kind.name), because it has neither TLS nor login; "
-                        + "for others use /metrics of the API, with metrics.public if it needs no login")
+                    "\(origin): \(setting.name) must be \(setting.kind.name), because it has neither TLS nor "
+                        + "authentication; for remote access use /metrics on the API port, "
+                        + "with metrics.public to allow it without login")
             }
         }
     }

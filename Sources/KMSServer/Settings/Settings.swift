@@ -65,13 +65,13 @@ package struct Settings: Sendable {
         for setting in Setting.all { try setting.apply(reader, &self) }
         guard (tlsCertificate == nil) == (tlsKey == nil) else {
             let origin = layers.lazy.compactMap { $0.origins["tls.certificate"] ?? $0.origins["tls.key"] }.first ?? ""
-            throw SettingError("\(origin): tls.certificate and tls.key belong together; set both or none")
+            throw SettingError("\(origin): tls.certificate and tls.key must be used together; set both or neither")
         }
         if tls != nil, !tlsNames.isEmpty {
             let origin = layers.lazy.compactMap { $0.origins["tls.names"] }.first ?? ""
             throw SettingError(
-                "\(origin): tls.names is for the certificate that kmsd makes, and tls.certificate names another one;"
-                    + " leave out one of them")
+                "\(origin): tls.names applies only to the certificate that kmsd issues, "
+                    + "but tls.certificate is also set; remove one of them")
         }
         rows = Setting.all.map { setting in
             let origin = layers.lazy.compactMap { $0.origins[setting.name] }.first

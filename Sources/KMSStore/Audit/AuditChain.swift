@@ -44,7 +44,7 @@ package struct AuditChain: Sendable {
         // A transaction that was rolled back, one of another process, or the first one.
         guard let head = try AuditStore.head(in: db), isAuthentic(head),
             let count = try append(records, position, after: End(head: head), in: db)
-        else { throw KMSError(.serviceUnavailable, "The audit log was changed from outside; run kmsd verify") }
+        else { throw KMSError(.serviceUnavailable, "The audit log was modified outside kmsd; run kmsd verify") }
         return count
     }
 

@@ -25,8 +25,8 @@ package struct LogReaders: Sendable {
                 try await Task.sleep(for: limit)
                 throw KMSError(
                     .serviceUnavailable,
-                    "The search in the audit log takes too long; ask for less time with range_from and range_to, or try "
-                        + "again when fewer programs search")
+                    "The audit log search takes too long; narrow the time range with range_from and range_to, "
+                        + "or try again when fewer searches are running")
             }
             guard let value = try await group.next() else { throw CancellationError() }
             return value

@@ -30,7 +30,7 @@ package struct Agreement: Sendable {
         length = try bits.map { bits throws(KMSError) in try KeySizes.bytes(type, bits: bits) } ?? available
         guard length <= available else {
             throw KMSError.badRequest(
-                "Field \"key_size\": \(curve.rawValue) makes shared secrets of \(available * 8) bits, and not "
+                "Field \"key_size\": \(curve.rawValue) produces shared secrets of \(available * 8) bits, not "
                     + "\(length * 8)")
         }
     }
@@ -40,7 +40,7 @@ package struct Agreement: Sendable {
         do {
             secret = try privateKey.agree(with: publicKey)
         } catch {
-            throw KMSError.badRequest("Field \"public_key\": there is no shared secret with such a public key")
+            throw KMSError.badRequest("Field \"public_key\": no shared secret can be derived from this public key")
         }
         return secret.withBytes { Secret(UnsafeRawBufferPointer(rebasing: $0.prefix(length))) }
     }

@@ -30,7 +30,7 @@ package struct AppCredentials: Sendable {
             try set(secret: try AppCredentials.check(chosen), migration, of: &app)
         case .certificate(let der)?:
             guard AppCredentials.certificate(der, in: engine.context) != nil else {
-                throw KMSError.badRequest("Field \"credential.certificate\" is not one X.509 certificate in DER")
+                throw KMSError.badRequest("Field \"credential.certificate\" is not a single X.509 certificate in DER")
             }
             try setKeyless(credential, hash: try engine.digest(der, .sha256), of: &app)
         case .trustedAuthority(let authority)?:
@@ -79,7 +79,7 @@ package struct AppCredentials: Sendable {
         else {
             throw .badRequest(
                 "Field \"credential.secret\" must have between \(shortestSecret) and \(longestSecret) random printable "
-                    + "ASCII characters without a colon; leave the field out, and the server makes one")
+                    + "ASCII characters without a colon; omit the field to have one generated")
         }
         return Secret(secret)
     }
@@ -95,13 +95,13 @@ package struct AppCredentials: Sendable {
     private static func check(_ authority: TrustedAuthority, in context: LibraryContext) throws(KMSError) {
         guard authority.checkRevocation != true else {
             throw .badRequest(
-                "Field \"check_revocation\" is not supported: kmsd does not ask the authority; disable the app instead")
+                "Field \"check_revocation\" is not supported: kmsd does not query the CA; disable the app instead")
         }
         guard let certificate = certificate(authority.caCertificate, in: context),
             certificate.isAuthority || (try? certificate.barToIssuing(in: context)) == .keyUsage
         else {
             throw .badRequest(
-                "Field \"credential.trustedca.ca_certificate\" is not the certificate of an authority in DER")
+                "Field \"credential.trustedca.ca_certificate\" is not a CA certificate in DER")
         }
         switch authority.subject {
         case .name(let pairs):

@@ -26,7 +26,7 @@ package struct CipherParameters: Sendable {
         }
         let possible = mode == .gcm ? 1...128 : length...length
         guard possible.contains(given.count) else {
-            let needed = mode == .gcm ? "takes 1 to 128, best 12" : "with \(type.rawValue) needs \(length)"
+            let needed = mode == .gcm ? "accepts 1 to 128 (12 is recommended)" : "with \(type.rawValue) needs \(length)"
             throw KMSError.badRequest("Field \"iv\" has \(given.count) bytes; \(mode.rawValue) \(needed)")
         }
         iv = Array(given)
@@ -43,7 +43,9 @@ package struct CipherParameters: Sendable {
 
     /// `tag_len` of a GCM encryption, in bytes.
     package static func tagLength(bits: Int?) throws(KMSError) -> Int {
-        guard let bits else { throw .badRequest("Field \"tag_len\" is missing; GCM needs it, in bits, best 128") }
+        guard let bits else {
+            throw .badRequest("Field \"tag_len\" is missing; GCM needs it, in bits (128 is recommended)")
+        }
         guard bits.isMultiple(of: 8), isTagLength(bits / 8) else {
             throw .badRequest(
                 "Field \"tag_len\": GCM has tags of 32, 64, 96, 104, 112, 120 or 128 bits, and not \(bits)")

@@ -85,7 +85,8 @@ package struct Derivation: Sendable {
             throw .badRequest("Field \"mechanism.hkdf.info\" is longer than 1024 bytes")
         }
         guard length <= 255 * hash.length else {
-            throw .badRequest("Field \"key_size\": HKDF with \(hash.rawValue) makes at most \(255 * hash.length) bytes")
+            throw .badRequest(
+                "Field \"key_size\": HKDF with \(hash.rawValue) produces at most \(255 * hash.length) bytes")
         }
         return .hkdf(hash, salt: Array(request.salt ?? Data()), info: Array(request.info ?? Data()), secret)
     }
@@ -104,7 +105,8 @@ package struct Derivation: Sendable {
                 "Field \"mechanism.encrypt_data.mode\" must be ECB, CBC, CBCNOPAD or CTR to derive a key")
         }
         guard request.key == nil else {
-            throw KMSError.badRequest("Field \"mechanism.encrypt_data.key\": the key is named outside; leave it out")
+            throw KMSError.badRequest(
+                "Field \"mechanism.encrypt_data.key\": the key is specified at the top level; omit this field")
         }
         guard !mode.needsIV || request.iv != nil else {
             throw KMSError.badRequest("Field \"mechanism.encrypt_data.iv\" is missing; \(mode.rawValue) needs it")

@@ -61,7 +61,7 @@ package struct KeyCipher: Sendable {
             let modulus = (publicKey.bits + 7) / 8
             guard ciphertext.count == modulus else {
                 throw KMSError.badRequest(
-                    "Field \"\(field)\" has \(ciphertext.count) bytes; this key makes \(modulus)")
+                    "Field \"\(field)\" has \(ciphertext.count) bytes; this key requires \(modulus)")
             }
             return try KeyCipher.attempt(.decrypt) {
                 try privateKey.decrypt(Array(ciphertext), padding: padding, label: label)

@@ -44,7 +44,7 @@ extension KeyMaterial {
             // Before the check of its parts, which takes seconds and more for a huge one.
             try checkSize(type, key.kind.bits)
             guard key.isConsistent() else {
-                throw KMSError.badRequest("Field \"value\": the parts of the private key do not fit together")
+                throw KMSError.badRequest("Field \"value\": the components of the private key are inconsistent")
             }
             material = try KeyMaterial(key)
         } else if let key = try? PublicKey(subjectPublicKeyInfo: bytes, in: context), let kind = try? key.kind() {
@@ -70,7 +70,7 @@ extension KeyMaterial {
             if (try? PrivateKey(der: Secret(bytes), in: context)) != nil {
                 throw mismatch(.certificate, "a private key")
             }
-            throw KMSError.badRequest("Field \"value\" is not one X.509 certificate in DER")
+            throw KMSError.badRequest("Field \"value\" is not a single X.509 certificate in DER")
         }
     }
 
@@ -114,5 +114,7 @@ extension KeyMaterial {
 
     private static func looksLikePEM(_ bytes: [UInt8]) -> Bool { bytes.starts(with: Array("-----BEGIN".utf8)) }
 
-    private static var pemHint: String { "Field \"value\" holds PEM text; send the base64 between its dashed lines" }
+    private static var pemHint: String {
+        "Field \"value\" holds PEM text; send the base64 between the BEGIN and END lines"
+    }
 }

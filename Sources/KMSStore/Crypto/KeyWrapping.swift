@@ -14,7 +14,7 @@ package enum KeyWrapping {
             throw KMSError.badRequest(
                 subject.object.state == .destroyed
                     ? KMSError.noMaterial.message
-                    : "Field \"subject\": public keys and certificates are not wrapped; export them")
+                    : "Field \"subject\": public keys and certificates cannot be wrapped; export them")
         }
         guard type.isAsymmetric else {
             guard format != .pkcs8 else {
@@ -51,7 +51,7 @@ package enum KeyWrapping {
         _ value: Secret, _ request: SobjectRequest, _ method: CipherRules.Method, in context: LibraryContext
     ) throws -> KeyMaterial {
         do {
-            guard !value.isEmpty else { throw KMSError.badRequest("Field \"wrapped_key\" holds nothing") }
+            guard !value.isEmpty else { throw KMSError.badRequest("Field \"wrapped_key\" contains an empty value") }
             let material = try KeyMaterial.read(value, request, in: context)
             guard !material.isPublicOnly else {
                 throw KMSError.badRequest("Field \"wrapped_key\" holds a public key; import it with PUT")

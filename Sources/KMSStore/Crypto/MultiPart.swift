@@ -159,7 +159,7 @@ package final class MultiPart: Sendable {
             guard let victim, victim.isOver || victim.idle >= MultiPart.busyTime || isModest else {
                 throw KMSError(
                     .tooManyRequests,
-                    "There are \(limit) unfinished encryptions and decryptions in parts; finish some and try again")
+                    "There are \(limit) unfinished multi-part operations; finish some and try again")
             }
             drop([victim.id])
         }
@@ -225,18 +225,20 @@ package final class MultiPart: Sendable {
     }
 
     static var outOfTurn: KMSError {
-        .conflict("Field \"state\" has been used; send the one of the last answer")
+        .conflict("Field \"state\" has been used; send the state from the last response")
     }
 
     static var tooLong: KMSError {
-        KMSError(.contentTooLarge, "A GCM operation in parts takes at most \(gcmLimit) bytes; encrypt in pieces")
+        KMSError(
+            .contentTooLarge,
+            "A multi-part GCM operation accepts at most \(gcmLimit) bytes; split the data into separate operations")
     }
 
     static var tooMuchHeld: KMSError {
         KMSError(
             .serviceUnavailable,
-            "Unfinished GCM decryptions may have \(ownerHeldLimit) bytes of one app or user, \(heldLimit) of all together, "
-                + "and there is no room for this; finish some and try again")
+            "Unfinished GCM decryptions are limited to \(ownerHeldLimit) bytes per app or user and \(heldLimit) in "
+                + "total; finish some and try again")
     }
 }
 

@@ -36,7 +36,7 @@ package struct SignatureRules {
                 // The request must have a hash_alg, which means nothing here.
                 return .eddsa
             case .montgomery:
-                throw KMSError.badRequest("A key on \(curve.rawValue) agrees on keys; it cannot sign or verify")
+                throw KMSError.badRequest("A key on \(curve.rawValue) is for key agreement; it cannot sign or verify")
             }
         case .rsa?:
             switch try PaddingPolicy(key.object.rsa?.signaturePolicy, of: .signature).mode(mode) {
@@ -60,7 +60,7 @@ package struct SignatureRules {
         case (let hash?, nil):
             guard hash.count == algorithm.length else {
                 throw KMSError.badRequest(
-                    "Field \"hash\" has \(hash.count) bytes; \(algorithm.rawValue) makes \(algorithm.length)")
+                    "Field \"hash\" has \(hash.count) bytes; \(algorithm.rawValue) produces \(algorithm.length)")
             }
             return Array(hash)
         case (nil, let data?):

@@ -35,7 +35,7 @@ package final class TransientKeys: Sendable {
         guard box.count <= TransientKeys.longest else {
             throw KMSError.badRequest(
                 "The object is too large for a transient key: \(box.count) bytes with its attributes, and "
-                    + "\(TransientKeys.longest) are possible; make a stored one")
+                    + "the maximum is \(TransientKeys.longest); create a stored key instead")
         }
         return Data(box)
     }

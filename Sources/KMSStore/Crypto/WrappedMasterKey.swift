@@ -22,7 +22,7 @@ package struct WrappedMasterKey: Sendable {
     package init(_ key: MasterKey, passphrase: Secret, in context: LibraryContext) throws {
         guard passphrase.text.count >= WrappedMasterKey.shortestPassphrase else {
             throw StartError(
-                "the passphrase is shorter than \(WrappedMasterKey.shortestPassphrase) characters; take a longer one",
+                "the passphrase is shorter than \(WrappedMasterKey.shortestPassphrase) characters; choose a longer one",
                 .usage)
         }
         cost = WrappedMasterKey.cost

@@ -16,7 +16,7 @@ extension CertificateAuthority {
         }
         guard let publicKey = PublicKey(ofCertificate: Array(spki), in: identity.key.context) else {
             throw KMSError.badRequest(
-                "A key of this kind cannot be attested; RSA, NistP256, NistP384, NistP521 and Ed25519 can")
+                "A key of this type cannot be attested; RSA, NistP256, NistP384, NistP521 and Ed25519 can")
         }
         let now = Timestamp.now.seconds
         let json = try attributes(object).base64EncodedString()

@@ -14,7 +14,7 @@ package struct DataDirectory: Sendable {
     var lockFile: String { path + "/kmsd.lock" }
 
     package func checkName() throws(StartError) {
-        guard !path.isEmpty else { throw StartError("--data is empty; name a directory", .usage) }
+        guard !path.isEmpty else { throw StartError("--data is empty; specify a directory", .usage) }
     }
 
     // MARK: Making one
@@ -62,8 +62,8 @@ package struct DataDirectory: Sendable {
     /// - Parameter canBeNew: the operator may have forgotten `kmsd init`.
     package func checkModes(canBeNew: Bool = false) throws(StartError) {
         try checkName()
-        let name = "--data names a directory that kmsd init made"
-        let make = canBeNew ? "make it with: kmsd init --data \(path)" : name
+        let name = "--data must be a directory created by kmsd init"
+        let make = canBeNew ? "create it with: kmsd init --data \(path)" : name
         // A directory of something else needs no other mode.
         let markers = DirectoryClaim.Command.allCases.map { $0.marker(in: self) }
         let isForeign = (markers + [masterKeyFile, databaseFile]).allSatisfy { (file: String) in
@@ -73,7 +73,7 @@ package struct DataDirectory: Sendable {
             // init takes an empty directory, and no other.
             let isEmpty = (try? FileManager.default.contentsOfDirectory(atPath: path))?.isEmpty ?? false
             throw StartError(
-                "there is no data of kmsd in the directory \(path); \(isEmpty ? make : name)", .data)
+                "there is no kmsd data in the directory \(path); \(isEmpty ? make : name)", .data)
         }
         try FileCheck.check(path, .directory, remedy: "chmod 700 \(path)", missing: make)
         if let command = DirectoryClaim.Command.unfinished(in: self) { throw command.failure(in: self) }

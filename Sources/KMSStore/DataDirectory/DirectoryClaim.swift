@@ -37,11 +37,11 @@ package struct DirectoryClaim {
         self.directory = directory
         let path = directory.path
         isOurs = mkdir(path, 0o700) == 0
-        guard isOurs || errno == EEXIST else { throw failure("make the directory", path) }
+        guard isOurs || errno == EEXIST else { throw failure("create the directory", path) }
         descriptor = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         guard descriptor >= 0 else {
             guard errno == ENOTDIR else { throw failure("open the directory", path) }
-            throw StartError("\(path) is not a directory; nothing was changed. Name a new directory", .cannotCreate)
+            throw StartError("\(path) is not a directory; nothing was changed. Specify a new directory", .cannotCreate)
         }
         do throws(StartError) {
             try take()
@@ -69,8 +69,9 @@ package struct DirectoryClaim {
         guard files.isEmpty else {
             let state = command == .restore ? "not an empty directory" : "not empty"
             throw StartError(
-                "\(path) is \(state); nothing was changed. Name a new directory. If a KMS is in that one, its keys are"
-                    + " lost when you remove it", .cannotCreate)
+                "\(path) is \(state); nothing was changed. Specify a new directory. "
+                    + "If the existing one contains a KMS, its keys are lost when you remove it",
+                .cannotCreate)
         }
         guard fchmod(descriptor, 0o700) == 0 else { throw failure("set the mode of", path) }
         // One that was there has the owner that somebody gave it.

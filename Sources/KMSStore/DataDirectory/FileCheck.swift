@@ -16,14 +16,14 @@ package enum FileCheck {
         var status = stat()
         guard stat(file, &status) == 0 else {
             let reason = errno
-            guard reason == ENOENT else { throw StartError(cannot: "look at \(file)", reason) }
+            guard reason == ENOENT else { throw StartError(cannot: "access \(file)", reason) }
             throw StartError("\(file) does not exist; \(missing)", .noInput)
         }
         switch (kind, status.st_mode & S_IFMT) {
         case (.directory, S_IFDIR), (.file, S_IFREG): break
         case (.directory, _):
-            throw StartError("\(file) is not a directory; --data names the one made by kmsd init", .data)
-        case (.file, _): throw StartError("\(file) is not an ordinary file; \(missing)", .data)
+            throw StartError("\(file) is not a directory; --data must be a directory created by kmsd init", .data)
+        case (.file, _): throw StartError("\(file) is not a regular file; \(missing)", .data)
         }
         guard status.st_mode & 0o077 == 0 else {
             let mode = String(status.st_mode & 0o7777, radix: 8)

@@ -16,7 +16,7 @@ package enum MasterKeyFile {
         guard let key = try parse(content) else {
             throw StartError(
                 "the master key \(file) is damaged: expected 64 hexadecimal digits, or a line beginning scrypt$; "
-                    + "put a copy of it back", .data)
+                    + "restore it from a copy", .data)
         }
         return key
     }
@@ -47,7 +47,7 @@ package enum MasterKeyFile {
         var status = stat()
         if stat(file, &status) != 0, errno == ENOENT { return nil }
         try FileCheck.check(
-            file, .file, remedy: "chmod 600 \(file)", missing: "put the master key of this data directory back")
+            file, .file, remedy: "chmod 600 \(file)", missing: "restore the master key of this data directory")
         return try SecretFile.content(file, what: "master key")
     }
 
@@ -67,7 +67,8 @@ package enum MasterKeyFile {
                 return FoundMasterKey(key: key, place: .file(file, isWrapped: true))
             }
             throw StartError(
-                "the passphrase does not open the master key \(file); give the one that was set last", .permission)
+                "the passphrase does not decrypt the master key \(file); use the most recently set passphrase",
+                .permission)
         }
     }
 }

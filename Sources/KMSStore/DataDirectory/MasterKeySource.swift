@@ -17,7 +17,7 @@ package struct MasterKeySource: Sendable {
     package init(
         file: String? = nil, variable: Secret? = nil,
         passphrases: @escaping @Sendable () throws -> [Secret] = {
-            throw StartError("the master key is under a passphrase, and none was given", .noInput)
+            throw StartError("the master key is protected by a passphrase, and none was given", .noInput)
         }
     ) {
         self.file = file
@@ -80,8 +80,8 @@ extension DataDirectory {
         if source.file == nil, let variable = source.variable {
             guard let key = variable.withBytes({ MasterKey(text: $0) }) else {
                 throw StartError(
-                    "\(source.variableName) is not a master key: expected 64 hexadecimal digits, as openssl rand -hex "
-                        + "32 prints them")
+                    "\(source.variableName) is not a master key: expected 64 hexadecimal digits, "
+                        + "as printed by openssl rand -hex 32")
             }
             let found = FoundMasterKey(key: key, place: .variable(source.variableName))
             guard try id == nil || key.id(in: context) == id else { throw wrongMasterKey(found.place) }
@@ -108,7 +108,7 @@ extension DataDirectory {
         }
         guard isForeign else {
             throw StartError(
-                "\(file) does not exist; put the master key of this data directory back, or name it with "
+                "\(file) does not exist; restore the master key of this data directory, or specify it with "
                     + "--master-key-file or KMSD_MASTER_KEY; without it nothing can be read", .noInput)
         }
         throw wrongMasterKey(.file(file, isWrapped: false))
@@ -116,11 +116,11 @@ extension DataDirectory {
 
     func wrongMasterKey(_ place: FoundMasterKey.Place) -> StartError {
         var remedy =
-            "put the right one back, or name it with --master-key-file; data from before a rotation needs a "
+            "restore the correct key, or specify it with --master-key-file; data from before a rotation needs a "
             + "master.key.old-* file"
         if case .variable(let name) = place {
             let isFileThere = access(masterKeyFile, F_OK) == 0
-            remedy = "set the right one" + (isFileThere ? ", or unset \(name), so that \(masterKeyFile) counts" : "")
+            remedy = "set the correct key" + (isFileThere ? ", or unset \(name), so that \(masterKeyFile) is used" : "")
         }
         return StartError("\(FoundMasterKey.name(place)) does not belong to this data directory; \(remedy)")
     }

@@ -43,7 +43,7 @@ package enum SecretFile {
         } catch {
             guard error.code == 0 else { throw StartError(cannot: "read the \(what) file \(file)", error.code) }
             throw StartError(
-                "the \(what) file \(file) \(error.reason); name the file that holds the \(what) alone", .data)
+                "the \(what) file \(file) \(error.reason); specify a file that contains only the \(what)", .data)
         }
         let content = Secret(copying: &given.bytes)
         // The group root reads everything anyway, and systemd's credentials are open to it.

@@ -50,11 +50,11 @@ package struct StartError: Error, Sendable, CustomStringConvertible {
     private static func remedy(_ number: Int32, isMaking: Bool) -> String {
         switch number {
         case EACCES, EPERM:
-            isMaking ? "; run this as root, or name a place where you may write" : "; run this as the file's owner"
-        case EROFS: "; name a place that can be written"
-        case ENOSPC, EDQUOT: "; make room there"
+            isMaking ? "; run this as root, or choose a path that you can write to" : "; run this as the file's owner"
+        case EROFS: "; choose a writable path"
+        case ENOSPC, EDQUOT: "; free up disk space"
         case ENOENT: isMaking ? "; create its directory first" : "; check the name"
-        case EEXIST where isMaking: "; name another one"
+        case EEXIST where isMaking: "; choose another path"
         case ENOTDIR: "; a part of the path is a file and not a directory"
         default: ""
         }

@@ -22,7 +22,7 @@ package struct DataStore: Sendable {
             let keys = try StoreKeys.open(try engine(directory, found, in: db), in: db)
             guard let head = try AuditStore.head(in: db), keys.chain.isAuthentic(head) else {
                 throw StartError(
-                    "the audit log in \(directory.databaseFile) was changed from outside; see what kmsd verify says, and "
+                    "the audit log in \(directory.databaseFile) was modified outside kmsd; run kmsd verify, and "
                         + "restore a backup", .data)
             }
             return keys
@@ -51,7 +51,8 @@ package struct DataStore: Sendable {
             let gap = LeftJournal(journal, chain, after: head.position).gap(after: head.count)
         else { return }
         throw StartError(
-            "\(gap). Put that file beside \(directory.databaseFile), or restore a backup; to go on without these changes, "
+            "\(gap). Put kmsd.sqlite-wal next to \(directory.databaseFile), or restore a backup; "
+                + "to continue without these changes, "
                 + "remove \(AuditJournal.paths(in: directory.path).joined(separator: " and "))", .data)
     }
 

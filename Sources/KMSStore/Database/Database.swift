@@ -85,7 +85,7 @@ package enum KMSDatabase {
 
     private static func refuseNewer(_ db: Database, _ path: String) throws {
         guard try Migrations.all.hasBeenSuperseded(db) else { return }
-        throw StartError("the database \(path) was made by a newer kmsd; start that version")
+        throw StartError("the database \(path) was written by a newer kmsd; start that version")
     }
 
     private static func describingFailure<Value>(
@@ -149,7 +149,8 @@ extension StartError {
             return
         }
         self.init(
-            "cannot write \(what): the disk that is mounted at \(FileCheck.mountPoint(of: path)) is full; make room there",
+            "cannot write \(what): the disk that is mounted at \(FileCheck.mountPoint(of: path)) is full; "
+                + "free up disk space",
             error.cause)
     }
 }

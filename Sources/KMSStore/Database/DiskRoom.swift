@@ -118,7 +118,7 @@ package final class DiskRoom: Sendable {
         }
         guard isNews else { return }
         logger.warning(
-            "the disk is nearly full, and kmsd does not sign without room; free some, or limit the audit log",
+            "the disk is nearly full, and signing stops when it is full; free up space, or limit the audit log",
             metadata: ["directory": "\(directory)", "free": "\(space.free >> 20) MiB"])
     }
 

@@ -68,7 +68,7 @@ package final class StorageHealth: Sendable {
     package func look(freeInDatabase: Int) {
         let isWritable = room.look(freeInDatabase: freeInDatabase)
         if !isWritable { failed(.readOnly, "the file system is mounted read-only") }
-        if room.isShort { failed(.diskFull, "the rest of the disk is kept for people who log in") }
+        if room.isShort { failed(.diskFull, "the remaining disk space is reserved for user logins") }
     }
 
     /// The write that was made to see whether writing works again did work.
@@ -93,10 +93,10 @@ package final class StorageHealth: Sendable {
         }
         guard !known.contains(answer.message) else { return }
         var metadata: Logger.Metadata = ["reason": "\(answer.message)", "error": "\(detail)"]
-        if answer == .diskFull { metadata["remedy"] = "make room on the disk, or run kmsd archive-log" }
-        guard known.isEmpty else { return logger.warning("storage has another fault, too", metadata: metadata) }
+        if answer == .diskFull { metadata["remedy"] = "free up disk space, or run kmsd archive-log" }
+        guard known.isEmpty else { return logger.warning("storage has an additional error", metadata: metadata) }
         logger.error(
-            "storage fails; what has to be stored or recorded, signatures too, is refused until it works again",
+            "storage failure; writes and audited operations, including signing, are rejected until it recovers",
             metadata: metadata)
     }
 
@@ -128,7 +128,7 @@ extension KMSError {
         case .SQLITE_CORRUPT, .SQLITE_NOTADB:
             self.init(
                 .serviceUnavailable,
-                "The database is damaged or its disk fails; run kmsd verify, and restore a backup if need be")
+                "The database is damaged or its disk is failing; run kmsd verify, and restore a backup if necessary")
         case .SQLITE_BUSY, .SQLITE_LOCKED:
             self.init(.serviceUnavailable, "The database is busy; another program may have it open")
         default:

@@ -79,7 +79,7 @@ package struct StoreKeys: Sendable {
         func key(_ name: SettingStore.Name, _ sealed: CryptoEngine.Sealed) throws -> Secret {
             guard let box = try SettingStore.value(name, in: db), let key = try? engine.open(box, as: sealed) else {
                 throw StartError(
-                    "the setting \(name.rawValue) of the database was changed from outside; restore it from a backup",
+                    "the setting \(name.rawValue) of the database was modified outside kmsd; restore it from a backup",
                     .data)
             }
             return key

@@ -44,7 +44,7 @@ package struct JSONCheck {
         work += depth
         if next(bytes) != UInt8(ascii: "\"") { others += 1 }
         guard work <= JSONCheck.mostWork, others <= JSONCheck.mostOthers else {
-            throw Fault(sentence: "holds too many values; send them in parts")
+            throw Fault(sentence: "holds too many values; split them across several requests")
         }
         switch next(bytes) {
         case UInt8(ascii: "{"): try object(bytes)

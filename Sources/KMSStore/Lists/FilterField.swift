@@ -80,7 +80,9 @@ struct FilterField: Sendable {
 
     /// `{"$search":"shop"}`
     private func searched(_ operand: JSONValue) throws(KMSError) -> DatabaseValue {
-        guard case .text = kind else { throw ListFilter.wrong("cannot use $text with \(name), which is no free text") }
+        guard case .text = kind else {
+            throw ListFilter.wrong("cannot use $text with \(name), which is not a text field")
+        }
         guard case .object(let members) = operand, members.count == 1, case .text(let text)? = members["$search"] else {
             throw unfit(.search, #"{"$search":"…"}"#)
         }
@@ -138,7 +140,7 @@ struct FilterField: Sendable {
             return word.databaseValue
         default: break
         }
-        throw ListFilter.wrong("has a value of the wrong kind for \(name): \(expected) is needed")
+        throw ListFilter.wrong("has a value of the wrong type for \(name): \(expected) is needed")
     }
 
     private func time(_ operand: JSONValue) throws(KMSError) -> Timestamp? {
@@ -151,7 +153,7 @@ struct FilterField: Sendable {
 
     private var expected: String {
         switch kind {
-        case .text, .word, .words: "a text"
+        case .text, .word, .words: "a string"
         case .number: "a whole number"
         case .flag: "true or false"
         case .time, .seconds: "seconds since 1970 or a time like 20260102T030405Z"

@@ -91,7 +91,7 @@ private struct Writer {
 
     mutating func write(_ expression: JSONValue) throws(KMSError) -> String {
         guard case .object(let members) = expression else {
-            throw ListFilter.wrong("must be a JSON object, and so must what $and, $or and $not combine")
+            throw ListFilter.wrong("must be a JSON object, and so must the operands of $and, $or and $not")
         }
         guard !members.isEmpty else { throw ListFilter.wrong("has an empty object where a condition is expected") }
         var parts: [String] = []

@@ -38,7 +38,7 @@ package enum Migrations {
         guard try !all.appliedIdentifiers(db).contains(usageName), try db.tableExists("audit"),
             let log = try AuditIndex.range(in: db), case let records = log.upperBound - log.lowerBound, records > 50_000
         else { return nil }
-        return "counting the uses of keys in \(records) audit records, once after this update"
+        return "building key usage statistics from \(records) audit records (a one-time upgrade step)"
     }
 
     /// `sealed` columns hold AES-256-GCM boxes, `attributes` and `record` the API's JSON without any key material.

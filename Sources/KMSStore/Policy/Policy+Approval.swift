@@ -30,8 +30,8 @@ extension Policy {
         try checkMembers(of: policy, account: account, in: db)
         guard try policy.isSatisfied(by: ApproverStore.able(policy.approvers, account: account, in: db)) else {
             throw KMSError.conflict(
-                "Field \"approval_policy\": too many of its users and apps are disabled, have a suspended vote or have "
-                    + "not accepted their invitation, for it ever to be met")
+                "Field \"approval_policy\": the policy cannot be met, because too many of its users and apps are "
+                    + "disabled, have a suspended vote or have not accepted their invitation")
         }
     }
 
@@ -58,7 +58,8 @@ extension Policy {
         case .quorum(let required, let members):
             guard (1...100).contains(members.count), (1...members.count).contains(required) else {
                 throw KMSError.badRequest(
-                    "Field \"approval_policy\": a quorum has 1 to 100 members, and \"n\" is between 1 and their number")
+                    "Field \"approval_policy\": a quorum has 1 to 100 members, "
+                        + "and \"n\" is between 1 and the number of members")
             }
             // Somebody in two places would count twice.
             guard policy.approvers.count == members.reduce(0, { $0 + $1.approvers.count }) else {

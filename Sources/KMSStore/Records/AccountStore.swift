@@ -26,8 +26,8 @@ package enum AccountStore {
         else {
             throw KMSError.conflict(
                 "The account has \(usage.numGroup) group(s), \(usage.numApp) app(s), \(usage.numSobj) security "
-                    + "object(s), \(usage.numPlugin) plugin(s) and \(usage.numUser) user(s); delete them first, but for "
-                    + "yourself")
+                    + "object(s), \(usage.numPlugin) plugin(s) and \(usage.numUser) user(s); delete them first, "
+                    + "except your own user")
         }
         try db.execute(sql: "DELETE FROM approval_request WHERE acct_id = ?", arguments: [id])
         try db.execute(sql: "DELETE FROM member WHERE acct_id = ?", arguments: [id])

@@ -76,7 +76,7 @@ package enum ApprovalStore {
         let count = try Int.fetchOne(
             db, sql: "SELECT count(*) FROM approval_request WHERE requester = ?", arguments: [record.requester.id])
         guard count ?? 0 < most else {
-            throw KMSError.conflict("There are \(most) approval requests of yours already; delete those that are done")
+            throw KMSError.conflict("You already have \(most) approval requests; delete those that are done")
         }
         try db.execute(
             sql: """

@@ -104,7 +104,8 @@ package struct ObjectDates: Sendable {
         guard let limit else { return wanted }
         guard let wanted else { return limit }
         guard isStart ? wanted >= limit : wanted <= limit else {
-            throw .badRequest("Field \"\(field)\" must not be \(isStart ? "before" : "after") that of the first object")
+            throw .badRequest(
+                "Field \"\(field)\" must not be \(isStart ? "before" : "after") that of the source object")
         }
         return wanted
     }

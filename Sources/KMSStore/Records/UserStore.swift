@@ -132,7 +132,7 @@ package enum UserStore {
             db, sql: "SELECT count(*) FROM member WHERE acct_id = ? AND role = ? AND enabled AND NOT pending",
             arguments: [account, AccountRole.administrator.rawValue])
         guard let count, count > 0 else {
-            throw KMSError.conflict("The account needs an administrator; make another one first")
+            throw KMSError.conflict("The account needs an administrator; add another one first")
         }
     }
 

@@ -102,7 +102,7 @@ struct AccountController {
         try await core.change(by: principal, context) { db in
             let memberships = try UserStore.memberships(of: principal.id, in: db)
             guard memberships.contains(where: { $0.acctID != id && $0.isActive }) else {
-                throw KMSError.conflict("The account is the only one that you have; make another one first")
+                throw KMSError.conflict("This is your only account; create another one first")
             }
             guard let account = try AccountStore.find(id: id, in: db) else { throw KMSError.noSuchAccount }
             try AccountStore.delete(id, in: db)

@@ -62,7 +62,7 @@ struct ApprovalController {
             guard bytes.count <= ApprovalController.longestBody else {
                 throw KMSError(
                     .contentTooLarge,
-                    "Field \"body\" has \(bytes.count) bytes; a request that waits for approvals may have "
+                    "Field \"body\" has \(bytes.count) bytes; the maximum for an approval request is "
                         + "\(ApprovalController.longestBody)")
             }
             return try core.engine.seal(Secret(bytes), as: .approvalBody(id: id))
@@ -73,7 +73,7 @@ struct ApprovalController {
             let groups = subjects.groups.intersection(core.guardedGroups.all).sorted()
             guard !groups.isEmpty else {
                 throw KMSError.badRequest(
-                    "No object that you can see in this request needs an approval; send the request itself")
+                    "No object that you can see in this request needs an approval; send the request directly")
             }
             let record = ApprovalRecord(
                 id: id, acctID: principal.acctID, requester: principal.creator, method: method.rawValue,
@@ -153,7 +153,7 @@ struct ApprovalController {
                 throw KMSError.forbidden("Requested operation is not allowed: others decide on this approval request")
             }
             guard review.record.status == .pending else {
-                throw KMSError.badRequest("The approval request is \(review.record.status.rawValue) already")
+                throw KMSError.badRequest("The approval request is already \(review.record.status.rawValue)")
             }
             try body(&review, db)
             try ApprovalStore.update(review.record, in: db)

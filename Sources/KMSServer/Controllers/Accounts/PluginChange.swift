@@ -16,7 +16,7 @@ struct PluginChange: Sendable {
         if let type = request.pluginType {
             guard type == .standard else {
                 throw KMSError.badRequest(
-                    "Field \"plugin_type\": a plugin acts with its caller's rights here, so only STANDARD is possible")
+                    "Field \"plugin_type\": a plugin runs with its caller's permissions, so only STANDARD is supported")
             }
         }
         if let source = request.source { plugin.source = try PluginChange.checked(source) }
@@ -29,13 +29,13 @@ struct PluginChange: Sendable {
         switch (source.code, source.pluginName) {
         case (_?, nil):
             guard source.language != nil else {
-                throw .badRequest("Field \"source.language\" is missing; \"LUA\" is what there is")
+                throw .badRequest("Field \"source.language\" is missing; the only value is \"LUA\"")
             }
         case (nil, let name?):
             guard NativePlugins.named(name) != nil else {
                 throw .badRequest(
                     "Field \"source.plugin_name\": there is no built-in plugin \(name.prefix(64).quoted); this server has "
-                        + NativePlugins.names.joined(separator: ", ") + " and fetches none from elsewhere")
+                        + NativePlugins.names.joined(separator: ", ") + " and does not download plugins")
             }
         default:
             throw .badRequest(

@@ -107,7 +107,7 @@ struct SessionController {
     private func select(_ request: Request, _ context: KMSContext) async throws -> Response {
         let (token, session) = try session(request)
         guard case .user(let id) = session.owner else {
-            throw KMSError.badRequest("Apps belong to one account and select none")
+            throw KMSError.badRequest("Apps belong to one account and cannot select another")
         }
         let wanted = try await request.json(SelectAccountRequest.self).acctID.lowercased()
         guard let user = try await core.authenticator.user(id, wanted), user.isActive else {

@@ -97,7 +97,7 @@ struct UserController {
         let invited = try await core.change(by: principal, context) { db in
             guard var user = try UserStore.find(email: email, in: db) else {
                 throw KMSError.notFound(
-                    "user does not exist; POST /sys/v1/users makes one with a password, for no mail is sent")
+                    "user does not exist; POST /sys/v1/users creates one with a password (kmsd sends no email)")
             }
             user.acctID = principal.acctID
             user.role = .member

@@ -62,7 +62,7 @@ struct BatchController {
 
     static func checkCount(_ count: Int) throws(KMSError) {
         guard count <= limit else {
-            throw KMSError(.contentTooLarge, "The batch has \(count) items; \(limit) are possible")
+            throw KMSError(.contentTooLarge, "The batch has \(count) items; the maximum is \(limit)")
         }
     }
 

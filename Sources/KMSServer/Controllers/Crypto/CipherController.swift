@@ -62,7 +62,8 @@ struct CipherController {
         let fields = CipherFields(request)
         let method = try CipherRules.method(direction, with: key, fields)
         guard case .symmetric(let type, let mode, let secret) = method, mode.isMultiPart else {
-            throw KMSError.badRequest("\(method.label) is not possible in parts; CBC, CBCNOPAD, CTR and GCM are")
+            throw KMSError.badRequest(
+                "\(method.label) does not support multi-part operations; use CBC, CBCNOPAD, CTR or GCM")
         }
         let parameters = try CipherParameters(
             type, mode, fields, makesIV: direction == .encrypt, in: core.engine.context)
@@ -81,7 +82,7 @@ struct CipherController {
         let (input, field, other) =
             direction == .encrypt ? (request.plain, "plain", request.cipher) : (request.cipher, "cipher", request.plain)
         guard let input, other == nil else {
-            throw KMSError.badRequest("To \(direction.verb), exactly the field \"\(field)\" is needed")
+            throw KMSError.badRequest("To \(direction.verb), send the data in the field \"\(field)\" only")
         }
         let (output, state) = try core.multiPart.update(
             Array(request.state), direction, kid: kid, key: secret, Array(input), owner: principal.id)

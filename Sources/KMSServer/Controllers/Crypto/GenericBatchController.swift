@@ -57,7 +57,7 @@ struct GenericBatchController: Sendable {
         guard size <= GenericBatchController.answerLimit else {
             let limit = "\(GenericBatchController.answerLimit >> 20) MiB"
             return GenericBatchController.refusal(
-                .contentTooLarge, "The batch's answers are over \(limit); send it in parts")
+                .contentTooLarge, "The batch's responses exceed \(limit); split it into smaller batches")
         }
         // "/crypto/v1/keys/../../../sys/v1" leads nowhere: the router knows no "..".
         guard item.operation.hasPrefix("/crypto/v1/"), !item.operation.hasPrefix("/crypto/v1/keys/batch/") else {

@@ -57,9 +57,9 @@ struct MACController {
         case (.aes, nil), (.des3, nil):
             algorithm = .cmac
         case (.aes, _), (.des3, _):
-            throw KMSError.badRequest("Field \"alg\" is for HMAC keys; a key of type \(type.rawValue) makes CMACs")
+            throw KMSError.badRequest("Field \"alg\" is for HMAC keys; a key of type \(type.rawValue) uses CMAC")
         default:
-            throw KMSError.badRequest("An object of type \(type.rawValue) cannot make or verify MACs")
+            throw KMSError.badRequest("An object of type \(type.rawValue) cannot generate or verify MACs")
         }
         guard let secret = key.secret else { throw KMSError.badRequest("The object has no key material") }
         let code = try MessageAuthentication.code(

@@ -24,10 +24,11 @@ struct WrappingController {
         _ request: WrapKeyRequest, _ context: KMSContext, _ principal: Principal
     ) async throws -> WrapKeyResponse {
         guard request.subject == nil || request.kid == nil else {
-            throw KMSError.badRequest("The fields \"subject\" and \"kid\" both name what is to be wrapped; send one")
+            throw KMSError.badRequest(
+                "The fields \"subject\" and \"kid\" both specify the object to wrap; send only one")
         }
         guard let descriptor = request.subject ?? request.kid.map(SobjectDescriptor.init(kid:)) else {
-            throw KMSError.badRequest("Field \"subject\" is missing: it names what is to be wrapped")
+            throw KMSError.badRequest("Field \"subject\" is missing: it specifies the object to wrap")
         }
         let key = try await core.key(request.key, for: .wrapKey, by: principal)
         let subject = try await core.value(descriptor, for: .export, by: principal)

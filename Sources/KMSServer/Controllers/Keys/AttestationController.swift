@@ -19,7 +19,7 @@ struct AttestationController {
         let object = try await core.key(descriptor, for: .attest, by: principal).object
         let row = try await core.pool.read { db in try TLSIdentityStore.find(.authority, in: db) }
         guard let row else {
-            throw KMSError(.notImplemented, "The data directory has no certificate authority that could attest keys")
+            throw KMSError(.notImplemented, "The data directory has no CA to attest keys")
         }
         let authority = try ServerIdentity(opening: row, .authority, by: core.engine)
         let statement = try CertificateAuthority(authority).attest(object)

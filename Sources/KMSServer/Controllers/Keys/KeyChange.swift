@@ -68,7 +68,7 @@ struct KeyChange: Sendable {
             ("kcv", request.kcv.map { $0.lowercased() != object.kcv } ?? false),
         ]
         for entry in changed where entry.isChanged {
-            throw .badRequest("Field \"\(entry.field)\" cannot be changed; make a new object")
+            throw .badRequest("Field \"\(entry.field)\" cannot be changed; create a new object")
         }
     }
 }

@@ -34,7 +34,8 @@ extension KeyQuery {
         case "name": sort = .name
         case "ends":
             guard start == nil else {
-                throw .badRequest("Query parameter \"start\" needs the order by kid or name; use \"offset\" with ends")
+                throw .badRequest(
+                    "Query parameter \"start\" requires sorting by kid or name; use \"offset\" with sort=ends")
             }
             sort = .end
         default: throw .badRequest("Query parameter \"sort\" must be kid, name or ends, with :asc or :desc")

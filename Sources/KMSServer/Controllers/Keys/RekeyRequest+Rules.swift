@@ -12,7 +12,9 @@ extension RekeyRequest {
         guard object.groupID == nil || object.groupID?.lowercased() == old.groupID else {
             throw .badRequest("Field \"group_id\": rotation leaves the object in its group; move it with PATCH")
         }
-        guard object.transient != true else { throw .badRequest("Field \"transient\": a stored object is rotated") }
+        guard object.transient != true else {
+            throw .badRequest("Field \"transient\": rotation cannot create a transient object")
+        }
         request.objType = old.objType
         if object.value == nil {
             request.keySize = object.keySize ?? old.keySize

@@ -25,7 +25,7 @@ struct HealthController {
             if core.storage.lastFailure != nil { try await core.probeStorage() }
             try await core.checkPulse()
         } catch let error as DatabaseError {
-            let answer = KMSError(storage: error) ?? KMSError(.serviceUnavailable, "The database does not answer")
+            let answer = KMSError(storage: error) ?? KMSError(.serviceUnavailable, "The database is not responding")
             core.storage.failed(answer, "\(error)")
             throw KMSError(.serviceUnavailable, answer.message)
         }

@@ -58,7 +58,7 @@ struct LogController {
     private func sequence(_ name: String, _ query: Query) throws(KMSError) -> Int64? {
         guard let text = query.text(name) else { return nil }
         guard let sequence = Int64(text) else {
-            throw .badRequest("Query parameter \"\(name)\" must be an _id of an earlier answer")
+            throw .badRequest("Query parameter \"\(name)\" must be an _id from an earlier response")
         }
         return sequence
     }

@@ -12,7 +12,7 @@ extension JSONDecoder {
                 .init(
                     codingPath: decoder.codingPath,
                     debugDescription: text.contains("-----BEGIN ")
-                        ? "it is PEM text; send the base64 between its dashed lines" : "it is not base64"))
+                        ? "it is PEM text; send the base64 between the BEGIN and END lines" : "it is not base64"))
         }
         return decoder
     }

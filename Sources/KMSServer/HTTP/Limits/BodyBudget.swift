@@ -26,7 +26,7 @@ struct BodyBudget: Sendable {
                 budget.metrics.requestsRefused.add()
                 throw KMSError(
                     .serviceUnavailable,
-                    "The server holds \(budget.limit) bytes of other requests already; try again soon")
+                    "The server has reached its limit of \(budget.limit) bytes of request bodies; try again soon")
             }
             isTaken.withLock { $0 = true }
         }

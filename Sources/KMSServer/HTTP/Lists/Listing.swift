@@ -64,7 +64,7 @@ struct Listing {
             String(decoding: $0, as: UTF8.self).split(separator: "\0", omittingEmptySubsequences: false)
         }
         guard let parts, parts.count == 2 else {
-            throw .badRequest("Query parameter \"continuation_token\" must be one of an earlier answer")
+            throw .badRequest("Query parameter \"continuation_token\" must come from an earlier response")
         }
         return String(parts[0])
     }

@@ -18,7 +18,7 @@ struct IssuerCertificate: Sendable {
 
     init(_ object: Sobject, key: IssuingKey, in context: LibraryContext) throws(KMSError) {
         guard object.objType == .certificate, let der = object.value else {
-            throw .badRequest("Field \"issuer_cert\": the object is not a certificate; name the CA's")
+            throw .badRequest("Field \"issuer_cert\": the object is not a certificate; specify the CA certificate")
         }
         do {
             certificate = try Certificate(der: Array(der), in: context)
@@ -37,8 +37,8 @@ struct IssuerCertificate: Sendable {
             let own = try PublicKey(subjectPublicKeyInfo: certificate.subjectPublicKeyInfo, in: context)
             guard try own.subjectPublicKeyInfo() == key.publicKey.subjectPublicKeyInfo() else {
                 throw KMSError.badRequest(
-                    "Field \"issuer_cert\": the certificate is for another key than \"issuer_key\"; name the two of one CA"
-                )
+                    "Field \"issuer_cert\": the certificate does not match \"issuer_key\"; "
+                        + "specify the key and certificate of the same CA")
             }
         } catch let error as KMSError {
             throw error
@@ -62,10 +62,11 @@ struct IssuerCertificate: Sendable {
                         + "these names; ask for others, or leave the extension out of the CA certificate")
             case .purpose?:
                 throw KMSError.badRequest(
-                    "Field \"extended_key_usage\": it does not go with \"key_usage\", or the CA's own extended key usage "
+                    "Field \"extended_key_usage\": it conflicts with \"key_usage\", or the CA's own extended key usage "
                         + "does not allow it")
             case .other(let reason)?:
-                throw KMSError.badRequest("Field \"issuer_cert\": verifiers would refuse what it issues: \(reason)")
+                throw KMSError.badRequest(
+                    "Field \"issuer_cert\": verifiers would reject the certificates it issues: \(reason)")
             }
         }
     }
@@ -85,8 +86,8 @@ struct IssuerCertificate: Sendable {
         let left = validity.upperBound - now
         guard lifetime <= left else {
             throw .badRequest(
-                "Field \"cert_lifetime\": the certificate would outlive its CA's, which ends in \(left) s; "
-                    + "ask for less or renew the CA certificate")
+                "Field \"cert_lifetime\": the certificate would outlive its CA certificate, "
+                    + "which expires in \(left) s; request a shorter lifetime or renew the CA certificate")
         }
         return now + Int64(lifetime)
     }

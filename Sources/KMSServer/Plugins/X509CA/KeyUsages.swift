@@ -44,7 +44,7 @@ struct KeyUsages: Sendable {
             }
         for usage in usages where !possible.contains(usage) {
             throw .badRequest(
-                "Field \"key_usage\": the subject's key cannot do \(usage.rawValue); it can do "
+                "Field \"key_usage\": the subject's key does not support \(usage.rawValue); it supports "
                     + possible.map(\.rawValue).joined(separator: ", "))
         }
         guard usages.contains(.keyAgreement) || !usages.contains(where: { $0 == .encipherOnly || $0 == .decipherOnly })

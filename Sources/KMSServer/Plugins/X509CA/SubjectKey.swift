@@ -21,7 +21,7 @@ struct SubjectKey: Sendable {
     static func publicKey(_ info: Data, field: String, in context: LibraryContext) throws(KMSError) -> PublicKey {
         guard let key = PublicKey(ofCertificate: Array(info), in: context) else {
             throw .badRequest(
-                "Field \"\(field)\": certificates are made with RSA keys of 2048 bits or more, P-256, P-384, P-521 and "
+                "Field \"\(field)\": certificates support only RSA keys of 2048 bits or more, P-256, P-384, P-521 and "
                     + "Ed25519; this key is none of them")
         }
         return key

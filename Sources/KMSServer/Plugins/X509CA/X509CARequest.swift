@@ -85,12 +85,12 @@ struct X509CARequest: Sendable {
         for text in try texts(value, "key_usage") {
             guard let usage = KeyUsageName(wire: text) else {
                 let known = KeyUsageName.allCases.map(\.rawValue).joined(separator: ", ")
-                throw .badRequest("Field \"key_usage\": \(text.prefix(64).quoted) is none of \(known)")
+                throw .badRequest("Field \"key_usage\": \(text.prefix(64).quoted) is not one of \(known)")
             }
             usages.append(usage)
         }
         guard !usages.isEmpty else {
-            throw .badRequest("Field \"key_usage\" is empty; leave it out for what suits the key")
+            throw .badRequest("Field \"key_usage\" is empty; omit it to use the default for the key type")
         }
         return usages
     }
@@ -102,7 +102,7 @@ struct X509CARequest: Sendable {
         case .text(let text)?: return [text]
         case .array(let items)?:
             guard items.count <= 100 else {
-                throw .badRequest("Field \"\(field)\" has \(items.count) entries; 100 are possible")
+                throw .badRequest("Field \"\(field)\" has \(items.count) entries; the maximum is 100")
             }
             var texts: [String] = []
             for item in items {

@@ -35,7 +35,7 @@ package struct ArchiveFolder: Sendable {
     package func archives() throws(StartError) -> [Archive] {
         guard access(path, F_OK) == 0 || errno != ENOENT else { return [] }
         guard let names = try? FileManager.default.contentsOfDirectory(atPath: path) else {
-            throw StartError("cannot list the folder \(path) of archives of the audit log", .permission)
+            throw StartError("cannot list the audit log archive directory \(path)", .permission)
         }
         var archives: [Archive] = []
         for name in names {
@@ -57,7 +57,7 @@ package struct ArchiveFolder: Sendable {
     /// Makes the folder, for the owner of the data directory, if it is not there.
     package func make() throws(StartError) {
         guard mkdir(path, 0o700) == 0 else {
-            guard errno == EEXIST else { throw StartError(cannot: "make \(path)", errno, otherwise: .cannotCreate) }
+            guard errno == EEXIST else { throw StartError(cannot: "create \(path)", errno, otherwise: .cannotCreate) }
             return
         }
         let descriptor = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)

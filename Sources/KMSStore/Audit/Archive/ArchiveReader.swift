@@ -34,7 +34,7 @@ package enum ArchiveReader {
     }
 
     private static func damage(_ path: String) -> StartError {
-        StartError("the archive \(path) is damaged; take it from a copy", .data)
+        StartError("the archive \(path) is damaged; restore it from a copy", .data)
     }
 
     /// - Returns: whether all could be read, to the end of a line.

@@ -27,7 +27,7 @@ package struct AuditArchiver {
         guard let link = try AuditStore.link(in: db) else { return AuditLink() }
         guard chain.isAuthentic(link) else {
             throw StartError(
-                "the link between the audit log and its archives was changed; see what kmsd verify says", .data)
+                "the link between the audit log and its archives was changed; run kmsd verify", .data)
         }
         return link
     }

@@ -26,7 +26,7 @@ package struct JournalFiles {
         }
         guard status.st_mode & S_IFMT == S_IFREG else {
             throw StartError(
-                "\(path) is not an ordinary file, but kmsd keeps audit records in a file of that name; move it away",
+                "\(path) is not a regular file, but kmsd keeps audit records in a file of that name; move it away",
                 .data)
         }
         guard let data = FileManager.default.contents(atPath: path) else {
@@ -79,11 +79,14 @@ package struct LeftJournal {
     package var finding: String? {
         if damaged > 0 {
             let lines = damaged == 1 ? "1 line is" : "\(damaged) lines are"
-            return "audit journal: \(lines) not kmsd's; after a power cut, or because another program wrote there"
+            return
+                "audit journal: \(lines) invalid, "
+                + "because of a power failure or because another program wrote to the file"
         }
         guard missing > 0 else { return nil }
-        return "audit journal: \(missing) records are missing before its last one; after a power cut, or because the "
-            + "database was copied without its file kmsd.sqlite-wal"
+        return
+            "audit journal: \(missing) records are missing before the last one, "
+            + "because of a power failure or because the database was copied without kmsd.sqlite-wal"
     }
 
     /// For the log, where files or lines of the journal are lost.
@@ -106,7 +109,7 @@ package struct LeftJournal {
     package func gap(after records: Int64) -> String? {
         guard count > records else { return nil }
         return
-            "the database lacks the changes of the audit records \(records + 1) to \(count), which the journal beside it "
-            + "knows of; it was probably copied without its file kmsd.sqlite-wal, or is an older copy"
+            "the database lacks the changes of the audit records \(records + 1) to \(count), which the audit journal "
+            + "refers to; it was probably copied without kmsd.sqlite-wal, or is an older copy"
     }
 }
