@@ -8,27 +8,28 @@ struct KMSCtl: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
             commandName: "kmsctl",
-            abstract: "Set up a KMS for the PKCS#11 module, and find faults.",
+            abstract: "Set up a KMS for the PKCS#11 module, and diagnose problems.",
             discussion: """
                 Log in as a user with `kmsctl login`, or act as an app with --api-key-file or FORTANIX_API_KEY.
 
                 Environment:
-                  KMSCTL_ENDPOINT, FORTANIX_API_ENDPOINT  address of the KMS
-                  KMSCTL_CA_FILE                          its certificate authority
-                  KMSCTL_SESSION                          where the login is kept
-                  KMSCTL_PASSWORD                         password for `login`
-                  FORTANIX_API_KEY                        act as this app
-                  KMS_PKCS11_CONF                         the module's configuration file, else
-                  FORTANIX_PKCS11_CONFIG_PATH             the same
+                  KMSCTL_ENDPOINT              URL of the KMS
+                  FORTANIX_API_ENDPOINT        used if KMSCTL_ENDPOINT is not set
+                  KMSCTL_CA_FILE               CA certificate file for verifying the KMS
+                  KMSCTL_SESSION               path of the session file
+                  KMSCTL_PASSWORD              your password, for `login` and `password`
+                  FORTANIX_API_KEY             API key of the app to act as
+                  KMS_PKCS11_CONF              path of the module's configuration file
+                  FORTANIX_PKCS11_CONFIG_PATH  used if KMS_PKCS11_CONF is not set
 
                 Exit codes:
-                  0   done
-                  1   the KMS refused
-                  2   a file, key or configuration on this machine cannot be used, or the output cannot be written
-                  3   the KMS cannot be reached, is not trusted, or is out of order
-                  4   you are not logged in, or the KMS does not accept the credential
-                  5   there is no such object
-                  64  wrong usage
+                  0   success
+                  1   the KMS rejected the request
+                  2   a local file, key or setting is unusable, or output cannot be written
+                  3   the KMS is unreachable, untrusted or unavailable
+                  4   you are not logged in, or the KMS rejected the credential
+                  5   object not found
+                  64  usage error
                 `kmsctl config check` and `kmsctl agent` use the codes of sysexits.h instead.
                 """,
             version: version,

@@ -17,7 +17,7 @@ extension AdminClient: AgentKMS {
     var remedies: Remedies { Configuration.Slot().remedies }
 
     var chainRemedy: String {
-        "import the intermediate's certificate and name it with --chain (chain in the hosts file)"
+        "import the intermediate certificate and specify it with --chain (chain in the hosts file)"
     }
 
     func sees(group: String?) throws -> Bool {

@@ -65,7 +65,7 @@ final class Agent {
         let pass = pass()
         for event in pass.events { try event.show(asJSON: options.connection.json) }
         if stop.isRequested, pass.failures.isEmpty {
-            let failure = AgentFailure(.temporary, "interrupted; what was not loaded stays as it was")
+            let failure = AgentFailure(.temporary, "interrupted; the remaining entries are unchanged")
             try AgentEvent(failure, nil, store.name).show(asJSON: options.connection.json)
             _ = Output.takeLoss()
             return failure.code
@@ -95,7 +95,7 @@ final class Agent {
 
     /// NGINX needs its certificates also when the log is full or nobody reads it.
     private func goOnUnheard() {
-        if let loss = Output.takeLoss() { Output.noteOnce("\(loss.message); the agent goes on all the same") }
+        if let loss = Output.takeLoss() { Output.noteOnce("\(loss.message); the agent keeps running") }
     }
 
     /// A log that is read again says that it has a gap.

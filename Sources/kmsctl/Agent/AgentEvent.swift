@@ -70,10 +70,10 @@ struct AgentEvent: Encodable {
             case .unchanged: "already in \(store)"
             case .removed: "removed from \(store)"
             case .wouldLoad: "would be loaded into \(store)"
-            case .expiring: "the certificate in \(store) ends soon, and the KMS has no newer one"
+            case .expiring: "the certificate in \(store) expires soon, and the KMS has no newer one"
             case .failed: message ?? "failed"
-            case .dropped: "not written, because the reader did not take it"
-            case .stopped: "stopped; \(store) stays as it is"
+            case .dropped: "dropped because the log reader was blocked"
+            case .stopped: "stopped; \(store) is unchanged"
             }
         let end = not_after.map { "; the certificate is valid until \($0)" } ?? ""
         let reason = event == .failed ? "" : message.map { ": \($0)" } ?? ""

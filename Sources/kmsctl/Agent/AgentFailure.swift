@@ -67,7 +67,8 @@ struct AgentFailure: Error {
                 .notFound, message,
                 remedy: "Check the name (kmsctl key list), and that the app is in the object's group.")
         case .ended:
-            failure = AgentFailure(.data, message, remedy: "Make it usable again, or name another object for the host.")
+            failure = AgentFailure(
+                .data, message, remedy: "Make it usable again, or specify another object for the host.")
         }
         failure.absence = absence
         return failure
@@ -92,7 +93,7 @@ struct AgentFailure: Error {
         let why = AgentFailure(error).message
         if why != message { failure.message += "; \(why)" }
         let left =
-            "The key \"\(name)\" is still in the KMS. Delete it, or wait: it expires ten minutes after it was made, and"
+            "The key \"\(name)\" is still in the KMS. Delete it, or wait: it expires ten minutes after creation, and"
             + " then the next agent deletes it."
         failure.remedy = [remedy, left].compactMap(\.self).joined(separator: " ")
         return failure

@@ -6,39 +6,42 @@ struct AgentOptions: ParsableArguments {
 
     @Option(
         help: ArgumentHelp(
-            "Address of NGINX Plus's API. http:// to this machine only. Default: KMSCTL_NGINX_API, http://127.0.0.1:8443.",
+            "URL of the NGINX Plus API. http:// is allowed only for loopback addresses. Default: KMSCTL_NGINX_API, or"
+                + " else http://127.0.0.1:8443.",
             valueName: "url"))
     var nginx: String?
-    @Option(help: ArgumentHelp("File of the CA of an https:// API.", valueName: "file"))
+    @Option(help: ArgumentHelp("CA certificate file for verifying the NGINX Plus API.", valueName: "file"))
     var nginxCaFile: String?
     @Option(
         help: ArgumentHelp(
-            "Instead of a key-value store: write HOST.crt and HOST.key below this folder, which must be in memory (tmpfs).",
-            valueName: "folder"))
+            "Write HOST.crt and HOST.key under this directory instead of to a key-value zone. The directory must"
+                + " be in memory (tmpfs).",
+            valueName: "directory"))
     var output: String?
     @Option(
         help: ArgumentHelp(
-            "Group, or its number, that may read the files, as NGINX's workers must. Default: as the folder is.",
+            "Unix group (name or GID) that can read the files, usually the group of the NGINX workers. Default: keep"
+                + " the directory's group access.",
             valueName: "group"))
     var group: String?
-    @Flag(help: "Accept a folder on a disk for private keys.")
+    @Flag(help: "Allow an --output directory on disk.")
     var allowDisk = false
-    @Flag(help: "Keep running until SIGTERM: load new versions, renew, remove what was withdrawn. SIGHUP: look now.")
+    @Flag(help: "Keep loading, renewing and removing entries until SIGTERM. SIGHUP polls immediately.")
     var watch = false
-    @Option(help: ArgumentHelp("Time between two looks with --watch.", valueName: "seconds"))
+    @Option(help: ArgumentHelp("Polling interval for --watch.", valueName: "seconds"))
     var interval: Int = 300
     @Flag(help: "Report what the agent would do, and change nothing.")
     var dryRun = false
-    @Flag(help: "Accept certificates that have the host only as common name. Current browsers refuse them.")
+    @Flag(help: "Accept certificates with the host name only in the common name (CN). Browsers reject them.")
     var acceptCommonName = false
 
     func validate() throws {
         guard (1...86_400).contains(interval) else {
             throw ValidationError("--interval must be from 1 to 86400 seconds.")
         }
-        guard output?.isEmpty != true else { throw ValidationError("The name of the folder of --output is empty.") }
+        guard output?.isEmpty != true else { throw ValidationError("The --output path is empty.") }
         guard output != nil || (group == nil && !allowDisk) else {
-            throw ValidationError("--group and --allow-disk belong to --output.")
+            throw ValidationError("--group and --allow-disk require --output.")
         }
     }
 
@@ -56,7 +59,7 @@ struct AgentOptions: ParsableArguments {
     /// The name of the zone that the user gave, checked against --output.
     func checkDestination(_ zone: String?) throws {
         guard (zone == nil) != (output == nil) else {
-            throw ValidationError("Give either the name of NGINX's key-value store or --output FOLDER.")
+            throw ValidationError("Specify either the name of NGINX's key-value store or --output DIRECTORY.")
         }
         guard zone?.isEmpty != true else { throw ValidationError("The name of the key-value store is empty.") }
     }

@@ -85,10 +85,10 @@ enum EphemeralKey {
         var request = request(type, [.sign, .verify, .export])
         request.transient = true
         let object = try client.send(
-            .post, "/crypto/v1/keys", body: request, doing: "making a transient key", as: Sobject.self)
+            .post, "/crypto/v1/keys", body: request, doing: "generating a transient key", as: Sobject.self)
         guard let blob = object.transientKey else {
             if let kid = object.kid { try delete(kid, client) }
-            throw CommandFailure(.refused, "making a transient key: the KMS made a stored one")
+            throw CommandFailure(.refused, "generating a transient key: the KMS created a stored key instead")
         }
         return SobjectDescriptor(transientKey: blob)
     }
@@ -100,7 +100,7 @@ enum EphemeralKey {
         request.description = purpose
         request.deactivationDate = Timestamp(seconds: Timestamp.now.seconds + longestUse)
         request.groupID = try client.group(nil)
-        let doing = "making the key \"\(name)\""
+        let doing = "generating the key \"\(name)\""
         let object = try client.send(.post, "/crypto/v1/keys", body: request, doing: doing, as: Sobject.self)
         guard let kid = object.kid else { throw CommandFailure.unintelligible(doing, client.target) }
         return kid

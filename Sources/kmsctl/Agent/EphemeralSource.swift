@@ -43,8 +43,8 @@ final class EphemeralSource: EntrySource {
         guard let client = kms as? AdminClient else {
             throw AgentFailure(
                 .configuration,
-                "short-lived keys need a plugin of Fortanix DSM or kmsd, and the configuration's KMS is of another kind",
-                remedy: "Name one of these with --endpoint, or load stored keys: kmsctl agent keyval.")
+                "short-lived keys need a plugin of Fortanix DSM or kmsd, but another backend is configured",
+                remedy: "Select a Fortanix DSM or kmsd with --endpoint, or load stored keys: kmsctl agent keyval.")
         }
         let issuers = try order.issuers(client, rules.context)
         if isWatching, let certificate = held?.certificate, certificate.untilRenewal > 0,
@@ -74,7 +74,7 @@ final class EphemeralSource: EntrySource {
             guard try certificate.isIssued(by: issuers[0], in: rules.context) else {
                 throw AgentFailure(
                     .data, "the certificate that the plugin issued is not signed by \"\(order.issuerCertificate)\"",
-                    remedy: "Name the certificate of the issuer's key.")
+                    remedy: "Specify the certificate that matches the issuer's key.")
             }
             var entry = try TLSEntry(
                 host: host, key: made.key, certificate: try ServerCertificate([certificate] + others, rules: rules))
@@ -98,8 +98,7 @@ final class EphemeralSource: EntrySource {
     /// - Parameter spare: how many certificates of `--chain` are not sent.
     private static func advice(spare: Int) -> String? {
         guard spare > 0 else { return nil }
-        return "note: left out \(spare) of the certificates that --chain names, because clients have the root"
-            + " themselves"
+        return "note: omitted \(spare) of the --chain certificates, because clients already have the root"
     }
 
     func due(_ certificate: ServerCertificate) -> Int? { max(1, certificate.untilRenewal) }
@@ -119,7 +118,7 @@ extension EphemeralSource.Order {
         {
             throw AgentFailure(
                 .data, "\"\(issuerKey)\" is not the key of the certificate \"\(issuerCertificate)\"",
-                remedy: "Name the CA's key and the certificate over this very key.")
+                remedy: "Specify the CA's key and its matching certificate.")
         }
         return certificates
     }

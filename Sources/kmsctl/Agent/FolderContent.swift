@@ -17,7 +17,8 @@ struct FolderContent {
     init(of path: String, _ folder: stat) throws {
         guard folder.st_uid == geteuid() else {
             throw AgentFailure(
-                .cannotCreate, "\(path) belongs to another user", remedy: "Name a folder of this agent's own.")
+                .cannotCreate, "\(path) belongs to another user",
+                remedy: "Specify a directory owned by the agent's user.")
         }
         let names: Set<String>
         do {
@@ -30,8 +31,8 @@ struct FolderContent {
         let known: Set = [Self.lock, Self.link, Self.newLink, Generation.parent, "lost+found"]
         guard isOwn || names.isSubset(of: known), !Self.isShared(folder) else {
             throw AgentFailure(
-                .cannotCreate, "\(path) exists already and is not an agent's folder",
-                remedy: "Name a folder that is not there yet, or an empty one, such as \(path)/kms-tls.")
+                .cannotCreate, "\(path) already exists and was not created by an agent",
+                remedy: "Specify a new or empty directory, such as \(path)/kms-tls.")
         }
         if names.contains(Self.lock) { try Self.check("\(path)/\(Self.lock)", S_IFREG, "a file") }
         if names.contains(Self.link) {
@@ -40,7 +41,7 @@ struct FolderContent {
         }
         var generations: stat?
         if names.contains(Generation.parent) {
-            generations = try Self.check("\(path)/\(Generation.parent)", S_IFDIR, "a folder")
+            generations = try Self.check("\(path)/\(Generation.parent)", S_IFDIR, "a directory")
         }
         // Open to the world it was not left by an agent: its own folder in there says who may read.
         guard folder.st_mode & 0o007 != 0 else {
@@ -58,8 +59,8 @@ struct FolderContent {
         let parts = target.split(separator: "/", omittingEmptySubsequences: false)
         guard parts.count == 2, parts[0] == Generation.parent, !["", ".", ".."].contains(parts[1]) else {
             throw AgentFailure(
-                .cannotCreate, "\(path)/\(link) leads out of \(path)/\(Generation.parent)",
-                remedy: "Remove this link, or name another folder.")
+                .cannotCreate, "\(path)/\(link) points outside \(path)/\(Generation.parent)",
+                remedy: "Remove this link, or specify another directory.")
         }
         return target
     }
@@ -70,8 +71,8 @@ struct FolderContent {
         guard lstat(path, &status) == 0 else { throw OutputFolder.failure(path) }
         guard status.st_mode & S_IFMT == kind, status.st_uid == geteuid() else {
             throw AgentFailure(
-                .cannotCreate, "\(path) is not \(words) of this agent's user",
-                remedy: "Move it away, or name another folder.")
+                .cannotCreate, "\(path) is not \(words) owned by the agent's user",
+                remedy: "Move it, or specify another directory.")
         }
         return status
     }

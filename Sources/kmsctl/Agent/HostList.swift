@@ -12,7 +12,7 @@ struct HostObjects {
 /// The file of `--hosts-file`: TOML with a `[[host]]` table for each.
 enum HostList {
     static func read(_ path: String) throws -> [HostObjects] {
-        let file = try InputFile.read(path, what: "the list of hosts")
+        let file = try InputFile.read(path, what: "the hosts file")
         let root: ConfigurationDocument.Table
         do {
             root = try ConfigurationDocument(file.bytes).root
@@ -20,7 +20,7 @@ enum HostList {
             throw failure(path, error.line, "\(error.reason); \(error.remedy)")
         }
         if let other = root.entries.first(where: { $0.key != "host" }) {
-            throw failure(path, other.line, "\"\(other.key)\" is unknown; there are only [[host]] tables")
+            throw failure(path, other.line, "\"\(other.key)\" is unknown; only [[host]] tables are allowed")
         }
         guard case .tables(let tables)? = root["host"]?.value, !tables.isEmpty else {
             throw failure(path, root["host"]?.line ?? 0, "there is no [[host]] table")
@@ -29,7 +29,7 @@ enum HostList {
         for table in tables {
             let host = try host(table, path)
             guard !hosts.contains(where: { $0.host == host.host }) else {
-                throw failure(path, table.line, "\(host.host) comes twice")
+                throw failure(path, table.line, "\(host.host) is listed twice")
             }
             hosts.append(host)
         }
@@ -47,7 +47,7 @@ enum HostList {
         }
         let known = ["name", "key", "certificate", "chain"]
         if let other = table.entries.first(where: { !known.contains($0.key) }) {
-            throw failure(path, other.line, "\"\(other.key)\" is none of \(known.joined(separator: ", "))")
+            throw failure(path, other.line, "\"\(other.key)\" is not one of \(known.joined(separator: ", "))")
         }
         let name = try text("name")
         guard let host = HostName.parse(name) else {
@@ -65,6 +65,6 @@ enum HostList {
     private static func failure(_ path: String, _ line: Int, _ reason: String) -> AgentFailure {
         AgentFailure(
             .configuration, (line > 0 ? "\(path):\(line): " : "\(path): ") + reason,
-            remedy: "kmsctl-agent(1) shows such a file.")
+            remedy: "See kmsctl-agent(1) for an example.")
     }
 }

@@ -25,7 +25,8 @@ enum HostName {
     /// For ArgumentParser.
     static func argument(_ text: String) throws -> String {
         guard let name = parse(text) else {
-            throw ValidationError("\"\(text)\" is not a host name; give one that clients ask for, without a wildcard")
+            throw ValidationError(
+                "\"\(text)\" is not a host name; use the name that clients send in SNI, without a wildcard")
         }
         return name
     }

@@ -16,13 +16,13 @@ final class KeyvalStore: EntryStore {
 
     func open() throws {
         let response = try api.send(.get, "/")
-        guard response.status == 200 else { throw api.failure(response, doing: "asking for the API's versions") }
+        guard response.status == 200 else { throw api.failure(response, doing: "reading the API versions") }
         guard let versions = try? JSONDecoder().decode([Int].self, from: Data(response.body)),
             let newest = versions.max(), newest > 0
         else {
             throw AgentFailure(
-                .protocolError, "\(api.address) does not answer with the versions of NGINX Plus's API",
-                remedy: "Check --nginx: it is the address of the server with `location /api { api write=on; … }`.")
+                .protocolError, "\(api.address) did not return a list of NGINX Plus API versions",
+                remedy: "Check --nginx: it must be the address of the server with `location /api { api write=on; … }`.")
         }
         path = "/\(newest)/http/keyvals/\(AdminClient.escaped(name))"
     }
@@ -33,7 +33,7 @@ final class KeyvalStore: EntryStore {
         if response.status == 404, NginxAPI.problem(response)?.code == "KeyvalKeyNotFound" { return nil }
         guard response.status == 200 else { throw api.failure(response, doing: "reading zone \"\(name)\"") }
         guard let values = try? JSONDecoder().decode([String: String].self, from: Data(response.body)) else {
-            throw AgentFailure(.protocolError, "reading zone \"\(name)\": the answer is not a set of keys and values")
+            throw AgentFailure(.protocolError, "reading zone \"\(name)\": the response is not a set of keys and values")
         }
         // NGINX compares keys without regard to case.
         return values.first { $0.key.lowercased() == host }.map { Secret($0.value) }
@@ -49,8 +49,8 @@ final class KeyvalStore: EntryStore {
             if try change(body, doing: "changing zone \"\(name)\"") { return }
         }
         throw AgentFailure(
-            .temporary, "zone \"\(name)\": another agent makes and removes this entry all the time",
-            remedy: "Give each host to one agent only.")
+            .temporary, "zone \"\(name)\": another agent keeps creating and removing this entry",
+            remedy: "Assign each host to only one agent.")
     }
 
     /// A zone with `timeout=` drops an entry that is not written again. If it has just done so, the next poll loads it.

@@ -24,7 +24,7 @@ final class NginxAPI {
             self.address = url.text
             transport = try CurlTransport(options)
         } catch let failure as EndpointURL.Failure {
-            throw AgentFailure(.configuration, "the address of NGINX's API is wrong: \(failure.reason)")
+            throw AgentFailure(.configuration, "invalid NGINX API URL: \(failure.reason)")
         } catch let error as TransportError {
             throw AgentFailure(.configuration, "NGINX's API: \(error.message)")
         } catch {
@@ -44,7 +44,7 @@ final class NginxAPI {
             throw AgentFailure(
                 error.kind == .protocolViolation ? .protocolError : .unavailable,
                 "cannot reach NGINX's API: \(error.message)",
-                remedy: "Check that NGINX runs and that --nginx is the server with `location /api`.")
+                remedy: "Check that NGINX is running and that --nginx points to the server with `location /api`.")
         }
     }
 
@@ -68,7 +68,7 @@ final class NginxAPI {
         if let redirect = response.redirect {
             return AgentFailure(
                 .configuration, "\(doing): \(address) \(response.redirection(to: redirect))",
-                remedy: "If NGINX's API is there, give that address with --nginx.")
+                remedy: "If that is NGINX's API, pass its URL to --nginx.")
         }
         switch (response.status, problem?.code) {
         case (404, "KeyvalNotFound"):
@@ -77,12 +77,13 @@ final class NginxAPI {
                 remedy: "NGINX needs this zone: keyval_zone zone=NAME:1m; and a keyval that uses it.")
         case (404, _): return AgentFailure(.configuration, message, remedy: "Is this NGINX Plus, R18 or later?")
         case (401, _), (403, _):
-            return AgentFailure(.refused, message, remedy: "Let this machine in: allow 127.0.0.1; in `location /api`.")
-        case (405, _): return AgentFailure(.refused, message, remedy: "The API only reads: set `api write=on;`.")
+            return AgentFailure(.refused, message, remedy: "Allow this host: allow 127.0.0.1; in `location /api`.")
+        case (405, _): return AgentFailure(.refused, message, remedy: "The API is read-only: set `api write=on;`.")
         case (413, _):
             return AgentFailure(
                 .configuration, message,
-                remedy: "Set client_body_buffer_size 64k; in `location /api`: NGINX's API takes no larger text.")
+                remedy: "Set client_body_buffer_size 64k; in `location /api`: NGINX's API rejects a body"
+                    + " larger than this buffer.")
         case (500..., _): return AgentFailure(.unavailable, message, remedy: "Is the zone full? See NGINX's error log.")
         default:
             return AgentFailure(

@@ -26,8 +26,8 @@ extension OtherKMS: AgentKMS {
             // A certificate would not help a key that cannot leave the KMS.
             if let key = try? key(name) { try checkExportable(key, name) }
             throw AgentFailure(
-                .notFound, "the KMS has no certificate with a key \"\(name)\"",
-                remedy: "Give the key's name for the certificate, too, and store a certificate with the key.")
+                .notFound, "the KMS has no certificate for the key \"\(name)\"",
+                remedy: "Store a certificate with the key, and use the key's name as the certificate name.")
         }
         let context = try ToolContext.get()
         let issuers = all.filter { $0.name?.hasPrefix("\(name) issuer ") ?? false }

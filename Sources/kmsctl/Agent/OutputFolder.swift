@@ -69,8 +69,9 @@ struct OutputFolder {
         // TMPFS_MAGIC and RAMFS_MAGIC of statfs(2).
         guard allowsDisk || [0x0102_1994, 0x8584_58F6].contains(UInt32(truncatingIfNeeded: system.f_type)) else {
             throw AgentFailure(
-                .cannotCreate, "\(path) is on a disk, where private keys would stay",
-                remedy: "Name a folder on a tmpfs, such as /run/kms-tls; --allow-disk takes this one all the same.")
+                .cannotCreate, "\(path) is on a disk, where private keys would persist",
+                remedy:
+                    "Specify a directory on a tmpfs, such as /run/kms-tls, or override this check with --allow-disk.")
         }
     }
 
@@ -80,8 +81,8 @@ struct OutputFolder {
         let remedy: String? =
             switch reason {
             case EPERM: "Run the agent as root, or as a member of the group."
-            case ENOSPC: "Make room there."
-            case ENOENT: "Create its folder first."
+            case ENOSPC: "Free up space on that file system."
+            case ENOENT: "Create the parent directory first."
             default: nil
             }
         return AgentFailure(

@@ -46,7 +46,7 @@ struct ServerCertificate {
             let validity = try certificate.validity(in: rules.context)
             if rules.now > validity.upperBound {
                 throw AgentFailure(
-                    .data, "\(name) has expired, on \(Timestamp(seconds: validity.upperBound).rfc3339)",
+                    .data, "\(name) expired on \(Timestamp(seconds: validity.upperBound).rfc3339)",
                     remedy: "Import a renewed certificate into the KMS.")
             }
             if rules.now < validity.lowerBound {
@@ -58,7 +58,7 @@ struct ServerCertificate {
         guard try chain[0].covers(host: host, acceptsCommonName: rules.acceptsCommonName, in: rules.context) else {
             throw AgentFailure(
                 .data, "the certificate is not for this host: it has no such subject alternative name",
-                remedy: "Name the host's own certificate, or have one issued with this name.")
+                remedy: "Specify the host's own certificate, or have one issued with this name.")
         }
         try checkKey()
         for (index, certificate) in chain.enumerated() { try rules.checkStrength(certificate, Self.name(index)) }
@@ -71,7 +71,7 @@ struct ServerCertificate {
             guard try pair.0.isIssued(by: pair.1, in: rules.context) else {
                 throw AgentFailure(
                     .data, "the chain is not in order: certificate \(index + 2) did not issue certificate \(index + 1)",
-                    remedy: "Name the server's certificate first, then the one that issued it, and so on.")
+                    remedy: "List the server's certificate first, then the one that issued it, and so on.")
             }
         }
     }

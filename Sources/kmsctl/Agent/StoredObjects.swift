@@ -14,13 +14,14 @@ extension AgentKMS {
             object = try servedObject(name)
         } catch let failure as CommandFailure where failure.code == .notFound {
             throw AgentFailure.absent(
-                .unseen(name), "the KMS has no object \"\(name)\", or the app may not see it")
+                .unseen(name), "the KMS has no object \"\(name)\", or the app has no access to it")
         }
         let state = object.state ?? .active
         switch state {
         case .active: break
         case .preActive:
-            throw AgentFailure(.data, "\"\(name)\" is not active yet", remedy: "Activate it, or wait for its date.")
+            throw AgentFailure(
+                .data, "\"\(name)\" is not active yet", remedy: "Activate it, or wait for its activation date.")
         case .deactivated, .compromised, .destroyed, .deleted:
             throw AgentFailure.absent(.ended(name), "\"\(name)\" is in state \(state.rawValue)")
         }
@@ -47,7 +48,7 @@ extension AgentKMS {
             throw AgentFailure(
                 .data, "\"\(name)\" is not a complete chain: it \(error)",
                 remedy: (error as? KeyFileError)?.remedy(for: "FILE")
-                    ?? "Import it again: nothing but certificates, each from BEGIN to END.")
+                    ?? "Import it again from a file that contains only complete PEM certificates.")
         }
     }
 
@@ -55,7 +56,7 @@ extension AgentKMS {
         guard !key.keyOps.contains(.export) else { return }
         throw AgentFailure(
             .refused, "\"\(name)\" is not exportable",
-            remedy: remedies.export + " Or leave it in the KMS: with the PKCS#11 module NGINX uses it there.")
+            remedy: remedies.export + " Or keep the key in the KMS, and use the PKCS#11 module with NGINX.")
     }
 
     /// A private key, out of the KMS.

@@ -48,7 +48,8 @@ final class StoredSource: EntrySource {
         }
         withdrawals.plan(host, Dictionary([(names.key, key)] + others) { first, _ in first })
         guard key.objType == .rsa || key.objType == .ec, let publicKey = key.pubKey, !key.publicOnly else {
-            throw AgentFailure(.data, "\"\(names.key)\" is not a private key", remedy: "Name the host's RSA or EC key.")
+            throw AgentFailure(
+                .data, "\"\(names.key)\" is not a private key", remedy: "Specify the host's RSA or EC key.")
         }
         let chain = try others.flatMap { try client.certificates($1, $0, rules.context) }
         let certificate = try ServerCertificate(chain, rules: rules)
@@ -73,7 +74,7 @@ final class StoredSource: EntrySource {
         let roots = roots ?? readRoots(client)
         self.roots = roots
         guard !roots.contains(leaf.issuer) else { return nil }
-        return "warning: it is loaded without a chain; if an intermediate CA issued it, clients refuse it: "
+        return "warning: it is loaded without a chain; if an intermediate CA issued it, clients will reject it: "
             + client.chainRemedy
     }
 

@@ -25,8 +25,8 @@ struct TLSEntry {
 
     static var mismatch: AgentFailure {
         AgentFailure(
-            .data, "private key and certificate do not belong together",
-            remedy: "Name the certificate that was issued for this key, or import it.")
+            .data, "private key and certificate do not match",
+            remedy: "Specify the certificate that was issued for this key, or import it.")
     }
 
     /// Key and certificates in one text, as `ssl_certificate data:` and `ssl_certificate_key data:` take it.

@@ -35,7 +35,7 @@ struct Withdrawals {
         seen[host] = count
         var failure = failure
         failure.isWithdrawal = count >= Self.looks
-        failure.remedy = "If \(Self.looks) looks in a row find it so, the entry is removed."
+        failure.remedy = "If \(Self.looks) consecutive polls confirm this, the entry is removed."
         return failure
     }
 

@@ -6,10 +6,12 @@ struct AgentCommand: ParsableCommand {
         CommandConfiguration(
             commandName: "agent", abstract: "Load TLS keys and certificates from the KMS into NGINX's memory.",
             discussion: """
-                The private key leaves the KMS. If it must not, use the PKCS#11 module instead.
+                The agent exports the private key from the KMS. To keep the key in the KMS, use the PKCS#11 module \
+                instead.
 
-                The agent replaces an entry in NGINX only if the new key and certificate belong together, are valid now, \
-                are for this host and for TLS servers, and the chain is in order. Otherwise the old entry stays.
+                The agent replaces an entry in NGINX only if the new certificate matches the key and the host name, is \
+                currently valid, allows TLS server authentication, and has a correctly ordered chain. Otherwise it \
+                keeps the old entry.
 
                 \(exitCodes)
                 """,
@@ -18,18 +20,18 @@ struct AgentCommand: ParsableCommand {
 
     static var exitCodes: String {
         """
-        Exit codes are those of sysexits.h. After several failures the first one counts.
-          0   done; with --watch: ended by SIGTERM or SIGINT
-          64  wrong usage
-          65  key and certificate do not work: mismatch, expired, another host, chain
-          66  the KMS has no such object or plugin
-          69  KMS or NGINX cannot be reached or is out of order
-          73  the folder of --output cannot be written, is on a disk, or is not an agent's
-          74  standard output cannot be written; without --watch only
-          75  interrupted, or another agent is at work; try again
-          76  the agent does not understand an answer
-          77  KMS or NGINX refuses: API key, key not exportable, API read-only
-          78  an option, the list of hosts or NGINX's configuration is wrong
+        Exit codes (from sysexits.h; the first failure determines the code):
+          0   success, or --watch was stopped by SIGTERM or SIGINT
+          64  usage error
+          65  unusable key or certificate: mismatch, expired, wrong host, bad chain
+          66  object or plugin not found in the KMS
+          69  the KMS or NGINX is unreachable or unavailable
+          73  the --output directory is unwritable, on disk, or used for other files
+          74  standard output cannot be written (not with --watch)
+          75  interrupted, or another agent is writing; try again
+          76  invalid response from the KMS or NGINX
+          77  permission denied: API key rejected, key not exportable, API read-only
+          78  invalid option, hosts file or NGINX configuration
         """
     }
 }

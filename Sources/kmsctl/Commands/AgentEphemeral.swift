@@ -4,23 +4,23 @@ import ArgumentParser
 struct AgentEphemeral: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
-            commandName: "ephemeral", abstract: "Make short-lived keys and certificates, and load them.",
+            commandName: "ephemeral", abstract: "Issue short-lived keys and certificates, and load them into NGINX.",
             discussion: """
-                The KMS makes a key, and its plugin x509-ca issues a certificate with the host as subject alternative \
-                name. The KMS keeps no copy of the key. Each run makes a new key and certificate; with --watch the agent \
-                renews them at two thirds of the lifetime.
+                The KMS generates a key, and its x509-ca plugin issues a certificate with the host as subject \
+                alternative name. The KMS keeps no copy of the key. Each run creates a new key and certificate. With \
+                --watch, the agent renews them after two thirds of their lifetime.
 
                 \(AgentCommand.exitCodes)
                 """)
     }
 
-    @Argument(help: ArgumentHelp("Name of NGINX Plus's key-value zone.", valueName: "store"))
+    @Argument(help: ArgumentHelp("Name of the NGINX Plus key-value zone. Omit it with --output.", valueName: "store"))
     var zone: String?
-    @Option(help: "Name or id of the plugin.")
+    @Option(help: "Name or ID of the plugin.")
     var plugin: String
     @Option(
         name: .customLong("host"),
-        help: ArgumentHelp("Name that clients ask for (SNI); repeat for several.", valueName: "host"),
+        help: ArgumentHelp("Server name (SNI). Can be repeated.", valueName: "host"),
         transform: HostName.argument)
     var hosts: [String]
     @OptionGroup var issuer: IssuerOptions
@@ -32,8 +32,8 @@ struct AgentEphemeral: ParsableCommand {
 
     func validate() throws {
         try options.checkDestination(zone)
-        guard !hosts.isEmpty else { throw ValidationError("Give at least one --host.") }
-        guard Set(hosts).count == hosts.count else { throw ValidationError("A --host comes twice.") }
+        guard !hosts.isEmpty else { throw ValidationError("Specify at least one --host.") }
+        guard Set(hosts).count == hosts.count else { throw ValidationError("The same --host is specified twice.") }
     }
 
     func run() throws {
@@ -47,15 +47,16 @@ struct AgentEphemeral: ParsableCommand {
 
 /// What is issued.
 struct IssuerOptions: ParsableArguments {
-    @Option(help: ArgumentHelp("How long a certificate is valid.", valueName: "seconds"))
+    @Option(help: ArgumentHelp("Validity period of each certificate.", valueName: "seconds"))
     var lifetime: Int = 86_400
-    @Option(help: ArgumentHelp("Kind of key: rsa (2048 bits) or ec (P-256).", valueName: "type"))
+    @Option(help: ArgumentHelp("Key type: RSA 2048 or EC P-256.", valueName: "type"))
     var type = EphemeralKey.KeyType.rsa
     @Option(
         help: ArgumentHelp(
-            "Name of a certificate above the CA's, without the root; repeat, the next issuer last.", valueName: "name"))
+            "Name of an intermediate certificate above the issuing CA. Repeat in order toward the"
+                + " root, and omit the root.", valueName: "name"))
     var chain: [String] = []
-    @Flag(help: "Make a stored key and delete it after its export, even if the KMS has transient keys.")
+    @Flag(help: "Generate a stored key and delete it after export, even if the KMS supports transient keys.")
     var storedKey = false
 
     func validate() throws {

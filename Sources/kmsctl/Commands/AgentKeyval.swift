@@ -4,20 +4,20 @@ import ArgumentParser
 struct AgentKeyval: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
-            commandName: "keyval", abstract: "Load keys and certificates that the KMS keeps.",
+            commandName: "keyval", abstract: "Load stored keys and certificates from the KMS into NGINX.",
             discussion: """
-                The API key comes from --api-key-file, FORTANIX_API_KEY or the terminal. The app needs the permission \
-                EXPORT in the group, and the key must be exportable.
+                The API key is read from --api-key-file or FORTANIX_API_KEY; otherwise kmsctl prompts for it. The app \
+                needs the EXPORT permission in the group, and the key must be exportable.
 
                 \(AgentCommand.exitCodes)
                 """)
     }
 
-    @Argument(help: ArgumentHelp("Name of NGINX Plus's key-value zone.", valueName: "store"))
+    @Argument(help: ArgumentHelp("Name of the NGINX Plus key-value zone. Omit it with --output.", valueName: "store"))
     var zone: String?
     // An array, so that a second one is an error and does not replace the first.
     @Option(
-        name: .customLong("host"), help: ArgumentHelp("Name that clients ask for (SNI).", valueName: "host"),
+        name: .customLong("host"), help: ArgumentHelp("Server name (SNI).", valueName: "host"),
         transform: HostName.argument)
     var hosts: [String] = []
     @Option(help: ArgumentHelp("Name of the private key in the KMS.", valueName: "name"))
@@ -26,12 +26,13 @@ struct AgentKeyval: ParsableCommand {
     var certificate: String?
     @Option(
         help: ArgumentHelp(
-            "Name of the issuer's certificate, then of its issuer's: repeat in this order, without the root.",
+            "Name of an intermediate certificate. Repeat in order toward the root, and omit the root.",
             valueName: "name"))
     var chain: [String] = []
     @Option(
         help: ArgumentHelp(
-            "Instead of these: TOML with a [[host]] table for each (name, key, certificate, chain).", valueName: "file")
+            "TOML file with one [[host]] table per host (name, key, certificate, chain). Replaces --host, --key,"
+                + " --certificate and --chain.", valueName: "file")
     )
     var hostsFile: String?
     @OptionGroup var options: AgentOptions
@@ -39,12 +40,12 @@ struct AgentKeyval: ParsableCommand {
     func validate() throws {
         try options.checkDestination(zone)
         guard hosts.count <= 1 else {
-            throw ValidationError("--host is given \(hosts.count) times. Several hosts come from a file: --hosts-file.")
+            throw ValidationError("--host is given \(hosts.count) times. For several hosts, use --hosts-file.")
         }
         let isOne = !hosts.isEmpty && key != nil && certificate != nil
         let isNone = hosts.isEmpty && key == nil && certificate == nil && chain.isEmpty
         guard hostsFile == nil ? isOne : isNone else {
-            throw ValidationError("Give --host, --key and --certificate, or --hosts-file.")
+            throw ValidationError("Specify --host, --key and --certificate, or --hosts-file.")
         }
     }
 

@@ -4,7 +4,7 @@ import FortanixAPI
 struct AppCommand: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
-            commandName: "app", abstract: "Apps: programs that log in with an API key.",
+            commandName: "app", abstract: "Manage apps (clients that log in with an API key).",
             subcommands: [Create.self, List.self, Update.self, ShowKey.self, ResetKey.self, DeleteCommand<Self>.self])
     }
 
@@ -13,7 +13,7 @@ struct AppCommand: ParsableCommand {
 
     struct Create: ParsableCommand {
         static var configuration: CommandConfiguration {
-            CommandConfiguration(abstract: "Make an app. Its API key is shown by `app show-key`.")
+            CommandConfiguration(abstract: "Create an app. Get its API key with `app show-key`.")
         }
 
         @OptionGroup var options: ConnectionOptions
@@ -22,15 +22,15 @@ struct AppCommand: ParsableCommand {
         @Option(
             name: .customLong("group"),
             help: ArgumentHelp(
-                "Group whose keys the app may use, with permissions such as web=SIGN; a group without permissions "
-                    + "grants all of them. Repeat for several; the first is the app's default group.",
+                "Group whose keys the app can use, with permissions, such as web=SIGN. A group name alone grants all"
+                    + " permissions. Can be repeated; the first is the app's default group.",
                 valueName: "name[=permissions]"))
         var groups: [String]
-        @Option(help: "What the app is for.")
+        @Option(help: "Description of the app.")
         var description: String?
 
         func validate() throws {
-            guard !groups.isEmpty else { throw ValidationError("Give at least one --group.") }
+            guard !groups.isEmpty else { throw ValidationError("Specify at least one --group.") }
         }
 
         func run() throws {
@@ -45,9 +45,9 @@ struct AppCommand: ParsableCommand {
             request.defaultGroup = grants.firstGroup
             request.secretSize = AppCommand.secretSize
             let app = try client.send(
-                .post, "/sys/v1/apps", body: request, doing: "making app \"\(name)\"", as: App.self)
+                .post, "/sys/v1/apps", body: request, doing: "creating app \"\(name)\"", as: App.self)
             try Output.show(AppView(app, nil), asJSON: options.json) {
-                "App \(app.name) has id \(app.appID). Its API key: kmsctl app show-key \(app.name) --output FILE."
+                "App \(app.name) has id \(app.appID). Get its API key: kmsctl app show-key \(app.name) --output FILE."
             }
         }
 
@@ -83,7 +83,7 @@ struct AppCommand: ParsableCommand {
                         app.name, app.app_id, GroupReference.list(app.groups),
                         app.enabled ? "yes" : "no", app.created_at, app.grants)
                 }
-                return table.text(empty: "There is no app. Make one: kmsctl app create NAME --group GROUP=SIGN.")
+                return table.text(empty: "There is no app. Create one: kmsctl app create NAME --group GROUP=SIGN.")
             }
         }
     }

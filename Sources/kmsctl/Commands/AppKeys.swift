@@ -7,11 +7,11 @@ extension AppCommand {
     struct ShowKey: ParsableCommand {
         static var configuration: CommandConfiguration {
             CommandConfiguration(
-                commandName: "show-key", abstract: "Show an app's API key, or write it to a file for its owner only.")
+                commandName: "show-key", abstract: "Print an app's API key, or write it to a file.")
         }
 
         @OptionGroup var options: ConnectionOptions
-        @Argument(help: "Name or id of the app.")
+        @Argument(help: "Name or ID of the app.")
         var name: String
         @OptionGroup var destination: KeyDestination
 
@@ -26,11 +26,11 @@ extension AppCommand {
         static var configuration: CommandConfiguration {
             CommandConfiguration(
                 commandName: "reset-key",
-                abstract: "Replace an app's API key by a new one, and show that or write it to a file.",
+                abstract: "Rotate an app's API key, and print the new key or write it to a file.",
                 discussion: """
-                    The old key and its sessions end at once. Programs cannot sign until they have the new key: write it \
-                    to their file with --output. With --keep-old the old key works for a while longer, so that nothing \
-                    fails meanwhile. For NGINX:
+                    The old key and its sessions are revoked immediately, so clients cannot sign until they have the \
+                    new key. Use --output to write it to their API key file. To rotate without downtime, use \
+                    --keep-old, which keeps the old key valid for a grace period. For NGINX:
 
                       kmsctl app reset-key NAME --keep-old 1h --output /etc/kms-pkcs11/api-key
                       nginx -s reload
@@ -38,11 +38,11 @@ extension AppCommand {
         }
 
         @OptionGroup var options: ConnectionOptions
-        @Argument(help: "Name or id of the app.")
+        @Argument(help: "Name or ID of the app.")
         var name: String
         @Option(
             help: ArgumentHelp(
-                "Let the old key work so long beside the new one: 90s, 15m, 2h, 7d; at most 30d.", valueName: "duration"
+                "How long the old key stays valid, such as 90s, 15m, 2h or 7d. Maximum: 30d.", valueName: "duration"
             ))
         var keepOld: DurationOption?
         @OptionGroup var destination: KeyDestination
@@ -76,10 +76,10 @@ extension AppCommand {
             guard let end = try client.credential(of: app).response.previousCredential?.validUntil else { return }
             throw CommandFailure(
                 .refused,
-                "the key that \"\(app.name)\" had before the present one works until \(end.rfc3339), and another reset"
-                    + " would end it now",
-                remedy: "Give the programs the present key: kmsctl app show-key \(app.name) --output FILE. Without"
-                    + " --keep-old, reset-key ends all keys at once.")
+                "the previous API key of \"\(app.name)\" is valid until \(end.rfc3339), and another"
+                    + " reset would revoke it now",
+                remedy: "Deploy the current key to all clients: kmsctl app show-key \(app.name) --output FILE. Without"
+                    + " --keep-old, reset-key revokes all old keys immediately.")
         }
     }
 }
@@ -105,7 +105,7 @@ struct KeyDestination: ParsableArguments {
             var previous_key_file: String?
         }
         let oldEnd = answer.previousCredential?.validUntil.rfc3339
-        if let oldEnd, !options.json { Output.note("the API key that \(app.name) had before works until \(oldEnd)") }
+        if let oldEnd, !options.json { Output.note("the previous API key of \(app.name) is valid until \(oldEnd)") }
         if state.isVoteSuspended, !options.json {
             Output.note(
                 "\(app.name) is an approver, and its vote is suspended because its API key was replaced without approval."

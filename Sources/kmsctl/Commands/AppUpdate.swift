@@ -6,34 +6,35 @@ extension AppCommand {
     struct Update: ParsableCommand {
         static var configuration: CommandConfiguration {
             CommandConfiguration(
-                abstract: "Change an app's groups, permissions and addresses, or switch it off and on.",
+                abstract: "Change an app's groups, permissions or allowed addresses, or disable or enable it.",
                 discussion: """
-                    The change applies at once, also to running sessions. A group without permissions grants all of them.
+                    Changes take effect immediately, including in active sessions.
                     """)
         }
 
         @OptionGroup var options: ConnectionOptions
-        @Argument(help: "Name or id of the app.")
+        @Argument(help: "Name or ID of the app.")
         var name: String
         @Option(
             name: .customLong("group"),
             help: ArgumentHelp(
-                "Group whose keys the app may use, with permissions such as web=SIGN,VERIFY; repeat for several.",
+                "Group whose keys the app can use, with permissions, such as web=SIGN,VERIFY. A group name alone"
+                    + " grants all permissions. Can be repeated.",
                 valueName: "name[=permissions]"))
         var groups: [PermissionGrant] = []
-        @Option(help: ArgumentHelp("Take the app out of a group; repeat for several.", valueName: "name"))
+        @Option(help: ArgumentHelp("Remove the app from this group. Can be repeated.", valueName: "name"))
         var removeGroup: [String] = []
-        @Option(help: ArgumentHelp("Group for new keys that the app makes.", valueName: "name"))
+        @Option(help: ArgumentHelp("Default group for keys that the app creates.", valueName: "name"))
         var defaultGroup: String?
         @Option(
             name: .customLong("address"),
             help: ArgumentHelp(
-                "Address or range, such as 10.0.0.0/8, from which alone the app may be used; repeat for several. "
-                    + "any: from everywhere.", valueName: "range"))
+                "Restrict the app to this IP address or CIDR range, such as 10.0.0.0/8. Can be repeated. Use `any`"
+                    + " to allow all addresses.", valueName: "range"))
         var addresses: [String] = []
-        @Option(help: "What the app is for.")
+        @Option(help: "Description of the app.")
         var description: String?
-        @Flag(inversion: .prefixedEnableDisable, help: "Whether the app may log in.")
+        @Flag(inversion: .prefixedEnableDisable, help: "Allow or deny logins by the app.")
         var login: Bool?
 
         func validate() throws {
@@ -42,7 +43,7 @@ extension AppCommand {
                 throw ValidationError("Nothing to change: see kmsctl app update --help.")
             }
             guard !addresses.contains("any") || addresses.count == 1 else {
-                throw ValidationError("--address any excludes other addresses.")
+                throw ValidationError("--address any cannot be combined with other addresses.")
             }
         }
 

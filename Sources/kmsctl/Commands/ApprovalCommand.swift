@@ -6,11 +6,11 @@ import KMSTransport
 struct ApprovalCommand: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
-            commandName: "approval", abstract: "Approval requests: operations that others must agree to.",
+            commandName: "approval", abstract: "Manage quorum approval requests.",
             discussion: """
-                Every use and change of objects in a group with an approval policy (kmsctl group update) is refused with \
-                "This operation requires approval". Make a request for the operation. When its approvers have agreed, \
-                run it with `kmsctl approval result`.
+                In a group with an approval policy (see `kmsctl group update`), using or changing an object fails with \
+                "This operation requires approval". Submit the operation with `kmsctl approval request`. Once it is \
+                approved, run it with `kmsctl approval result`.
                 """,
             subcommands: [Request.self, List.self, Show.self, Approve.self, Deny.self, Result.self])
     }
@@ -19,7 +19,7 @@ struct ApprovalCommand: ParsableCommand {
 
     struct Request: ParsableCommand {
         static var configuration: CommandConfiguration {
-            CommandConfiguration(abstract: "Ask for the approval of a request of the REST API.")
+            CommandConfiguration(abstract: "Request approval for a REST API call.")
         }
 
         enum Method: String, WordArgument {
@@ -38,13 +38,13 @@ struct ApprovalCommand: ParsableCommand {
         }
 
         @OptionGroup var options: ConnectionOptions
-        @Argument(help: "GET, POST, PUT, PATCH or DELETE.")
+        @Argument(help: "HTTP method.")
         var method: Method
-        @Argument(help: "Path of the request, such as /crypto/v1/sign.")
+        @Argument(help: "API path, such as /crypto/v1/sign.")
         var operation: String
-        @Option(help: ArgumentHelp("JSON file with its body; - is standard input.", valueName: "file"))
+        @Option(help: ArgumentHelp("JSON file with the request body (- for standard input).", valueName: "file"))
         var body: String?
-        @Option(help: "What the approvers should know.")
+        @Option(help: "Note for the approvers.")
         var description: String?
 
         func run() throws {
@@ -52,14 +52,15 @@ struct ApprovalCommand: ParsableCommand {
             if let body {
                 let bytes = try InputFile.text(body, what: "the body")
                 guard let value = try? JSONDecoder().decode(JSONValue.self, from: Data(bytes)) else {
-                    throw CommandFailure(.input, "\(body) is not JSON", remedy: "Give the body as the API takes it.")
+                    throw CommandFailure(
+                        .input, "\(body) is not JSON", remedy: "Provide the JSON body of the API call.")
                 }
                 draft.body = value
             }
             let client = try AdminClient.connect(options)
             defer { client.close() }
             let view = try client.send(
-                .post, ApprovalCommand.path, body: draft, doing: "asking for an approval", as: ApprovalView.self)
+                .post, ApprovalCommand.path, body: draft, doing: "requesting approval", as: ApprovalView.self)
             try Output.show(view, asJSON: options.json) {
                 "Approval request \(view.request_id) is \(view.status). When it is APPROVED: kmsctl approval result "
                     + "\(view.request_id)."
@@ -69,13 +70,13 @@ struct ApprovalCommand: ParsableCommand {
 
     struct List: ParsableCommand {
         static var configuration: CommandConfiguration {
-            CommandConfiguration(abstract: "List the requests that you made or can decide on, newest first.")
+            CommandConfiguration(abstract: "List the requests that you created or can review, newest first.")
         }
 
         enum Status: String, WordArgument { case pending, approved, denied, failed }
 
         @OptionGroup var options: ConnectionOptions
-        @Option(help: "Only those that are pending, approved, denied or failed.")
+        @Option(help: "Show only requests with this status.")
         var status: Status?
 
         func run() throws {
@@ -90,7 +91,7 @@ struct ApprovalCommand: ParsableCommand {
                         view.request_id, view.status, view.request, client.name(of: view.requester),
                         view.approvers.isEmpty ? nil : client.names(of: view.approvers), view.expiry.text)
                 }
-                return table.text(empty: "There is no approval request that you made or decide on.")
+                return table.text(empty: "There is no approval request that you created or can review.")
             }
         }
     }
@@ -131,7 +132,7 @@ struct ApprovalCommand: ParsableCommand {
     }
 
     struct Deny: ParsableCommand {
-        static var configuration: CommandConfiguration { CommandConfiguration(abstract: "Refuse a request, for good.") }
+        static var configuration: CommandConfiguration { CommandConfiguration(abstract: "Deny a request permanently.") }
 
         @OptionGroup var options: ConnectionOptions
         @OptionGroup var request: ApprovalReference
@@ -144,7 +145,7 @@ struct ApprovalCommand: ParsableCommand {
     struct Result: ParsableCommand {
         static var configuration: CommandConfiguration {
             CommandConfiguration(
-                abstract: "Run your approved request, once, and print its answer. Later, print that again.")
+                abstract: "Run your approved request and print the response. Later calls print the saved response.")
         }
 
         private struct Answer: Codable {
@@ -165,7 +166,7 @@ struct ApprovalCommand: ParsableCommand {
                 if case .text(let text)? = answer.body { reason = text }
                 throw CommandFailure(
                     .refused, "the approved request was refused: \(reason) (HTTP \(answer.status))",
-                    remedy: "Correct the cause and make another request: this one has run.")
+                    remedy: "Fix the cause and create a new request: each request runs only once.")
             }
             if options.json { return try Output.json(answer) }
             if let body = answer.body { try Output.json(body) } else { Output.print("Done (HTTP \(answer.status)).") }
@@ -175,7 +176,7 @@ struct ApprovalCommand: ParsableCommand {
 
 /// The request that a command is about.
 struct ApprovalReference: ParsableArguments {
-    @Argument(help: "Id of the approval request; see kmsctl approval list.")
+    @Argument(help: "ID of the approval request, from `kmsctl approval list`.")
     var id: String
 
     var path: String { "\(ApprovalCommand.path)/\(AdminClient.escaped(id))" }

@@ -4,51 +4,54 @@ import FortanixAPI
 struct AuditCommand: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
-            commandName: "audit", abstract: "Show entries of the audit log, newest last.",
+            commandName: "audit", abstract: "Show audit log entries, newest last.",
             discussion: """
-                Shows the newest 50 of the selected entries, and says how many older ones there are. With --json it prints all
-                of them, one JSON object a line, unless --limit selects fewer.
+                By default, shows the 50 newest matching entries and the number of older ones. With --json, prints all \
+                matching entries, one JSON object per line, unless --limit is set.
 
-                --summary counts all of them by user or app and address. This shows who used a key in the last week:
+                --summary counts all matching entries by user or app and client address. For example, to see who used \
+                a key in the last week:
 
                   kmsctl audit --object KEY --since 7d --summary
 
-                --follow continues with new entries until it is interrupted. It waits while the KMS is away. An app logs in
-                again by itself; after the end of a user's session, run `kmsctl login` in another terminal.
+                --follow prints new entries until interrupted, and retries while the KMS is unreachable. An app logs \
+                in again automatically. If a user's session expires, run `kmsctl login` in another terminal.
                 """)
     }
 
     @OptionGroup var options: ConnectionOptions
-    @Option(help: "How many entries, counted from the newest. Default: 50, with --json all.")
+    @Option(help: "Maximum number of entries, counted from the newest. Default: 50, or all with --json.")
     var limit: Int?
-    @Option(help: "Only entries about this object (name or kid), also when it is deleted.")
+    @Option(help: "Show only entries for this object (name or kid), even if it was deleted.")
     var object: String?
-    @Option(help: "Only actions of this app (name or id), also when it is deleted.")
+    @Option(help: "Show only actions by this app (name or ID), even if it was deleted.")
     var app: String?
-    @Option(help: "Only entries of this severity: \(AuditSeverity.list).")
+    @Option(help: "Show only entries with this severity: \(AuditSeverity.list).")
     var severity: AuditSeverity?
-    @Option(help: "Only actions of this kind: \(AuditAction.list).")
+    @Option(help: "Show only actions of this type: \(AuditAction.list).")
     var action: AuditAction?
     @Option(
         help: ArgumentHelp(
-            "Only entries from this time on: 2026-01-31, 2026-01-31T10:00:00Z, or how long ago: 90s, 15m, 2h, 7d.",
+            "Show only entries at or after this time: a UTC date or time (2026-01-31, 2026-01-31T10:00:00Z) or an"
+                + " age (90s, 15m, 2h, 7d).",
             valueName: "time"))
     var since: TimeOption?
-    @Option(help: ArgumentHelp("Only entries until this time, inclusive.", valueName: "time"))
+    @Option(help: ArgumentHelp("Show only entries at or before this time.", valueName: "time"))
     var until: TimeOption?
-    @Flag(help: "Continue with new entries until interrupted.")
+    @Flag(help: "Print new entries until interrupted.")
     var follow = false
-    @Flag(help: "Count the entries by user or app and address, with the first and the last time.")
+    @Flag(help: "Count entries by user or app and client address, with first and last timestamps.")
     var summary = false
 
     func validate() throws {
         guard limit ?? 1 > 0 else { throw ValidationError("--limit must be 1 or more.") }
         if let since, let until, since.seconds > until.seconds {
-            throw ValidationError("--since is later than --until. 2h is earlier than 1h.")
+            throw ValidationError(
+                "--since is later than --until. Durations count back from now, so 2h is earlier than 1h.")
         }
-        guard !follow || until == nil else { throw ValidationError("--follow and --until exclude each other.") }
+        guard !follow || until == nil else { throw ValidationError("--follow and --until are mutually exclusive.") }
         guard !summary || !follow && limit == nil else {
-            throw ValidationError("--summary counts all entries. Leave out --limit and --follow.")
+            throw ValidationError("--summary counts all entries. Omit --limit and --follow.")
         }
     }
 
@@ -107,8 +110,9 @@ struct AuditCommand: ParsableCommand {
         guard let start = AuditPages.archivedBefore(client), since.map({ $0.seconds < start.seconds }) ?? true else {
             return nil
         }
-        return "entries before \(start.rfc3339) are in the archives of the KMS and not shown here; search them on its"
-            + " machine: zgrep -h ID DIR/audit-archive/*.gz"
+        return
+            "entries before \(start.rfc3339) are in the archives of the KMS and not shown here; search them on the KMS"
+            + " host: zgrep -h ID DIR/audit-archive/*.gz"
     }
 
     private func noEntry(hasArchives: Bool) -> String {
@@ -155,7 +159,7 @@ struct AuditCommand: ParsableCommand {
         let others = deleted.filter { $0 != id }
         if !others.isEmpty {
             Output.note(
-                "\"\(nameOrID)\" was also the name of something that is deleted. For its entries give the id: "
+                "\"\(nameOrID)\" was also the name of a deleted object. To see its entries, use the ID: "
                     + others.joined(separator: ", "))
         }
         return id

@@ -5,18 +5,18 @@ import OpenSSLCrypto
 
 struct CertificateCommand: ParsableCommand {
     static var configuration: CommandConfiguration {
-        CommandConfiguration(commandName: "cert", abstract: "Certificates.", subcommands: [Import.self])
+        CommandConfiguration(commandName: "cert", abstract: "Import certificates.", subcommands: [Import.self])
     }
 
     struct Import: ParsableCommand {
         static var configuration: CommandConfiguration {
-            CommandConfiguration(abstract: "Import an X.509 certificate; of a chain the server's own.")
+            CommandConfiguration(abstract: "Import an X.509 certificate. From a chain, only the leaf is imported.")
         }
 
         @OptionGroup var options: ConnectionOptions
         @Argument(help: "Name of the new object.", transform: ObjectName.parse)
         var name: String
-        @Option(help: ArgumentHelp("The certificate (- is standard input).", valueName: "file"))
+        @Option(help: ArgumentHelp("Certificate file (- for standard input).", valueName: "file"))
         var file: String
         @Option(help: ArgumentHelp("File with the passphrase of a PFX file.", valueName: "file"))
         var passphraseFile: String?
@@ -41,7 +41,7 @@ struct CertificateCommand: ParsableCommand {
             KeyFileInput.noteOthers(than: certificate.der, in: content, file)
             if !content.privateKeys.isEmpty || content.isLocked {
                 Output.note(
-                    "\(file) also holds a private key, which the KMS does not get now. To import: kmsctl key import NAME"
+                    "\(file) also holds a private key, which was not imported. To import: kmsctl key import NAME"
                         + " --file \(file). Then delete the file if nothing else needs it")
             }
             try Output.show(view, asJSON: options.json) { view.text }
@@ -49,7 +49,7 @@ struct CertificateCommand: ParsableCommand {
 
         /// What the file holds, and its certificates: never empty, the one to import first.
         private func read() throws -> (KeyFile, [Certificate]) {
-            let remedy = "Give an X.509 certificate as PEM or DER."
+            let remedy = "Provide an X.509 certificate as PEM or DER."
             var content = try KeyFileInput.read(file, what: "the certificate", remedy: remedy)
             if content.certificates.isEmpty, content.isPKCS12 {
                 try KeyFileInput.unlock(&content, file, passphraseFile: passphraseFile)

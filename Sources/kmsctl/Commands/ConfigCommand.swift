@@ -6,38 +6,39 @@ import KMSSupport
 struct ConfigCommand: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
-            commandName: "config", abstract: "The module's configuration.", subcommands: [Check.self])
+            commandName: "config", abstract: "Check the PKCS#11 module's configuration.", subcommands: [Check.self])
     }
 
     struct Check: ParsableCommand {
         static var configuration: CommandConfiguration {
             CommandConfiguration(
                 commandName: "check",
-                abstract: "Show each setting of the module, its value, and where the value comes from.",
+                abstract: "Validate the configuration, and show each setting with its value and source.",
                 discussion: """
-                    Reads the file, the variables and all files that they name, as the module does. Each setting has a
-                    value from FILE:LINE, from a variable, or the default. Secrets are not shown. This command does not
-                    use the network; `kmsctl doctor` does. Run it as the user, and with the environment, of the program
-                    that uses the module.
+                    Reads the configuration file, the environment variables and all files that they refer to, as the \
+                    module does. The source of each value is FILE:LINE, a variable or the default. Secrets are not \
+                    shown. This command does not use the network; to test the connection, run `kmsctl doctor`.
 
-                    Exit codes are those of sysexits.h:
-                      0   the configuration can be used
-                      64  wrong usage
+                    Run it with the same user and environment as the application that uses the module.
+
+                    Exit codes (from sysexits.h):
+                      0   the configuration is valid
+                      64  usage error
                       66  a file is missing or cannot be read
-                      77  this user may not read a file, or every user can read a file with a secret
-                      78  a key or a value is wrong
+                      77  permission denied, or a file with a secret is world-readable
+                      78  invalid setting or value
                     """)
         }
 
         @Argument(
             help: ArgumentHelp(
                 """
-                The file. Default: KMS_PKCS11_CONF, FORTANIX_PKCS11_CONFIG_PATH, /etc/kms-pkcs11/kms-pkcs11.conf,
-                /etc/fortanix/pkcs11.conf.
+                Configuration file. Default, in order: KMS_PKCS11_CONF, FORTANIX_PKCS11_CONFIG_PATH, \
+                /etc/kms-pkcs11/kms-pkcs11.conf, /etc/fortanix/pkcs11.conf.
                 """,
                 valueName: "file"))
         var file: String?
-        @Flag(help: "Print JSON, errors included.")
+        @Flag(help: "Print results and errors as JSON.")
         var json = false
 
         func run() throws {
@@ -99,8 +100,8 @@ struct ConfigCommand: ParsableCommand {
         }
 
         private static func unwritable(_ path: String, _ what: String) -> String {
-            "\(what) cannot be written: \(path): \(String(cString: strerror(errno))); let the user of the program that uses"
-                + " the module write there"
+            "\(what) cannot be written: \(path): \(String(cString: strerror(errno))); grant write access to the user"
+                + " that the application runs as"
         }
     }
 }

@@ -10,11 +10,11 @@ protocol DeletesByName {
 /// The subcommand `delete` of such a group.
 struct DeleteCommand<Group: DeletesByName>: ParsableCommand {
     static var configuration: CommandConfiguration {
-        CommandConfiguration(commandName: "delete", abstract: "\(Group.deleteAbstract) kmsctl asks first.")
+        CommandConfiguration(commandName: "delete", abstract: "\(Group.deleteAbstract) Prompts for confirmation.")
     }
 
     @OptionGroup var options: ConnectionOptions
-    @Argument(help: "Name or id of the \(Group.noun).")
+    @Argument(help: "Name or ID of the \(Group.noun).")
     var name: String
     @OptionGroup var deletion: DeletionOptions
 

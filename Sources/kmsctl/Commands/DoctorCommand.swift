@@ -3,17 +3,23 @@ import ArgumentParser
 struct DoctorCommand: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
-            commandName: "doctor", abstract: "Test each step up to a signature, and find the one that fails.",
+            commandName: "doctor", abstract: "Diagnose the setup, from the configuration to a test signature.",
             discussion: """
-                Tests each step with the module's own configuration and code: configuration, DNS, TCP or proxy, TLS and
-                the certificate, clock, authentication, list of keys, test signature. It names the step that fails and a
-                remedy. With several endpoints it tests each node and reports where they differ. It also checks whether
-                OPENSSL_CONF names a file that loads the module by engine or provider, whether NGINX can serve other
-                clients during a signature, and whether SELinux lets web servers connect. It warns of real private keys
-                in NGINX's configuration, and of credentials that every user can read. With counters_dir in the
-                configuration it adds up the counters of all processes that use the module. The exit code is 0 if no step
-                fails; warnings (!) do not change it.
-                Run it as the user, and with the environment, of the program that uses the module.
+                Tests each step with the module's own configuration and code: configuration, DNS, TCP or proxy, TLS, \
+                clock, authentication, key listing and a test signature. It reports which step fails and how to fix \
+                it. With several endpoints, it tests each node and reports the differences.
+
+                It also checks that:
+                  - the file in OPENSSL_CONF loads the module through an engine or provider
+                  - NGINX can serve other clients while it waits for a signature
+                  - NGINX's configuration uses no real private keys
+                  - no credential is world-readable
+                  - SELinux allows web servers to connect
+
+                If counters_dir is set, it sums the counters of all processes that use the module.
+
+                Run it with the same user and environment as the application that uses the module. The exit code is 0 \
+                if no step fails, even if there are warnings.
                 """)
     }
 
@@ -21,7 +27,7 @@ struct DoctorCommand: ParsableCommand {
     @Option(
         name: .customLong("key"),
         help: ArgumentHelp(
-            "Sign with this key only; repeat for several. Default: every key that signs.", valueName: "name"))
+            "Test only this key. Can be repeated. Default: all signing keys.", valueName: "name"))
     var keys: [String] = []
     @Option(
         name: .customLong("nginx-conf"),
@@ -31,7 +37,7 @@ struct DoctorCommand: ParsableCommand {
     @Option(
         name: .customLong("key-file"),
         help: ArgumentHelp(
-            "Report whether this file is a key reference or a real private key; repeat for several.", valueName: "file"),
+            "Report whether this file is a key reference or a real private key. Can be repeated.", valueName: "file"),
         completion: .file())
     var keyFiles: [String] = []
 

@@ -4,17 +4,17 @@ import FortanixAPI
 struct GroupCommand: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
-            commandName: "group", abstract: "Groups: which apps may use which keys.",
+            commandName: "group", abstract: "Manage groups, which control access to keys.",
             subcommands: [Create.self, List.self, Update.self, DeleteCommand<Self>.self])
     }
 
     struct Create: ParsableCommand {
-        static var configuration: CommandConfiguration { CommandConfiguration(abstract: "Make a group.") }
+        static var configuration: CommandConfiguration { CommandConfiguration(abstract: "Create a group.") }
 
         @OptionGroup var options: ConnectionOptions
         @Argument(help: "Name of the new group.", transform: ObjectName.parse)
         var name: String
-        @Option(help: "What the group is for.")
+        @Option(help: "Description of the group.")
         var description: String?
 
         func run() throws {
@@ -25,7 +25,7 @@ struct GroupCommand: ParsableCommand {
             request.description = description
             let group = try client.send(
                 .post, "/sys/v1/groups", body: request,
-                doing: "making group \"\(name)\"", as: GroupResponse.self)
+                doing: "creating group \"\(name)\"", as: GroupResponse.self)
             try Output.show(GroupView(group), asJSON: options.json) { "Group \(group.name) has id \(group.groupID)." }
         }
     }

@@ -6,38 +6,38 @@ extension GroupCommand {
     struct Update: ParsableCommand {
         static var configuration: CommandConfiguration {
             CommandConfiguration(
-                abstract: "Change a group's description and its approval policy.",
+                abstract: "Change a group's description or approval policy.",
                 discussion: """
-                    If a group has approvers, every use and change of its objects needs their approval, and so does every \
-                    change of the group: see kmsctl approval.
+                    If a group has approvers, their approval is required to use or change its objects, and to change \
+                    the group itself. See `kmsctl approval --help`.
                     """)
         }
 
         @OptionGroup var options: ConnectionOptions
-        @Argument(help: "Name or id of the group.")
+        @Argument(help: "Name or ID of the group.")
         var name: String
-        @Option(help: "What the group is for.")
+        @Option(help: "Description of the group.")
         var description: String?
         @Option(
             name: .customLong("approver"),
             help: ArgumentHelp(
-                "A user (email or id) or an app (name or id) whose approval counts; repeat for several.",
-                valueName: "who"))
+                "User (email or ID) or app (name or ID) that can approve requests. Can be repeated.",
+                valueName: "approver"))
         var approvers: [String] = []
-        @Option(help: "How many of the approvers must agree. Default: all of them.")
+        @Option(help: "Number of approvals required. Default: all approvers.")
         var required: Int?
-        @Flag(help: "End the need for approvals in the group.")
+        @Flag(help: "Remove the group's approval policy.")
         var noApproval = false
 
         func validate() throws {
             guard description != nil || !approvers.isEmpty || noApproval else {
-                throw ValidationError("Nothing to change: give --description, --approver or --no-approval.")
+                throw ValidationError("Nothing to change: specify --description, --approver or --no-approval.")
             }
             guard !noApproval || approvers.isEmpty else {
-                throw ValidationError("--no-approval and --approver exclude each other.")
+                throw ValidationError("--no-approval and --approver are mutually exclusive.")
             }
             guard required == nil || (1...max(approvers.count, 1)).contains(required ?? 1) && !approvers.isEmpty else {
-                throw ValidationError("--required is from 1 to the number of --approver.")
+                throw ValidationError("--required must be from 1 to the number of --approver options.")
             }
         }
 

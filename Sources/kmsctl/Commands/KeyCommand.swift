@@ -4,7 +4,7 @@ import KMSModel
 struct KeyCommand: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
-            commandName: "key", abstract: "Keys and other security objects.",
+            commandName: "key", abstract: "Manage keys and other security objects.",
             subcommands: [
                 KeyImport.self, KeyGenerate.self, KeyList.self, Show.self, Reference.self, KeyDelete.self,
             ])
@@ -12,11 +12,12 @@ struct KeyCommand: ParsableCommand {
 
     struct Show: ParsableCommand {
         static var configuration: CommandConfiguration {
-            CommandConfiguration(abstract: "Show a key: attributes, public key, and how PKCS#11 and NGINX name it.")
+            CommandConfiguration(
+                abstract: "Show a key's attributes, PKCS#11 URI and NGINX directive. With --json, also its public key.")
         }
 
         @OptionGroup var options: ConnectionOptions
-        @Argument(help: "Name or kid of the object.")
+        @Argument(help: "Name or key ID (kid) of the object.")
         var name: String
 
         func run() throws {

@@ -4,12 +4,12 @@ import KMSModel
 struct KeyDelete: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
-            commandName: "delete", abstract: "Delete keys or certificates. kmsctl asks first.",
-            discussion: "Before the question it says when a key was last used.")
+            commandName: "delete", abstract: "Delete keys or certificates. Prompts for confirmation.",
+            discussion: "The confirmation prompt shows when each key was last used.")
     }
 
     @OptionGroup var options: ConnectionOptions
-    @Argument(help: ArgumentHelp("Names or kids of the objects.", valueName: "name"))
+    @Argument(help: ArgumentHelp("Names or key IDs (kid) of the objects.", valueName: "name"))
     var names: [String]
     @OptionGroup var deletion: DeletionOptions
 

@@ -4,7 +4,7 @@ import KMSModel
 
 struct KeyGenerate: ParsableCommand {
     static var configuration: CommandConfiguration {
-        CommandConfiguration(commandName: "generate", abstract: "Make a key inside the KMS.")
+        CommandConfiguration(commandName: "generate", abstract: "Generate a key in the KMS.")
     }
 
     enum KeyType: String, WordArgument {
@@ -85,26 +85,27 @@ struct KeyGenerate: ParsableCommand {
     @OptionGroup var options: ConnectionOptions
     @Argument(help: "Name of the new key.", transform: ObjectName.parse)
     var name: String
-    @Option(help: "What kind of key.")
+    @Option(help: "Key type.")
     var type: KeyType
     @Option(
         help: ArgumentHelp(
-            "Bits of an RSA (default: 2048), AES (256), HMAC (256) or DES3 key (168).", valueName: "bits"))
+            "Key size in bits. Default: 2048 for RSA, 256 for AES and HMAC, 168 for DES3.", valueName: "bits"))
     var size: Int?
-    @Option(help: "Curve of an EC key: P-256, P-384, P-521, P-224 or secp256k1. (default: P-256)")
+    @Option(help: "Curve of an EC key. Default: P-256.")
     var curve: Curve?
     @OptionGroup var operations: OperationOptions
     @OptionGroup var object: ObjectOptions
 
     func validate() throws {
-        if type == .ec, size != nil { throw ValidationError("--size is not for --type ec, which has --curve.") }
+        if type == .ec, size != nil { throw ValidationError("--size does not apply to --type ec; use --curve.") }
         if type.standardSize == nil, size != nil {
-            throw ValidationError("--size is not for --type \(type.rawValue), which has one size.")
+            throw ValidationError("--size does not apply to --type \(type.rawValue), which has a fixed size.")
         }
         if type != .ec, curve != nil {
             throw ValidationError(
                 "--curve is for --type ec"
-                    + (type.standardSize == nil ? "; \(type.rawValue) is one." : "; \(type.rawValue) has --size."))
+                    + (type.standardSize == nil
+                        ? "; \(type.rawValue) has a fixed curve." : "; \(type.rawValue) uses --size."))
         }
     }
 

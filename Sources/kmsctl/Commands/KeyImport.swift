@@ -7,31 +7,32 @@ struct KeyImport: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
             commandName: "import",
-            abstract: "Import a private, public or secret key, and of a PFX file also the certificate.",
+            abstract: "Import a private, public or secret key.",
             discussion:
-                "RSA, EC, Ed25519, Ed448, X25519 and X448: PEM, DER, PFX (PKCS#12) or OpenSSH. An encrypted file asks for "
-                + "its passphrase. Secret keys: --type, and a file of nothing but the key.")
+                "Reads RSA, EC, Ed25519, Ed448, X25519 and X448 keys in PEM, DER, PFX (PKCS#12) or OpenSSH format. The"
+                + " certificate in a PFX file is imported too. If the file is encrypted, kmsctl prompts for the"
+                + " passphrase. For a secret key, specify --type and a file that contains only the key.")
     }
 
     @OptionGroup var options: ConnectionOptions
     @Argument(help: "Name of the new key.", transform: ObjectName.parse)
     var name: String
-    @Option(help: ArgumentHelp("The key (- is standard input).", valueName: "file"))
+    @Option(help: ArgumentHelp("Key file (- for standard input).", valueName: "file"))
     var file: String
-    @Option(help: "Kind of a secret key. The files of other keys contain their type.")
+    @Option(help: "Type of a secret key. Other key types are detected from the file.")
     var type: SecretKeyFile.KeyType?
     @Flag(
         inversion: .prefixedNo,
         help:
-            "Whether the file holds the secret key in hexadecimal digits, or its bytes as they are. Default: its bytes."
+            "Read the secret key as hexadecimal digits or as raw bytes. Default: raw bytes."
     )
     var hex: Bool?
     @Option(help: ArgumentHelp("File with the passphrase of an encrypted key or PFX file.", valueName: "file"))
     var passphraseFile: String?
     @Option(
         help: ArgumentHelp(
-            "Import the key's certificate, too, with this name. Default: of a PFX file the key's name and -cert, of"
-                + " other files no certificate.",
+            "Also import the key's certificate, under this name. Default: KEYNAME-cert for a PFX file; for other"
+                + " formats, no certificate is imported.",
             valueName: "name"), transform: ObjectName.parse)
     var certName: String?
     @OptionGroup var operations: OperationOptions
@@ -39,7 +40,7 @@ struct KeyImport: ParsableCommand {
 
     func validate() throws {
         if hex != nil, type == nil {
-            throw ValidationError("--hex and --no-hex are for secret keys, which have a --type.")
+            throw ValidationError("--hex and --no-hex are for secret keys, and require --type.")
         }
         if type != nil, passphraseFile != nil {
             throw ValidationError("--passphrase-file is for encrypted private keys, not for --type.")
@@ -51,7 +52,7 @@ struct KeyImport: ParsableCommand {
         if let type { return try importSecretKey(type) }
         var content = try KeyFileInput.read(
             file, what: "the key",
-            remedy: "Give a private key as PEM, DER or PFX, or say the --type of a secret key.")
+            remedy: "Provide a private key as PEM, DER or PFX, or specify the --type of a secret key.")
         if content.privateKeys.isEmpty, content.isLocked {
             try KeyFileInput.unlock(&content, file, passphraseFile: passphraseFile)
         }
@@ -67,8 +68,8 @@ struct KeyImport: ParsableCommand {
         guard let certificate else {
             if !content.certificates.isEmpty {
                 Output.note(
-                    "\(file) also holds \(content.certificates.count == 1 ? "a certificate" : "certificates"), which the"
-                        + " KMS does not get now. To import: kmsctl cert import NAME --file \(file)")
+                    "\(file) also holds \(content.certificates.count == 1 ? "a certificate" : "certificates"), which"
+                        + " this command does not import. To import: kmsctl cert import NAME --file \(file)")
             }
             let hasMore = content.privateKeys.count > 1 || !content.certificates.isEmpty
             return try show(client.view(try client.create(request)), hasMore: hasMore)
@@ -104,10 +105,10 @@ struct KeyImport: ParsableCommand {
         if let certificate = key.certificate { return (certName ?? name + "-cert", certificate.der) }
         guard certName == nil else {
             throw CommandFailure(
-                .input, "\(file) has no certificate of this key", remedy: "Leave out --cert-name, or give another file."
+                .input, "\(file) has no certificate for this key", remedy: "Omit --cert-name, or use another file."
             )
         }
-        Output.note("\(file) has no certificate of this key, so only the key is imported")
+        Output.note("\(file) has no certificate for this key, so only the key is imported")
         return nil
     }
 
@@ -117,8 +118,8 @@ struct KeyImport: ParsableCommand {
         if key.isSecret, file != "-", !file.hasPrefix("/dev/"), !options.json {
             Output.note(
                 hasMore
-                    ? "the KMS has this key now, but not all that \(file) holds. Delete \(file) when the rest is safe, too"
-                    : "the KMS has the key now. Delete \(file) if nothing else needs it")
+                    ? "the key was imported, but not the rest of \(file). Delete \(file) once the rest is safe"
+                    : "the key was imported. Delete \(file) if nothing else needs it")
         }
         try Output.show(ImportView(key: key, certificate: certificate), asJSON: options.json) {
             [key.text, certificate?.text].compactMap(\.self).joined(separator: "\n\n")

@@ -7,7 +7,7 @@ struct KeyList: ParsableCommand {
     }
 
     @OptionGroup var options: ConnectionOptions
-    @Option(help: "Only those of this group (name or id).")
+    @Option(help: "Show only objects in this group (name or ID).")
     var group: String?
 
     func run() throws {
@@ -44,8 +44,8 @@ struct KeyList: ParsableCommand {
         }
         return table.text(
             empty:
-                "There is no object\(group == nil ? "" : " in this group"). Make one: kmsctl key generate, or kmsctl key"
-                + " import.")
+                "There is no object\(group == nil ? "" : " in this group"). Create one: kmsctl key generate,"
+                + " or kmsctl key import.")
     }
 
     /// Names are unique in the KMS, and labels are not.
@@ -54,8 +54,8 @@ struct KeyList: ParsableCommand {
         return keys.filter { $0.value.count > 1 }.sorted { $0.key < $1.key }.map { label, keys in
             let names = keys.map { "\"\($0.name ?? "")\"" }.joined(separator: ", ")
             return
-                "\(keys.count) private keys have the PKCS#11 label \"\(label)\": \(names). For the label, programs get"
-                + " the key of that name. For another one, use the URI that `kmsctl key show` prints"
+                "\(keys.count) private keys have the PKCS#11 label \"\(label)\": \(names). A lookup by label returns"
+                + " the key with that name. For the others, use the URI that `kmsctl key show` prints"
         }
     }
 }

@@ -6,18 +6,19 @@ extension KeyCommand {
     struct Reference: ParsableCommand {
         static var configuration: CommandConfiguration {
             CommandConfiguration(
-                abstract: "Write a key file that only names the key.",
+                abstract: "Write a key reference file, to use in place of a private key file.",
                 discussion: """
-                    For programs that want the path of a private key, as NGINX, Apache, HAProxy and PostgreSQL. They use \
-                    the key in the KMS where OpenSSL has the provider of kms-pkcs11 or the provider pkcs11. The file holds \
-                    the key's pkcs11: URI and its public key, and no secret:
+                    Use a key reference with applications that expect the path of a private key, such as NGINX, \
+                    Apache, HAProxy and PostgreSQL. They use the key in the KMS if OpenSSL loads the kms-pkcs11 \
+                    provider or pkcs11-provider. The file contains the key's pkcs11: URI and public key, and no \
+                    secret. For example:
 
                       kmsctl key reference www-key --output www-key.pem
                     """)
         }
 
         @OptionGroup var options: ConnectionOptions
-        @Argument(help: "Name or kid of the private key.")
+        @Argument(help: "Name or key ID (kid) of the private key.")
         var name: String
         @OptionGroup var place: OutputOption
 
@@ -28,8 +29,8 @@ extension KeyCommand {
             let key = client.view(try client.key(name))
             guard let uri = key.pkcs11_uri, key.isPrivate else {
                 throw CommandFailure(
-                    .refused, "\"\(name)\" is no private key",
-                    remedy: "Name an RSA or EC key with its private half; kmsctl key list shows the types.")
+                    .refused, "\"\(name)\" is not a private key",
+                    remedy: "Specify an RSA or EC private key; kmsctl key list shows the types.")
             }
             // RFC 7512 allows vendor attributes in the query, and Base64 needs no escaping there.
             let pem = try KeyReference.pem(uri: uri + (key.pub_key.map { "?x-public-key=" + $0 } ?? ""))
@@ -38,17 +39,17 @@ extension KeyCommand {
             }
             try refuseToDestroy(file)
             try PrivateFile.write(Array(pem.utf8), to: file)
-            try Output.show(["output": file], asJSON: options.json) { "\(file) names the key \(key.name ?? name)." }
+            try Output.show(["output": file], asJSON: options.json) { "\(file) refers to the key \(key.name ?? name)." }
         }
 
         /// The place of a key file is often that of the site's private key, of which the KMS gives no copy back.
         private func refuseToDestroy(_ path: String) throws {
             guard PrivateFile.exists(path), case .file(let file) = try PrivateFile.place(of: path) else { return }
-            var old = try InputFile.read(file, what: "the file that is at")
+            var old = try InputFile.read(file, what: "the existing file")
             guard !Secret(copying: &old.bytes).withBytes({ $0.isEmpty || Self.isReference($0) }) else { return }
             throw CommandFailure(
-                .input, "\(path) holds something else than the name of a key, maybe a private key",
-                remedy: "Move it away or delete it, and try again.")
+                .input, "\(path) is not a key reference, and may contain a private key",
+                remedy: "Move or delete it, and try again.")
         }
 
         /// One block and no other: its two border lines have all the dashes.

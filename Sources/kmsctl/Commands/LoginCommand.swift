@@ -6,10 +6,11 @@ import KMSSupport
 struct LoginCommand: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
-            commandName: "login", abstract: "Log in as a user. The following commands act as this user.",
+            commandName: "login", abstract: "Log in as a user. Later commands run as this user.",
             discussion: """
-                The password comes from --password-file, KMSCTL_PASSWORD or the terminal. kmsctl keeps a session token, in
-                the file KMSCTL_SESSION or ~/.config/kmsctl/session.json, which only you can read.
+                The password is read from --password-file or KMSCTL_PASSWORD; otherwise kmsctl prompts for it. The \
+                session token is saved with mode 0600 in ~/.config/kmsctl/session.json, or at the path in \
+                KMSCTL_SESSION.
                 """)
     }
 
@@ -18,10 +19,10 @@ struct LoginCommand: ParsableCommand {
     @Option(help: ArgumentHelp("The user's email address.", valueName: "email"))
     var user: String
 
-    @Option(help: ArgumentHelp("File that holds the password (- is standard input).", valueName: "file"))
+    @Option(help: ArgumentHelp("File with the password (- for standard input).", valueName: "file"))
     var passwordFile: String?
 
-    @Option(help: "Name or id of the account, when the user has several.")
+    @Option(help: "Name or ID of the account, if the user has several.")
     var account: String?
 
     func validate() throws {
@@ -80,10 +81,10 @@ struct LoginCommand: ParsableCommand {
     private func passwords() throws -> [Secret] {
         if let passwordFile { return try SecretInput.readings(passwordFile, what: "the password") }
         if let password = Environment.value("KMSCTL_PASSWORD") { return [Secret(password)] }
-        guard let password = Terminal.askSecret("Password of \(Output.printable(user)): "), !password.isEmpty else {
+        guard let password = Terminal.askSecret("Password for \(Output.printable(user)): "), !password.isEmpty else {
             throw CommandFailure(
                 .input, "no password was given",
-                remedy: "Give --password-file FILE, set KMSCTL_PASSWORD, or run this on a terminal.")
+                remedy: "Specify --password-file FILE, set KMSCTL_PASSWORD, or run this on a terminal.")
         }
         return [password]
     }
@@ -100,7 +101,7 @@ struct LoginCommand: ParsableCommand {
         } else {
             throw CommandFailure(
                 .input, ids.isEmpty ? "the user has no account" : "the user has \(ids.count) accounts",
-                remedy: ids.isEmpty ? nil : "Name one with --account: \(ids.joined(separator: ", ")).")
+                remedy: ids.isEmpty ? nil : "Specify one with --account: \(ids.joined(separator: ", ")).")
         }
         try client.send(
             .post, "/sys/v1/session/select_account", body: SelectAccountRequest(acctID: id),
@@ -120,7 +121,7 @@ struct LoginCommand: ParsableCommand {
 
 struct LogoutCommand: ParsableCommand {
     static var configuration: CommandConfiguration {
-        CommandConfiguration(commandName: "logout", abstract: "End the session that `kmsctl login` began.")
+        CommandConfiguration(commandName: "logout", abstract: "Log out and delete the session file.")
     }
 
     @OptionGroup var options: ConnectionOptions
@@ -161,7 +162,7 @@ struct LogoutCommand: ParsableCommand {
             return true
         } catch {
             let reason = (error as? CommandFailure)?.message ?? "\(error)"
-            Output.note("the session ends by itself later: \(reason)")
+            Output.note("the session could not be terminated, and stays valid until it expires: \(reason)")
             return false
         }
     }
@@ -169,7 +170,7 @@ struct LogoutCommand: ParsableCommand {
     private func removeUnusable(_ failure: CommandFailure) throws {
         let path = try UserSession.path()
         guard try UserSession.remove() else { throw failure }
-        Output.note("\(failure.message); a session that it held ends by itself")
+        Output.note("\(failure.message); any session in it stays valid until it expires")
         try Output.show(Result(ended: false, removed: path), asJSON: options.json) { "Removed \(path)." }
     }
 }

@@ -5,21 +5,22 @@ import KMSSupport
 struct PasswordCommand: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
-            commandName: "password", abstract: "Change your password, or give another user a new one.",
+            commandName: "password", abstract: "Change your password, or reset another user's.",
             discussion: """
-                Without --user it changes the password of the user who is logged in. The present password comes from \
-                --current-password-file, KMSCTL_PASSWORD or the terminal, the new one from --password-file or the terminal.
+                Without --user, changes the password of the logged-in user. The current password is read from \
+                --current-password-file or KMSCTL_PASSWORD, and the new one from --password-file; otherwise kmsctl \
+                prompts for them.
 
-                With --user an administrator gives a new password to a user who has lost theirs.
+                With --user, an administrator resets another user's password.
 
-                The user's other sessions end.
+                In both cases, the user's other sessions are terminated.
                 """)
     }
 
     @OptionGroup var options: ConnectionOptions
-    @Option(help: ArgumentHelp("Email or id of another user, for administrators.", valueName: "user"))
+    @Option(help: ArgumentHelp("Email or ID of another user (administrators only).", valueName: "user"))
     var user: String?
-    @Option(help: ArgumentHelp("File that holds the present password (- is standard input).", valueName: "file"))
+    @Option(help: ArgumentHelp("File with the current password (- for standard input).", valueName: "file"))
     var currentPasswordFile: String?
     @OptionGroup var new: NewPassword
 
@@ -28,7 +29,7 @@ struct PasswordCommand: ParsableCommand {
             throw ValidationError("--current-password-file is for your own password, not for --user.")
         }
         guard currentPasswordFile != "-" || new.passwordFile != "-" else {
-            throw ValidationError("Standard input can be only one of the two passwords.")
+            throw ValidationError("Only one of the two passwords can be read from standard input.")
         }
     }
 
@@ -38,12 +39,12 @@ struct PasswordCommand: ParsableCommand {
             var user: String
             var changed = true
         }
-        try Output.show(Result(user: email), asJSON: options.json) { "The password of \(email) is changed." }
+        try Output.show(Result(user: email), asJSON: options.json) { "The password of \(email) was changed." }
     }
 
     /// - Returns: whose password it was.
     private func change() throws -> String {
-        guard let session = try UserSession.load() else { throw CommandFailure.notLoggedIn("nobody is logged in") }
+        guard let session = try UserSession.load() else { throw CommandFailure.notLoggedIn("you are not logged in") }
         let client = try AdminClient.connect(to: try options.target(for: .session(session)), options)
         let readings = try present(of: session.user)
         let next = try new.read(for: session.user)
@@ -57,19 +58,19 @@ struct PasswordCommand: ParsableCommand {
             }
         }
         throw CommandFailure(
-            .unauthenticated, "the KMS does not accept the present password, or the login has ended",
-            remedy: "Check the password; `kmsctl login` begins a new session.")
+            .unauthenticated, "the KMS does not accept the current password, or the session has expired",
+            remedy: "Check the password, or run `kmsctl login` to start a new session.")
     }
 
     /// Nearly always one, as at a login.
     private func present(of email: String) throws -> [Secret] {
         if let currentPasswordFile { return try SecretInput.readings(currentPasswordFile, what: "the password") }
         if let password = Environment.value("KMSCTL_PASSWORD") { return [Secret(password)] }
-        guard let password = Terminal.askSecret("Present password of \(Output.printable(email)): "), !password.isEmpty
+        guard let password = Terminal.askSecret("Current password for \(Output.printable(email)): "), !password.isEmpty
         else {
             throw CommandFailure(
                 .input, "no password was given",
-                remedy: "Give --current-password-file FILE, set KMSCTL_PASSWORD, or run this on a terminal.")
+                remedy: "Specify --current-password-file FILE, set KMSCTL_PASSWORD, or run this on a terminal.")
         }
         return [password]
     }

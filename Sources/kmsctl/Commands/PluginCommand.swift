@@ -5,7 +5,7 @@ import FoundationEssentials
 struct PluginCommand: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
-            commandName: "plugin", abstract: "Plugins of the KMS, such as a certificate authority.",
+            commandName: "plugin", abstract: "Manage KMS plugins, such as the X.509 CA.",
             subcommands: [Install.self, List.self, Invoke.self, DeleteCommand<Self>.self])
     }
 
@@ -14,27 +14,27 @@ struct PluginCommand: ParsableCommand {
             CommandConfiguration(
                 abstract: "Install a plugin that is built into kmsd.",
                 discussion: """
-                    x509-ca issues certificates for the keys of its groups, with the key of a CA. Apps of these groups \
-                    can invoke it with their own rights.
+                    x509-ca uses a CA key to issue certificates for keys in the plugin's groups. Apps in those groups \
+                    can invoke it, and it runs with the permissions of the calling app.
                     """)
         }
 
         @OptionGroup var options: ConnectionOptions
-        @Argument(help: ArgumentHelp("Which one: x509-ca.", valueName: "plugin"))
+        @Argument(help: ArgumentHelp("Built-in plugin to install: x509-ca.", valueName: "plugin"))
         var builtIn: String
-        @Option(help: "Name of the new plugin. Default: that of the built-in one.", transform: ObjectName.parse)
+        @Option(help: "Name of the new plugin. Default: the built-in name.", transform: ObjectName.parse)
         var name: String?
         @Option(
             name: .customLong("group"),
             help: ArgumentHelp(
-                "Group whose keys the plugin works with; repeat for several. The first is its default.",
+                "Group whose keys the plugin can use. Can be repeated; the first is its default group.",
                 valueName: "group"))
         var groups: [String]
-        @Option(help: "What the plugin is for.")
+        @Option(help: "Description of the plugin.")
         var description: String?
 
         func validate() throws {
-            guard !groups.isEmpty else { throw ValidationError("Give at least one --group.") }
+            guard !groups.isEmpty else { throw ValidationError("Specify at least one --group.") }
         }
 
         func run() throws {
@@ -72,7 +72,7 @@ struct PluginCommand: ParsableCommand {
                         plugin.enabled ? "yes" : "no", plugin.lastrun_at)
                 }
                 return table.text(
-                    empty: "There is no plugin. Make one: kmsctl plugin install x509-ca --group GROUP.")
+                    empty: "There is no plugin. Install one: kmsctl plugin install x509-ca --group GROUP.")
             }
         }
     }
@@ -80,14 +80,15 @@ struct PluginCommand: ParsableCommand {
     struct Invoke: ParsableCommand {
         static var configuration: CommandConfiguration {
             CommandConfiguration(
-                abstract: "Run a plugin and print its answer.",
-                discussion: "kmsctl prints text, such as a certificate, as it is, and everything else as JSON.")
+                abstract: "Run a plugin and print its response.",
+                discussion:
+                    "A text response, such as a certificate, is printed as is. Anything else is printed as JSON.")
         }
 
         @OptionGroup var options: ConnectionOptions
-        @Argument(help: "Name or id of the plugin.")
+        @Argument(help: "Name or ID of the plugin.")
         var name: String
-        @Option(help: "File with the input in JSON; - is standard input. Default: no input.")
+        @Option(help: "JSON input file (- for standard input). Default: no input.")
         var input: String?
 
         func run() throws {
@@ -112,7 +113,7 @@ struct PluginCommand: ParsableCommand {
             } catch var failure as CommandFailure
                 where failure.code == .refused && failure.remedy == nil && input?.isEmpty != false
             {
-                failure.remedy = "There was no input: give it with --input FILE, or --input - for standard input."
+                failure.remedy = "There was no input: use --input FILE, or --input - for standard input."
                 throw failure
             }
         }

@@ -4,29 +4,30 @@ import FortanixAPI
 struct UserCommand: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
-            commandName: "user", abstract: "Users: the people who administer the account and its groups.",
+            commandName: "user", abstract: "Manage users and their roles.",
             subcommands: [Create.self, List.self, Update.self, Delete.self])
     }
 
     struct Create: ParsableCommand {
         static var configuration: CommandConfiguration {
             CommandConfiguration(
-                abstract: "Make a user.",
+                abstract: "Create a user.",
                 discussion: """
-                    With kmsd the password comes from --password-file or the terminal. Fortanix DSM sends an invitation \
-                    by email instead.
+                    With kmsd, the password is read from --password-file; otherwise kmsctl prompts for it. Fortanix \
+                    DSM sends an invitation by email instead.
                     """)
         }
 
         @OptionGroup var options: ConnectionOptions
-        @Argument(help: "The user's email address, to log in with.", transform: ObjectName.parse)
+        @Argument(help: "Email address that the user logs in with.", transform: ObjectName.parse)
         var email: String
-        @Option(help: "administrator, member or auditor.")
+        @Option(help: "Account role.")
         var role = UserRole.member
         @Option(
             name: .customLong("group"),
             help: ArgumentHelp(
-                "A group of a member, and administrator or auditor; repeat for several.", valueName: "name=role"))
+                "Grant a member the administrator or auditor role in a group, such as web=auditor. Can be repeated.",
+                valueName: "name=role"))
         var groups: [GroupGrant] = []
         @OptionGroup var password: NewPassword
 
@@ -40,14 +41,14 @@ struct UserCommand: ParsableCommand {
             if password.passwordFile != nil {
                 try client.requireKmsd(
                     for: "user create --password-file",
-                    remedy: "Leave out the option. Fortanix DSM sends an invitation, and the user chooses a password.")
+                    remedy: "Omit the option. Fortanix DSM sends an invitation, and the user chooses a password.")
             }
             // In DSM, POST /sys/v1/users is a sign-up outside of any account.
             let isInvitation = try !client.isKmsd()
             if !isInvitation { request.userPassword = try password.read(for: email).text }
             let user = try client.send(
                 .post, isInvitation ? "/sys/v1/users/invite" : "/sys/v1/users", body: request,
-                doing: "making user \"\(email)\"", as: User.self)
+                doing: "creating user \"\(email)\"", as: User.self)
             try Output.show(UserView(user, nil), asJSON: options.json) {
                 "User \(user.userEmail) has id \(user.userID)."
                     + (isInvitation ? " The user must accept the invitation that the KMS sends." : "")
@@ -80,27 +81,29 @@ struct UserCommand: ParsableCommand {
     struct Update: ParsableCommand {
         static var configuration: CommandConfiguration {
             CommandConfiguration(
-                abstract: "Change what a user may do. Running sessions have the new rights at once.")
+                abstract:
+                    "Change a user's roles, or disable or enable the user. Applies to active sessions immediately.")
         }
 
         @OptionGroup var options: ConnectionOptions
-        @Argument(help: "Email or id of the user.")
+        @Argument(help: "Email or ID of the user.")
         var user: String
-        @Option(help: "administrator, member or auditor.")
+        @Option(help: "Account role.")
         var role: UserRole?
         @Option(
             name: .customLong("group"),
             help: ArgumentHelp(
-                "A group of a member, and administrator or auditor; repeat for several.", valueName: "name=role"))
+                "Grant a member the administrator or auditor role in a group, such as web=auditor. Can be repeated.",
+                valueName: "name=role"))
         var groups: [GroupGrant] = []
-        @Option(help: ArgumentHelp("Take the user out of a group; repeat for several.", valueName: "name"))
+        @Option(help: ArgumentHelp("Remove the user from this group. Can be repeated.", valueName: "name"))
         var removeGroup: [String] = []
-        @Flag(inversion: .prefixedEnableDisable, help: "Whether the user may log in.")
+        @Flag(inversion: .prefixedEnableDisable, help: "Allow or deny logins by the user.")
         var login: Bool?
 
         func validate() throws {
             guard role != nil || login != nil || !groups.isEmpty || !removeGroup.isEmpty else {
-                throw ValidationError("Nothing to change: give --role, --group, --remove-group or --disable-login.")
+                throw ValidationError("Nothing to change: specify --role, --group, --remove-group or --disable-login.")
             }
         }
 
@@ -129,11 +132,12 @@ struct UserCommand: ParsableCommand {
 
     struct Delete: ParsableCommand {
         static var configuration: CommandConfiguration {
-            CommandConfiguration(abstract: "Remove a user from the account and end the sessions. kmsctl asks first.")
+            CommandConfiguration(
+                abstract: "Remove a user from the account and terminate their sessions. Prompts for confirmation.")
         }
 
         @OptionGroup var options: ConnectionOptions
-        @Argument(help: "Email or id of the user.")
+        @Argument(help: "Email or ID of the user.")
         var user: String
         @OptionGroup var deletion: DeletionOptions
 

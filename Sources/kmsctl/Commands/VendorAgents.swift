@@ -35,8 +35,8 @@ enum VendorAgents {
     }
 
     fileprivate static var hint: String {
-        "API_key can be file:PATH, or env:NAME, which root and the same user can read. This command is another name of"
-            + " kmsctl: see `kmsctl agent --help`.\n\n" + AgentCommand.exitCodes
+        "API_key can also be file:PATH or env:NAME. Root and your other processes can read environment variables. This"
+            + " command is an alias of kmsctl: see `kmsctl agent --help`.\n\n" + AgentCommand.exitCodes
     }
 }
 
@@ -53,7 +53,7 @@ struct VendorKeyval: ParsableCommand {
     @Argument(help: ArgumentHelp(valueName: "SNI_Host_name")) var host: String
     @Argument(help: ArgumentHelp(valueName: "private_key_name")) var key: String
     @Argument(help: ArgumentHelp(valueName: "certificate_name")) var certificate: String
-    @Option(help: ArgumentHelp("Name of the issuer's certificate, as for `kmsctl agent keyval`.", valueName: "name"))
+    @Option(help: ArgumentHelp("Name of an intermediate certificate, as in `kmsctl agent keyval`.", valueName: "name"))
     var chain: [String] = []
     @OptionGroup var options: AgentOptions
 
@@ -73,7 +73,7 @@ struct VendorEphemeral: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
             commandName: "sdkms_get_ephemeral_tls_cert.py",
-            abstract: "Make a short-lived key and certificate, and load them into NGINX.",
+            abstract: "Issue a short-lived key and certificate, and load them into NGINX.",
             discussion: VendorAgents.hint)
     }
 

@@ -25,7 +25,8 @@ enum APIKey {
         } catch let error as CredentialError {
             throw CommandFailure(
                 .input, error.description,
-                remedy: "Name the file that `kmsctl app show-key NAME --output FILE` wrote, or one with api_key.")
+                remedy: "Use the file written by `kmsctl app show-key NAME --output FILE`, or a TOML file with api_key."
+            )
         }
     }
 
@@ -49,7 +50,7 @@ enum APIKey {
     static func argument(_ typed: Secret) throws -> Secret {
         do {
             return try checked(
-                try CredentialSource.resolve(typed.text, environment: Environment.value), origin: "what was given")
+                try CredentialSource.resolve(typed.text, environment: Environment.value), origin: "the supplied value")
         } catch let error as CredentialError {
             throw CommandFailure(.input, "the API key: \(error.description)")
         }

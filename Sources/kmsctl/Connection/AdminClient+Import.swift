@@ -18,7 +18,7 @@ extension AdminClient {
         } catch var failure as CommandFailure {
             do {
                 let path = "/crypto/v1/keys/\(Self.escaped(certificate.kid ?? ""))"
-                try send(.delete, path, doing: "taking the certificate back")
+                try send(.delete, path, doing: "rolling back the certificate import")
             } catch {
                 failure.message +=
                     "; the certificate \"\(certificate.name ?? "")\" is in the KMS already, without its key"

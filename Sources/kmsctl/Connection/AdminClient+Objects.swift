@@ -11,7 +11,7 @@ extension AdminClient {
         guard let group = try find(nameOrID, GroupResponse.self) else {
             throw CommandFailure(
                 .notFound, "there is no group \"\(nameOrID)\"",
-                remedy: "See `kmsctl group list`. An administrator of the account can make it: kmsctl group create.")
+                remedy: "See `kmsctl group list`. An administrator of the account can create it: kmsctl group create.")
         }
         return group
     }
@@ -23,7 +23,7 @@ extension AdminClient {
         let groups = try get("\(ObjectList.groups.path)?limit=2", doing: "listing the groups", as: [GroupResponse].self)
         if groups.count == 1 { return groups[0].groupID }
         guard groups.isEmpty else {
-            throw CommandFailure(.input, "there are several groups", remedy: "Name one with --group.")
+            throw CommandFailure(.input, "there are several groups", remedy: "Specify one with --group.")
         }
         throw lackOfGroups
     }
@@ -34,12 +34,12 @@ extension AdminClient {
         let make = "kmsctl group create NAME."
         let none = "there is no group"
         guard case .user(let email, let id) = identity, let flags = try? user(id ?? email).accountRole else {
-            return CommandFailure(.input, none, remedy: "An administrator of the account can make one: \(make)")
+            return CommandFailure(.input, none, remedy: "An administrator of the account can create one: \(make)")
         }
         return switch UserRole(flags) {
-        case .administrator, nil: CommandFailure(.input, none, remedy: "Make one: \(make)")
+        case .administrator, nil: CommandFailure(.input, none, remedy: "Create one: \(make)")
         case .auditor:
-            CommandFailure(.input, none, remedy: "An administrator of the account can make one: \(make)")
+            CommandFailure(.input, none, remedy: "An administrator of the account can create one: \(make)")
         case .member:
             CommandFailure(
                 .input, "you have no role in any group",

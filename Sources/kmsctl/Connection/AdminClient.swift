@@ -150,7 +150,7 @@ final class AdminClient {
         node = target.slot.endpoints.dropFirst(response.node).first ?? node
         if let primary = target.primaryEndpoint, isAtFallbackNode {
             Output.noteOnce(
-                "using \(node) instead of \(primary); a change at a copy of kmsd does not reach the original")
+                "using \(node) instead of \(primary); changes on a copy of kmsd are not replicated to the original")
         }
         guard (200..<300).contains(response.status) else { throw failure(response, to: request, doing: doing) }
         return response
@@ -162,38 +162,40 @@ final class AdminClient {
         if let redirect = response.redirect {
             return CommandFailure(
                 .unreachable, "\(doing): \(node) \(response.redirection(to: redirect))",
-                remedy: "If the KMS is there, give that address without the path of the request: --endpoint,"
-                    + " KMSCTL_ENDPOINT or the configuration. Otherwise a proxy redirects the requests.")
+                remedy:
+                    "If that is the KMS, set its URL, without the request path, in --endpoint, KMSCTL_ENDPOINT or the"
+                    + " configuration. Otherwise a proxy is redirecting the requests.")
         }
         let refusal = KnownRefusal(message: sentence)
         switch (response.status, identity) {
         case (401, .user):
             guard case .user(let session) = target.credential, session.endpoint != node else {
-                return .notLoggedIn("the login has expired or was ended")
+                return .notLoggedIn("the session has expired or was terminated")
             }
-            return .notLoggedIn("the login is from \(session.endpoint), and \(node) does not know it")
+            return .notLoggedIn("the session is from \(session.endpoint), and is not valid at \(node)")
         case (401, _): return CommandFailure(.unauthenticated, message, remedy: "Check the credential.")
         case (403, _) where refusal == .approvalRequired:
             return CommandFailure(
                 .refused, message,
-                remedy: "Ask for it: kmsctl approval request \(request.method.rawValue) \(request.path)"
+                remedy: "Request approval: kmsctl approval request \(request.method.rawValue) \(request.path)"
                     + (request.body == nil ? "." : " --body FILE."))
         case (409, _) where refusal == .nameTaken:
             return CommandFailure(
-                .refused, message, remedy: "Choose another name. An object that you cannot see may have this one.")
+                .refused, message, remedy: "Choose another name. An object that you cannot see may be using this name.")
         case (403, .app) where refusal != .voteSuspended:
             return CommandFailure(
                 .refused, message,
-                remedy: "You act as an app. Give it the permission in the group (kmsctl app update), or add the"
-                    + " operation to the object. To act as a user, give no API key, and run `kmsctl login`.")
+                remedy: "You are acting as an app. Grant it the permission in the group (kmsctl app update), or add the"
+                    + " operation to the object. To act as a user, omit the API key and run `kmsctl login`.")
         case (404, .nobody): return CommandFailure(.unreachable, message, remedy: Remedy.notAnAPI(target.endpoint))
         case (404, _): return CommandFailure(.notFound, message)
         case (429, _), (502...504, _): return CommandFailure(.unreachable, message, remedy: "Try again later.")
         case (507, _):
             return CommandFailure(
-                .unreachable, message, remedy: "Make room on the KMS's disk. With kmsd, run `kmsd archive-log` there.")
+                .unreachable, message,
+                remedy: "Free up space on the KMS's disk. With kmsd, run `kmsd archive-log` there.")
         case (500..., _):
-            return CommandFailure(.unreachable, message, remedy: "The KMS is out of order: see its own log.")
+            return CommandFailure(.unreachable, message, remedy: "The KMS reported a server error: check its log.")
         default: return CommandFailure(.refused, message)
         }
     }
@@ -213,7 +215,7 @@ extension HTTPResponse {
     /// For a message. The query may be anything, and is nobody's business.
     func redirection(to address: String) -> String {
         let place = Output.printable(String(address.prefix { $0 != "?" }.prefix(200)))
-        return "redirects to \(place) (HTTP \(status)), where nothing was sent"
+        return "redirects to \(place) (HTTP \(status)); the redirect was not followed"
     }
 }
 
@@ -221,14 +223,14 @@ extension CommandFailure {
     static func unintelligible(_ doing: String, _ target: Target, cause: (any Error)? = nil) -> CommandFailure {
         let detail = cause.map { ": " + Output.printable(FortanixDSM.describe(decodingError: $0)) } ?? ""
         var failure = CommandFailure(
-            .refused, "\(doing): the answer of \(target.endpoint) is not what a KMS says\(detail)",
-            remedy: "Check that the address is that of a KMS.")
+            .refused, "\(doing): invalid response from \(target.endpoint)\(detail)",
+            remedy: "Check that the endpoint is a KMS.")
         failure.isUnintelligible = true
         return failure
     }
 
     static func notLoggedIn(_ message: String) -> CommandFailure {
         CommandFailure(
-            .unauthenticated, message, remedy: "Run `kmsctl login --user EMAIL`, or give --api-key-file FILE.")
+            .unauthenticated, message, remedy: "Run `kmsctl login --user EMAIL`, or specify --api-key-file FILE.")
     }
 }

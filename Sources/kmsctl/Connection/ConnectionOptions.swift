@@ -5,33 +5,35 @@ import KMSClient
 struct ConnectionOptions: ParsableArguments {
     @Option(
         help: ArgumentHelp(
-            "Address of the KMS. Default: KMSCTL_ENDPOINT, FORTANIX_API_ENDPOINT, the configuration file, the last login.",
+            "URL of the KMS. Default, in order: KMSCTL_ENDPOINT, FORTANIX_API_ENDPOINT, the configuration"
+                + " file, the last login.",
             valueName: "url"))
     var endpoint: String?
 
     @Option(
         help: ArgumentHelp(
-            "File of the CA to trust. Default: KMSCTL_CA_FILE, the last login's at its endpoint, ca_certs_file of the"
-                + " configuration, the system's.",
+            "CA certificate file for verifying the KMS. Default, in order: KMSCTL_CA_FILE, the file used to log in to"
+                + " this endpoint, ca_certs_file in the configuration, the system trust store.",
             valueName: "file"))
     var caFile: String?
 
     @Option(
         help: ArgumentHelp(
-            "Act as the app whose API key is in this file (the key, or TOML with api_key). Default: FORTANIX_API_KEY.",
+            "Act as the app whose API key is in this file (plain text, or TOML with api_key)."
+                + " Default: FORTANIX_API_KEY.",
             valueName: "file"))
     var apiKeyFile: String?
 
     @Option(
         help: ArgumentHelp(
-            "Use the KMS of the configuration's slot with this token label. Default: the first; doctor tests all.",
+            "Token label of the configured slot to use. Default: the first slot; doctor tests all slots.",
             valueName: "label"))
     var slot: String?
 
-    @Option(help: ArgumentHelp("Give up after this many seconds.", valueName: "seconds"))
+    @Option(help: ArgumentHelp("Request timeout.", valueName: "seconds"))
     var timeout: Int = 30
 
-    @Flag(help: "Print JSON, errors included.")
+    @Flag(help: "Print results and errors as JSON.")
     var json = false
 
     /// The address in the environment; nil with --slot, which may name another KMS.

@@ -47,7 +47,7 @@ final class OtherKMS: KeyReader {
             throw CommandFailure(
                 .notFound, "there is no key \"\(name)\"\(slot.inKeyLocation)",
                 remedy: (slot.keys.contains(name) ? slot.remedies.namedKey : slot.remedyForUnseenKey)
-                    + (isOnlyToken ? "" : " --slot chooses another slot."))
+                    + (isOnlyToken ? "" : " Use --slot to select another slot."))
         }
         return Sobject(key)
     }
@@ -100,7 +100,7 @@ extension CommandFailure {
         self.init(Code(error.kind), error.message, remedy: remedy(slot.remedies))
         isUnintelligible = error.kind == .protocolViolation
         if code == .unreachable { self.remedy = slot.remedies.unavailable }
-        if isUnintelligible { self.remedy = "Check that the endpoint is a KMS of this backend's kind." }
+        if isUnintelligible { self.remedy = "Check that the endpoint matches the configured backend." }
         if let exact = error.remedy { self.remedy = exact }
     }
 }

@@ -17,24 +17,24 @@ enum Remedy {
         case .tls: return ofTLS(error.tlsFailure, at: url, place: place)
         case .refused:
             return hasClientCertificate
-                ? "Check cert_file and key_file: the key must be the one of the certificate, in PEM, without a passphrase."
+                ? "Check cert_file and key_file: the key must match the certificate and be unencrypted PEM."
                 : "Check the CA file and the address."
         case .resolution, .connection, .timedOut, .interrupted, .protocolViolation, .noMemory: break
         }
         if proxy.applies(to: url.host) {
             return
-                "The connection goes through the proxy \(proxy.shownAddress) (\(proxy.origin)): check that it runs and"
-                + " allows connections to \(url.host), or put \(url.host) into no_proxy."
+                "The connection goes through the proxy \(proxy.shownAddress) (\(proxy.origin)): check that it is"
+                + " running and allows connections to \(url.host), or add \(url.host) to no_proxy."
         }
         switch error.kind {
         case .timedOut:
-            return "There is no answer in time: the KMS hangs, is stopped or overloaded, or a firewall drops the"
-                + " request. Look at the KMS's log" + (place == .commandLine ? ", or give --timeout." : ".")
+            return "The request timed out: the KMS is hung, stopped or overloaded, or a firewall is dropping the"
+                + " request. Check the KMS's log" + (place == .commandLine ? ", or increase --timeout." : ".")
         case .connection, .interrupted:
             // Of the first connection the transport's message says what to check; doctor comes here after TCP worked.
             guard place == .module || error.kind == .interrupted else { return nil }
-            return "The connection ends before an answer comes: the KMS is starting or stopping, or this port is"
-                + " not that of a KMS. Look at its log, and check the endpoint."
+            return "The connection closed without a response: the KMS is starting or stopping, or another service uses"
+                + " this port. Check the KMS's log and the endpoint."
         case .protocolViolation: return "Check that \(url) is the address of a KMS."
         case .resolution, .tls, .refused, .noMemory: return nil
         }
@@ -49,23 +49,23 @@ enum Remedy {
     private static func ofTLS(_ failure: TLSFailure?, at url: EndpointURL, place: Place) -> String {
         switch failure {
         case .notTLS: "Port \(url.port) of \(url.host) does not speak TLS: check the port of the endpoint."
-        case .unusableClientKey: "Check cert_file and key_file: the key must be the one of the certificate."
+        case .unusableClientKey: "Check cert_file and key_file: the key must match the certificate."
         case .wrongName:
-            "Use a host name or address in the endpoint that the KMS's certificate contains, or give that in"
-                + " tls_server_name; the setting tls.names of kmsd puts names into it."
+            "Use a host name or address from the KMS's certificate in the endpoint or in tls_server_name. With kmsd,"
+                + " the tls.names setting adds names to the certificate."
         case .wrongPin:
-            "The KMS has another key than pinned_public_keys allow. If that is on purpose, pin the new one as"
-                + " well. Otherwise something is intercepting the connection."
-        case .wrongVersion: "The KMS does not speak the version of TLS that min_tls_version asks for."
+            "The KMS's public key does not match pinned_public_keys. If the key was changed on purpose, pin the new"
+                + " one as well. Otherwise something is intercepting the connection."
+        case .wrongVersion: "The KMS does not support the TLS version that min_tls_version requires."
         case .expired: "Renew the KMS's certificate, or correct this machine's clock."
         case .notYetValid: "Correct this machine's clock."
         case .clientCertificateRejected:
-            "The KMS wants a client certificate that it knows: check cert_file and key_file."
+            "The KMS requires a client certificate that it trusts: check cert_file and key_file."
         case .unknownCA where place == .commandLine:
-            "For kmsctl the KMS's certificate authority is --ca-file or KMSCTL_CA_FILE."
-        case .unknownCA: "Give the KMS's certificate authority in ca_certs_file (or --ca-file)."
+            "For kmsctl, specify the KMS's CA certificate with --ca-file or KMSCTL_CA_FILE."
+        case .unknownCA: "Specify the KMS's CA certificate in ca_certs_file (or --ca-file)."
         case .noCommonCipher, nil:
-            "The TLS handshake fails: compare TLS versions, ciphers and certificates of this machine and the KMS."
+            "The TLS handshake failed: compare TLS versions, ciphers and certificates of this machine and the KMS."
         }
     }
 }

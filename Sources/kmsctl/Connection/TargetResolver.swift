@@ -120,8 +120,8 @@ struct TargetResolver {
         guard named == nil, slots[0].endpoints.isEmpty else { return nil }
         guard UserSession.isAccessible, let last = try session.get() else {
             throw CommandFailure(
-                .input, "no address of a KMS is known",
-                remedy: "Give --endpoint https://host:port or set KMSCTL_ENDPOINT.")
+                .input, "no KMS endpoint is configured",
+                remedy: "Specify --endpoint https://host:port or set KMSCTL_ENDPOINT.")
         }
         return try Self.url(last.endpoint).text
     }
@@ -140,7 +140,7 @@ struct TargetResolver {
         do {
             return try EndpointURL(address, allowsLoopbackHTTP: allowsLoopbackHTTP)
         } catch {
-            throw CommandFailure(.input, "the address of the KMS is wrong: \(error.reason)")
+            throw CommandFailure(.input, "invalid KMS endpoint: \(error.reason)")
         }
     }
 
@@ -148,7 +148,7 @@ struct TargetResolver {
         guard !slot.endpoints.isEmpty else {
             throw CommandFailure(
                 .input, "slot \"\(slot.label)\" has no endpoint, so its token is not present",
-                remedy: "To give it one, \(slot.endpointRemedy).")
+                remedy: "To add one, \(slot.endpointRemedy).")
         }
         switch purpose {
         case .keys, .diagnosis: return
@@ -156,11 +156,11 @@ struct TargetResolver {
         }
         throw CommandFailure(
             .input,
-            "this command speaks the API of Fortanix DSM and kmsd, and the configuration's KMS is of the kind"
-                + " \"\(slot.backend)\"",
+            "this command requires Fortanix DSM or kmsd, but the configured backend is \"\(slot.backend)\"",
             remedy:
-                "Use that KMS's own tool; or name a Fortanix DSM or kmsd with --slot or --endpoint. For other kinds"
-                + " there are doctor, config check, key list (without --group), key show, key reference, agent keyval.")
+                "Use that KMS's own tool, or select a Fortanix DSM or kmsd with --slot or --endpoint. Other"
+                + " backends support doctor, config check, key list (without --group), key show, key"
+                + " reference and agent keyval.")
     }
 
     // MARK: Trust
@@ -225,8 +225,8 @@ struct TargetResolver {
         if !(isDiagnosis && choice.isOwnKMS), let text = variable("FORTANIX_API_KEY") {
             if mayReceiveKeyVariable(choice) { return .app(try APIKey.variable(text)) }
             Output.noteOnce(
-                "FORTANIX_API_KEY is not sent to \(choice.slot.endpoints.joined(separator: ", ")), because it belongs to"
-                    + " another KMS; name an API key with --api-key-file")
+                "FORTANIX_API_KEY is not sent to \(choice.slot.endpoints.joined(separator: ", ")), because it belongs"
+                    + " to another KMS; specify an API key with --api-key-file")
         }
         return login.map { .user($0) }
     }
@@ -268,7 +268,7 @@ struct TargetResolver {
             return CommandFailure(
                 .unauthenticated,
                 "\(endpoints) is not an endpoint of slot \"\(slots[named ?? 0].label)\", so it does not get that slot's"
-                    + " credential", remedy: "Name a credential for this endpoint with --api-key-file.")
+                    + " credential", remedy: "Specify a credential for this endpoint with --api-key-file.")
         }
         let noun = isDiagnosis ? "API key" : "credential"
         return CommandFailure(.unauthenticated, "no \(noun) is configured", remedy: choice.slot.remedies.noCredential)

@@ -27,7 +27,7 @@ struct UserSession: Codable {
         if let path = Environment.value("KMSCTL_SESSION") { return path }
         guard let home = Environment.value("HOME") else {
             throw CommandFailure(
-                .input, "cannot keep the login, because HOME is not set", remedy: "Set KMSCTL_SESSION to a file.")
+                .input, "cannot save the session, because HOME is not set", remedy: "Set KMSCTL_SESSION to a file.")
         }
         return home + "/.config/kmsctl/session.json"
     }
@@ -40,14 +40,15 @@ struct UserSession: Codable {
             bytes = try GivenFile(path: path).bytes
         } catch {
             throw CommandFailure(
-                .input, "cannot read the login \(path): \(error.reason)",
+                .input, "cannot read the session file \(path): \(error.reason)",
                 remedy: "Check the path (KMSCTL_SESSION) and its permissions.")
         }
         defer { bytes.withUnsafeMutableBytes { Secret.wipe($0) } }
         warnAboutMode(path)
         guard let session = try? JSONDecoder().decode(UserSession.self, from: Data(bytes)) else {
             throw CommandFailure(
-                .input, "\(path) is not a login of kmsctl", remedy: "Run `kmsctl login`, or remove it: `kmsctl logout`."
+                .input, "\(path) is not a kmsctl session file",
+                remedy: "Run `kmsctl login`, or remove it: `kmsctl logout`."
             )
         }
         return session
@@ -64,7 +65,7 @@ struct UserSession: Codable {
         var status = stat()
         guard stat(path, &status) == 0, status.st_mode & (S_IRGRP | S_IROTH) != 0 else { return }
         Output.noteOnce(
-            "\(path) can be read by other users, and holds your login; chmod 600 it, then log out and in again")
+            "\(path) can be read by other users, and holds your session token; chmod 600 it, then log out and in again")
     }
 
     func save() throws {

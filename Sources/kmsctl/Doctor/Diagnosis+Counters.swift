@@ -13,7 +13,7 @@ extension Diagnosis {
             } catch {
                 throw Failure(
                     code: .input, detail: "\(folder): \(error.reason)",
-                    remedy: "Make the folder, and let the user of the program that uses the module write there.")
+                    remedy: "Create the directory, and grant write access to the user that the application runs as.")
             }
             guard !reports.isEmpty else { return ((), "no process has written its counters into \(folder) yet") }
             return ((), CountersReport.summary(reports))

@@ -13,13 +13,13 @@ extension Diagnosis {
         if !engines.isEmpty || !providers.isEmpty {
             pass(
                 .openssl, subject: nil,
-                "OpenSSL finds the provider of kms-pkcs11 as " + (engines + providers).joined(separator: ", "))
+                "OpenSSL finds the kms-pkcs11 provider as " + (engines + providers).joined(separator: ", "))
         }
         guard let (path, provider) = OwnProvider.configured else { return }
         if let (problem, remedy) = provider.problem {
             warn(.openssl, slot: nil, subject: path, "\(path): \(problem)", remedy: remedy)
         } else {
-            pass(.openssl, subject: path, "\(path): the provider \(provider.name) reads key files that only name a key")
+            pass(.openssl, subject: path, "\(path): the provider \(provider.name) reads key references")
         }
     }
 }
@@ -62,45 +62,47 @@ struct OwnProvider {
         guard let standard else {
             return (
                 "it loads the provider \(name) and no other, so OpenSSL has no algorithms of its own",
-                "Write `default = default_section` before \(name), and `activate = 1` into [default_section]."
+                "Add `default = default_section` before \(name), and `activate = 1` to [default_section]."
             )
         }
         for (name, section) in loaded {
             if section == "default" {
                 return (
-                    "the section [default] is the nameless beginning of the file, so no provider is loaded",
-                    "Give the section of the provider \(name) another name, such as [default_section]."
+                    "OpenSSL reserves [default] for the unnamed section at the top of the file, so"
+                        + " no provider is loaded",
+                    "Rename the section of the provider \(name), for example to [default_section]."
                 )
             }
             if configuration.value("activate", in: section) == nil {
-                return ("the provider \(name) is not active", "Write `activate = 1` into [\(section)].")
+                return ("the provider \(name) is not active", "Add `activate = 1` to [\(section)].")
             }
         }
         if let own = loaded.firstIndex(where: { $0.name == name }), own < standard {
             return (
-                "the provider \(name) stands before \(loaded[standard].name), so TLS has no key exchange with P-256 and P-384",
-                "Move the line of \(loaded[standard].name) before the line of \(name)."
+                "the provider \(name) is listed before \(loaded[standard].name), so TLS has no key"
+                    + " exchange with P-256 and P-384",
+                "List \(loaded[standard].name) before \(name)."
             )
         }
         if loaded.drop(while: { $0.name != name }).contains(where: { $0.name == "base" }) {
             return (
-                "the provider \(name) stands before base, which takes key files of a hardware module for private keys",
-                "Move the line of base before the line of \(name)."
+                "the provider \(name) is listed before base, which mistakes HSM key references for private keys",
+                "List base before \(name)."
             )
         }
         // OpenSSL sorts the providers that it has whenever it looks for one (ossl_provider_find).
         let identity = configuration.value("identity", in: section) ?? name
         if let last = loaded.last?.name, last != name, identity < loaded[standard].name {
             return (
-                "OpenSSL sorts the provider \(identity) before \(loaded[standard].name) when it loads \(last), so key"
-                    + " files of a hardware module give wrong signatures, and TLS may lose P-256 and P-384",
-                "Write `identity = kms` and `module = /usr/lib/kms-pkcs11/kms_openssl.so` into [\(section)]."
+                "OpenSSL sorts the provider \(identity) before \(loaded[standard].name) when it loads \(last), so HSM"
+                    + " key references produce invalid signatures, and TLS may lose P-256 and P-384",
+                "Add `identity = kms` and `module = /usr/lib/kms-pkcs11/kms_openssl.so` to [\(section)]."
             )
         }
         if demandsFIPS, configuration.value("assume_fips", in: section) == nil {
             return (
                 "default_properties has fips=yes, so OpenSSL does not use the provider \(name)",
-                "If your rules allow it (cloudhsm.md, FIPS), write `assume_fips = yes` into [\(section)]."
+                "If your compliance policy allows it (cloudhsm.md, FIPS), add `assume_fips = yes` to [\(section)]."
             )
         }
         return nil
@@ -125,8 +127,8 @@ struct OwnProvider {
         else { return nil }
         guard CredentialSource.isReference(pin) || !pin.contains(":") else {
             throw CommandFailure(
-                .input, "CLOUDHSM_PIN has a colon, as user:password of an HSM has",
-                remedy: "Set it to the API key of an app, or to file:/path of a file with the credential.")
+                .input, "CLOUDHSM_PIN contains a colon, so it looks like an HSM's user:password",
+                remedy: "Set it to an app's API key, or to file:/path to read the credential from a file.")
         }
         do {
             return try CredentialSource.resolve(pin, environment: Environment.value)

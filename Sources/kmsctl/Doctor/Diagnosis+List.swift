@@ -35,7 +35,7 @@ extension Diagnosis {
         !slot.keys.isEmpty || wanted.isEmpty || backend.keyNames?.hasPublicKeys != false
     }
 
-    private static var namingRemedy: String { "Or name the slot's keys in the setting keys; then nothing is listed." }
+    private static var namingRemedy: String { "Or specify the slot's keys in the keys setting, which avoids listing." }
 
     private mutating func checkPermission(toList names: any KeyNameListing, _ slot: Configuration.Slot) {
         do throws(BackendError) {
@@ -44,7 +44,7 @@ extension Diagnosis {
             guard error.kind == .forbidden else { return }
             warn(
                 .list, slot: slot.label, subject: nil,
-                "programs that list all keys, such as OpenSSL's engine pkcs11, find none: \(error.message)",
+                "programs that list all keys, such as OpenSSL's pkcs11 engine, find none: \(error.message)",
                 remedy: slot.remedies.listing + " " + Self.namingRemedy)
         }
     }
@@ -67,7 +67,7 @@ extension Diagnosis {
                     guard found.isEmpty, areRequired else { continue }
                     throw BackendError(
                         .notFound,
-                        "the setting keys names \"\(name)\", and the app sees no such key\(slot.inKeyLocation)")
+                        "the keys setting lists \"\(name)\", but the app sees no such key\(slot.inKeyLocation)")
                 } catch {
                     let failure = Failure(error, slot, remedy: areRequired ? \.namedKey : \.unseenKey)
                     guard error.concernsOneKey else { throw failure }
@@ -76,7 +76,7 @@ extension Diagnosis {
             }
             var seen: Set<KeyID> = []
             keys = keys.filter { seen.insert($0.id).inserted }
-            return ((), Self.summary(keys) + (areRequired ? ", from the setting keys" : ", of the names in --key"))
+            return ((), Self.summary(keys) + (areRequired ? ", from the keys setting" : ", from --key"))
         }
         for (name, failure) in failures {
             fail(.list, slot: slot.label, subject: name, failure)
@@ -86,6 +86,6 @@ extension Diagnosis {
 
     private static func summary(_ keys: [KeyDescription]) -> String {
         let certificates = keys.count { $0.type == .certificate }
-        return "\(keys.count) objects: \(keys.count(where: \.signs)) keys that sign, \(certificates) certificates"
+        return "\(keys.count) objects: \(keys.count(where: \.signs)) signing keys, \(certificates) certificates"
     }
 }

@@ -46,7 +46,7 @@ extension Diagnosis {
         return run(.tcp, slot: slot.label, subject: "\(url.host):\(url.port)") { () throws(Failure) in
             try Self.connect(
                 addresses, url.port, slot,
-                "Check that the KMS runs there, the port in the endpoint, and firewalls on the way.")
+                "Check that the KMS is running, that the port is correct, and that no firewall blocks it.")
         }
     }
 
@@ -54,12 +54,12 @@ extension Diagnosis {
     private mutating func proxy(_ url: EndpointURL, _ slot: Configuration.Slot) -> [String]? {
         let address = slot.proxy.shownAddress
         skip(
-            .dns, slot: slot.label, subject: url.host, "the proxy \(address) (\(slot.proxy.origin)) looks up the name")
+            .dns, slot: slot.label, subject: url.host, "the proxy \(address) (\(slot.proxy.origin)) resolves the name")
         skip(.tcp, slot: slot.label, subject: url.text, "the connection goes through the proxy \(address)")
         let connected: [String]? = run(.proxy, slot: slot.label, subject: address) { () throws(Failure) in
             let remedy =
-                "Check proxy in the configuration, else \(slot.proxy.origin), and that the proxy runs; or put"
-                + " \(url.host) into no_proxy."
+                "Check the proxy setting or \(slot.proxy.origin), and that the proxy is running; or add"
+                + " \(url.host) to no_proxy."
             guard let place = slot.proxy.place else {
                 throw Failure(code: .input, detail: "\(address) is not the address of a proxy", remedy: remedy)
             }
@@ -106,10 +106,10 @@ extension Diagnosis {
             var request = slot.healthRequest
             request.isProbe = true
             let response = try new.transport.perform(request, deadline: deadline)
-            if url.isPlain { return ((new, response), "no TLS on loopback; health answers \(response.status)") }
+            if url.isPlain { return ((new, response), "no TLS on loopback; health check returned \(response.status)") }
             let shown = (try? new.transport.peerCertificate(deadline: deadline)).map { "; " + describe($0) } ?? ""
             let origin = response.peer.flatMap { accepting.count > 1 ? " from \($0)" : nil } ?? ""
-            let detail = "trusted by \(authority(slot)); health answers \(response.status)\(origin)\(shown)"
+            let detail = "trusted by \(authority(slot)); health check returned \(response.status)\(origin)\(shown)"
             return ((new, response), detail)
         } catch {
             // Of a certificate that is not trusted one wants to know which it is.
@@ -135,24 +135,25 @@ extension Diagnosis {
     /// It names all of them, because libcurl 8.14 does not tell at which one a handshake failed.
     private static func otherServer(among accepting: [String], _ url: EndpointURL) -> String? {
         guard accepting.count > 1 else { return nil }
-        return "Several addresses of \(url.host) accept connections (\(accepting.joined(separator: ", "))). If one is"
-            + " another server's, put that of the KMS into the endpoint."
+        return "Several addresses of \(url.host) accept connections (\(accepting.joined(separator: ", "))). If one"
+            + " belongs to another server, use the KMS's address in the endpoint."
     }
 
     private static func authority(_ slot: Configuration.Slot) -> String {
         switch (slot.tls.authorities != nil, slot.tls.addsSystemAuthorities) {
-        case (false, _): "the system's certificate authorities"
+        case (false, _): "the system trust store"
         case (true, false): "the configured CA"
-        case (true, true): "the configured CA or the system's"
+        case (true, true): "the configured CA or the system trust store"
         }
     }
 
     private static func describe(_ certificate: PeerCertificate) -> String {
         let life =
             certificate.isEarly
-            ? "not valid yet" : certificate.daysLeft < 0 ? "expired" : "valid for \(certificate.daysLeft) days more"
-        return "the KMS's certificate is for \(certificate.names), from \(certificate.issuer), \(life) (until"
-            + " \(certificate.end)), sent with \(certificate.chainLength - 1) more; its pin is \(certificate.pin)"
+            ? "not valid yet" : certificate.daysLeft < 0 ? "expired" : "valid for \(certificate.daysLeft) more days"
+        return "the KMS's certificate is for \(certificate.names), issued by \(certificate.issuer), \(life)"
+            + " (until \(certificate.end)), sent with \(certificate.chainLength - 1) more in its chain;"
+            + " its pin is \(certificate.pin)"
     }
 
     /// Days before the end of a certificate at which it is time to renew it.
@@ -165,7 +166,8 @@ extension Diagnosis {
             return
         }
         warn(
-            .tls, slot: slot.label, subject: url.text, "the KMS's certificate ends in \(max(0, shown.daysLeft)) days",
+            .tls, slot: slot.label, subject: url.text,
+            "the KMS's certificate expires in \(max(0, shown.daysLeft)) days",
             remedy: "Renew it before \(shown.end).")
     }
 
@@ -176,7 +178,7 @@ extension Diagnosis {
 
     private mutating func clock(_ response: HTTPResponse, _ url: EndpointURL, _ slot: Configuration.Slot) {
         guard let there = response.serverTime else {
-            return skip(.clock, slot: slot.label, subject: url.text, "the KMS does not tell its time")
+            return skip(.clock, slot: slot.label, subject: url.text, "the KMS does not report its time")
         }
         let difference = time(nil) - there
         guard abs(difference) > Self.tolerance else {
@@ -185,6 +187,6 @@ extension Diagnosis {
         warn(
             .clock, slot: slot.label, subject: url.text,
             "this machine's clock is \(abs(difference)) s \(difference > 0 ? "ahead of" : "behind") the KMS's",
-            remedy: "Synchronize both clocks over the network (timedatectl set-ntp true).")
+            remedy: "Synchronize both clocks with NTP (timedatectl set-ntp true).")
     }
 }

@@ -14,7 +14,7 @@ extension Diagnosis {
             guard path != nil || error.path != file else { return }
             return warn(
                 .nginx, slot: nil, subject: error.path, "cannot read \(error.path): \(error.reason)",
-                remedy: "Run doctor as root, and name NGINX's main configuration file with --nginx-conf.")
+                remedy: "Run doctor as root, and specify NGINX's main configuration file with --nginx-conf.")
         }
         let loaders = NginxKey.Loaders(nginx)
         let keys = Self.keys(of: ["ssl_certificate_key"], in: nginx, loaders)
@@ -44,13 +44,14 @@ extension Diagnosis {
             warn(
                 .nginx, slot: nil, subject: "quic",
                 "HTTP/3 handshakes cannot pause, and block all clients of the worker",
-                remedy: "Remove quic from the listen lines, unless the KMS is near.")
+                remedy: "Remove quic from the listen lines, unless latency to the KMS is low.")
         }
         if kmsKeys.allSatisfy({ $0.kind == .variable }) {
             warn(
                 .nginx, slot: nil, subject: file,
-                "only variables choose keys, so the workers must read the API key and the module's configuration",
-                remedy: "Give one server a fixed key reference. The master then reads them as root.")
+                "all keys are selected by variables, so the workers must read the API key and the"
+                    + " module's configuration",
+                remedy: "Use a fixed key reference in one server block. The master process then reads both as root.")
         }
         guard hasModule else { return }
         nginxOpenFiles(nginx)
@@ -100,10 +101,10 @@ extension Diagnosis {
             switch kind {
             case .reference: ("these keys \(verb), and NGINX starts without the KMS", nil)
             case .ownName: ("these keys \(verb), but NGINX needs the KMS to start", nil)
-            case .hsmReference: ("these key references of an HSM \(verb), but NGINX needs the KMS to start", nil)
+            case .hsmReference: ("these HSM key references \(verb), but NGINX needs the KMS to start", nil)
             case .unloadedHSMReference:
                 (
-                    "no provider of kms-pkcs11 is loaded for these key references of an HSM, so signatures can be invalid",
+                    "the kms-pkcs11 provider is not loaded for these HSM key references, so signatures can be invalid",
                     "Add `ssl_engine kms;` to nginx.conf, or run doctor with the OPENSSL_CONF of NGINX."
                 )
             case .privateKey: ("these are real private keys, not key references", KeyFileKind.privateKeyRemedy)
@@ -112,12 +113,12 @@ extension Diagnosis {
             case .nameReference:
                 (
                     "these keys \(verb), but NGINX needs the KMS to start",
-                    "Add the public key: write each file again with \(create)."
+                    "Add the public key: regenerate each file with \(create)."
                 )
             case .otherLoader:
                 (
                     "these keys block the worker, because libp11 or pkcs11-provider loads them",
-                    "Use `ssl_engine kms;` with files of \(create), or the engine of kms-pkcs11 in dynamic_path."
+                    "Use `ssl_engine kms;` with files from \(create), or set dynamic_path to the kms-pkcs11 engine."
                 )
             case .unloadedReference:
                 (

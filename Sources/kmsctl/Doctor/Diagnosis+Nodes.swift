@@ -74,9 +74,9 @@ extension Diagnosis {
         let changed = found.filter { key in expectedByID[key.id].map { !$0.worksLike(key) } ?? false }
         let kinds = [
             ("it lacks", expected.filter { !foundIDs.contains($0.id) }),
-            ("only it has", found.filter { expectedByID[$0.id] == nil }),
+            ("it also has", found.filter { expectedByID[$0.id] == nil }),
             ("name, state or operations differ for", changed),
-            ("only one of them signs with", signingAtOne),
+            ("only one node can sign with", signingAtOne),
         ]
         return kinds.filter { !$0.1.isEmpty }.map { words, keys in
             let shown = keys.prefix(maxNamedDifferences).map { "\"\($0.name)\"" }.joined(separator: ", ")

@@ -17,7 +17,7 @@ extension Diagnosis {
             guard isNamed else { return }
             return warn(
                 .openssl, slot: nil, subject: path, "\(path): \(reason)",
-                remedy: "Correct OPENSSL_CONF, or let the user of the program that uses the module read the file.")
+                remedy: "Correct OPENSSL_CONF, or make the file readable by the user that the application runs as.")
         }
         let configuration: OpenSSLConfiguration
         do {
@@ -33,7 +33,8 @@ extension Diagnosis {
                 let problem = OpenSSLLoader.absence(of: file, .provider, name)
             else { continue }
             return warn(
-                .openssl, slot: nil, subject: path, "\(path): \(problem)", remedy: "Correct module in [\(section)].")
+                .openssl, slot: nil, subject: path, "\(path): \(problem)",
+                remedy: "Correct the module path in [\(section)].")
         }
         guard !loaders.isEmpty || !isNamed || OwnProvider(configuration) != nil else {
             return warn(
@@ -59,7 +60,7 @@ extension Diagnosis {
         else { return }
         warn(
             .list, slot: slot.label, subject: key.name,
-            "OpenSSL's engine pkcs11 finds no key at all, with libp11 up to 0.4.12, while the app sees \(key.name)",
+            "with libp11 up to 0.4.12, OpenSSL's pkcs11 engine finds no keys as long as the app can see \(key.name)",
             remedy: slot.remedies.hiding)
     }
 }
@@ -137,8 +138,8 @@ private struct OpenSSLLoader {
             let isOwn = library == "/usr/lib/engines/engine_pkcs11.so"
             return (
                 problem,
-                "Install \(isOwn ? "kms-openssl-cloudhsm" : OpenSSLLoader.package(kind)), or correct \(libraryKey): openssl version \(option) prints the"
-                    + " folder."
+                "Install \(isOwn ? "kms-openssl-cloudhsm" : OpenSSLLoader.package(kind)), or correct \(libraryKey):"
+                    + " openssl version \(option) prints the directory."
             )
         }
         if let module, access(module, R_OK) != 0 {
@@ -153,7 +154,7 @@ private struct OpenSSLLoader {
     /// Why nobody can log in with the PIN, and what to do; nil: somebody can, or only another user may know.
     private var pinProblem: (String, String)? {
         guard let pin else { return nil }
-        let remedy = "Correct the PIN in this file, or leave it out and set api_key in kms-pkcs11.conf."
+        let remedy = "Correct the PIN in this file, or remove the PIN and set api_key in kms-pkcs11.conf."
         var text = pin
         // The provider opens this file itself, and the module gets what it holds.
         if kind == .provider, pin.hasPrefix("file:") {
@@ -163,15 +164,15 @@ private struct OpenSSLLoader {
                 file = try GivenFile(path: path)
             } catch {
                 return error.isPermission
-                    ? nil : ("cannot read the file with the PIN, \(path): \(error.reason)", remedy)
+                    ? nil : ("cannot read the PIN file \(path): \(error.reason)", remedy)
             }
             let line = file.bytes.prefix { $0 != 0x0A && $0 != 0x0D }
-            guard !line.isEmpty else { return ("the file with the PIN, \(path), is empty", remedy) }
+            guard !line.isEmpty else { return ("the PIN file \(path) is empty", remedy) }
             guard line.count <= OpenSSLLoader.longestPINFromFile else {
                 return (
                     "\(pin): pkcs11-provider reads no more than \(OpenSSLLoader.longestPINFromFile) characters of it",
-                    "Let pkcs11-module-token-pin name a file that holds file:/path, the path of the API key; or set api_key"
-                        + " in kms-pkcs11.conf."
+                    "Point pkcs11-module-token-pin to a file that contains file:/path/to/api-key, or set"
+                        + " api_key in kms-pkcs11.conf."
                 )
             }
             text = String(decoding: line, as: UTF8.self)
@@ -181,7 +182,7 @@ private struct OpenSSLLoader {
             _ = try CredentialSource.resolve(text, environment: Environment.value)
             return nil
         } catch {
-            return error.isPermission ? nil : ("the PIN is of no use: \(error.description)", remedy)
+            return error.isPermission ? nil : ("the PIN is unusable: \(error.description)", remedy)
         }
     }
 }

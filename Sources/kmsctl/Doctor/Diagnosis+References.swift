@@ -30,11 +30,11 @@ extension Diagnosis {
     private static func problem(
         _ file: ReferenceFile, _ keys: [KeyDescription], isComplete: Bool, _ slot: Configuration.Slot
     ) -> Failure? {
-        let rewrite = "write the file again with `kmsctl key reference`, and use a certificate for that key."
+        let rewrite = "regenerate the file with `kmsctl key reference`, and use a certificate for that key."
         guard file.isReadableByOpenSSL else {
             return Failure(
                 code: .input, detail: "OpenSSL cannot read it, because its lines are indented, joined, or end with CR",
-                remedy: "Write the file again with `kmsctl key reference`.")
+                remedy: "Regenerate the file with `kmsctl key reference`.")
         }
         let found = keys.filter(file.names)
         if let key = found.first { return found.contains(where: \.signs) ? nil : key.obstacleToSigning(in: slot) }
@@ -45,8 +45,8 @@ extension Diagnosis {
                 remedy: "\(slot.remedyForUnseenKey) If the key was deleted or retired, \(rewrite)")
         }
         return Failure(
-            code: .notFound, detail: "\"\(file.name)\" is now another key, and the app does not see the old one",
-            remedy: (slot.keys.isEmpty ? "Restore the old key" : "Add the old key to the setting keys")
+            code: .notFound, detail: "\"\(file.name)\" is now a different key, and the app does not see the old one",
+            remedy: (slot.keys.isEmpty ? "Restore the old key" : "Add the old key to the keys setting")
                 + ", or \(rewrite)")
     }
 }

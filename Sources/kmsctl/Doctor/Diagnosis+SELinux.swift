@@ -13,7 +13,7 @@ extension Diagnosis {
         }
         warn(
             .selinux, slot: nil, subject: setting,
-            "SELinux lets no web server connect to the KMS, whatever passes in this shell",
+            "SELinux blocks web servers from connecting to the KMS, even if the checks pass in this shell",
             remedy: "For NGINX and Apache: setsebool -P \(setting) on")
     }
 }

@@ -42,7 +42,7 @@ extension Diagnosis {
         switch kind {
         case .reference: pass(.openssl, subject: path, "\(path) is a key reference, and has no private key")
         case .hsmReference:
-            pass(.openssl, subject: path, "\(path) is a key reference of an HSM, and has no private key")
+            pass(.openssl, subject: path, "\(path) is an HSM key reference, and has no private key")
         case .privateKey:
             warn(
                 .openssl, slot: nil, subject: path, "\(path) is a real private key, not a key reference",

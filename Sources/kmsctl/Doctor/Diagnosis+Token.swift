@@ -77,7 +77,7 @@ extension Diagnosis {
                 guard !keys.contains(where: { $0.isCalled(name) }) else {
                     throw Failure(
                         code: .refused, detail: "\"\(name)\" is a certificate, not a key",
-                        remedy: "Name its private key; kmsctl key list shows the types.")
+                        remedy: "Specify its private key; kmsctl key list shows the types.")
                 }
                 throw Failure(
                     code: .notFound, detail: "the app sees no key \"\(name)\"\(slot.inKeyLocation)",
@@ -88,7 +88,7 @@ extension Diagnosis {
         if names.isEmpty, wanted.isEmpty {
             let _: Void? = run(.signature, slot: slot.label) { () throws(Failure) in
                 throw Failure(
-                    code: .notFound, detail: "the app sees no key that signs\(slot.inKeyLocation)",
+                    code: .notFound, detail: "the app sees no signing key\(slot.inKeyLocation)",
                     remedy: slot.remedies.noKey)
             }
         }
@@ -113,7 +113,7 @@ extension Diagnosis {
             } catch {
                 throw Failure(
                     code: .refused, detail: "\(key.name), \(scheme): \(error)",
-                    remedy: "Signature and public key of the KMS do not fit together; look at the key there.")
+                    remedy: "The signature does not match the public key; check the key in the KMS.")
             }
         }
         return ((), "\(key.name): \(schemes.joined(separator: " and ")), verified with its public key")
@@ -127,7 +127,7 @@ extension Diagnosis {
         let signature = try backend.sign(
             input, with: algorithm, key: key.id,
             deadline: slot.deadline)
-        guard let der = key.publicKey else { throw CryptoError("the KMS does not tell the public key") }
+        guard let der = key.publicKey else { throw CryptoError("the KMS did not return the public key") }
         let publicKey = try PublicKey(subjectPublicKeyInfo: der, in: context)
         guard try publicKey.verify(input, signature: signature, algorithm: algorithm) else {
             throw CryptoError("the signature does not verify with the public key")
@@ -147,11 +147,12 @@ extension KeyDescription {
     func obstacleToSigning(in slot: Configuration.Slot) -> Diagnosis.Failure? {
         guard isUsable else {
             return .init(
-                code: .refused, detail: "\(name) is disabled, or not in its active state", remedy: "Enable it.")
+                code: .refused, detail: "\(name) is disabled or not active", remedy: "Enable it.")
         }
         guard !isSigningKey else { return nil }
         return .init(
-            code: .refused, detail: "\(name) is not a private key that may sign", remedy: slot.remedies.notForSigning)
+            code: .refused, detail: "\(name) is not a private key that permits signing",
+            remedy: slot.remedies.notForSigning)
     }
 
     /// What TLS asks of such a key.

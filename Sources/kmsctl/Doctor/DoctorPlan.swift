@@ -22,7 +22,7 @@ struct DoctorPlan {
         } catch {
             throw Diagnosis.Failure(
                 code: .input, detail: error.description,
-                remedy: "Correct the configuration; kms-pkcs11.conf(5) explains every key.")
+                remedy: "Correct the configuration; kms-pkcs11.conf(5) explains every setting.")
         }
         countersDirectory = configuration.log.countersDirectory
         notes = ["read from \(configuration.source)"]
@@ -57,7 +57,7 @@ struct DoctorPlan {
             Warning(
                 variable: "KMSCTL_ENDPOINT",
                 detail: "\(ignored) is not tested, because programs do not use it: they use \(selected.endpoint)",
-                remedy: "To test it, name its credential with --api-key-file."))
+                remedy: "To test it, specify its credential with --api-key-file."))
     }
 
     private mutating func compare(_ target: Target, with configured: Configuration.Slot, _ options: ConnectionOptions) {
@@ -83,14 +83,14 @@ struct DoctorPlan {
             if options.caFile == nil, !trusted.contains(given) {
                 warnings.append(
                     warning(
-                        "KMSCTL_CA_FILE", "programs trust other certificate authorities",
+                        "KMSCTL_CA_FILE", "programs trust different CAs",
                         setUp: "set ca_certs_file in the configuration file"))
             }
         }
         if let file = options.apiKeyFile {
             notes.append("API key \(file) given to kmsctl")
         } else if let used = target.slot.apiKey, configured.apiKey?.equals(used) != true {
-            notes.append("API key of CLOUDHSM_PIN")
+            notes.append("API key from CLOUDHSM_PIN")
         }
     }
 }

@@ -86,7 +86,7 @@ enum NetworkProbe {
         var waiting = pollfd(fd: descriptor, events: Int16(POLLOUT), revents: 0)
         var count: CInt
         repeat { count = poll(&waiting, 1, CInt(clamping: deadline.remaining)) } while count < 0 && errno == EINTR
-        guard count > 0 else { return count == 0 ? "no answer in time" : reason(errno) }
+        guard count > 0 else { return count == 0 ? "connection timed out" : reason(errno) }
         var code: CInt = 0
         var length = socklen_t(MemoryLayout<CInt>.size)
         guard getsockopt(descriptor, SOL_SOCKET, SO_ERROR, &code, &length) == 0 else { return reason(errno) }

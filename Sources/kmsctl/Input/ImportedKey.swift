@@ -25,7 +25,7 @@ struct ImportedKey {
             }
         } catch {
             throw CommandFailure(
-                .input, "\(path): \(error)", remedy: "The KMS takes RSA, EC, EdDSA and X25519/X448 keys.")
+                .input, "\(path): \(error)", remedy: "The KMS supports RSA, EC, EdDSA and X25519/X448 keys.")
         }
         guard material.value != nil else { throw Self.missing(file, path) }
         let count = isPrivate ? file.privateKeys.count : file.publicKeys.count
@@ -38,14 +38,14 @@ struct ImportedKey {
 
     private mutating func take(_ found: FoundKey, _ context: LibraryContext) throws(CryptoError) {
         let key = try found.privateKey(in: context)
-        guard key.isConsistent() else { throw CryptoError("the parts of the private key do not fit together") }
+        guard key.isConsistent() else { throw CryptoError("the components of the private key are inconsistent") }
         isPrivate = true
         set(key.kind, try key.der())
         guard found.isForPSSOnly else { return }
         var options = RSAOptions()
         options.signaturePolicy = [.init(padding: .init("PSS"))]
         material.rsa = options
-        notes.append("the key is for RSA-PSS only (id-RSASSA-PSS), so the KMS will make no other signatures with it")
+        notes.append("the key is for RSA-PSS only (id-RSASSA-PSS), so the KMS will reject other signature schemes")
     }
 
     private mutating func set(_ kind: KeyKind, _ der: Secret) {
@@ -60,7 +60,7 @@ struct ImportedKey {
     private static func missing(_ file: KeyFile, _ path: String) -> CommandFailure {
         let remedy =
             file.certificates.isEmpty
-            ? "Give the file of the private key." : "Use: kmsctl cert import NAME --file \(path)."
+            ? "Specify the private key file." : "Use: kmsctl cert import NAME --file \(path)."
         return KeyFileInput.failure(file.lacks("key"), path, remedy: remedy)
     }
 }

@@ -9,7 +9,7 @@ enum InputFile {
         } catch {
             throw CommandFailure(
                 .input, "cannot read \(what) \(path): \(error.reason)",
-                remedy: error.code == 0 ? "Name the file that holds it." : "Check the path and its permissions.")
+                remedy: error.code == 0 ? "Specify the correct file." : "Check the path and its permissions.")
         }
     }
 

@@ -10,7 +10,7 @@ enum KeyFileInput {
 
     /// Certificates to trust, as PEM.
     static func authorities(_ path: String) throws -> [UInt8] {
-        try open(path, what: "the CA file", limit: 16 << 20, remedy: "Give the certificate of the authority.") {
+        try open(path, what: "the CA file", limit: 16 << 20, remedy: "Specify a CA certificate file.") {
             try KeyFile.withCertificates($0, in: $1).certificateText()
         }
     }
@@ -54,7 +54,7 @@ enum KeyFileInput {
             throw failure(error, path)
         }
         if file.hadWeakEncryption {
-            Output.note("the encryption of \(path) is outdated, and others can break it: do not keep or send the file")
+            Output.note("the encryption of \(path) is outdated and can be broken: do not keep or share the file")
         }
     }
 
@@ -64,15 +64,15 @@ enum KeyFileInput {
         guard count > 0 else { return }
         let subject = CertificateFacts(der: certificate)?.subject ?? "the server"
         Output.note(
-            "\(path) has \(count) more certificate\(count == 1 ? "" : "s"); only that of \(subject) was imported. With the"
-                + " PKCS#11 module NGINX reads the chain from its ssl_certificate file; for an agent, import each as an"
-                + " object of its own and give `kmsctl agent keyval --chain NAME`.")
+            "\(path) has \(count) more certificate\(count == 1 ? "" : "s"); only the one for \(subject) was imported."
+                + " With the PKCS#11 module NGINX reads the chain from its ssl_certificate file; for an agent, import"
+                + " each as a separate object and use `kmsctl agent keyval --chain NAME`.")
     }
 
     private static func askPassphrase(of path: String) throws -> Secret {
-        guard let answer = Terminal.askSecret("Passphrase of \(Output.printable(path)): ") else {
+        guard let answer = Terminal.askSecret("Passphrase for \(Output.printable(path)): ") else {
             throw CommandFailure(
-                .input, "\(path) is encrypted", remedy: "Give --passphrase-file FILE, or run this on a terminal.")
+                .input, "\(path) is encrypted", remedy: "Specify --passphrase-file FILE, or run this on a terminal.")
         }
         return answer
     }

@@ -13,14 +13,15 @@ enum KeyFileKind {
     case encrypted
 
     static var privateKeyRemedy: String {
-        "To keep a key in the KMS, run `kmsctl key import`, and replace the file with that of `kmsctl key reference`."
+        "To keep a key in the KMS, run `kmsctl key import`, and replace the file with the output of"
+            + " `kmsctl key reference`."
     }
 
     /// A real private key takes precedence over a reference in the same file.
     ///
     /// - Throws: `CommandFailure` if the file is unreadable or has no key.
     init(path: String) throws(CommandFailure) {
-        let remedy = "Name a private key or a key reference that this user can read."
+        let remedy = "Specify a private key or a key reference that this user can read."
         let content: Secret
         do {
             var file = try GivenFile(path: path)

@@ -42,7 +42,7 @@ enum SecretKeyFile {
             let possible = lengths.map { "\($0)" }.joined(separator: ", ")
             throw CommandFailure(
                 .input, "\(path) has \(key.count) bytes; \(type.object.rawValue) keys have \(possible)",
-                remedy: "Give the key's bytes without a line end, or their hexadecimal digits with --hex.")
+                remedy: "Provide the raw key without a trailing newline, or use --hex for hexadecimal digits.")
         }
         if isHex == nil { try checkMeaning(of: key, type, path) }
         var request = SobjectRequest()
@@ -60,16 +60,17 @@ enum SecretKeyFile {
                 "\(path) holds \(key.count) hexadecimal digits, which can be a key of \(digits) bytes or one of "
                     + "\(key.count)",
                 remedy:
-                    "Say --hex for the \(digits) bytes that the digits stand for, or --no-hex for the digits themselves."
+                    "Use --hex to decode the digits into \(digits) bytes, or --no-hex to use the"
+                    + " text itself as the key."
             )
         }
         guard type.lengths == nil else { return }
         for part in partsOfText(key) {
             Output.note(
-                "\(part) \(path) is part of the secret; write the file without it, or say --no-hex if you mean it")
+                "\(part) \(path) is part of the secret; write the file without it, or use --no-hex if this is intended")
         }
         if let digits = key.withBytes({ Hex.decode($0.filter { !isLineEnd($0) })?.count }), digits >= 16 {
-            Output.note("the secret is the hexadecimal digits in \(path), not the bytes that they stand for: see --hex")
+            Output.note("the secret is the hexadecimal digits in \(path), not the bytes that they encode: see --hex")
         }
     }
 
@@ -82,8 +83,8 @@ enum SecretKeyFile {
         }
         guard isText else { return [] }
         var parts: [String] = []
-        if !text.equals(key) { parts.append("the byte order mark or UTF-16 of") }
-        if text.withBytes({ $0.last.map(isLineEnd) ?? false }) { parts.append("the line end at the end of") }
+        if !text.equals(key) { parts.append("the byte order mark or UTF-16 encoding of") }
+        if text.withBytes({ $0.last.map(isLineEnd) ?? false }) { parts.append("the trailing newline in") }
         return parts
     }
 
@@ -98,7 +99,7 @@ enum SecretKeyFile {
         if var bytes = Hex.decode(digits) { return Secret(copying: &bytes) }
         guard digits.allSatisfy({ Hex.decode([$0, $0]) != nil }) else {
             throw CommandFailure(
-                .input, "\(path) holds more than hexadecimal digits", remedy: "Leave out --hex for a file of bytes.")
+                .input, "\(path) holds non-hexadecimal characters", remedy: "Omit --hex for a file of raw bytes.")
         }
         throw CommandFailure(.input, "\(path) has an odd number of hexadecimal digits")
     }

@@ -25,13 +25,14 @@ struct Deletion {
 
 /// The question before what cannot be undone, and then the same steps for everything that is deleted.
 struct DeletionOptions: ParsableArguments {
-    @Flag(name: .shortAndLong, help: "Delete without asking. Required without a terminal.")
+    @Flag(name: .shortAndLong, help: "Delete without confirmation. Required if standard input is not a terminal.")
     var yes = false
 
     func validate() throws {
         guard yes || isatty(STDIN_FILENO) == 1 else {
             throw ValidationError(
-                "Nothing was deleted: kmsctl cannot ask, because standard input is not a terminal. Give --yes to delete."
+                "Nothing was deleted: kmsctl cannot ask, because standard input is not a"
+                    + " terminal. Use --yes to delete."
             )
         }
     }
@@ -42,7 +43,7 @@ struct DeletionOptions: ParsableArguments {
         if !yes {
             let labels = things.map(\.label).joined(separator: ", ")
             let isForEver = things.contains(where: \.isForEver)
-            Output.write("\(Output.printable("Delete \(labels)\(isForEver ? " for ever" : "")?")) [y/N] ")
+            Output.write("\(Output.printable("Delete \(labels)\(isForEver ? " permanently" : "")?")) [y/N] ")
             let answer = readLine()?.lowercased()
             guard answer == "y" || answer == "yes" else { throw CommandFailure(.refused, "nothing was deleted") }
         }

@@ -5,17 +5,17 @@ import KMSSupport
 
 /// What every new security object takes.
 struct ObjectOptions: ParsableArguments {
-    @Option(help: "Group of the object. Optional if there is only one group, or for an app.")
+    @Option(help: "Group to create the object in. Optional if there is only one group or you act as an app.")
     var group: String?
 
     @Option(
         help: ArgumentHelp(
-            "CKA_ID in hexadecimal, the same for a key and its certificate. Default: for a certificate that of its key, else"
-                + " the SHA-1 of the public key.",
+            "CKA_ID in hexadecimal. A key and its certificate must have the same ID. Default: the SHA-1 of the public"
+                + " key; a certificate inherits the ID of its key.",
             valueName: "hex"))
     var id: HexBytes?
 
-    @Option(help: "What the object is for.")
+    @Option(help: "Description of the object.")
     var description: String?
 
     func request(name: String, client: AdminClient, from material: SobjectRequest = SobjectRequest()) throws

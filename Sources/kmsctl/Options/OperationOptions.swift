@@ -7,14 +7,14 @@ import KMSModel
 struct OperationOptions: ParsableArguments {
     @Option(
         help: ArgumentHelp(
-            "What the key may be used for (key_ops), separated by commas: "
+            "Comma-separated list of permitted operations (key_ops): "
                 + OperationList.possible.map(\.rawValue).joined(separator: ", ")
-                + ". Default: SIGN,VERIFY; of a public key VERIFY; of X25519 and X448 AGREEKEY; of AES and DES3 "
-                + "ENCRYPT,DECRYPT; of HMAC MACGENERATE,MACVERIFY; of other secrets DERIVEKEY.",
+                + ". Default: SIGN,VERIFY (signing keys), VERIFY (public keys), AGREEKEY (X25519, X448),"
+                + " ENCRYPT,DECRYPT (AES, DES3), MACGENERATE,MACVERIFY (HMAC), DERIVEKEY (other secrets).",
             valueName: "list"))
     var operations: OperationList?
 
-    @Flag(help: "Let the private or secret key be exported later (adds EXPORT).")
+    @Flag(help: "Allow the private or secret key to be exported (adds EXPORT).")
     var exportable = false
 
     @OptionGroup var management: ManagementOption
@@ -54,7 +54,8 @@ struct OperationOptions: ParsableArguments {
 struct ManagementOption: ParsableArguments {
     @Flag(
         help: ArgumentHelp(
-            "Let apps of the group change and delete the object (adds APPMANAGEABLE). Default: only users may."))
+            "Allow apps in the group to modify and delete the object (adds APPMANAGEABLE). By default, only users can.")
+    )
     var manageable = false
 
     func adding(to operations: KeyOperations) -> KeyOperations {

@@ -3,7 +3,7 @@ import Glibc
 
 /// Where a command writes what it is for.
 struct OutputOption: ParsableArguments {
-    @Option(help: ArgumentHelp("File to write, mode 0600, instead of standard output.", valueName: "file"))
+    @Option(help: ArgumentHelp("Write to this file (mode 0600) instead of standard output.", valueName: "file"))
     var output: String?
 
     /// Before something is done that cannot be taken back.

@@ -80,7 +80,7 @@ struct GroupPermissions {
             if !new.isEmpty {
                 try client.requireKmsd(
                     for: "new groups with and without permissions in one command",
-                    remedy: "Give one kind now, and add the other with kmsctl app update.")
+                    remedy: "Add the groups with permissions now, and the others with kmsctl app update.")
             }
             added = .list(whole)
         }

@@ -20,7 +20,7 @@ struct CertificateFacts {
     /// Why clients refuse it now; nil: for its dates they would not.
     var objection: String? {
         let now = Timestamp.now.seconds
-        if now > validity.upperBound { return "has expired, on \(Timestamp(seconds: validity.upperBound).rfc3339)" }
+        if now > validity.upperBound { return "expired on \(Timestamp(seconds: validity.upperBound).rfc3339)" }
         if now < validity.lowerBound {
             return "is not valid before \(Timestamp(seconds: validity.lowerBound).rfc3339)"
         }

@@ -32,7 +32,7 @@ enum Output {
     static func check() throws(CommandFailure) {
         let code = lost.withLock { $0 }
         guard code != 0 else { return }
-        let reason = code == EAGAIN ? "the reader does not take it" : String(cString: strerror(code))
+        let reason = code == EAGAIN ? "the reader is blocked" : String(cString: strerror(code))
         throw CommandFailure(.input, "cannot write the output: \(reason)")
     }
 

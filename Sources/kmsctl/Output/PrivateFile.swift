@@ -25,10 +25,11 @@ enum PrivateFile {
         switch status.st_mode & S_IFMT {
         case S_IFREG: return .file(Path.target(of: path))
         case S_IFCHR, S_IFIFO: return .stream
-        case S_IFDIR: throw CommandFailure(.input, "cannot write \(path): it is a folder", remedy: "Name a file in it.")
+        case S_IFDIR:
+            throw CommandFailure(.input, "cannot write \(path): it is a directory", remedy: "Specify a file in it.")
         default:
             throw CommandFailure(
-                .input, "cannot write \(path): it is neither a file nor a pipe nor a terminal", remedy: "Name a file.")
+                .input, "cannot write \(path): it is not a regular file, pipe or terminal", remedy: "Specify a file.")
         }
     }
 
@@ -87,7 +88,7 @@ enum PrivateFile {
     private static func refuseKey(at path: String) throws {
         guard KeyFileKind.isIrreplaceable(path) else { return }
         throw CommandFailure(
-            .input, "\(path) holds a private key or a master key, and was not changed", remedy: "Name another file.")
+            .input, "\(path) holds a private key or a master key, and was not changed", remedy: "Specify another file.")
     }
 
     private static func isDevicePath(_ path: String) -> Bool { path.hasPrefix("/dev/") || path.hasPrefix("/proc/") }
@@ -102,6 +103,6 @@ enum PrivateFile {
     private static func failure(_ path: String) -> CommandFailure {
         CommandFailure(
             .input, "cannot write \(path): \(String(cString: strerror(errno)))",
-            remedy: errno == ENOENT ? "Create its folder first." : nil)
+            remedy: errno == ENOENT ? "Create the parent directory first." : nil)
     }
 }

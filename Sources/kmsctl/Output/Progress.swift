@@ -19,7 +19,7 @@ enum Progress {
                 let goesOn = state.withLock { state in
                     guard state != .over else { return false }
                     state = .shown
-                    Output.write(isTerminal ? "\r\(what) … \(seconds) s" : "kmsctl: \(what) takes a while\n")
+                    Output.write(isTerminal ? "\r\(what) … \(seconds) s" : "kmsctl: \(what) is still in progress\n")
                     return isTerminal
                 }
                 if !goesOn { return }
