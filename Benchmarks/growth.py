@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What commands and queries cost as keys and audit records become more, with the exponent of each. See README.md."""
+"""Measures how commands and queries scale with the number of keys and audit records. See README.md."""
 
 import argparse
 import importlib.util
@@ -24,9 +24,9 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--kmsd", type=Path, required=True)
     parser.add_argument("--kmsctl", type=Path, required=True)
     parser.add_argument("--module", type=Path, required=True)
-    parser.add_argument("--keys", type=int, default=KEYS[-1], help="the most keys (%(default)s)")
-    parser.add_argument("--records", type=int, default=RECORDS[-1], help="the most audit records (%(default)s)")
-    parser.add_argument("--only", help="measure only what has this word in its name")
+    parser.add_argument("--keys", type=int, default=KEYS[-1], help="maximum keys (%(default)s)")
+    parser.add_argument("--records", type=int, default=RECORDS[-1], help="maximum audit records (%(default)s)")
+    parser.add_argument("--only", help="measure only rows whose title contains this text")
     parser.add_argument("--results", type=Path, help="file to write the tables to")
     return parser.parse_args()
 
@@ -71,7 +71,7 @@ def grow(
     try:
         stage = Stage(kms, options.kmsctl.resolve(), options.module.resolve(), directory)
         for size in sizes:
-            say(f"Making {of} until there are {size:,}")
+            say(f"Filling the KMS to {size:,} {of}")
             fill(stage, of, size)
             for one in wanted:
                 say(f"{one.what}, {size:,} {of}")
@@ -104,7 +104,7 @@ def main() -> int:
     about = f"{machine(options.kmsd)}\n- Measured: {datetime.now(UTC):%Y-%m-%d}"
     print(about)
     if options.results:
-        head = "# Growth\n\nWritten by `make growth`; README.md says what each line means."
+        head = "# Growth\n\n`make growth` writes this page. See [the method](README.md#how-growth-is-measured)."
         options.results.write_text("\n\n".join([head, *parts, about]) + "\n")
     return 0
 
