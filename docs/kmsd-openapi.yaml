@@ -3,24 +3,23 @@ info:
   title: kmsd
   version: v1
   description: |
-    The REST API of kmsd, the embedded KMS of kms-pkcs11: what it serves of Fortanix DSM's.
+    The REST API of kmsd, the KMS included in kms-pkcs11. It implements a subset of Fortanix DSM's API.
 
-    - Bodies are JSON in UTF-8, at most 1 MiB, with at most 64 objects and arrays within each other; the depths of
-      all values add up to at most 1,000,000, and at most 50,000 of them are no strings. Content-Type does not matter. An object that has a field twice is refused, and so is text with U+0000 or half a surrogate pair.
-    - A field whose value is null counts as absent. Fields that are not named here are ignored, but for those that would
-      protect a key and that kmsd does not have (`export_policy`, `rotation_policy`, …): they are refused with 400.
-    - Words of an enumeration are read without regard to case and written as here.
-    - Binary values are base64. Times are `20260102T030405Z`, UTC.
-    - What goes wrong is answered in plain text: one sentence. Every operation may answer 503 or 507 (`Unavailable`) when
-      the data directory cannot be written, and 503 while the server answers as many requests as it may; and 405 is the
-      answer to a method that a path does not have.
-    - The objects of a group with an `approval_policy` are used and changed after an approval only; without one the
-      answer is 403, `This operation requires approval`, and the request can be filed under /sys/v1/approval_requests.
-      The credentials of the apps and users that such a policy names are read and replaced in the same way. An
-      administrator of the account can replace an API key without approval and without a grace period; that suspends the
-      app's vote.
-    - Responses have `Cache-Control: no-store`.
-    - GET paths answer HEAD, too.
+    - Request bodies are UTF-8 JSON; Content-Type is ignored. A body is limited to 1 MiB, 64 nesting levels and 50,000
+      non-string values. The nesting depths of all values must not add up to more than 1,000,000.
+    - Duplicate fields, U+0000 and unpaired surrogates are rejected.
+    - Null and unknown fields are ignored. Unsupported fields that would protect a key (`export_policy`,
+      `rotation_policy`, …) are rejected with 400.
+    - Enum values are case-insensitive in requests. Responses use the spelling shown here.
+    - Binary values are base64. Times are UTC, formatted as `20260102T030405Z`.
+    - Errors are one sentence of plain text. Any operation can return 503 or 507 (`Unavailable`) if the data directory is
+      not writable, or 503 if the server is overloaded. Unsupported methods get 405.
+    - Using or changing an object in a group with an `approval_policy` returns 403, `This operation requires approval`.
+      Submit the request to /sys/v1/approval_requests instead. The same applies to reading or replacing an approver's
+      credentials. An account administrator can replace an API key without approval if there is no grace period; this
+      suspends the app's vote.
+    - Responses carry `Cache-Control: no-store`.
+    - GET endpoints also support HEAD.
   license: { name: Apache-2.0, url: 'https://www.apache.org/licenses/LICENSE-2.0' }
 servers:
   - url: https://localhost:8443
@@ -31,18 +30,18 @@ tags:
   - { name: system, description: 'Version, health, metrics and audit log' }
   - { name: session, description: Login and logout }
   - { name: administration, description: 'Accounts, users, groups and apps' }
-  - { name: approvals, description: Requests that others must agree to }
-  - { name: plugins, description: Programs that work with keys }
+  - { name: approvals, description: Quorum approval requests }
+  - { name: plugins, description: Server-side plugins }
   - { name: keys, description: Security objects }
-  - { name: cryptography, description: Work with keys }
-  - { name: batches, description: Many requests in one }
+  - { name: cryptography, description: Cryptographic operations }
+  - { name: batches, description: Batch requests }
 
 paths:
   # --- system -------------------------------------------------------------------------------------------------------
   /sys/v1/version:
     get:
       tags: [system]
-      summary: Version of the server
+      summary: Get the server version
       security: []
       responses:
         '200':
@@ -51,29 +50,29 @@ paths:
   /sys/v1/health:
     get:
       tags: [system]
-      summary: Whether keys can be read and changes be stored
+      summary: Check storage health
       security: []
       responses:
-        '204': { description: All is well }
+        '204': { description: Healthy }
         '503': { $ref: '#/components/responses/Unavailable' }
         '507': { $ref: '#/components/responses/Unavailable' }
   /sys/v1/health/ready:
     get:
       tags: [system]
-      summary: Whether requests should be sent to this server now
+      summary: Check readiness
       security: []
       responses:
-        '204': { description: It serves and all is well }
+        '204': { description: Ready and healthy }
         '503': { $ref: '#/components/responses/Unavailable' }
         '507': { $ref: '#/components/responses/Unavailable' }
   /metrics:
     get:
       tags: [system]
-      summary: Figures in the text format of Prometheus
-      description: For whoever may read the audit log; for everybody without a login when `metrics.public` is set.
+      summary: Get Prometheus metrics
+      description: Requires permission to read the audit log. With `metrics.public`, no authentication is needed.
       responses:
         '200':
-          description: The figures
+          description: The metrics
           content: { text/plain: { schema: { type: string, minLength: 1 } } }
         '401': { $ref: '#/components/responses/Unauthenticated' }
         '403': { $ref: '#/components/responses/Forbidden' }
@@ -81,13 +80,13 @@ paths:
   /sys/v1/logs:
     get:
       tags: [system]
-      summary: 'The audit log, newest first'
-      description: 'Administrators, auditors and apps with the role admin see all, another app what concerns the groups where it has the permission AUDIT.'
+      summary: Search the audit log, newest first
+      description: Administrators, auditors and admin apps see all records. Other apps see records of groups where they have the AUDIT permission.
       parameters:
-        - { name: size, in: query, schema: { $ref: '#/components/schemas/Count' }, description: 'At most so many records; 1000 are the most' }
-        - { name: from, in: query, schema: { $ref: '#/components/schemas/Count' }, description: Records to leave out }
-        - { name: range_from, in: query, schema: { $ref: '#/components/schemas/Count' }, description: Not before this time; seconds since 1970 }
-        - { name: range_to, in: query, schema: { $ref: '#/components/schemas/Count' }, description: Not after this time; seconds since 1970 }
+        - { name: size, in: query, schema: { $ref: '#/components/schemas/Count' }, description: 'Maximum number of records, up to 1000' }
+        - { name: from, in: query, schema: { $ref: '#/components/schemas/Count' }, description: Records to skip }
+        - { name: range_from, in: query, schema: { $ref: '#/components/schemas/Count' }, description: 'Earliest time, in Unix seconds' }
+        - { name: range_to, in: query, schema: { $ref: '#/components/schemas/Count' }, description: 'Latest time, in Unix seconds' }
         - { name: action_type, in: query, schema: { type: string, example: CRYPTOOPERATION } }
         - { name: actor_type, in: query, schema: { type: string, example: App } }
         - { name: actor_id, in: query, schema: { type: string } }
@@ -107,8 +106,8 @@ paths:
   /sys/v1/stats/apps:
     get:
       tags: [system]
-      summary: How much apps did with keys
-      description: Of the apps that the caller sees; `total_txn` has the apps with the most operations.
+      summary: Get usage statistics for all apps
+      description: Covers apps visible to the caller. `total_txn` lists the most active.
       parameters:
         - { $ref: '#/components/parameters/NumPoints' }
         - { $ref: '#/components/parameters/TopCount' }
@@ -116,7 +115,7 @@ paths:
         - { $ref: '#/components/parameters/RangeTo' }
       responses:
         '200':
-          description: Uses over time
+          description: Usage over time
           content: { application/json: { schema: { $ref: '#/components/schemas/Statistics' } } }
         '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -125,8 +124,8 @@ paths:
   /sys/v1/stats/groups:
     get:
       tags: [system]
-      summary: How much was done with the keys of groups
-      description: Of the groups that the caller sees; `total_txn` has the groups with the most operations.
+      summary: Get usage statistics for all groups
+      description: Covers groups visible to the caller. `total_txn` lists the most active.
       parameters:
         - { $ref: '#/components/parameters/NumPoints' }
         - { $ref: '#/components/parameters/TopCount' }
@@ -134,7 +133,7 @@ paths:
         - { $ref: '#/components/parameters/RangeTo' }
       responses:
         '200':
-          description: Uses over time
+          description: Usage over time
           content: { application/json: { schema: { $ref: '#/components/schemas/Statistics' } } }
         '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -143,8 +142,8 @@ paths:
   /sys/v1/stats/keys:
     get:
       tags: [system]
-      summary: How often security objects were used
-      description: Of the objects that the caller sees; `total_txn` has those that were used most.
+      summary: Get usage statistics for all objects
+      description: Covers objects visible to the caller. `total_txn` lists the most used.
       parameters:
         - { $ref: '#/components/parameters/NumPoints' }
         - { $ref: '#/components/parameters/TopCount' }
@@ -152,7 +151,7 @@ paths:
         - { $ref: '#/components/parameters/RangeTo' }
       responses:
         '200':
-          description: Uses over time
+          description: Usage over time
           content: { application/json: { schema: { $ref: '#/components/schemas/Statistics' } } }
         '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -162,8 +161,8 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Id' } ]
     get:
       tags: [system]
-      summary: How often a security object was used
-      description: '`total_txn` has the apps and users that used it most, as far as the caller sees them.'
+      summary: Get an object's usage statistics
+      description: '`total_txn` lists the top apps and users visible to the caller.'
       parameters:
         - { $ref: '#/components/parameters/NumPoints' }
         - { $ref: '#/components/parameters/TopCount' }
@@ -171,7 +170,7 @@ paths:
         - { $ref: '#/components/parameters/RangeTo' }
       responses:
         '200':
-          description: Uses over time
+          description: Usage over time
           content: { application/json: { schema: { $ref: '#/components/schemas/Statistics' } } }
         '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -182,8 +181,8 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Id' } ]
     get:
       tags: [system]
-      summary: How much an app did with keys
-      description: '`total_txn` has the objects that it used most, as far as the caller sees them.'
+      summary: Get an app's usage statistics
+      description: "`total_txn` lists the app's most used objects visible to the caller."
       parameters:
         - { $ref: '#/components/parameters/NumPoints' }
         - { $ref: '#/components/parameters/TopCount' }
@@ -191,7 +190,7 @@ paths:
         - { $ref: '#/components/parameters/RangeTo' }
       responses:
         '200':
-          description: Uses over time
+          description: Usage over time
           content: { application/json: { schema: { $ref: '#/components/schemas/Statistics' } } }
         '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -202,8 +201,8 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Id' } ]
     get:
       tags: [system]
-      summary: How much was done with the keys of a group
-      description: '`total_txn` has the objects that were used most.'
+      summary: Get a group's usage statistics
+      description: '`total_txn` lists the most used objects.'
       parameters:
         - { $ref: '#/components/parameters/NumPoints' }
         - { $ref: '#/components/parameters/TopCount' }
@@ -211,7 +210,7 @@ paths:
         - { $ref: '#/components/parameters/RangeTo' }
       responses:
         '200':
-          description: Uses over time
+          description: Usage over time
           content: { application/json: { schema: { $ref: '#/components/schemas/Statistics' } } }
         '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -225,14 +224,14 @@ paths:
       tags: [session]
       summary: Log in
       description: |
-        With an API key, or with email and password of a user, both as Basic; or with the certificate of an app in the TLS
-        handshake, then without the header or with an empty secret.
+        Send an API key, or a user's email and password, with Basic authentication. An app with a TLS client certificate
+        omits the header or sends an empty secret.
       security:
         - apiKey: []
         - {}
       responses:
         '200':
-          description: A session's token
+          description: A session token
           content: { application/json: { schema: { $ref: '#/components/schemas/Session' } } }
         '401': { $ref: '#/components/responses/Unauthenticated' }
         '403': { $ref: '#/components/responses/Forbidden' }
@@ -242,16 +241,16 @@ paths:
   /sys/v1/session/auth/discover:
     post:
       tags: [session]
-      summary: How a user can log in; the same for everybody
+      summary: List login methods (identical for all users)
       security: []
       responses:
         '200':
-          description: Ways
+          description: Login methods
           content: { application/json: { schema: { $ref: '#/components/schemas/LoginMethods' } } }
   /sys/v1/session/refresh:
     post:
       tags: [session]
-      summary: Start the session's idle time again
+      summary: Reset the session's idle timer
       security:
         - session: []
       responses:
@@ -261,7 +260,7 @@ paths:
   /sys/v1/session/reauth:
     post:
       tags: [session]
-      summary: A new token for the session; the old one ends
+      summary: Replace the session token
       security:
         - session: []
       responses:
@@ -277,21 +276,21 @@ paths:
       security:
         - session: []
       responses:
-        '204': { description: The session has ended }
+        '204': { description: Session terminated }
         '401': { $ref: '#/components/responses/Unauthenticated' }
         '403': { $ref: '#/components/responses/Forbidden' }
   /console/session:
     post:
       tags: [session]
-      summary: Sign in to the browser console, with the email and password of a user
+      summary: Sign in to the console with email and password
       description: |
-        Half of the session's token is in the answer, the other half in the cookie `__Host-kmsd-PORT`. Requests need both:
-        the cookie, and the half of the answer as Bearer.
+        The session token is split between the response body and the `__Host-kmsd-PORT` cookie. Later requests must send
+        the cookie, and the body's half as a Bearer token.
       security:
         - apiKey: []
       responses:
         '200':
-          description: A session, and a cookie for its other half
+          description: The session and its cookie
           content: { application/json: { schema: { $ref: '#/components/schemas/ConsoleSession' } } }
         '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -300,16 +299,16 @@ paths:
         '507': { $ref: '#/components/responses/Unavailable' }
     delete:
       tags: [session]
-      summary: Sign out of the browser console
+      summary: Sign out of the console
       security:
         - session: []
       responses:
-        '204': { description: The session has ended }
+        '204': { description: Session terminated }
         '401': { $ref: '#/components/responses/Unauthenticated' }
   /sys/v1/session/select_account:
     post:
       tags: [session]
-      summary: Choose the account to work in; for users
+      summary: Select an account (users only)
       security:
         - session: []
       requestBody:
@@ -322,7 +321,7 @@ paths:
               properties: { acct_id: { $ref: '#/components/schemas/Id' } }
       responses:
         '200':
-          description: Chosen
+          description: Selected
           content: { application/json: { schema: { type: object } } }
         '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -334,7 +333,7 @@ paths:
   /sys/v1/accounts:
     get:
       tags: [administration]
-      summary: The caller's accounts
+      summary: List the caller's accounts
       responses:
         '200':
           description: Accounts
@@ -344,7 +343,7 @@ paths:
         '429': { $ref: '#/components/responses/Throttled' }
     post:
       tags: [administration]
-      summary: Make an account, whose administrator the caller becomes; for administrators
+      summary: Create an account administered by the caller (administrators only)
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/NewAccount' } } }
@@ -361,7 +360,7 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Id' } ]
     get:
       tags: [administration]
-      summary: One of the caller's accounts; a user need not have chosen one yet
+      summary: Get one of the caller's accounts, even before selecting one
       responses:
         '200':
           description: The account
@@ -372,13 +371,13 @@ paths:
         '429': { $ref: '#/components/responses/Throttled' }
     patch:
       tags: [administration]
-      summary: Change the account that the session has chosen; for administrators
+      summary: Update the selected account (administrators only)
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/AccountChange' } } }
       responses:
         '200':
-          description: The changed account
+          description: The updated account
           content: { application/json: { schema: { $ref: '#/components/schemas/Account' } } }
         '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -388,8 +387,8 @@ paths:
         '429': { $ref: '#/components/responses/Throttled' }
     delete:
       tags: [administration]
-      summary: Delete the account that the session has chosen; for administrators
-      description: It must be empty but for the caller, who must have another one.
+      summary: Delete the selected account (administrators only)
+      description: The account must be empty except for the caller, who must also belong to another account.
       responses:
         '204': { description: Deleted }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -401,10 +400,10 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Id' } ]
     get:
       tags: [administration]
-      summary: How much there is in the account that the session has chosen
+      summary: Get the selected account's usage totals
       responses:
         '200':
-          description: Numbers
+          description: The totals
           content: { application/json: { schema: { $ref: '#/components/schemas/AccountUsage' } } }
         '401': { $ref: '#/components/responses/Unauthenticated' }
         '403': { $ref: '#/components/responses/Forbidden' }
@@ -413,15 +412,15 @@ paths:
   /sys/v1/users:
     get:
       tags: [administration]
-      summary: Users of the account; a member sees itself. For users and administrative apps
+      summary: List users (users and admin apps only); members see only themselves
       parameters:
-        - { name: acct_id, in: query, schema: { $ref: '#/components/schemas/Id' }, description: Nothing but the account itself }
+        - { name: acct_id, in: query, schema: { $ref: '#/components/schemas/Id' }, description: Must be the current account }
         - { name: group_id, in: query, schema: { $ref: '#/components/schemas/Id' }, description: Only users with a role in this group }
-        - { name: sort, in: query, schema: { type: string, enum: [user_id, 'user_id:asc', 'user_id:desc', user_email, 'user_email:asc', 'user_email:desc'], default: user_email }, description: Also as `sort_by` }
-        - { name: user_email, in: query, schema: { type: string }, description: Only the user of this address }
+        - { name: sort, in: query, schema: { type: string, enum: [user_id, 'user_id:asc', 'user_id:desc', user_email, 'user_email:asc', 'user_email:desc'], default: user_email }, description: 'Alias: `sort_by`' }
+        - { name: user_email, in: query, schema: { type: string }, description: Filter by email }
         - name: filter
           in: query
-          description: 'As that of /crypto/v1/keys, on user_id, user_email, first_name, last_name and created_at'
+          description: 'Same syntax as /crypto/v1/keys. Fields: user_id, user_email, first_name, last_name and created_at'
           schema: { type: string, maxLength: 8192, example: '{"user_email":{"$text":{"$search":"example.com"}}}' }
         - { $ref: '#/components/parameters/Start' }
         - { $ref: '#/components/parameters/Limit' }
@@ -429,7 +428,7 @@ paths:
         - { $ref: '#/components/parameters/ContinuationToken' }
       responses:
         '200':
-          description: 'Users; with `continuation_token`, a page of them'
+          description: Users, paginated if `continuation_token` is given
           content: { application/json: { schema: { oneOf: [ { type: array, items: { $ref: '#/components/schemas/User' } }, { $ref: '#/components/schemas/UserPage' } ] } } }
         '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -438,7 +437,7 @@ paths:
         '429': { $ref: '#/components/responses/Throttled' }
     post:
       tags: [administration]
-      summary: Make a user with a password; for administrators
+      summary: Create a user with a password (administrators only)
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/NewUser' } } }
@@ -455,14 +454,14 @@ paths:
   /sys/v1/users/invite:
     post:
       tags: [administration]
-      summary: Invite a user into the account; for administrators
-      description: kmsd sends no mail. A new address needs `user_password`, and is a member immediately. An existing user keeps the password.
+      summary: Invite a user to the account (administrators only)
+      description: kmsd sends no email. A new user needs `user_password` and joins immediately. An existing user's password is unchanged.
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/Invitation' } } }
       responses:
         '201':
-          description: The user; an existing one has PENDINGINVITE
+          description: The user; existing users are marked PENDINGINVITE
           content: { application/json: { schema: { $ref: '#/components/schemas/User' } } }
         '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -474,7 +473,7 @@ paths:
   /sys/v1/users/process_invite:
     post:
       tags: [administration]
-      summary: Accept or reject invitations; for the invited user
+      summary: Accept or reject your invitations
       security:
         - session: []
       requestBody:
@@ -490,7 +489,7 @@ paths:
   /sys/v1/users/change_password:
     post:
       tags: [administration]
-      summary: Change one's own password; the user's other sessions end
+      summary: Change your password and terminate your other sessions
       security:
         - session: []
       requestBody:
@@ -507,7 +506,7 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Id' } ]
     get:
       tags: [administration]
-      summary: One user
+      summary: Get a user
       responses:
         '200':
           description: The user
@@ -518,14 +517,14 @@ paths:
         '429': { $ref: '#/components/responses/Throttled' }
     patch:
       tags: [administration]
-      summary: Change a user; for administrators. Everybody may change the own names
-      description: A new password or `enable` false ends the user's sessions. The account keeps an administrator.
+      summary: Update a user (administrators only, except for your own name)
+      description: Setting a password or disabling the user terminates the user's sessions. At least one administrator must remain.
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/UserChange' } } }
       responses:
         '200':
-          description: The changed user
+          description: The updated user
           content: { application/json: { schema: { $ref: '#/components/schemas/User' } } }
         '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -536,7 +535,7 @@ paths:
         '429': { $ref: '#/components/responses/Throttled' }
     delete:
       tags: [administration]
-      summary: Remove a user from the account; for administrators
+      summary: Remove a user from the account (administrators only)
       responses:
         '204': { description: Removed }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -548,7 +547,7 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Id' } ]
     delete:
       tags: [administration]
-      summary: Remove a user from the account, by Fortanix DSM's route; for administrators
+      summary: Remove a user from the account (Fortanix DSM's route; administrators only)
       responses:
         '204': { description: Removed }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -558,7 +557,7 @@ paths:
         '429': { $ref: '#/components/responses/Throttled' }
     get:
       tags: [administration]
-      summary: 'The accounts of a user with the role in each; of others, only this account'
+      summary: List a user's accounts and roles; for other users, only the current account
       responses:
         '200':
           description: Roles by account
@@ -572,7 +571,7 @@ paths:
   /sys/v1/users/accounts:
     get:
       tags: [administration]
-      summary: Ids of the accounts that a user may choose, with the user's role in each
+      summary: List your account IDs and roles
       security:
         - session: []
       responses:
@@ -586,13 +585,13 @@ paths:
   /sys/v1/groups:
     get:
       tags: [administration]
-      summary: Groups; an app or a member sees its own
+      summary: List groups; apps and members see only their own
       parameters:
-        - { name: sort, in: query, schema: { type: string, enum: [group_id, 'group_id:asc', 'group_id:desc', name, 'name:asc', 'name:desc'], default: name }, description: Also as `sort_by` }
-        - { name: name, in: query, schema: { type: string }, description: Only the group of this name }
+        - { name: sort, in: query, schema: { type: string, enum: [group_id, 'group_id:asc', 'group_id:desc', name, 'name:asc', 'name:desc'], default: name }, description: 'Alias: `sort_by`' }
+        - { name: name, in: query, schema: { type: string }, description: Filter by name }
         - name: filter
           in: query
-          description: 'As that of /crypto/v1/keys, on group_id, name, description and created_at'
+          description: 'Same syntax as /crypto/v1/keys. Fields: group_id, name, description and created_at'
           schema: { type: string, maxLength: 8192, example: '{"name":{"$text":{"$search":"mail"}}}' }
         - { $ref: '#/components/parameters/WithCounts' }
         - { $ref: '#/components/parameters/Start' }
@@ -601,7 +600,7 @@ paths:
         - { $ref: '#/components/parameters/ContinuationToken' }
       responses:
         '200':
-          description: 'Groups; with `continuation_token`, a page of them'
+          description: Groups, paginated if `continuation_token` is given
           content: { application/json: { schema: { oneOf: [ { type: array, items: { $ref: '#/components/schemas/Group' } }, { $ref: '#/components/schemas/GroupPage' } ] } } }
         '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -609,7 +608,7 @@ paths:
         '429': { $ref: '#/components/responses/Throttled' }
     post:
       tags: [administration]
-      summary: Make a group; for administrators and administrative apps
+      summary: Create a group (administrators and admin apps)
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/NewGroup' } } }
@@ -627,7 +626,7 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Id' } ]
     get:
       tags: [administration]
-      summary: One group
+      summary: Get a group
       parameters: [ { $ref: '#/components/parameters/WithCounts' } ]
       responses:
         '200':
@@ -640,13 +639,13 @@ paths:
         '429': { $ref: '#/components/responses/Throttled' }
     patch:
       tags: [administration]
-      summary: Change a group; for administrators of the account or the group. With an approval policy, after an approval
+      summary: Update a group (account or group administrators), subject to its approval policy
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/GroupChange' } } }
       responses:
         '200':
-          description: The changed group
+          description: The updated group
           content: { application/json: { schema: { $ref: '#/components/schemas/Group' } } }
         '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -657,7 +656,7 @@ paths:
         '429': { $ref: '#/components/responses/Throttled' }
     delete:
       tags: [administration]
-      summary: Delete a group in which there is neither app nor object; for administrators and administrative apps
+      summary: Delete a group without apps or objects (administrators and admin apps)
       responses:
         '204': { description: Deleted }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -668,24 +667,24 @@ paths:
   /sys/v1/apps:
     get:
       tags: [administration]
-      summary: Apps; an app sees itself, a member those of its groups
+      summary: List apps; an app sees only itself, and members see their groups' apps
       parameters:
         - { $ref: '#/components/parameters/GroupPermissions' }
-        - { name: group_id, in: query, schema: { $ref: '#/components/schemas/Id' }, description: Only apps of this group }
-        - { name: role, in: query, schema: { $ref: '#/components/schemas/AppRole' }, description: Only apps of this role }
+        - { name: group_id, in: query, schema: { $ref: '#/components/schemas/Id' }, description: Filter by group }
+        - { name: role, in: query, schema: { $ref: '#/components/schemas/AppRole' }, description: Filter by role }
         - name: filter
           in: query
-          description: 'As that of /crypto/v1/keys, on app_id, name, app_type, created_at, auth_type, description, enabled and interface'
+          description: 'Same syntax as /crypto/v1/keys. Fields: app_id, name, app_type, created_at, auth_type, description, enabled and interface'
           schema: { type: string, maxLength: 8192, example: '{"name":{"$text":{"$search":"mail"}}}' }
-        - { name: sort, in: query, schema: { type: string, enum: [app_id, 'app_id:asc', 'app_id:desc', app_name, 'app_name:asc', 'app_name:desc', name, 'name:asc', 'name:desc'], default: name }, description: Also as `sort_by` }
-        - { name: name, in: query, schema: { type: string }, description: Only the app of this name }
+        - { name: sort, in: query, schema: { type: string, enum: [app_id, 'app_id:asc', 'app_id:desc', app_name, 'app_name:asc', 'app_name:desc', name, 'name:asc', 'name:desc'], default: name }, description: 'Alias: `sort_by`' }
+        - { name: name, in: query, schema: { type: string }, description: Filter by name }
         - { $ref: '#/components/parameters/Start' }
         - { $ref: '#/components/parameters/Limit' }
         - { $ref: '#/components/parameters/Offset' }
         - { $ref: '#/components/parameters/ContinuationToken' }
       responses:
         '200':
-          description: 'Apps; with `continuation_token`, a page of them'
+          description: Apps, paginated if `continuation_token` is given
           content: { application/json: { schema: { oneOf: [ { type: array, items: { $ref: '#/components/schemas/App' } }, { $ref: '#/components/schemas/AppPage' } ] } } }
         '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -693,7 +692,7 @@ paths:
         '429': { $ref: '#/components/responses/Throttled' }
     post:
       tags: [administration]
-      summary: Make an app and its credential; for administrators of the account or of all groups of the app
+      summary: Create an app and its credential (administrators of the account or of all the app's groups)
       parameters: [ { $ref: '#/components/parameters/GroupPermissions' } ]
       requestBody:
         required: true
@@ -711,7 +710,7 @@ paths:
   /sys/v1/apps/client_configs:
     get:
       tags: [administration]
-      summary: 'Settings for programs of the calling app: those of its account, its groups and its own, in one'
+      summary: Get the calling app's client settings, merged from account, groups and app
       responses:
         '200':
           description: The settings
@@ -723,7 +722,7 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Id' } ]
     get:
       tags: [administration]
-      summary: One app
+      summary: Get an app
       parameters: [ { $ref: '#/components/parameters/GroupPermissions' } ]
       responses:
         '200':
@@ -736,15 +735,15 @@ paths:
         '429': { $ref: '#/components/responses/Throttled' }
     patch:
       tags: [administration]
-      summary: Change an app; for administrators of the account or of all groups of the app, before and after
-      description: A new credential or `enabled` false ends the app's sessions.
+      summary: Update an app (administrators of the account, or of all the app's old and new groups)
+      description: Replacing the credential or disabling the app terminates its sessions.
       parameters: [ { $ref: '#/components/parameters/GroupPermissions' } ]
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/AppChange' } } }
       responses:
         '200':
-          description: The changed app
+          description: The updated app
           content: { application/json: { schema: { $ref: '#/components/schemas/App' } } }
         '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -755,7 +754,7 @@ paths:
         '429': { $ref: '#/components/responses/Throttled' }
     delete:
       tags: [administration]
-      summary: Delete an app; for administrators of the account or of all its groups
+      summary: Delete an app (administrators of the account or of all the app's groups)
       responses:
         '204': { description: Deleted }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -767,10 +766,10 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Id' } ]
     get:
       tags: [administration]
-      summary: How an app logs in; for administrators of the account or of all its groups. The API key is base64 of `app_id:secret`
+      summary: Get an app's credential (administrators of the account or of all the app's groups)
       responses:
         '200':
-          description: The credential
+          description: The credential. The API key is `app_id:secret` in base64.
           content: { application/json: { schema: { $ref: '#/components/schemas/AppCredential' } } }
         '401': { $ref: '#/components/responses/Unauthenticated' }
         '403': { $ref: '#/components/responses/Forbidden' }
@@ -780,7 +779,7 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Id' } ]
     post:
       tags: [administration]
-      summary: A new secret for an app; the old one ends at once or after the time given. For administrators of the account or of all its groups
+      summary: Replace an app's secret, with an optional grace period (administrators of the account or of all the app's groups)
       requestBody:
         content:
           application/json:
@@ -789,7 +788,7 @@ paths:
               properties: { secret_size: { $ref: '#/components/schemas/SecretSize' }, credential_migration_period: { $ref: '#/components/schemas/MigrationPeriod' } }
       responses:
         '200':
-          description: 'The app; its secret is under /credential'
+          description: The app; get the new secret from /credential
           content: { application/json: { schema: { $ref: '#/components/schemas/App' } } }
         '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -801,7 +800,7 @@ paths:
   /sys/v1/approval_requests:
     get:
       tags: [approvals]
-      summary: 'Approval requests that the caller has made or may decide on, newest first'
+      summary: List approval requests that the caller created or can review, newest first
       parameters:
         - { name: requester, in: query, schema: { $ref: '#/components/schemas/Id' } }
         - { name: reviewer, in: query, schema: { $ref: '#/components/schemas/Id' } }
@@ -819,8 +818,8 @@ paths:
         '429': { $ref: '#/components/responses/Throttled' }
     post:
       tags: [approvals]
-      summary: File a request that needs approvals
-      description: 'It and all about it end after seven days. One caller has at most 100, with bodies of at most 64 KiB.'
+      summary: Create an approval request
+      description: Requests and their results expire after seven days. Each caller can have 100 requests, with bodies of up to 64 KiB.
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/NewApprovalRequest' } } }
@@ -838,7 +837,7 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Id' } ]
     get:
       tags: [approvals]
-      summary: One approval request
+      summary: Get an approval request
       responses:
         '200':
           description: The approval request
@@ -849,7 +848,7 @@ paths:
         '429': { $ref: '#/components/responses/Throttled' }
     delete:
       tags: [approvals]
-      summary: Forget an approval request and the answer kept with it; for who made it
+      summary: Delete an approval request and its result (requester only)
       responses:
         '204': { description: Deleted }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -860,10 +859,10 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Id' } ]
     post:
       tags: [approvals]
-      summary: Agree; for its reviewers
+      summary: Approve a request (reviewers only)
       responses:
         '200':
-          description: The approval request now
+          description: The updated approval request
           content: { application/json: { schema: { $ref: '#/components/schemas/ApprovalRequest' } } }
         '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -874,10 +873,10 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Id' } ]
     post:
       tags: [approvals]
-      summary: Disagree, which is final; for its reviewers
+      summary: Deny a request permanently (reviewers only)
       responses:
         '200':
-          description: The approval request now
+          description: The updated approval request
           content: { application/json: { schema: { $ref: '#/components/schemas/ApprovalRequest' } } }
         '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -888,10 +887,10 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Id' } ]
     post:
       tags: [approvals]
-      summary: Run an approved request, once, and read its answer, as often as needed; for who made it
+      summary: Run an approved request (requester only); later calls return the stored result
       responses:
         '200':
-          description: The answer, a refusal too
+          description: The operation's response, which may be an error
           content: { application/json: { schema: { $ref: '#/components/schemas/ApprovalResult' } } }
         '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -904,18 +903,18 @@ paths:
   /sys/v1/plugins:
     get:
       tags: [plugins]
-      summary: Plugins; an app sees those that share a group with it
+      summary: List plugins; an app sees only those in its groups
       parameters:
-        - { name: group_id, in: query, schema: { $ref: '#/components/schemas/Id' }, description: Only plugins of this group }
+        - { name: group_id, in: query, schema: { $ref: '#/components/schemas/Id' }, description: Filter by group }
         - { name: sort, in: query, schema: { type: string, enum: [plugin_id, 'plugin_id:asc', 'plugin_id:desc', name, 'name:asc', 'name:desc'], default: name } }
-        - { name: name, in: query, schema: { type: string }, description: Only the plugin of this name }
+        - { name: name, in: query, schema: { type: string }, description: Filter by name }
         - { $ref: '#/components/parameters/Start' }
         - { $ref: '#/components/parameters/Limit' }
         - { $ref: '#/components/parameters/Offset' }
         - { $ref: '#/components/parameters/ContinuationToken' }
       responses:
         '200':
-          description: 'Plugins; with `continuation_token`, a page of them'
+          description: Plugins, paginated if `continuation_token` is given
           content: { application/json: { schema: { oneOf: [ { type: array, items: { $ref: '#/components/schemas/Plugin' } }, { $ref: '#/components/schemas/PluginPage' } ] } } }
         '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -923,7 +922,7 @@ paths:
         '429': { $ref: '#/components/responses/Throttled' }
     post:
       tags: [plugins]
-      summary: Store a plugin; for administrators and administrative apps
+      summary: Create a plugin (administrators and admin apps)
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/NewPlugin' } } }
@@ -941,7 +940,7 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Id' } ]
     get:
       tags: [plugins]
-      summary: One plugin
+      summary: Get a plugin
       responses:
         '200':
           description: The plugin
@@ -952,13 +951,13 @@ paths:
         '429': { $ref: '#/components/responses/Throttled' }
     patch:
       tags: [plugins]
-      summary: Change a plugin; for administrators and administrative apps
+      summary: Update a plugin (administrators and admin apps)
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/PluginChange' } } }
       responses:
         '200':
-          description: The changed plugin
+          description: The updated plugin
           content: { application/json: { schema: { $ref: '#/components/schemas/Plugin' } } }
         '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -969,7 +968,7 @@ paths:
         '429': { $ref: '#/components/responses/Throttled' }
     delete:
       tags: [plugins]
-      summary: Delete a plugin; for administrators and administrative apps
+      summary: Delete a plugin (administrators and admin apps)
       responses:
         '204': { description: Deleted }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -978,16 +977,16 @@ paths:
         '429': { $ref: '#/components/responses/Throttled' }
     post:
       tags: [plugins]
-      summary: Run a plugin with this input
+      summary: Invoke a plugin
       description: |
-        The plugin reaches the objects of its groups, as far as the caller may use them. `x509-ca` answers a certificate in
-        PEM, as a string.
+        The plugin accesses objects in its groups with the caller's permissions. `x509-ca` returns a PEM certificate as
+        a string.
       requestBody:
-        content: { application/json: { schema: { description: 'What the plugin understands; of x509-ca, a CertificateRequest', anyOf: [ { $ref: '#/components/schemas/CertificateRequest' }, {} ] } } }
+        content: { application/json: { schema: { description: Plugin input; a CertificateRequest for x509-ca, anyOf: [ { $ref: '#/components/schemas/CertificateRequest' }, {} ] } } }
       responses:
         '200':
-          description: What the plugin answers
-          content: { application/json: { schema: { description: JSON of any kind } } }
+          description: Plugin output
+          content: { application/json: { schema: { description: Any JSON value } } }
         '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
         '403': { $ref: '#/components/responses/Forbidden' }
@@ -999,11 +998,11 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Id' } ]
     get:
       tags: [plugins]
-      summary: 'Run a plugin without an input; x509-ca needs one and answers 400'
+      summary: Invoke a plugin without input; x509-ca requires input and returns 400
       responses:
         '200':
-          description: What the plugin answers
-          content: { application/json: { schema: { description: JSON of any kind } } }
+          description: Plugin output
+          content: { application/json: { schema: { description: Any JSON value } } }
         '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
         '403': { $ref: '#/components/responses/Forbidden' }
@@ -1019,7 +1018,7 @@ paths:
       description: An app sees the objects of its groups.
       parameters:
         - { name: name, in: query, schema: { type: string } }
-        - { name: pkcs11_label, in: query, schema: { type: string }, description: "The metadata pkcs11-label (as it is or percent-coded) or pkcs11-public-label, or the name where there is no pkcs11-label" }
+        - { name: pkcs11_label, in: query, schema: { type: string }, description: Matches the metadata pkcs11-label (literal or percent-encoded) or pkcs11-public-label. Objects without pkcs11-label match by name. }
         - { name: pkcs11_id, in: query, schema: { type: string }, description: base64 of CKA_ID }
         - { name: obj_type, in: query, schema: { $ref: '#/components/schemas/ObjectType' } }
         - { name: group_id, in: query, schema: { $ref: '#/components/schemas/Id' } }
@@ -1028,15 +1027,15 @@ paths:
         - { name: with_metadata, in: query, schema: { type: boolean } }
         - name: filter
           in: query
-          description: 'Conditions on attributes, with $and, $or, $not, $eq, $ne, $lt, $lte, $gt, $gte, $in, $nin, $exists, $all, $any; {"$text":{"$search":"shop"}} finds texts with these characters, in any case of letters. `ends` is when an object ends: its deactivation_date, or what a certificate itself says'
+          description: Conditions on attributes, with $and, $or, $not, $eq, $ne, $lt, $lte, $gt, $gte, $in, $nin, $exists, $all, $any. {"$text":{"$search":"shop"}} is a case-insensitive substring search. The `ends` attribute is the object's deactivation_date or the certificate's expiry.
           schema: { type: string, maxLength: 8192, example: '{"$and":[{"obj_type":{"$eq":"AES"}},{"key_size":{"$gte":256}}]}' }
         - { name: sort, in: query, schema: { type: string, enum: [kid, 'kid:asc', 'kid:desc', name, 'name:asc', 'name:desc', ends, 'ends:asc', 'ends:desc'] } }
-        - { name: start, in: query, schema: { type: string }, description: 'The sort key of the last object of the page before; for kid and name' }
+        - { name: start, in: query, schema: { type: string }, description: "The previous page's last kid or name, matching the sort order" }
         - { $ref: '#/components/parameters/Limit' }
         - { $ref: '#/components/parameters/Offset' }
       responses:
         '200':
-          description: 'Objects; with `with_metadata`, a page with counts'
+          description: Objects; `with_metadata` returns a page with counts
           content: { application/json: { schema: { oneOf: [ { type: array, items: { $ref: '#/components/schemas/Object' } }, { $ref: '#/components/schemas/ObjectPage' } ] } } }
         '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -1080,7 +1079,7 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Kid' } ]
     get:
       tags: [keys]
-      summary: One security object
+      summary: Get a security object
       responses:
         '200':
           description: The object, without its secret value
@@ -1091,13 +1090,13 @@ paths:
         '429': { $ref: '#/components/responses/Throttled' }
     patch:
       tags: [keys]
-      summary: Change what may change in a security object
+      summary: Update a security object
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/ObjectChange' } } }
       responses:
         '200':
-          description: The changed object
+          description: The updated object
           content: { application/json: { schema: { $ref: '#/components/schemas/Object' } } }
         '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -1108,7 +1107,7 @@ paths:
         '429': { $ref: '#/components/responses/Throttled' }
     delete:
       tags: [keys]
-      summary: Delete a security object with all its key material
+      summary: Delete a security object and its key material
       responses:
         '204': { description: Deleted }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -1118,7 +1117,7 @@ paths:
   /crypto/v1/keys/info:
     post:
       tags: [keys]
-      summary: One security object that the body names
+      summary: Look up a security object
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/Descriptor' } } }
@@ -1136,8 +1135,8 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Kid' } ]
     get:
       tags: [keys]
-      summary: A security object with its value
-      description: Needs EXPORT among the object's `key_ops`, and an app the permission EXPORT.
+      summary: Export a security object
+      description: Requires EXPORT in the object's `key_ops`. Apps also need the EXPORT permission.
       responses:
         '200':
           description: The object; key material is in `value`
@@ -1150,7 +1149,7 @@ paths:
   /crypto/v1/keys/export:
     post:
       tags: [keys]
-      summary: A security object that the body names, with its value
+      summary: Look up and export a security object
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/Descriptor' } } }
@@ -1167,7 +1166,7 @@ paths:
   /crypto/v1/keys/digest:
     post:
       tags: [keys]
-      summary: The digest of a symmetric key's bytes
+      summary: Hash a symmetric key
       requestBody:
         required: true
         content: { application/json: { schema: { type: object, required: [key, alg], properties: { key: { $ref: '#/components/schemas/Descriptor' }, alg: { $ref: '#/components/schemas/Digest' } } } } }
@@ -1184,7 +1183,7 @@ paths:
   /crypto/v1/keys/kcv:
     post:
       tags: [keys]
-      summary: The key check value of an AES or DES3 key
+      summary: Get an AES or DES3 key's check value
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/Descriptor' } } }
@@ -1201,13 +1200,13 @@ paths:
   /crypto/v1/keys/kcv/verify:
     post:
       tags: [keys]
-      summary: Whether an AES or DES3 key that the caller has would have this key check value
+      summary: Verify the check value of a caller-supplied AES or DES3 key
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/CheckValueQuestion' } } }
       responses:
         '200':
-          description: The verdict
+          description: The result
           content: { application/json: { schema: { type: object, required: [verified], properties: { verified: { type: boolean } } } } }
         '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -1217,13 +1216,13 @@ paths:
   /crypto/v1/keys/key_attestation:
     post:
       tags: [keys]
-      summary: A certificate that this KMS holds a private key, and how the key may be used. Not for auditors
+      summary: Attest a stored private key and its allowed uses (not available to auditors)
       requestBody:
         required: true
         content: { application/json: { schema: { type: object, required: [key], properties: { key: { $ref: '#/components/schemas/Descriptor' } } } } }
       responses:
         '200':
-          description: The certificate and who signed it
+          description: The attestation certificate and its chain
           content: { application/json: { schema: { $ref: '#/components/schemas/Attestation' } } }
         '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -1232,15 +1231,15 @@ paths:
         '413': { $ref: '#/components/responses/TooLarge' }
         '429': { $ref: '#/components/responses/Throttled' }
         '501':
-          description: The data directory has no certificate authority that could attest keys
+          description: The data directory has no attestation CA
           content: { text/plain: { schema: { $ref: '#/components/schemas/Sentence' } } }
   /crypto/v1/keys/{kid}/activate:
     parameters: [ { $ref: '#/components/parameters/Kid' } ]
     post:
       tags: [keys]
-      summary: 'PreActive becomes Active'
+      summary: Activate a PreActive object
       responses:
-        '204': { description: Active now }
+        '204': { description: Activated }
         '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
         '403': { $ref: '#/components/responses/Forbidden' }
@@ -1250,7 +1249,7 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Kid' } ]
     post:
       tags: [keys]
-      summary: The object becomes Deactivated or Compromised
+      summary: Mark an object Deactivated or Compromised
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/Revocation' } } }
@@ -1266,7 +1265,7 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Kid' } ]
     post:
       tags: [keys]
-      summary: The key material is erased; the object stays
+      summary: Destroy the key material, keeping the object
       responses:
         '204': { description: Destroyed }
         '400': { $ref: '#/components/responses/Invalid' }
@@ -1278,7 +1277,7 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Kid' } ]
     delete:
       tags: [keys]
-      summary: The private key is erased; the public key stays
+      summary: Erase the private key, keeping the public key
       responses:
         '204': { description: Erased }
         '400': { $ref: '#/components/responses/Invalid' }
@@ -1289,7 +1288,7 @@ paths:
   /crypto/v1/keys/persist:
     post:
       tags: [keys]
-      summary: A transient key becomes a stored object
+      summary: Persist a transient key
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/Persisting' } } }
@@ -1307,7 +1306,7 @@ paths:
   /crypto/v1/keys/copy:
     post:
       tags: [keys]
-      summary: The same key once more, as another object
+      summary: Copy a key to a new object
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/Copying' } } }
@@ -1325,8 +1324,8 @@ paths:
   /crypto/v1/keys/rekey:
     post:
       tags: [keys]
-      summary: A new key takes an object's name and place
-      description: The old object is renamed and stays for what it has signed or encrypted.
+      summary: Rotate a key; the new key takes over its name
+      description: The old key is renamed and kept for verification and decryption.
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/Rotation' } } }
@@ -1344,7 +1343,7 @@ paths:
   /crypto/v1/keys/replace:
     post:
       tags: [keys]
-      summary: A stored object takes the name and the place of another one of the same type
+      summary: Replace an object with an existing one of the same type, transferring the name
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/Replacement' } } }
@@ -1380,7 +1379,7 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Kid' } ]
     post:
       tags: [cryptography]
-      summary: Sign a digest or data, the path naming the key
+      summary: The result (key ID in path)
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/Sign' } } }
@@ -1415,7 +1414,7 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Kid' } ]
     post:
       tags: [cryptography]
-      summary: Verify a signature, the path naming the key
+      summary: Verify a signature (key ID in path)
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/Verify' } } }
@@ -1450,7 +1449,7 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Kid' } ]
     post:
       tags: [cryptography]
-      summary: Encrypt, the path naming the key
+      summary: Encrypt (key ID in path)
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/Encrypt' } } }
@@ -1485,7 +1484,7 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Kid' } ]
     post:
       tags: [cryptography]
-      summary: Decrypt, the path naming the key
+      summary: Decrypt (key ID in path)
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/Decrypt' } } }
@@ -1502,7 +1501,7 @@ paths:
   /crypto/v1/encrypt/init:
     post:
       tags: [cryptography]
-      summary: Begin to encrypt in parts
+      summary: Start multi-part encryption
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/CipherInit' } } }
@@ -1520,7 +1519,7 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Kid' } ]
     post:
       tags: [cryptography]
-      summary: Begin to encrypt in parts, the path naming the key
+      summary: Start multi-part encryption (key ID in path)
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/CipherInit' } } }
@@ -1537,7 +1536,7 @@ paths:
   /crypto/v1/encrypt/update:
     post:
       tags: [cryptography]
-      summary: The next part to encrypt
+      summary: Continue multi-part encryption
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/EncryptUpdate' } } }
@@ -1555,7 +1554,7 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Kid' } ]
     post:
       tags: [cryptography]
-      summary: The next part to encrypt, the path naming the key
+      summary: Continue multi-part encryption (key ID in path)
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/EncryptUpdate' } } }
@@ -1572,7 +1571,7 @@ paths:
   /crypto/v1/encrypt/final:
     post:
       tags: [cryptography]
-      summary: The end of what is encrypted in parts
+      summary: Finish multi-part encryption
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/CipherFinal' } } }
@@ -1590,7 +1589,7 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Kid' } ]
     post:
       tags: [cryptography]
-      summary: The end of what is encrypted in parts, the path naming the key
+      summary: Finish multi-part encryption (key ID in path)
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/CipherFinal' } } }
@@ -1607,7 +1606,7 @@ paths:
   /crypto/v1/decrypt/init:
     post:
       tags: [cryptography]
-      summary: Begin to decrypt in parts
+      summary: Start multi-part decryption
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/CipherInit' } } }
@@ -1625,7 +1624,7 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Kid' } ]
     post:
       tags: [cryptography]
-      summary: Begin to decrypt in parts, the path naming the key
+      summary: Start multi-part decryption (key ID in path)
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/CipherInit' } } }
@@ -1642,7 +1641,7 @@ paths:
   /crypto/v1/decrypt/update:
     post:
       tags: [cryptography]
-      summary: The next part to decrypt
+      summary: Continue multi-part decryption
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/DecryptUpdate' } } }
@@ -1660,7 +1659,7 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Kid' } ]
     post:
       tags: [cryptography]
-      summary: The next part to decrypt, the path naming the key
+      summary: Continue multi-part decryption (key ID in path)
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/DecryptUpdate' } } }
@@ -1677,7 +1676,7 @@ paths:
   /crypto/v1/decrypt/final:
     post:
       tags: [cryptography]
-      summary: The end of what is decrypted in parts
+      summary: Finish multi-part decryption
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/CipherFinal' } } }
@@ -1695,7 +1694,7 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Kid' } ]
     post:
       tags: [cryptography]
-      summary: The end of what is decrypted in parts, the path naming the key
+      summary: Finish multi-part decryption (key ID in path)
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/CipherFinal' } } }
@@ -1712,7 +1711,7 @@ paths:
   /crypto/v1/mac:
     post:
       tags: [cryptography]
-      summary: Make a message authentication code
+      summary: Compute a MAC
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/MAC' } } }
@@ -1730,7 +1729,7 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Kid' } ]
     post:
       tags: [cryptography]
-      summary: Make a message authentication code, the path naming the key
+      summary: Compute a MAC (key ID in path)
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/MAC' } } }
@@ -1747,7 +1746,7 @@ paths:
   /crypto/v1/macverify:
     post:
       tags: [cryptography]
-      summary: Verify a message authentication code
+      summary: Verify a MAC
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/VerifyMAC' } } }
@@ -1765,7 +1764,7 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Kid' } ]
     post:
       tags: [cryptography]
-      summary: Verify a message authentication code, the path naming the key
+      summary: Verify a MAC (key ID in path)
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/VerifyMAC' } } }
@@ -1782,7 +1781,7 @@ paths:
   /crypto/v1/wrapkey:
     post:
       tags: [cryptography]
-      summary: Encrypt an object's key with another key
+      summary: Wrap a key
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/Wrap' } } }
@@ -1800,7 +1799,7 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Kid' } ]
     post:
       tags: [cryptography]
-      summary: Encrypt an object's key with another key, the path naming the key
+      summary: Wrap a key (wrapping key ID in path)
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/Wrap' } } }
@@ -1817,7 +1816,7 @@ paths:
   /crypto/v1/unwrapkey:
     post:
       tags: [cryptography]
-      summary: Make an object of an encrypted key
+      summary: Unwrap a key
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/Unwrap' } } }
@@ -1836,7 +1835,7 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Kid' } ]
     post:
       tags: [cryptography]
-      summary: Make an object of an encrypted key, the path naming the key
+      summary: Unwrap a key (wrapping key ID in path)
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/Unwrap' } } }
@@ -1873,7 +1872,7 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Kid' } ]
     post:
       tags: [cryptography]
-      summary: Derive a new key, the path naming the key
+      summary: Derive a new key (key ID in path)
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/Derive' } } }
@@ -1909,7 +1908,7 @@ paths:
   /crypto/v1/digest:
     post:
       tags: [cryptography]
-      summary: The digest of data
+      summary: Hash data
       requestBody:
         required: true
         content: { application/json: { schema: { type: object, required: [alg, data], properties: { alg: { $ref: '#/components/schemas/Digest' }, data: { $ref: '#/components/schemas/Bytes' } } } } }
@@ -1927,13 +1926,13 @@ paths:
   /crypto/v1/keys/batch/sign:
     post:
       tags: [batches]
-      summary: Many requests to sign
+      summary: Batch sign
       requestBody:
         required: true
         content: { application/json: { schema: { type: array, maxItems: 1000, items: { $ref: '#/components/schemas/Sign' } } } }
       responses:
         '200':
-          description: A status for each, in the same order
+          description: One status per request, in order
           content: { application/json: { schema: { type: array, items: { allOf: [ { $ref: '#/components/schemas/ItemStatus' }, { type: object, properties: { body: { $ref: '#/components/schemas/Signature' } } } ] } } } }
         '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -1943,13 +1942,13 @@ paths:
   /crypto/v1/keys/batch/verify:
     post:
       tags: [batches]
-      summary: Many requests to verify
+      summary: Batch verify
       requestBody:
         required: true
         content: { application/json: { schema: { type: array, maxItems: 1000, items: { $ref: '#/components/schemas/Verify' } } } }
       responses:
         '200':
-          description: A status for each, in the same order
+          description: One status per request, in order
           content: { application/json: { schema: { type: array, items: { allOf: [ { $ref: '#/components/schemas/ItemStatus' }, { type: object, properties: { body: { $ref: '#/components/schemas/Verdict' } } } ] } } } }
         '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -1959,13 +1958,13 @@ paths:
   /crypto/v1/keys/batch/encrypt:
     post:
       tags: [batches]
-      summary: Many requests to encrypt
+      summary: Batch encrypt
       requestBody:
         required: true
         content: { application/json: { schema: { type: array, maxItems: 1000, items: { $ref: '#/components/schemas/KeyedEncrypt' } } } }
       responses:
         '200':
-          description: A status for each, in the same order
+          description: One status per request, in order
           content: { application/json: { schema: { type: array, items: { allOf: [ { $ref: '#/components/schemas/ItemStatus' }, { type: object, properties: { body: { $ref: '#/components/schemas/Ciphertext' } } } ] } } } }
         '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -1975,13 +1974,13 @@ paths:
   /crypto/v1/keys/batch/decrypt:
     post:
       tags: [batches]
-      summary: Many requests to decrypt
+      summary: Batch decrypt
       requestBody:
         required: true
         content: { application/json: { schema: { type: array, maxItems: 1000, items: { $ref: '#/components/schemas/KeyedDecrypt' } } } }
       responses:
         '200':
-          description: A status for each, in the same order
+          description: One status per request, in order
           content: { application/json: { schema: { type: array, items: { allOf: [ { $ref: '#/components/schemas/ItemStatus' }, { type: object, properties: { body: { $ref: '#/components/schemas/Plaintext' } } } ] } } } }
         '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -1991,13 +1990,13 @@ paths:
   /crypto/v1/keys/batch/mac:
     post:
       tags: [batches]
-      summary: Many requests to mac
+      summary: Batch compute MACs
       requestBody:
         required: true
         content: { application/json: { schema: { type: array, maxItems: 1000, items: { $ref: '#/components/schemas/MAC' } } } }
       responses:
         '200':
-          description: A status for each, in the same order
+          description: One status per request, in order
           content: { application/json: { schema: { type: array, items: { allOf: [ { $ref: '#/components/schemas/ItemStatus' }, { type: object, properties: { body: { $ref: '#/components/schemas/Code' } } } ] } } } }
         '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -2007,13 +2006,13 @@ paths:
   /crypto/v1/keys/batch/macverify:
     post:
       tags: [batches]
-      summary: Many requests to macverify
+      summary: Batch verify MACs
       requestBody:
         required: true
         content: { application/json: { schema: { type: array, maxItems: 1000, items: { $ref: '#/components/schemas/VerifyMAC' } } } }
       responses:
         '200':
-          description: A status for each, in the same order
+          description: One status per request, in order
           content: { application/json: { schema: { type: array, items: { allOf: [ { $ref: '#/components/schemas/ItemStatus' }, { type: object, properties: { body: { $ref: '#/components/schemas/Verdict' } } } ] } } } }
         '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -2023,17 +2022,17 @@ paths:
   /batch/v1:
     post:
       tags: [batches]
-      summary: Any requests to /crypto/v1, in batches of batches
+      summary: Run a mixed or nested batch of /crypto/v1 requests
       description: |
-        At most 1000 requests, and at most 8 batches within each other. Every one is authorised and recorded as if it had
-        come alone. When the answers come to 8 MiB, the requests after that are not done and have the status 413. So has
-        a list that is longer than 8 MiB.
+        A batch is limited to 1000 requests and 8 nesting levels. Each request is authorized and audited individually.
+        Once the responses reach 8 MiB, the remaining requests are skipped with status 413. A list response over 8 MiB
+        also gets 413.
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/BatchNode' } } }
       responses:
         '200':
-          description: The outcomes, in the shape of the request
+          description: The results, structured like the request
           content: { application/json: { schema: { $ref: '#/components/schemas/BatchOutcome' } } }
         '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -2046,65 +2045,65 @@ components:
     apiKey:
       type: http
       scheme: basic
-      description: 'The API key of an app, base64 of `app_id:secret`. On /sys/v1/session/auth also email and password of a user.'
+      description: "An app's API key: `app_id:secret` in base64. /sys/v1/session/auth also accepts a user's email and password."
     session:
       type: http
       scheme: bearer
-      description: The token of a session. Apps idle for 10 minutes at most, users for a day
+      description: A session token. The idle timeout is 10 minutes for apps and one day for users.
 
   parameters:
-    Kid: { name: kid, in: path, required: true, schema: { $ref: '#/components/schemas/Id' }, description: Id of a security object }
+    Kid: { name: kid, in: path, required: true, schema: { $ref: '#/components/schemas/Id' }, description: Security object ID }
     Id: { name: id, in: path, required: true, schema: { $ref: '#/components/schemas/Id' } }
-    Limit: { name: limit, in: query, schema: { $ref: '#/components/schemas/Count' }, description: 'At most so many; of keys and approval requests 1000 are the most, else 1001' }
-    Offset: { name: offset, in: query, schema: { $ref: '#/components/schemas/Count' }, description: So many are left out }
-    Start: { name: start, in: query, schema: { type: string }, description: 'What the list is sorted by, of the last item of the page before' }
+    Limit: { name: limit, in: query, schema: { $ref: '#/components/schemas/Count' }, description: 'Maximum number of items: up to 1000 for keys and approval requests, otherwise 1001' }
+    Offset: { name: offset, in: query, schema: { $ref: '#/components/schemas/Count' }, description: Items to skip }
+    Start: { name: start, in: query, schema: { type: string }, description: Sort key of the previous page's last item }
     ContinuationToken:
       name: continuation_token
       in: query
       schema: { type: string }
       allowEmptyValue: true
-      description: 'Makes the answer a page; empty for the first one, then what the page before was answered with'
-    NumPoints: { name: num_points, in: query, schema: { $ref: '#/components/schemas/Count' }, description: 'In so many points, or a few less or one more: a point is some whole hours of a day, or whole days. Default 24, at most 1000' }
-    TopCount: { name: top_count, in: query, schema: { $ref: '#/components/schemas/Count' }, description: 'At most so many ids for each point. Default 10, at most 100' }
-    RangeFrom: { name: range_from, in: query, schema: { $ref: '#/components/schemas/Count' }, description: 'From the point of this time, seconds since 1970. Default: a day before `range_to`' }
-    RangeTo: { name: range_to, in: query, schema: { $ref: '#/components/schemas/Count' }, description: 'To the point of this time, seconds since 1970. Default: now' }
-    GroupPermissions: { name: group_permissions, in: query, schema: { type: boolean }, description: Groups as a map to permissions instead of a list }
-    WithCounts: { name: with_counts, in: query, schema: { type: boolean }, description: Also how many objects and apps are in a group }
+      description: Enables pagination. Send an empty value first, then the previous page's token.
+    NumPoints: { name: num_points, in: query, schema: { $ref: '#/components/schemas/Count' }, description: 'Approximate number of data points; the response may have a few fewer or one more. Each spans whole hours or days. Default 24, maximum 1000.' }
+    TopCount: { name: top_count, in: query, schema: { $ref: '#/components/schemas/Count' }, description: 'IDs per data point. Default 10, maximum 100.' }
+    RangeFrom: { name: range_from, in: query, schema: { $ref: '#/components/schemas/Count' }, description: 'Unix time within the first data point. Default: one day before `range_to`' }
+    RangeTo: { name: range_to, in: query, schema: { $ref: '#/components/schemas/Count' }, description: 'Unix time within the last data point. Default: now' }
+    GroupPermissions: { name: group_permissions, in: query, schema: { type: boolean }, description: Return groups as a map to permissions instead of a list }
+    WithCounts: { name: with_counts, in: query, schema: { type: boolean }, description: Include each group's object and app counts }
 
   responses:
     Invalid:
-      description: The request is not one that can be understood or done; the sentence names the field
+      description: Invalid request; the message identifies the field
       content: { text/plain: { schema: { $ref: '#/components/schemas/Sentence' } } }
     Unauthenticated:
-      description: 'No credential, a wrong one, or one that does not suit: log in'
+      description: Missing, invalid or unsuitable credentials
       headers: { WWW-Authenticate: { schema: { type: string } } }
       content: { text/plain: { schema: { $ref: '#/components/schemas/Sentence' } } }
     Forbidden:
-      description: 'The caller, its address, the object''s operations or its state do not allow it; or `This operation requires approval`'
+      description: Denied by the caller's permissions or address, or the object's operations or state; or `This operation requires approval`
       content: { text/plain: { schema: { $ref: '#/components/schemas/Sentence' } } }
     Missing:
-      description: There is no such object, or the caller may not know of it
+      description: The object does not exist or is hidden from the caller
       content: { text/plain: { schema: { $ref: '#/components/schemas/Sentence' } } }
     Conflict:
       description: The name is taken, or something still depends on the object
       content: { text/plain: { schema: { $ref: '#/components/schemas/Sentence' } } }
     TooLarge:
-      description: The body, the batch or the data of an operation in parts is too long
+      description: The body, batch or multi-part input is too large
       content: { text/plain: { schema: { $ref: '#/components/schemas/Sentence' } } }
     Throttled:
-      description: Too many wrong logins for this app or user from this address; wait
+      description: Too many failed logins for this app or user from this address
       headers: { Retry-After: { $ref: '#/components/headers/RetryAfter' } }
       content: { text/plain: { schema: { $ref: '#/components/schemas/Sentence' } } }
     Unavailable:
-      description: 'The data directory cannot be read or written (503), or its disk is full (507); or the server is starting or stopping, or answers as many requests as it may, or a search in the audit log takes too long (503)'
+      description: '503: storage has failed, the server is starting, stopping or overloaded, or an audit search timed out. 507: the disk is full.'
       headers: { Retry-After: { $ref: '#/components/headers/RetryAfter' } }
       content: { text/plain: { schema: { $ref: '#/components/schemas/Sentence' } } }
     NotBuiltIn:
-      description: The plugin is Lua code, which is stored and never run; the sentence names the plugins that are built in
+      description: kmsd stores Lua plugins but does not run them; the message lists the built-in plugins
       content: { text/plain: { schema: { $ref: '#/components/schemas/Sentence' } } }
 
   headers:
-    RetryAfter: { schema: { type: integer, minimum: 1 }, description: 'Seconds to wait; with 429 and 503' }
+    RetryAfter: { schema: { type: integer, minimum: 1 }, description: Seconds to wait after 429 or 503 }
 
   schemas:
     # --- words ------------------------------------------------------------------------------------------------------
@@ -2118,13 +2117,13 @@ components:
     ClientConfigurations:
       type: object
       additionalProperties: false
-      description: Settings for programs that use the KMS; the server only keeps them
+      description: Client settings, which the server stores but does not interpret
       properties:
         common: { type: object, nullable: true }
         pkcs11: { type: object, nullable: true }
         kmip: { type: object, nullable: true }
         tep: { type: object, nullable: true }
-    MigrationPeriod: { type: integer, minimum: 0, maximum: 2592000, default: 0, description: Seconds for which the secret before works on }
+    MigrationPeriod: { type: integer, minimum: 0, maximum: 2592000, default: 0, description: Seconds for which the old secret stays valid }
     SecretSize: { type: integer, minimum: 32, maximum: 256, default: 64, description: Random bytes in the app's secret }
     ObjectType: { type: string, enum: [AES, DES3, RSA, EC, HMAC, SECRET, OPAQUE, CERTIFICATE] }
     Curve: { type: string, enum: [NistP224, NistP256, NistP384, NistP521, SecP256K1, Ed25519, Ed448, X25519, X448] }
@@ -2132,7 +2131,7 @@ components:
     SignatureDigest:
       type: string
       enum: [SHA1, SHA224, SHA256, SHA384, SHA512, SHA3_224, SHA3_256, SHA3_384, SHA3_512, SSL3]
-      description: 'SSL3 is MD5 and SHA-1 as TLS 1.0 signs them'
+      description: SSL3 is the MD5+SHA-1 digest of TLS 1.0
     KeyOperations:
       type: array
       items:
@@ -2158,7 +2157,7 @@ components:
       required: [token_type, expires_in, access_token, entity_id]
       properties:
         token_type: { type: string, enum: [Bearer] }
-        expires_in: { type: integer, minimum: 1, description: Seconds without use after which the session ends }
+        expires_in: { type: integer, minimum: 1, description: Idle timeout in seconds }
         access_token: { type: string, minLength: 86 }
         entity_id: { $ref: '#/components/schemas/Id' }
         allowed_mfa_methods: { type: array, items: { type: string } }
@@ -2167,10 +2166,10 @@ components:
       required: [token_type, expires_in, ends_in, access_token, entity_id]
       properties:
         token_type: { type: string, enum: [Bearer] }
-        expires_in: { type: integer, minimum: 1, description: Seconds without use after which the session ends }
-        ends_in: { type: integer, minimum: 1, description: Seconds after which the session ends in any case }
+        expires_in: { type: integer, minimum: 1, description: Idle timeout in seconds }
+        ends_in: { type: integer, minimum: 1, description: Seconds until the session expires regardless of activity }
         access_token: { type: string, minLength: 43, maxLength: 43 }
-        api_endpoint: { type: string, example: 'https://kms.example.com:8443', description: The URL for apps; only if the console has an address of its own }
+        api_endpoint: { type: string, example: 'https://kms.example.com:8443', description: The URL for apps; present only with `console.listen` }
         entity_id: { $ref: '#/components/schemas/Id' }
     Account:
       type: object
@@ -2201,7 +2200,7 @@ components:
       type: object
       required: [num_operations, num_app, num_group, num_sobj, num_plugin, num_user]
       properties:
-        num_operations: { allOf: [ { $ref: '#/components/schemas/Count' } ], description: Cryptographic ones that were ever done; refused ones do not count }
+        num_operations: { allOf: [ { $ref: '#/components/schemas/Count' } ], description: 'Total cryptographic operations, excluding denied requests' }
         num_app: { $ref: '#/components/schemas/Count' }
         num_group: { $ref: '#/components/schemas/Count' }
         num_sobj: { $ref: '#/components/schemas/Count' }
@@ -2213,12 +2212,12 @@ components:
     UserFlag:
       type: string
       enum: [ACCOUNTADMINISTRATOR, ACCOUNTMEMBER, ACCOUNTAUDITOR, STATEENABLED, STATEDISABLED, PENDINGINVITE]
-      description: Exactly one role, whether it is enabled, and PENDINGINVITE until the user has accepted
+      description: Each user has one role flag and one state flag, plus PENDINGINVITE while invited
     GroupRoles:
       type: object
       additionalProperties: { type: array, minItems: 1, items: { type: string, enum: [GROUPADMINISTRATOR, GROUPAUDITOR] } }
-      description: Roles by group id
-    Password: { type: string, minLength: 8, maxLength: 1024, description: In bytes }
+      description: Roles by group ID
+    Password: { type: string, minLength: 8, maxLength: 1024, description: Length is measured in bytes }
     User:
       type: object
       required: [user_id, user_email, account_role, groups]
@@ -2241,7 +2240,7 @@ components:
       required: [total_count]
       properties:
         total_count: { $ref: '#/components/schemas/Count' }
-        continuation_token: { type: string, minLength: 1, description: Of the next page; absent on the last one }
+        continuation_token: { type: string, minLength: 1, description: 'Token for the next page, if any' }
     MemberFields:
       type: object
       properties:
@@ -2255,14 +2254,14 @@ components:
         - { $ref: '#/components/schemas/MemberFields' }
         - type: object
           properties:
-            user_password: { allOf: [ { $ref: '#/components/schemas/Password' } ], description: Only of users that belong to no other account }
+            user_password: { allOf: [ { $ref: '#/components/schemas/Password' } ], description: Only for users who belong to no other account }
             mod_groups: { $ref: '#/components/schemas/GroupRoles' }
             del_groups:
-              description: A list of group ids; or a map, whose values do not matter
+              description: A list of group IDs, or a map whose values are ignored
               oneOf:
                 - { type: array, items: { $ref: '#/components/schemas/Id' } }
                 - { type: object, additionalProperties: { type: array, items: { type: string } } }
-    Email: { type: string, format: email, maxLength: 254, description: 'With @; no white space, colon or control character. Read without regard to case' }
+    Email: { type: string, format: email, maxLength: 254, description: 'Case-insensitive. Must contain @, and no whitespace, colons or control characters.' }
     NewUser:
       allOf:
         - { $ref: '#/components/schemas/MemberFields' }
@@ -2275,7 +2274,7 @@ components:
         - { type: object, required: [user_email], properties: { user_email: { $ref: '#/components/schemas/Email' }, user_password: { $ref: '#/components/schemas/Password' } } }
     InvitationAnswer:
       type: object
-      description: Ids of accounts
+      description: Account IDs
       properties:
         accepts: { type: array, items: { $ref: '#/components/schemas/Id' } }
         rejects: { type: array, items: { $ref: '#/components/schemas/Id' } }
@@ -2315,7 +2314,7 @@ components:
         items: { type: array, maxItems: 1001, items: { $ref: '#/components/schemas/Plugin' } }
     ApprovalPolicy:
       type: object
-      description: 'Exactly one of the fields `quorum`, `user` and `app`: whose approval is needed'
+      description: The required approvers. Set exactly one of `quorum`, `user` and `app`.
       properties:
         user: { $ref: '#/components/schemas/Id' }
         app: { $ref: '#/components/schemas/Id' }
@@ -2323,8 +2322,8 @@ components:
           type: object
           required: [members]
           properties:
-            n: { type: integer, minimum: 1, maximum: 100, description: So many of the members; all unless given }
-            members: { type: array, minItems: 1, maxItems: 100, items: { $ref: '#/components/schemas/ApprovalPolicy' }, description: 'Quorums are nested at most 4 deep; nobody is named twice' }
+            n: { type: integer, minimum: 1, maximum: 100, description: 'Required approvals. Default: all members' }
+            members: { type: array, minItems: 1, maxItems: 100, items: { $ref: '#/components/schemas/ApprovalPolicy' }, description: 'At most 4 nesting levels, without duplicate approvers' }
             require_2fa: { type: boolean, enum: [false] }
             require_password: { type: boolean, enum: [false] }
         protect_manage_operations: { type: boolean, enum: [true] }
@@ -2335,25 +2334,25 @@ components:
         name: { $ref: '#/components/schemas/Name' }
         description: { $ref: '#/components/schemas/Description' }
         approval_policy:
-          description: A policy; or `remove` or an empty object, which remove it
+          description: The new policy. `remove` or an empty object removes the policy.
           anyOf: [ { $ref: '#/components/schemas/ApprovalPolicy' }, { type: string, enum: [remove] }, { type: object, maxProperties: 0 } ]
         client_configurations: { $ref: '#/components/schemas/ClientConfigurations' }
     NewGroup:
       allOf: [ { $ref: '#/components/schemas/GroupChange' }, { type: object, required: [name] } ]
     GroupsOfApp:
-      description: A list of group ids, which grants all, or a map from group ids to permissions
+      description: A list of group IDs (grants all permissions), or a map from group IDs to permissions
       oneOf:
         - { type: array, items: { $ref: '#/components/schemas/Id' } }
         - { type: object, additionalProperties: { type: array, items: { $ref: '#/components/schemas/Permission' } } }
-    AppRole: { type: string, enum: [crypto, admin], description: 'An administrative app manages groups, apps and plugins; only administrators make one' }
+    AppRole: { type: string, enum: [crypto, admin], description: 'An admin app manages groups, apps and plugins. Only administrators can create one.' }
     AddressPolicy:
-      description: Where an app may be used
+      description: Allowed client addresses
       oneOf:
         - { type: string, enum: [allow_all] }
         - type: object
           required: [whitelist]
           properties:
-            whitelist: { type: array, maxItems: 256, items: { type: string, example: 10.0.0.0/8 }, description: 'Addresses and ranges, IPv4 or IPv6; bits after the prefix are zero' }
+            whitelist: { type: array, maxItems: 256, items: { type: string, example: 10.0.0.0/8 }, description: IPv4 or IPv6 addresses and CIDR ranges; host bits must be zero }
     TrustedAuthority:
       type: object
       required: [subject, ca_certificate]
@@ -2361,7 +2360,7 @@ components:
         ca_certificate: { allOf: [ { $ref: '#/components/schemas/Bytes' } ], description: DER }
         check_revocation: { type: boolean, enum: [false] }
         subject:
-          description: Which of the authority's certificates are the app's
+          description: The subject that client certificates must match
           oneOf:
             - { $ref: '#/components/schemas/SubjectPairs' }
             - { type: object, required: [subject], properties: { subject: { $ref: '#/components/schemas/SubjectPairs' } } }
@@ -2385,8 +2384,8 @@ components:
       additionalProperties: false
       description: How an app logs in
       properties:
-        secret: { type: string, nullable: true, minLength: 43, maxLength: 512, pattern: '^[!-9;-~]*$', description: 'At least 16 different characters; null: the server makes one' }
-        certificate: { allOf: [ { $ref: '#/components/schemas/Bytes' } ], description: DER of the very certificate to be shown in the TLS handshake }
+        secret: { type: string, nullable: true, minLength: 43, maxLength: 512, pattern: '^[!-9;-~]*$', description: 'At least 16 distinct characters, or null to generate a secret' }
+        certificate: { allOf: [ { $ref: '#/components/schemas/Bytes' } ], description: 'The exact TLS client certificate, in DER' }
         trustedca: { $ref: '#/components/schemas/TrustedAuthority' }
     NewApp:
       allOf: [ { $ref: '#/components/schemas/AppFields' }, { type: object, required: [name] } ]
@@ -2427,7 +2426,7 @@ components:
         default_group: { $ref: '#/components/schemas/Id' }
         groups: { $ref: '#/components/schemas/GroupsOfApp' }
         created_at: { $ref: '#/components/schemas/Time' }
-        lastused_at: { allOf: [ { $ref: '#/components/schemas/Time' } ], description: When it last did anything or logged in; 19700101T000000Z for never }
+        lastused_at: { allOf: [ { $ref: '#/components/schemas/Time' } ], description: Last activity or login; 19700101T000000Z means never }
         interface: { type: string }
         role: { $ref: '#/components/schemas/AppRole' }
         ip_address_policy: { $ref: '#/components/schemas/AddressPolicy' }
@@ -2468,8 +2467,8 @@ components:
       type: object
       required: [doc_count, key, key_as_string, total_txn]
       properties:
-        doc_count: { allOf: [ { $ref: '#/components/schemas/Count' } ], description: Operations that were done; refused ones do not count }
-        key: { allOf: [ { $ref: '#/components/schemas/Count' } ], description: 'When the point begins, in milliseconds since 1970' }
+        doc_count: { allOf: [ { $ref: '#/components/schemas/Count' } ], description: 'Operations, excluding denied requests' }
+        key: { allOf: [ { $ref: '#/components/schemas/Count' } ], description: 'Start of the interval, in Unix milliseconds' }
         key_as_string: { type: string, example: '2026-01-02T03:00:00.000Z' }
         total_txn:
           type: object
@@ -2483,7 +2482,7 @@ components:
                 required: [doc_count, key]
                 properties:
                   doc_count: { $ref: '#/components/schemas/Count' }
-                  key: { allOf: [ { $ref: '#/components/schemas/Id' } ], description: 'Of an app, user, object or group' }
+                  key: { allOf: [ { $ref: '#/components/schemas/Id' } ], description: 'App, user, object or group ID' }
     AuditLog:
       type: object
       required: [hits]
@@ -2494,7 +2493,7 @@ components:
             type: object
             required: [_id, _source]
             properties: { _id: { type: string }, _source: { $ref: '#/components/schemas/AuditRecord' } }
-        archived_before: { allOf: [ { $ref: '#/components/schemas/Time' } ], description: Older records are in archives. Absent while there are none }
+        archived_before: { allOf: [ { $ref: '#/components/schemas/Time' } ], description: Older records are archived. Absent if nothing is archived. }
     AuditRecord:
       type: object
       required: [action_type, actor_type, actor_id, object_id, acct_id, group_ids, message, severity, time, client_ip, response_time]
@@ -2517,14 +2516,14 @@ components:
           properties: { secs: { type: integer }, nanos: { type: integer } }
 
     # --- approvals and plugins --------------------------------------------------------------------------------------
-    ApprovalStatus: { type: string, enum: [PENDING, APPROVED, DENIED, FAILED], description: 'FAILED: it was approved and run, and refused' }
+    ApprovalStatus: { type: string, enum: [PENDING, APPROVED, DENIED, FAILED], description: FAILED means that the approved operation returned an error }
     NewApprovalRequest:
       type: object
       required: [method, operation]
       properties:
         method: { type: string, enum: [GET, POST, PUT, PATCH, DELETE] }
         operation: { type: string, maxLength: 2048, pattern: '^/(crypto/v1|sys/v1/(groups|plugins|apps|users))/[!-~]*$', example: /crypto/v1/sign, description: Path and query }
-        body: { description: JSON of any kind }
+        body: { description: Any JSON value }
         description: { $ref: '#/components/schemas/Description' }
     ApprovalRequest:
       type: object
@@ -2532,16 +2531,16 @@ components:
       properties:
         request_id: { $ref: '#/components/schemas/Id' }
         requester: { $ref: '#/components/schemas/Creator' }
-        requester_name: { type: string, description: Email of the user or name of the app; absent when it is gone }
+        requester_name: { type: string, description: The user's email or the app's name; absent if deleted }
         created_at: { $ref: '#/components/schemas/Time' }
         acct_id: { $ref: '#/components/schemas/Id' }
         operation: { type: string }
         method: { type: string }
-        body: { description: JSON of any kind }
+        body: { description: Any JSON value }
         approvers: { type: array, items: { $ref: '#/components/schemas/Creator' } }
         denier: { $ref: '#/components/schemas/Creator' }
         status: { $ref: '#/components/schemas/ApprovalStatus' }
-        reviewers: { type: array, items: { $ref: '#/components/schemas/Creator' }, description: Who may decide }
+        reviewers: { type: array, items: { $ref: '#/components/schemas/Creator' }, description: Eligible approvers }
         subjects:
           type: array
           items:
@@ -2562,11 +2561,11 @@ components:
       type: object
       required: [status]
       properties:
-        status: { type: integer, minimum: 200, maximum: 599, description: Of the request that was approved }
-        body: { description: JSON of any kind; a refusal's sentence is a string }
+        status: { type: integer, minimum: 200, maximum: 599, description: HTTP status of the approved operation }
+        body: { description: Any JSON value; an error message is a string }
     PluginSource:
       type: object
-      description: 'Code, or the name of a plugin that is built in. Of code, only what has the line `-- kmsd: native NAME` is run'
+      description: "Source code or a built-in plugin's name. Code can be invoked only if it contains the line `-- kmsd: native NAME`."
       oneOf:
         - type: object
           required: [language, code]
@@ -2611,14 +2610,13 @@ components:
     NameOrDescriptor:
       oneOf: [ { $ref: '#/components/schemas/Name' }, { $ref: '#/components/schemas/Descriptor' } ]
     Texts:
-      description: One string alone, or at most 100
+      description: A string, or up to 100 strings
       oneOf: [ { type: string }, { type: array, maxItems: 100, items: { type: string } } ]
     CertificateRequest:
       type: object
       description: |
-        What verifiers would refuse although they trust the CA is refused with 400: a certificate that would outlive its
-        CA's, names that the CA's name constraints do not allow, purposes that its extended key usage lacks, and every
-        certificate of a CA without keyCertSign.
+        The plugin returns 400 for certificates that would fail validation: those that outlive the CA certificate,
+        violate its name constraints or exceed its extended key usage. The CA must have keyCertSign.
       required: [subject_dn, subject_key, issuer_key, issuer_cert, cert_lifetime]
       properties:
         subject_dn: { type: object, additionalProperties: { $ref: '#/components/schemas/Texts' }, example: { CN: www.example.com } }
@@ -2637,11 +2635,11 @@ components:
       minProperties: 1
       maxProperties: 1
       additionalProperties: false
-      description: Exactly one of these names a security object
+      description: Identifies a security object. Set exactly one field.
       properties:
         kid: { $ref: '#/components/schemas/Id' }
         name: { $ref: '#/components/schemas/Name' }
-        transient_key: { allOf: [ { $ref: '#/components/schemas/Bytes' } ], description: What a transient key was answered with }
+        transient_key: { allOf: [ { $ref: '#/components/schemas/Bytes' } ], description: The value returned when the transient key was created }
     MGF:
       type: object
       required: [mgf1]
@@ -2679,8 +2677,8 @@ components:
         key_ops: { $ref: '#/components/schemas/KeyOperations' }
         custom_metadata: { $ref: '#/components/schemas/CustomMetadata' }
         enabled: { type: boolean }
-        activation_date: { allOf: [ { $ref: '#/components/schemas/Time' } ], description: 'PreActive until then; changed later only while it is PreActive' }
-        deactivation_date: { allOf: [ { $ref: '#/components/schemas/Time' } ], description: 'Deactivated from then on; in the future and after activation_date' }
+        activation_date: { allOf: [ { $ref: '#/components/schemas/Time' } ], description: The object is PreActive until this time. Can be changed only while PreActive. }
+        deactivation_date: { allOf: [ { $ref: '#/components/schemas/Time' } ], description: When the object becomes Deactivated. Must be in the future and after activation_date. }
         rsa: { $ref: '#/components/schemas/RSAOptions' }
     ObjectChange:
       allOf: [ { $ref: '#/components/schemas/ObjectFields' } ]
@@ -2689,9 +2687,9 @@ components:
         - { $ref: '#/components/schemas/ObjectFields' }
         - type: object
           properties:
-            transient: { type: boolean, description: 'Not stored: the answer''s `transient_key` is the key, and a name is not needed' }
+            transient: { type: boolean, description: Return the key in `transient_key` instead of storing it. No name is required. }
             state: { type: string, enum: [PreActive, Active], default: Active }
-            kcv: { type: string, pattern: '^[0-9A-Fa-f]{6}$', description: What the key check value must be }
+            kcv: { type: string, pattern: '^[0-9A-Fa-f]{6}$', description: Expected key check value }
     NewObject:
       allOf:
         - { $ref: '#/components/schemas/NewFields' }
@@ -2704,7 +2702,7 @@ components:
               minimum: 8
               maximum: 8192
               description: 'In bits: AES 128, 192, 256; DES3 112, 168; RSA 2048 to 4096, an even number; HMAC 8 to 8192 in steps of 8; EC none'
-            pub_exponent: { type: integer, minimum: 3, description: Of an RSA key; 65537 unless given }
+            pub_exponent: { type: integer, minimum: 3, description: 'RSA public exponent. Default: 65537' }
             elliptic_curve: { $ref: '#/components/schemas/Curve' }
     ImportedObject:
       allOf:
@@ -2720,7 +2718,7 @@ components:
       type: object
       required: [obj_type, key_ops, enabled, public_only]
       properties:
-        kid: { allOf: [ { $ref: '#/components/schemas/Id' } ], description: Not with a transient key }
+        kid: { allOf: [ { $ref: '#/components/schemas/Id' } ], description: Absent for transient keys }
         name: { $ref: '#/components/schemas/Name' }
         description: { $ref: '#/components/schemas/Description' }
         obj_type: { $ref: '#/components/schemas/ObjectType' }
@@ -2733,13 +2731,13 @@ components:
         public_only: { type: boolean }
         never_exportable: { type: boolean }
         pub_key: { allOf: [ { $ref: '#/components/schemas/Bytes' } ], description: DER SubjectPublicKeyInfo }
-        value: { allOf: [ { $ref: '#/components/schemas/Bytes' } ], description: 'Key material, when exported; else of certificates only' }
+        value: { allOf: [ { $ref: '#/components/schemas/Bytes' } ], description: Present only for exports and certificates }
         transient_key: { $ref: '#/components/schemas/Bytes' }
         group_id: { $ref: '#/components/schemas/Id' }
         acct_id: { $ref: '#/components/schemas/Id' }
         creator: { $ref: '#/components/schemas/Creator' }
         created_at: { $ref: '#/components/schemas/Time' }
-        lastused_at: { allOf: [ { $ref: '#/components/schemas/Time' } ], description: Of the last operation with it; 19700101T000000Z for never }
+        lastused_at: { allOf: [ { $ref: '#/components/schemas/Time' } ], description: Last use; 19700101T000000Z means never }
         activation_date: { $ref: '#/components/schemas/Time' }
         deactivation_date: { $ref: '#/components/schemas/Time' }
         compromise_date: { $ref: '#/components/schemas/Time' }
@@ -2784,7 +2782,7 @@ components:
       type: object
       required: [authority_chain, attestation_statement]
       properties:
-        authority_chain: { type: array, minItems: 1, items: { $ref: '#/components/schemas/Bytes' }, description: 'DER; from who signed the statement up to the root' }
+        authority_chain: { type: array, minItems: 1, items: { $ref: '#/components/schemas/Bytes' }, description: "DER certificates, from the statement's signer to the root" }
         attestation_statement:
           type: object
           required: [format, statement]
@@ -2824,7 +2822,7 @@ components:
             key_size: { type: integer, minimum: 8, maximum: 8192 }
             elliptic_curve: { $ref: '#/components/schemas/Curve' }
             pub_exponent: { type: integer, minimum: 3 }
-            value: { allOf: [ { $ref: '#/components/schemas/Bytes' } ], description: The new key; without it one is generated }
+            value: { allOf: [ { $ref: '#/components/schemas/Bytes' } ], description: The new key; generated if omitted }
             deactivate_rotated_key: { type: boolean }
 
     # --- cryptography -----------------------------------------------------------------------------------------------
@@ -2844,7 +2842,7 @@ components:
       properties:
         key: { $ref: '#/components/schemas/Descriptor' }
         hash_alg: { $ref: '#/components/schemas/SignatureDigest' }
-        hash: { allOf: [ { $ref: '#/components/schemas/Bytes' } ], description: The digest to sign; exactly one of `hash` and `data` }
+        hash: { allOf: [ { $ref: '#/components/schemas/Bytes' } ], description: The digest to sign. Set either `hash` or `data`. }
         data: { $ref: '#/components/schemas/Bytes' }
         mode: { $ref: '#/components/schemas/SignatureMode' }
     Signature:
@@ -2889,8 +2887,8 @@ components:
           properties:
             plain: { $ref: '#/components/schemas/Bytes' }
             tag_len: { $ref: '#/components/schemas/TagLength' }
-            label: { allOf: [ { $ref: '#/components/schemas/Bytes' } ], description: OAEP's }
-    TagLength: { type: integer, enum: [32, 64, 96, 104, 112, 120, 128], description: In bits; needed with GCM }
+            label: { allOf: [ { $ref: '#/components/schemas/Bytes' } ], description: OAEP label }
+    TagLength: { type: integer, enum: [32, 64, 96, 104, 112, 120, 128], description: In bits; required for GCM }
     Decrypt:
       allOf:
         - { $ref: '#/components/schemas/CipherFields' }
@@ -2918,7 +2916,7 @@ components:
       properties:
         kid: { $ref: '#/components/schemas/Id' }
         iv: { $ref: '#/components/schemas/Bytes' }
-        state: { allOf: [ { $ref: '#/components/schemas/Bytes' } ], description: To be sent with the next part }
+        state: { allOf: [ { $ref: '#/components/schemas/Bytes' } ], description: Send this with the next part }
     EncryptUpdate:
       type: object
       required: [plain, state]
@@ -2953,7 +2951,7 @@ components:
       required: [data]
       properties:
         key: { $ref: '#/components/schemas/Descriptor' }
-        alg: { allOf: [ { $ref: '#/components/schemas/Digest' } ], description: 'Of HMAC keys; AES and DES3 keys make a CMAC, without it' }
+        alg: { allOf: [ { $ref: '#/components/schemas/Digest' } ], description: 'HMAC digest algorithm. Omit for AES and DES3 keys, which use CMAC.' }
         data: { $ref: '#/components/schemas/Bytes' }
     VerifyMAC:
       allOf:
@@ -2965,7 +2963,7 @@ components:
       properties:
         kid: { $ref: '#/components/schemas/Id' }
         mac: { $ref: '#/components/schemas/Bytes' }
-        digest: { allOf: [ { $ref: '#/components/schemas/Bytes' } ], description: 'The same, for old clients' }
+        digest: { allOf: [ { $ref: '#/components/schemas/Bytes' } ], description: 'Same as `mac`, for older clients' }
     Wrap:
       allOf:
         - { $ref: '#/components/schemas/CipherFields' }
@@ -3047,7 +3045,7 @@ components:
       required: [status]
       properties:
         status: { type: integer, minimum: 200, maximum: 499 }
-        error: { allOf: [ { $ref: '#/components/schemas/Sentence' } ], description: 'Where it failed, in the place of `body`' }
+        error: { allOf: [ { $ref: '#/components/schemas/Sentence' } ], description: Replaces `body` on failure }
     BatchNode:
       type: object
       minProperties: 1
@@ -3058,7 +3056,7 @@ components:
           type: object
           required: [batch_execution_type, items]
           properties:
-            batch_execution_type: { type: string, enum: [Serial, Unordered], description: 'In a Serial batch, what comes after a failure is skipped' }
+            batch_execution_type: { type: string, enum: [Serial, Unordered], description: A Serial batch skips all items after a failure }
             items: { type: array, maxItems: 1000, items: { $ref: '#/components/schemas/BatchNode' } }
         SingleItem:
           type: object
@@ -3086,5 +3084,5 @@ components:
             Result:
               type: object
               required: [status]
-              properties: { status: { type: integer, minimum: 200, maximum: 499 }, body: { description: JSON of any kind; a refusal's sentence is a string } }
+              properties: { status: { type: integer, minimum: 200, maximum: 499 }, body: { description: Any JSON value; an error message is a string } }
             Skipped: { type: object, required: [reason], properties: { reason: { type: string } } }
