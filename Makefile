@@ -22,9 +22,12 @@ PYTHON ?= python3
 CONTAINERS ?= $(shell command -v podman || echo docker)
 INSTALL ?= install
 MICROMAMBA ?= micromamba
+# Swift 6.3 caches incomplete and complete type metadata in the same variable. If two threads use a generic type for the
+# first time concurrently, one can get a wrong layout and crash. With this option, only complete metadata is cached.
+SAFE_METADATA := -Xswiftc -Xfrontend -Xswiftc -disable-concrete-type-metadata-mangled-name-accessors
 # Large pages make the compilers about a tenth faster, where Linux gives them only to who asks.
 # SwiftPM orders a package's traits by their hash, and would compile Hummingbird again whenever that order changes.
-BUILD := GLIBC_TUNABLES=glibc.malloc.hugetlb=1 SWIFT_DETERMINISTIC_HASHING=1 $(SWIFT) build
+BUILD := GLIBC_TUNABLES=glibc.malloc.hugetlb=1 SWIFT_DETERMINISTIC_HASHING=1 $(SWIFT) build $(SAFE_METADATA)
 # `dwarf` for a debugger. Installed programs have none anyway, and names of functions are there without it.
 DEBUG_INFO ?= none
 # The first: code that several files of a module share is made once. The second leaves out a hash that is another one in

@@ -41,6 +41,14 @@ def test_only_kmsd_carries_icu(binaries):
     assert [file for file in files if b"icudt" in file.read_bytes()] == [binaries.kmsd]
 
 
+@pytest.mark.parametrize("program", ["module", "kmsd", "kmsctl"])
+def test_no_type_has_a_racy_metadata_cache(binaries, program):
+    """See SAFE_METADATA in the Makefile. The name of such a cache ends in MD or Md, that of a safe one in ML."""
+    symbols = [line for line in lines_of("nm", getattr(binaries, program)) if re.search(r"KMS|Cryptoki|NIOCore", line)]
+    assert [line for line in symbols if line.endswith("ML")]
+    assert [line for line in symbols if line.endswith(("MD", "Md"))] == []
+
+
 def test_exports_the_standard_and_nothing_else(module):
     symbols = [line.split() for line in lines_of("nm", "-D", "--defined-only", module)]
     functions = standard_functions()
