@@ -38,7 +38,7 @@ TOOLSET := .ci/toolset
 CXX_MODULE := -fmodules -fcxx-modules -fno-implicit-module-maps -fmodules-cache-path="$$PWD/.build/cxx" \
 	-fmodule-map-file="$$PWD/$(TOOLSET)/common.modulemap" --include="$$PWD/$(TOOLSET)/common.h"
 RELEASE := -c release --disable-local-rpath -debug-info-format $(DEBUG_INFO) --toolset $(TOOLSET)/toolset.json \
-	--explicit-target-dependency-import-check error \
+	--explicit-target-dependency-import-check error -Xcc -I"$$PWD/.build/commit" \
 	$(SWIFT_FRONTEND:%=-Xswiftc -Xfrontend -Xswiftc %) $(CXX_MODULE:%=-Xcxx %) -Xcc -ffile-prefix-map="$$PWD"=.
 BUILT := .build/release
 SOAK_SIGNATURES ?= 1000000
@@ -91,7 +91,7 @@ IMAGES := pkcs11-conf/container
 AWS := pkcs11-conf/aws
 
 .PHONY: help packages test-packages test-all-packages lint-packages products nginx-module provider build lint format man pictures venv venv-all \
-	conda-programs privileges unit-tests integration-tests whole-tests dsm-tests test test-all sanitizer-build bounds \
+	commit-header conda-programs privileges unit-tests integration-tests whole-tests dsm-tests test test-all sanitizer-build bounds \
 	demo image-files image stacks install clean debian13 unit-asan tsan tsan-build asan asan-build \
 	fuzz fuzz-api fork-soak kill-rounds key-replacements failover cluster reloads pauses nginx-pauses live-log verification-cost soak signature-soak log-limit bench \
 	bench-packages bench-programs bench-shortcuts growth
@@ -121,9 +121,16 @@ bench-packages:
 	@.ci/packages bench
 
 # What users get. `build` adds the tests, with the same flags, so that one release build serves everything.
-products: packages nginx-module
+products: packages nginx-module commit-header
 	@echo '== Building module, kmsd and kmsctl (the first time takes some minutes)'
 	@$(BUILD) $(RELEASE)
+
+# The commit for `--version`. An unchanged header keeps its timestamp, so nothing is rebuilt.
+commit-header:
+	@mkdir -p .build/commit
+	@commit=$$(git --git-dir=.git describe --always --abbrev=8 --exclude='*' --dirty=.modified 2>/dev/null || :); \
+	line="#define VERSION_SUFFIX \"$${commit:++$$commit}\""; header=.build/commit/kms_commit.h; \
+	grep -sqxF "$$line" $$header || echo "$$line" >$$header
 
 # In .build/nginx/VERSION. Exit code 69: this system has no headers of NGINX, and the other products do not need them.
 nginx-module: packages
@@ -146,7 +153,7 @@ provider:
 		-Wl,--version-script=Sources/OpenSSLProvider/exports.map,-Bsymbolic,-z,nodelete,-z,relro,-z,now
 	@echo '$(PROVIDER)'
 
-build: packages nginx-module
+build: packages nginx-module commit-header
 	@echo '== Building module, kmsd, kmsctl and tests (the first time takes some minutes)'
 	@$(BUILD) $(RELEASE) --build-tests
 
@@ -389,7 +396,7 @@ bench: bench-packages products .venv-bench/installed bench-programs
 # The benchmarks start kmsd with the harness of the tests.
 bench growth: export PYTHONPATH := Tests/Integration/support
 
-bench-shortcuts: packages
+bench-shortcuts: packages commit-header
 	@KMS_PKCS11_BENCH=1 $(BUILD) $(RELEASE) --product shortcuts >&2
 	@$(BUILT)/shortcuts
 

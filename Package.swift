@@ -87,8 +87,9 @@ let package = Package(
     products: [
         .library(name: "kms_pkcs11", type: .dynamic, targets: ["PKCS11Module"]),
         .library(name: "kms_openssl", type: .dynamic, targets: ["OpenSSLProvider"]),
-        .executable(name: "kmsd", targets: ["kmsd"]),
-        .executable(name: "kmsctl", targets: ["kmsctl"]),
+        // No target depends on CVersion, so a new commit only relinks the programs.
+        .executable(name: "kmsd", targets: ["kmsd", "CVersion"]),
+        .executable(name: "kmsctl", targets: ["kmsctl", "CVersion"]),
     ],
     dependencies: [
         .package(url: "https://github.com/apple/swift-argument-parser", from: "1.5.0"),
@@ -114,6 +115,7 @@ let package = Package(
         .target(name: "CSystemSymbols"),
         .target(name: "CTaskScheduler", dependencies: ["CForkSupport"]),
         .target(name: "CTransport", dependencies: ["CCurl", "COpenSSL"]),
+        .target(name: "CVersion", publicHeadersPath: "."),
 
         // What module, server and tool share.
         .target(

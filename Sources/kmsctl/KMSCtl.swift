@@ -1,4 +1,5 @@
 import ArgumentParser
+import CProcess
 import Glibc
 import KMSSupport
 
@@ -43,7 +44,7 @@ struct KMSCtl: ParsableCommand {
     }
 
     /// The product's, which `kmsd --version` prints too.
-    static var version: String { ProductVersion.text }
+    static var version: String { ProductVersion.text + String(cString: version_suffix()) }
 
     static func main() {
         Output.occupyStandardStreams()

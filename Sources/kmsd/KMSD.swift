@@ -9,7 +9,7 @@ struct KMSD: AsyncParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
             commandName: "kmsd", abstract: "A small key management server compatible with the Fortanix DSM REST API.",
-            version: Server.version,
+            version: Server.version + String(cString: version_suffix()),
             subcommands: [
                 Init.self, Serve.self, BackupCommand.self, RestoreCommand.self, VerifyCommand.self,
                 RotateMasterKey.self, ChangePassphrase.self, ResetPassword.self, ArchiveLog.self,

@@ -160,6 +160,16 @@ def test_version(kmsctl, binaries):
     assert version == subprocess.run([binaries.kmsd, "--version"], capture_output=True, text=True, check=True).stdout
 
 
+def test_version_names_the_commit(kmsctl, root):
+    release, _, commit = kmsctl.done("--version").out.strip().removesuffix(".modified").partition("+")
+    assert [part.isdigit() for part in release.split(".")] == [True] * 3
+    if (root / ".git").exists():
+        # The build can be older than HEAD.
+        subprocess.run(["git", f"--git-dir={root}/.git", "merge-base", "--is-ancestor", commit, "HEAD"], check=True)
+    else:
+        assert commit == ""
+
+
 def test_json_escapes_what_controls_a_terminal(admin, name):
     description = "a\x9b31m\u202eb\x7f é"
     admin.done("key", "generate", name, "--type", "ec", "--group", "web", "--description", description)

@@ -33,7 +33,7 @@ def is_alive(connect, token: str) -> bool:
 @command("server-version", "the version that kmsd --version prints")
 @command("server-health", "204 over REST, and the client says healthy")
 def test_the_server_itself(cli, server, connect):
-    version = run(server.program, "--version").stdout.decode().strip().split()[-1]
+    version = run(server.program, "--version").stdout.decode().strip().partition("+")[0]
     printed = cli("server-version")
     assert f"Version     : {version} " in printed and "Software" in printed
     assert cli("server-health").strip() == "Server is Healthy"
