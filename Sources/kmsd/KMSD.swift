@@ -20,6 +20,8 @@ struct KMSD: AsyncParsableCommand {
         // Whatever this process creates is for its user alone.
         umask(0o077)
         CoreDumps.disable()
+        // Unless kmsd runs as root, libdispatch logs to syslog that it cannot raise the priority of its threads.
+        setenv("LIBDISPATCH_LOG", "NO", 0)
         do {
             var command = try parseAsRoot(Array(arguments.dropFirst()))
             if var asynchronous = command as? any AsyncParsableCommand {

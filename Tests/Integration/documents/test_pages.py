@@ -67,7 +67,7 @@ def test_fortanix(reader):
 def assert_upgrade_works(reader):
     """As the package does it when it is upgraded."""
     master = reader.machine.read("/run/nginx.pid")
-    reader.shell("service nginx upgrade")
+    reader.shell("service nginx configtest; service nginx upgrade")
     assert reader.machine.read("/run/nginx.pid") != master
     text = reader.shell("curl --cacert ca.crt https://www.example.com/", "/root/nginx")
     assert "The private key of this page is in the KMS." in text

@@ -4,6 +4,7 @@ The tests build on each other, in the order of this file.
 """
 
 import os
+import re
 import time
 from pathlib import Path
 
@@ -77,6 +78,23 @@ def test_units(server):
     assert len([unit for unit in units if unit.startswith("/")]) == 3
     server.shell("systemd-analyze verify --man=no kmsd.service kmsd-backup.timer")
     server.shell(f"systemd-analyze security --threshold={EXPOSURE} kmsd.service kmsd-backup.service")
+
+
+def test_the_packages_have_each_file_that_the_manual_names(server):
+    manual = server.machine("sh", "-c", "cat /usr/share/kms-pkcs11/doc/*.md").stdout.decode()
+    paths = set(re.findall(r"/usr/(?:share|lib)/kms-pkcs11/[\w/.*-]*[\w*]", manual))
+    assert "/usr/share/kms-pkcs11/systemd/kmsd.service" in paths
+    server.shell(f"ls -d {' '.join(paths)}")
+
+
+def test_the_journal_has_only_the_log_of_kmsd(server):
+    server.shell("systemctl reload kmsd; systemctl start kmsd-backup; systemctl restart kmsd; journalctl --sync")
+    journal = server.shell("journalctl --identifier kmsd")
+    assert "listening on" in journal and "thread priority" not in journal
+
+
+def test_service_configtest(server):
+    server.shell("service nginx configtest")
 
 
 def test_the_vendors_path(server):
