@@ -7,7 +7,7 @@ package final class ListingAdvice: Sendable {
     package static var manyKeys: Int { 5_000 }
 
     package static var remedy: String {
-        "Give the program an app of its own, in a group that holds only the keys that it uses"
+        "Give the program its own app, in a group that contains only the keys that it uses"
     }
 
     /// Said once.

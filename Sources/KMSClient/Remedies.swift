@@ -2,22 +2,22 @@
 package struct Remedies: Sendable {
     package var noCredential: String
     package var wrongCredential: String
-    package var unavailable = "Check network and load of the KMS."
+    package var unavailable = "Check the network and the KMS's load."
     package var listing: String
     /// The credential sees no key at all.
     package var noKey: String
     /// It does not see the one that was named.
     package var unseenKey: String
     /// It does not see an entry of the setting `keys`, which also limits `kmsctl key list`.
-    package var namedKey = "Check the name in the setting keys, and that key and app share a group."
+    package var namedKey = "Check the name in the keys setting, and that the key and the app share a group."
     package var signing: String
     /// The key exists, but its own operations lack signing.
-    package var notForSigning = "Its operations must have SIGN, and its type be RSA or EC."
+    package var notForSigning = "Use an RSA or EC key whose operations include SIGN."
     package var export: String
     /// How a key is kept from a program.
     package var hiding: String
     /// No sentence: what logs in where the slot has no `api_key`.
-    package var keylessCredential = "credentials of the environment"
+    package var keylessCredential = "credentials from the environment"
 }
 
 extension Configuration.Slot {
@@ -25,6 +25,6 @@ extension Configuration.Slot {
 
     /// Also points to the setting `keys`, which hides all other keys.
     package var remedyForUnseenKey: String {
-        keys.isEmpty ? remedies.unseenKey : "The slot has only the keys of its setting keys; add this one there."
+        keys.isEmpty ? remedies.unseenKey : "The slot is limited by its keys setting; add this key there."
     }
 }

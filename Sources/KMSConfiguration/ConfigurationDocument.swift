@@ -106,7 +106,7 @@ package struct ConfigurationDocument {
             let texts = array.compactMap { $0.string }
             if texts.count == array.count { return .texts(texts) }
             let tables = array.compactMap { $0.table }
-            guard tables.count == array.count else { return .other("an array of other things") }
+            guard tables.count == array.count else { return .other("an array of mixed or unsupported values") }
             return .tables(
                 tables.enumerated().map { copy($0.element, path: "\(path)[\($0.offset)]", lines: lines) })
         }

@@ -66,8 +66,8 @@ package final class CountersDump: Sendable {
         guard isFirst else { return }
         let reason = strerror(errno).map { String(cString: $0) } ?? "error \(errno)"
         Log.warning(
-            "cannot write the counters into \(directory): \(reason); let the user of this process write there, or leave"
-                + " counters_dir out")
+            "cannot write the counters to \(directory): \(reason); make it writable by this process's user, or"
+                + " remove counters_dir")
     }
 
     /// Names are ours, so nothing else in the directory is touched.

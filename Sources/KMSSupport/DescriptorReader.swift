@@ -77,5 +77,5 @@ struct DescriptorReader {
     private var isDevice: Bool { kind == S_IFCHR && isatty(descriptor) != 1 }
 
     private static var device: GivenFile.Failure { GivenFile.Failure("is a device, not a file") }
-    private static var silence: GivenFile.Failure { GivenFile.Failure("is a pipe that nobody writes to") }
+    private static var silence: GivenFile.Failure { GivenFile.Failure("is a pipe with no writer") }
 }

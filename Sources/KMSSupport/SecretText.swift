@@ -137,8 +137,8 @@ package enum SecretTextError: Error, Sendable {
         switch self {
         case .empty: "is empty"
         case .severalLines: "has more than one line"
-        case .notText: "holds bytes that are not text"
-        case .noWord: "holds control characters"
+        case .notText: "contains bytes that are not text"
+        case .noWord: "contains control characters"
         }
     }
 }

@@ -115,12 +115,12 @@ extension ProxySettings {
         while rest.hasSuffix("/") { rest = rest.dropLast() }
         do throws(EndpointURL.Failure) {
             guard try EndpointURL("https://" + rest).path.isEmpty else {
-                return "a proxy has no path; write http://host:port"
+                return "a proxy URL cannot have a path; write http://host:port"
             }
         } catch {
             return error.reason
         }
         return address.utf8.allSatisfy { $0 > 0x20 && $0 < 0x7F }
-            ? nil : "spaces and control characters do not belong into it"
+            ? nil : "spaces and control characters are not allowed"
     }
 }

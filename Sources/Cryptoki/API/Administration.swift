@@ -5,7 +5,7 @@ internal import KMSSupport
 // arguments are looked at all the same, so that a host learns of its mistake first.
 
 private func refuse(_ what: StaticString) throws(CKError) {
-    Log.warning("\(what) is not possible here: the KMS's administrator makes apps and their API keys")
+    Log.warning("\(what) is not supported: the KMS administrator creates apps and their API keys")
     throw CKError(CKR_FUNCTION_NOT_SUPPORTED)
 }
 
@@ -15,7 +15,7 @@ public func C_InitToken(
 ) -> CK_RV {
     entry("C_InitToken") { library throws(CKError) in
         _ = try library.token(slotID)
-        try refuse("initialising a token")
+        try refuse("initializing a token")
     }
 }
 

@@ -32,6 +32,6 @@ func prepareTasks() -> CK_RV { task_prepare() ? CKR_OK : CKR_FUNCTION_FAILED }
 @c(kms_tasks_refused)
 func reportRefusedThread() {
     Log.warning(
-        "this program lets no thread start, so each signature blocks it until the KMS has answered; HAProxy needs"
+        "this program does not allow new threads, so each signature blocks it until the KMS responds; HAProxy needs"
             + " `thread = early` in its openssl.cnf")
 }

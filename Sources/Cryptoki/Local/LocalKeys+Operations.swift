@@ -76,7 +76,7 @@ extension LocalKeys {
         _ direction: CipherDirection, with cipher: Cipher, key: KeyID, deadline: Deadline
     ) throws(BackendError) -> any CipherStream {
         guard case .symmetric(let type, let mode, let iv, let associatedData, let tagLength) = cipher else {
-            throw BackendError(.unsupported, "RSA has no parts")
+            throw BackendError(.unsupported, "RSA does not support multi-part operations")
         }
         let key = try secret(key)
         return try crypto { () throws(CryptoError) in
@@ -112,7 +112,7 @@ extension LocalKeys {
         let value: Secret
         switch try entry(subject).material {
         case .secret(let secret), .bytes(let secret): value = secret
-        case .publicKey: throw BackendError(.invalid, "public keys are not wrapped")
+        case .publicKey: throw BackendError(.invalid, "public keys cannot be wrapped")
         case .privateKey(let key): value = try crypto { () throws(CryptoError) in try key.pkcs8() }
         }
         return try encrypt(value, with: cipher, key: key, deadline: deadline)

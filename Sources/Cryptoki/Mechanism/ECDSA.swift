@@ -38,7 +38,7 @@ package enum ECDSA: MechanismFamily {
             do throws(CryptoError) {
                 return try ECDSASignature.fixedWidth(der: signature, width: width)
             } catch {
-                Log.error("the KMS's signature does not belong to this key: \(error)")
+                Log.error("the KMS's signature does not match this key: \(error)")
                 throw CKError(CKR_DEVICE_ERROR)
             }
         }

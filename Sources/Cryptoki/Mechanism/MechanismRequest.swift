@@ -36,7 +36,7 @@ package struct MechanismRequest {
     }
 
     private func wrongLength(_ count: Int) -> CKError {
-        CKError(CKR_MECHANISM_PARAM_INVALID, "the parameter must have \(count) bytes, and has \(parameterLength)")
+        CKError(CKR_MECHANISM_PARAM_INVALID, "the parameter must be \(count) bytes, not \(parameterLength)")
     }
 
     /// The first fields of a parameter of which there is a shorter form.

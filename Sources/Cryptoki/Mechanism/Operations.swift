@@ -141,7 +141,7 @@ struct KeyInUse: Sendable {
 
     private func refuse(_ obstacle: (any Backend) -> String?) throws(CKError) {
         guard object.keyID.kind != .local, let obstacle = obstacle(token.backend) else { return }
-        Log.error("key \"\(object.label)\" is not used: \(obstacle)")
+        Log.error("key \"\(object.label)\" cannot be used: \(obstacle)")
         throw CKError(CKR_MECHANISM_PARAM_INVALID).logged
     }
 

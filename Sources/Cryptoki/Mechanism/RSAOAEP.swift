@@ -35,8 +35,9 @@ extension Cipher {
     /// Why the KMS cannot do it, and what to do about it.
     var reason: String {
         guard case .rsa(.oaep(let hash, let mgf), _) = self else { return "" }
-        return "OAEP is to use \(hash.rawValue) and MGF1 with \(mgf.rawValue), and the KMS uses one hash for both; let "
-            + "the program name the same one twice"
+        return
+            "the program requests OAEP with \(hash.rawValue) and MGF1 with \(mgf.rawValue), but the KMS uses one hash "
+            + "for both; configure the program to use the same hash"
     }
 }
 

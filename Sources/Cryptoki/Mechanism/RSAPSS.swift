@@ -5,7 +5,7 @@ internal import KMSModel
 /// PSS signatures (mechanisms specification 2.1.10), which TLS 1.3 needs.
 enum RSAPSS: MechanismFamily {
     static let saltAdvice =
-        "let the program ask for a salt as long as the digest (openssl: -sigopt rsa_pss_saltlen:digest)"
+        "configure the program to use a salt as long as the digest (openssl: -sigopt rsa_pss_saltlen:digest)"
 
     static var mechanisms: [Mechanism] {
         [row(CKM_RSA_PKCS_PSS, nil)] + HashTable.rows.map { row($0.rsaPSS, $0.hash) }
@@ -56,6 +56,6 @@ enum RSAPSS: MechanismFamily {
 
     /// Why the KMS cannot make a signature with this salt, and what to do about it.
     static func reason(salt: Int, _ hash: HashAlgorithm) -> String {
-        "the PSS signature is to have a salt of \(salt) bytes, and the KMS makes \(hash.length); " + saltAdvice
+        "the program requests a PSS salt of \(salt) bytes, but the KMS uses \(hash.length); " + saltAdvice
     }
 }

@@ -78,7 +78,7 @@ extension KeyInUse {
     func explainRaw(_ reason: String) {
         let remedy =
             token.backend.capabilities.contains(.decryptRSARaw)
-            ? ". To allow it as it is, give the key DECRYPT among its operations and RAW_DECRYPT in its encryption policy:"
+            ? ". To allow this, add DECRYPT to the key's operations and RAW_DECRYPT to its encryption policy:"
                 + " the KMS then runs RSA without padding" : ""
         Log.error("key \"\(object.label)\": \(reason)\(remedy)")
     }

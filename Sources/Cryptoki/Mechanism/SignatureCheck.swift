@@ -26,13 +26,13 @@ final class SignatureCheck: Sendable {
         } catch {
             Log.error(
                 "C_Sign with key \"\(key.object.label)\": the KMS's signature cannot be checked (\(error.name)) and is not "
-                    + "handed out; if this machine's OpenSSL refuses SHA-1, use another hash, allow it there, or set "
+                    + "returned; if this machine's OpenSSL rejects SHA-1, use another hash, allow it there, or set "
                     + "verify_signatures = \"off\"")
             throw CKError(CKR_DEVICE_ERROR)
         }
         Log.error(
-            "C_Sign with key \"\(key.object.label)\": the KMS's signature does not belong to this key and "
-                + "this data; the program does not get it")
+            "C_Sign with key \"\(key.object.label)\": the KMS's signature does not match this key and "
+                + "this data, and is not returned to the program")
         throw CKError(CKR_DEVICE_ERROR)
     }
 

@@ -34,7 +34,7 @@ package struct KeyParts: Sendable {
     private static func secretKey(_ draft: ObjectDraft, _ context: LibraryContext) throws(CKError) -> KeyParts {
         guard let subtype = draft.subtype, let type = SecretKeyType.of(subtype), let value = draft[CKA_VALUE],
             type.accepts(length: value.count)
-        else { throw CKError(CKR_ATTRIBUTE_VALUE_INVALID, CKA_VALUE, "has a wrong length for the key type") }
+        else { throw CKError(CKR_ATTRIBUTE_VALUE_INVALID, CKA_VALUE, "has the wrong length for the key type") }
         let parts = KeyParts(type: type.type, bits: value.count * 8, value: Secret(value))
         // Empty: no check value is wanted (section 4.10.2).
         if let given = draft[CKA_CHECK_VALUE], !given.isEmpty {
@@ -60,14 +60,16 @@ package struct KeyParts: Sendable {
         ] {
             // Hosts that do not know a part give an empty one.
             guard let given = draft[type], !given.isEmpty else { continue }
-            guard given == value else { throw CKError(CKR_TEMPLATE_INCONSISTENT, type, "is not the certificate's") }
+            guard given == value else {
+                throw CKError(CKR_TEMPLATE_INCONSISTENT, type, "does not match the certificate")
+            }
         }
         if let given = draft[CKA_SERIAL_NUMBER], !given.isEmpty {
             // Java gives the number's bytes without the DER header, which has two bytes: serial numbers are short.
             let isBare =
                 !given.allSatisfy { $0 == 0 } && stripped(certificate.serialNumber.dropFirst(2)) == stripped(given)
             guard given == certificate.serialNumber || isBare else {
-                throw CKError(CKR_TEMPLATE_INCONSISTENT, CKA_SERIAL_NUMBER, "is not the certificate's")
+                throw CKError(CKR_TEMPLATE_INCONSISTENT, CKA_SERIAL_NUMBER, "does not match the certificate")
             }
         }
         return KeyParts(type: .certificate, value: Secret(certificate.der))
@@ -111,7 +113,7 @@ package struct KeyParts: Sendable {
     /// - Throws: CKR_ATTRIBUTE_VALUE_INVALID for an RSA key that no mechanism of this token takes.
     private static func requireUsefulSize(_ parts: KeyParts) throws(CKError) {
         guard parts.type == .rsa, let bits = parts.bits, !KeySizes.rsa.contains(bits) else { return }
-        throw CKError(CKR_ATTRIBUTE_VALUE_INVALID, "\(bits) bits are not in \(KeySizes.rsa)")
+        throw CKError(CKR_ATTRIBUTE_VALUE_INVALID, "a key size of \(bits) bits is not in \(KeySizes.rsa)")
     }
 
     /// What the template says of the public key must be this one's.
@@ -172,7 +174,7 @@ extension ObjectDraft {
         }
         guard let curve = EllipticCurve(ecParameters: ObjectDraft.mended(parameters)),
             KeyKind.ec(curve).keyType == subtype
-        else { throw CKError(CKR_CURVE_NOT_SUPPORTED, CKA_EC_PARAMS, "names no supported curve of this key type") }
+        else { throw CKError(CKR_CURVE_NOT_SUPPORTED, CKA_EC_PARAMS, "is not a supported curve for this key type") }
         return curve
     }
 

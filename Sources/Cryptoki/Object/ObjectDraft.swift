@@ -55,7 +55,7 @@ package struct ObjectDraft: Sendable {
             guard let implied else { throw CKError(CKR_TEMPLATE_INCOMPLETE, type, "is missing") }
             return implied
         }
-        guard let number = given.number else { throw CKError(CKR_ATTRIBUTE_VALUE_INVALID, type, "is no CK_ULONG") }
+        guard let number = given.number else { throw CKError(CKR_ATTRIBUTE_VALUE_INVALID, type, "is not a CK_ULONG") }
         guard implied == nil || implied == number else {
             throw CKError(CKR_TEMPLATE_INCONSISTENT, type, "contradicts the mechanism")
         }

@@ -124,7 +124,7 @@ final class ObjectStore: Sendable {
                 throw CKError(error, .search)
             }
             directory.withLock { $0.noteMiss(now: now()) }
-            Log.warning("C_FindObjects: answered from an older listing, because: \(error.message)")
+            Log.warning("C_FindObjects: using the cached key list: \(error.message)")
         }
         return matching(template)
     }
@@ -171,7 +171,7 @@ final class ObjectStore: Sendable {
         repeat {
             // For a page and what is made of it, and for the tables of all objects.
             guard page == nil || HostMemory.has(16 << 20 + 512 * objects.count) else {
-                throw BackendError(.noMemory, "there is too little memory for more than \(count) keys")
+                throw BackendError(.noMemory, "there is not enough memory for more than \(count) keys")
             }
             let answer = try keys.list(matching: scope.query, page: page, deadline: deadline)
             CallClock.restart()

@@ -34,7 +34,7 @@ final class SharedLabels: Sendable {
             guard reported.withLock({ $0.insert(label).inserted }) else { continue }
             Log.warning(
                 "\(count) private keys have the label \"\(label)\". For this label, programs get the key of that name in the"
-                    + " KMS; name the others by their CKA_ID, as `kmsctl key show` prints it")
+                    + " KMS; select the others by their CKA_ID, which `kmsctl key show` prints")
         }
     }
 }

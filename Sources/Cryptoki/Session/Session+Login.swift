@@ -8,14 +8,14 @@ extension Session {
     package func login(_ userType: CK_USER_TYPE, pin: Input, username: Input) throws(CKError) {
         guard !username.isEmpty else { return try login(userType, pin: pin) }
         guard token.backend.takesUserNames else {
-            Log.error("C_LoginUser: leave the user name empty: the credential in the PIN says whose it is")
+            Log.error("C_LoginUser: leave the user name empty: the credential in the PIN identifies the app")
             throw CKError(CKR_ARGUMENTS_BAD)
         }
         let name = try username.copy(atMost: Login.maximumPINLength, or: CKR_ARGUMENTS_BAD)
         var secret = try pin.copy(atMost: Login.maximumPINLength, or: CKR_PIN_LEN_RANGE)
         defer { secret.withUnsafeMutableBytes { Secret.wipe($0) } }
         guard !CredentialSource.isReference(String(decoding: secret.prefix(5), as: UTF8.self)) else {
-            Log.error("C_LoginUser: a file or variable must hold NAME:SECRET; leave the user name empty then")
+            Log.error("C_LoginUser: with file: or env:, store NAME:SECRET there and leave the user name empty")
             throw CKError(CKR_ARGUMENTS_BAD)
         }
         let both = Secret(name + [UInt8(ascii: ":")] + secret)

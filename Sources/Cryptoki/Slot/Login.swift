@@ -141,7 +141,7 @@ package final class Login: Sendable {
     /// False when the process is too near to its end: engines and providers end sessions while OpenSSL is taken down.
     private var canAskKMS: Bool {
         if LibraryContext.canBeUsed { return true }
-        Log.info("a session at the KMS is left to expire by itself, because this process has ended its OpenSSL already")
+        Log.info("a KMS session is left to expire, because this process has already shut down OpenSSL")
         return false
     }
 
@@ -235,8 +235,8 @@ package final class Login: Sendable {
             // Whether it is for wrong PINs that the KMS wants us to wait, only those who gave some can tell.
             case .throttled where state.withLock({ $0.refusals > 0 }):
                 Log.error(
-                    "C_Login: after wrong PINs the KMS makes this app wait before its next login, longer than this call"
-                        + " may take: \(error.message)")
+                    "C_Login: the KMS throttles this app's logins after wrong PINs, and the delay exceeds this"
+                        + " call's timeout: \(error.message)")
                 throw CKError(CKR_PIN_LOCKED)
             default:
                 Log.error("C_Login: \(error.message)")

@@ -93,7 +93,7 @@ extension Token {
             || description.attributes[KeyPairObjects.impliedPublicKey] != nil
         switch (object.objectClass, description.isPublicOnly) {
         case (CKO_PUBLIC_KEY, false) where !description.isChangeable:
-            throw BackendError(.forbidden, "the public key goes with its private key; destroy that one")
+            throw BackendError(.forbidden, "the public key is deleted with its private key; destroy the private key")
         case (CKO_PUBLIC_KEY, false):
             var changes = KeyChanges()
             changes.attributes = description.attributes

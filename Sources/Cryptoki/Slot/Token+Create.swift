@@ -65,7 +65,7 @@ extension Token {
 
     func handle(of objectClass: CK_OBJECT_CLASS, in objects: [Object]) throws(CKError) -> CK_OBJECT_HANDLE {
         guard let object = objects.first(where: { $0.objectClass == objectClass }) else {
-            Log.error("the KMS made another object than the one requested")
+            Log.error("the KMS created an object that does not match the request")
             throw CKError(CKR_DEVICE_ERROR)
         }
         return object.handle

@@ -57,7 +57,7 @@ extension Object {
             throw CKError(CKR_KEY_FUNCTION_NOT_PERMITTED, usage, "is not set")
         }
         if let obstacle = key.obstacle(to: usage) {
-            Log.error("key \"\(label)\" is not used: \(obstacle)")
+            Log.error("key \"\(label)\" cannot be used: \(obstacle)")
             throw CKError(CKR_KEY_FUNCTION_NOT_PERMITTED).logged
         }
         guard allowedMechanisms?.contains(mechanism) ?? true else {

@@ -8,12 +8,12 @@ enum AWS: BackendKind {
     static var settings: [ConfigurationKey<Configuration.Slot>] {
         [
             ConfigurationKey(
-                "region", .text(region), standard: "that of the profile",
+                "region", .text(region), standard: "the profile's region",
                 effective: { "\"\($0[AWSSettings.self].region)\"" }),
             ConfigurationKey(
                 "profile", .text { slot, name, _ in slot[AWSSettings.self].profile = name }, standard: "\"default\""),
             ConfigurationKey(
-                "sts_endpoint", .text { _, _, _ in }, standard: "that of the region",
+                "sts_endpoint", .text { _, _, _ in }, standard: "the regional endpoint",
                 effective: { "\"\($0[AWSSettings.self].stsEndpoint)\"" }),
             ConfigurationKey(
                 "deletion_days", .number(7...30) { slot, days, _ in slot[AWSSettings.self].deletionDays = days },
@@ -126,19 +126,19 @@ enum AWS: BackendKind {
     static var remedies: Remedies {
         Remedies(
             noCredential:
-                "Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, name a profile, or give the machine a role.",
+                "Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, select a profile, or give the machine a role.",
             wrongCredential:
-                "Check the credentials and the region; `aws sts get-caller-identity` tells whose they are.",
+                "Check the credentials and the region; `aws sts get-caller-identity` shows their identity.",
             listing: "Check that the policy allows kms:ListKeys and kms:ListAliases.",
             noKey: "Check the region, and that the policy allows kms:DescribeKey and kms:GetPublicKey for a key.",
             unseenKey:
-                "Check alias (kmsctl key list) and region, and that the policy allows kms:DescribeKey for the key.",
+                "Check the alias (kmsctl key list), the region, and that the policy allows kms:DescribeKey on the key.",
             namedKey:
-                "Check region and the name in the setting keys (aws kms list-aliases shows all aliases), and that the policy"
+                "Check region and the name in the keys setting (see aws kms list-aliases), and that the policy"
                 + " allows kms:DescribeKey for the key.",
-            signing: "Check that the policies of role and key allow kms:Sign.",
+            signing: "Check that the IAM policy and the key policy allow kms:Sign.",
             notForSigning: "Use a key with the key usage SIGN_VERIFY.",
-            export: "AWS KMS gives out no private keys; agents need a key of another KMS.",
+            export: "AWS KMS does not export private keys; agents need a key in another KMS.",
             hiding: "Leave it out of the role's policy.")
     }
 

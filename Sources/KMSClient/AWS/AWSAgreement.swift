@@ -8,9 +8,9 @@ extension AWSKMS {
     package func agree(
         _ key: KeyID, with peer: KeyID, as specification: KeySpecification, deadline: Deadline
     ) throws(BackendError) -> KeyDescription {
-        let doing = "agree on a key"
+        let doing = "key agreement"
         guard specification.isTransient, let point = guests.value(peer) else {
-            throw BackendError(.unsupported, "\(doing): AWS keeps no key that it has agreed on")
+            throw BackendError(.unsupported, "\(doing): AWS cannot store the result of a key agreement")
         }
         let call = AWSCall("DeriveSharedSecret", doing: doing, key: AWSKeyName(key).reference)
         var answer = try self.call(call, as: AWSSharedSecret.self, deadline: deadline) { body in
@@ -21,7 +21,7 @@ extension AWSKMS {
     }
 
     package func export(_ key: KeyID, deadline: Deadline) throws(BackendError) -> Secret {
-        guard let value = guests.value(key) else { throw BackendError(.unsupported, "AWS exports no keys") }
+        guard let value = guests.value(key) else { throw BackendError(.unsupported, "AWS does not export keys") }
         return value
     }
 }

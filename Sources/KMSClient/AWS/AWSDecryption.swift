@@ -22,8 +22,8 @@ extension AWSKMS {
     package func obstacle(to cipher: Cipher) -> String? {
         guard case .rsa(.oaep(let hash, let mgf), let label) = cipher else { return "AWS decrypts with RSA-OAEP only" }
         guard hash == mgf, hash == .sha1 || hash == .sha256 else {
-            return "AWS knows OAEP with SHA-1 or SHA-256, the same for label and mask"
+            return "AWS supports OAEP only with SHA-1 or SHA-256, and with the same hash for MGF1"
         }
-        return label.isEmpty ? nil : "AWS knows no label for OAEP"
+        return label.isEmpty ? nil : "AWS does not support OAEP labels"
     }
 }

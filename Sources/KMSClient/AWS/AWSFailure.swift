@@ -83,27 +83,27 @@ struct AWSFailure {
         let text = Array(message.lowercased().utf8)
         switch type {
         case "ExpiredTokenException", "ExpiredToken", "RequestExpired":
-            return "the temporary credentials of \(origin) have expired; get new ones, and let the program start again"
+            return "the temporary credentials of \(origin) have expired; get new ones, and restart the program"
         case _ where text.offset(of: "signature expired") != nil || text.offset(of: "signature not yet current") != nil:
             return "this machine's clock is wrong; synchronize it (timedatectl set-ntp true)"
         case _
         where text.offset(of: "scoped to a valid region") != nil || text.offset(of: "scoped to correct region") != nil:
-            return "api_endpoint is in another region than \(region); set region to the endpoint's"
+            return "api_endpoint is not in region \(region); set region to match the endpoint"
         case "InvalidSignatureException", "SignatureDoesNotMatch":
-            return "the secret access key of \(origin) is not that of its ID" + AWSFailure.libcurlAdvice
-        case "IncompleteSignature", "IncompleteSignatureException": return "see libcurl" + AWSFailure.libcurlAdvice
+            return "the secret access key of \(origin) does not match its access key ID" + AWSFailure.libcurlAdvice
+        case "IncompleteSignature", "IncompleteSignatureException": return "check libcurl" + AWSFailure.libcurlAdvice
         case _ where isCredential:
             return
-                "AWS does not know the access key of \(origin): check that it is active, that a session token belongs to it,"
-                + " and that the account has region \(region) switched on"
-        case "NotFoundException": return "keys belong to one region, and this slot's is \(region)"
+                "AWS does not recognize the access key of \(origin): check that it is active, that any session token"
+                + " belongs to it, and that region \(region) is enabled for the account"
+        case "NotFoundException": return "keys are regional, and this slot's region is \(region)"
         case "DisabledException": return "enable the key: aws kms enable-key"
         case "KMSInvalidStateException" where text.offset(of: "deletion") != nil:
             return "to keep the key: aws kms cancel-key-deletion, then aws kms enable-key"
         case _ where kind == .throttled:
             return
-                "the account's quota for region \(region) is used up; raise it in Service Quotas, or spread the keys over"
-                + " more regions"
+                "the account's quota for region \(region) is exhausted; raise it in Service Quotas, or spread the keys"
+                + " over more regions"
         default: return nil
         }
     }
@@ -123,7 +123,7 @@ struct AWSFailure {
 
     private static var libcurlAdvice: String {
         CurlLibrary.signsAllHeaders
-            ? "" : "; or install libcurl 7.86 or newer: older ones sign only a part of what AWS may want signed"
+            ? "" : "; or install libcurl 7.86 or newer: older versions may not sign everything that AWS requires"
     }
 }
 
@@ -140,11 +140,11 @@ extension BackendError {
                 case 500...: .unavailable
                 default: .protocolViolation
                 }
-            self.init(kind, "\(doing): \(response.status), which is no answer of AWS's API; check api_endpoint\(note)")
+            self.init(kind, "\(doing): \(response.status), which is not an AWS API response; check api_endpoint\(note)")
             return
         }
         var text = failure.message
-        if secrets.contains(where: { $0.isQuoted(in: text) }) { text = "(not shown: the answer repeats a secret)" }
+        if secrets.contains(where: { $0.isQuoted(in: text) }) { text = "(not shown: the response contains a secret)" }
         let remedy = failure.remedy(region: region, origin: origin).map { "; " + $0 } ?? ""
         let sentence = text.isEmpty ? failure.type : "\(failure.type): \(text)"
         self.init(failure.kind, "\(doing): \(sentence)\(remedy)\(note)")

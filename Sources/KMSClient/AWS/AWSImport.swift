@@ -16,7 +16,7 @@ extension AWSKMS {
         default:
             throw BackendError(
                 .unsupported,
-                "\(doing): AWS KMS keeps RSA, EC and HMAC keys, and no \(specification.type.rawValue) objects")
+                "\(doing): AWS KMS stores RSA, EC and HMAC keys, not \(specification.type.rawValue) objects")
         }
         let material = try material(specification, value, doing: doing)
         return try create(specification, origin: "EXTERNAL", doing: doing, deadline: deadline) {
@@ -58,7 +58,7 @@ extension AWSKMS {
             let context = try context.kept { () throws(CryptoError) in try LibraryContext() }
             return Material(bytes: try PrivateKey(der: value, in: context).pkcs8(), isPrivateKey: true)
         } catch {
-            throw BackendError(.unsupported, "\(doing): AWS KMS keeps private keys, and no public key by itself")
+            throw BackendError(.unsupported, "\(doing): AWS KMS cannot store a public key without its private key")
         }
     }
 

@@ -11,7 +11,7 @@ extension AWSKMS {
     {
         let doing = "generate a key"
         guard specification.publicExponent ?? 65_537 == 65_537 else {
-            throw BackendError(.unsupported, "\(doing): AWS makes RSA keys with the public exponent 65537 only")
+            throw BackendError(.unsupported, "\(doing): AWS generates RSA keys with the public exponent 65537 only")
         }
         return try create(specification, origin: "AWS_KMS", doing: doing, deadline: deadline) { _, _ in }
     }
@@ -23,13 +23,13 @@ extension AWSKMS {
     ) throws(BackendError) -> KeyDescription {
         guard !specification.isTransient else {
             throw BackendError(
-                .unsupported, "\(doing): AWS has no keys that end with a session; set session_keys = \"local\"")
+                .unsupported, "\(doing): AWS does not support session keys; set session_keys = \"local\"")
         }
         guard let spec = AWSKeySpec(specification) else {
             throw BackendError(
                 .unsupported,
-                "\(doing): AWS has RSA keys of 2048, 3072 and 4096 bits, EC keys on P-256, P-384, P-521, secp256k1 and Ed25519,"
-                    + " and HMAC keys of 224, 256, 384 and 512 bits")
+                "\(doing): AWS supports RSA keys of 2048, 3072 and 4096 bits, EC keys on P-256, P-384, P-521, secp256k1"
+                    + " and Ed25519, and HMAC keys of 224, 256, 384 and 512 bits")
         }
         var attributes = specification.attributes
         let alias = specification.name.flatMap { AWSKeyName.isAlias($0) ? $0 : nil }
@@ -92,7 +92,7 @@ extension AWSKMS {
             try scheduleDeletion(of: id, deadline: deadline)
         } catch {
             Log.error(
-                "\(doing): the unfinished key \(id) stays at AWS (\(error.message)); delete it: aws kms"
+                "\(doing): the unfinished key \(id) remains in AWS (\(error.message)); delete it: aws kms"
                     + " schedule-key-deletion --key-id \(id)")
         }
         if let alias = recent[id]?.aliases.first { discardAlias(alias, doing: doing, deadline: deadline) }
@@ -104,8 +104,8 @@ extension AWSKMS {
             try removeAlias(alias, isNew: true, doing: doing, deadline: deadline)
         } catch {
             Log.error(
-                "\(doing): the new alias stays at AWS (\(error.message)); delete it: aws kms delete-alias --alias-name"
-                    + " alias/\(alias)")
+                "\(doing): the new alias remains in AWS (\(error.message)); delete it: aws kms delete-alias"
+                    + " --alias-name alias/\(alias)")
         }
     }
 
@@ -128,7 +128,7 @@ extension AWSKMS {
         var present = try describe(key, deadline: deadline)
         if let operations = changes.operations, operations != present.operations {
             throw BackendError(
-                .unsupported, "\(doing): what a key of AWS may do was said when it was made, and stays so")
+                .unsupported, "\(doing): the usage of an AWS key cannot be changed after creation")
         }
         let oldAlias = alias(of: key)
         let newAlias = changes.name.flatMap { $0 != present.name && AWSKeyName.isAlias($0) ? $0 : nil }
@@ -137,7 +137,7 @@ extension AWSKMS {
             guard oldAlias == nil else {
                 throw BackendError(
                     .invalid,
-                    "\(doing): the label is an alias of AWS, which has letters, digits and /_- only: not \"\(name)\"")
+                    "\(doing): the label is an AWS alias, which allows only letters, digits and /_-, not \"\(name)\"")
             }
             attributes["label"] = Array(name.utf8)
         }
@@ -197,7 +197,7 @@ extension AWSKMS {
         _ = try self.call(call, as: AWSNothing.self, deadline: deadline) { $0.add("PendingWindowInDays", deletionDays) }
         recent.note(id) { $0.isDeleted = true }
         Log.warning(
-            "AWS deletes key \(id) in \(deletionDays) days; until then: aws kms cancel-key-deletion --key-id \(id)")
+            "AWS deletes key \(id) in \(deletionDays) days; to cancel: aws kms cancel-key-deletion --key-id \(id)")
     }
 }
 

@@ -59,7 +59,7 @@ extension AWSKMS {
             return labels.assign(aliases: aliases, to: key, readsTags: readsTags)
         } catch {
             guard error.kind == .forbidden || error.kind == .notFound else { throw error }
-            Log.info("key \(id) is left out: \(error.message)")
+            Log.info("key \(id) is skipped: \(error.message)")
             if error.kind == .forbidden { noteDenial() }
             return []
         }
@@ -75,7 +75,7 @@ extension AWSKMS {
         guard isDue else { return }
         Log.warning(
             "a listing describes every key of the AWS account, and the policy denies \(AWSKMS.manyDenials) or more of them."
-                + " CloudTrail records each denied request. Name the slot's keys in the setting `keys`, so that nothing is listed"
+                + " CloudTrail records each denied request. Add the slot's keys to the `keys` setting to avoid this"
         )
     }
 

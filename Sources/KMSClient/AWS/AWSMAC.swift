@@ -11,11 +11,11 @@ extension AWSKMS {
         let spec = try spec(of: key, deadline: deadline)
         guard spec.type == .hmac, let hash = spec.hash, algorithm == .hmac(hash) else {
             throw BackendError(
-                .invalid, "\(doing): \(key) is of type \(spec.rawValue), and AWS uses it with its own hash only")
+                .invalid, "\(doing): \(key) is of type \(spec.rawValue), which AWS uses only with the matching hash")
         }
         guard (1...AWSKMS.longestMessage).contains(message.count) else {
             throw BackendError(
-                .tooLong, "\(doing): AWS takes messages of 1 to \(AWSKMS.longestMessage) bytes, not \(message.count)")
+                .tooLong, "\(doing): AWS accepts messages of 1 to \(AWSKMS.longestMessage) bytes, not \(message.count)")
         }
         let call = AWSCall("GenerateMac", doing: doing, key: AWSKeyName(key).reference, secrets: [Secret(message)])
         let answer = try self.call(call, as: AWSCode.self, deadline: deadline) { body in

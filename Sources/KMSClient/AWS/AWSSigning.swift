@@ -21,7 +21,7 @@ extension AWSKMS {
         case .ecdsa:
             let spec = try spec(of: key, deadline: deadline)
             guard let hash = spec.hash, spec.type == .ec else {
-                throw BackendError(.invalid, "\(doing): \(key) is no key for ECDSA")
+                throw BackendError(.invalid, "\(doing): \(key) is not an ECDSA key")
             }
             name = "ECDSA_" + (try hash.awsName(doing))
             digest = AWSKMS.fitted(input, to: hash.length)
@@ -41,7 +41,7 @@ extension AWSKMS {
             body.add("SigningAlgorithm", name)
         }
         guard !answer.bytes.isEmpty else {
-            throw BackendError(.protocolViolation, "\(doing): AWS's answer has an empty signature")
+            throw BackendError(.protocolViolation, "\(doing): the AWS response has an empty signature")
         }
         return Array(answer.bytes)
     }
@@ -52,7 +52,7 @@ extension AWSKMS {
         guard [.sha256, .sha384, .sha512].contains(hash) else {
             return "AWS signs with SHA-256, SHA-384 and SHA-512, not with \(hash.rawValue)"
         }
-        return hash == mgf ? nil : "AWS makes the mask of PSS with the hash of the message only"
+        return hash == mgf ? nil : "AWS requires the same hash for PSS and MGF1"
     }
 
     /// ECDSA takes the leftmost bits of a digest as a number (FIPS 186-5 section 6.4.1): a longer digest may be cut, and a
@@ -66,7 +66,7 @@ extension AWSKMS {
         if let known = specs.withLock({ $0[id] }) { return known }
         let metadata = try metadata(of: id, deadline: deadline)
         guard let spec = metadata.spec.flatMap(AWSKeySpec.init(rawValue:)) else {
-            throw BackendError(.unsupported, "\(key) is of a kind that PKCS#11 cannot use")
+            throw BackendError(.unsupported, "\(key) is of a type that PKCS#11 cannot use")
         }
         specs.withLock { $0[id] = spec }
         return spec

@@ -17,8 +17,8 @@ enum AWSTags {
             guard text.utf8.count <= longestValue else {
                 throw BackendError(
                     .invalid,
-                    "\(doing): the attribute \"\(name)\" takes \(text.utf8.count) characters, and a tag of AWS has at most"
-                        + " \(longestValue)")
+                    "\(doing): the attribute \"\(name)\" needs \(text.utf8.count) characters, but an AWS tag allows"
+                        + " at most \(longestValue)")
             }
             var tag = JSONText()
             tag.add("TagKey", AWSTags.name(name))

@@ -9,7 +9,7 @@ extension AWSKMS {
         do throws(BackendError) {
             try rehearse()
         } catch {
-            Log.debug("the rehearsal for AWS ended early: \(error.message)")
+            Log.debug("the warm-up for AWS ended early: \(error.message)")
         }
     }
 

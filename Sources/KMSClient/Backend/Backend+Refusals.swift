@@ -17,7 +17,7 @@ extension Backend {
 
     package func endSession(deadline: Deadline) {}
 
-    package func health(deadline: Deadline) throws(BackendError) { throw refusal("be asked for its health") }
+    package func health(deadline: Deadline) throws(BackendError) { throw refusal("report its health") }
 
     package func keys(named name: String, deadline: Deadline) throws(BackendError) -> [KeyDescription] {
         try listKeys(matching: KeyQuery(label: name), page: nil, deadline: deadline).keys
@@ -96,13 +96,13 @@ extension Backend {
     package func stream(
         _ direction: CipherDirection, with cipher: Cipher, key: KeyID, deadline: Deadline
     ) throws(BackendError) -> any CipherStream {
-        throw refusal("encrypt or decrypt in parts")
+        throw refusal("run multi-part encryption or decryption")
     }
 
     package func mac(
         _ message: [UInt8], with algorithm: MACAlgorithm, key: KeyID, deadline: Deadline
     ) throws(BackendError) -> [UInt8] {
-        throw refusal("make MACs")
+        throw refusal("compute MACs")
     }
 
     package func verifyMAC(
@@ -126,7 +126,7 @@ extension Backend {
     package func agree(
         _ key: KeyID, with peer: KeyID, as specification: KeySpecification, deadline: Deadline
     ) throws(BackendError) -> KeyDescription {
-        throw refusal("agree on keys")
+        throw refusal("perform key agreement")
     }
 
     package func derive(

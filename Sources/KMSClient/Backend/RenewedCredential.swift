@@ -78,10 +78,10 @@ package final class RenewedCredential: Sendable {
             return try replace(deadline)
         } catch let error where error.isOutage {
             Log.warning(
-                "a new API key cannot be verified now, and is used when the old one is refused: \(error.message)")
+                "cannot verify the new API key now; it will be used once the old one is rejected: \(error.message)")
             return false
         } catch {
-            Log.error("a new API key is not used, and the one before goes on: \(error.message)")
+            Log.error("cannot use the new API key; keeping the previous one: \(error.message)")
             return false
         }
     }
@@ -119,7 +119,7 @@ package final class RenewedCredential: Sendable {
         }
         let new = Held(credential: credential, reference: old.reference, user: geteuid())
         held.withLock { if $0?.credential === old.credential { $0 = new } }
-        Log.info("the API key that \(old.reference?.text ?? "") holds now is accepted, and used from now on")
+        Log.info("the new API key in \(old.reference?.text ?? "") was accepted and is now in use")
         return true
     }
 
@@ -132,13 +132,13 @@ package final class RenewedCredential: Sendable {
             if isRefused, error.isPermission, !old.hasWarned {
                 held.withLock { if $0?.credential === old.credential { $0?.hasWarned = true } }
                 Log.warning(
-                    "the KMS refuses the credential, and user ID \(geteuid()) cannot get a new one: \(error.description)"
+                    "the KMS rejects the credential; user ID \(geteuid()) cannot get a new one: \(error.description)"
                 )
                 return nil
             }
             // Workers are other users than the master that read the file, and have other variables.
             let isExpected = old.user != geteuid() || reference.text.hasPrefix("env:")
-            let line = "\(error.description); the API key that was there before goes on"
+            let line = "\(error.description); keeping the previous API key"
             if isExpected { Log.info(line) } else { Log.warning(line) }
             return nil
         }

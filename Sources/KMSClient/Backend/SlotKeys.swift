@@ -63,7 +63,7 @@ package struct SlotKeys: Sendable {
             guard error.concernsOneKey else { throw error }
             cause = error.message
         }
-        warn("the setting keys names \"\(name)\", which is not available: \(cause)")
+        warn("the keys setting lists \"\(name)\", which is not available: \(cause)")
         return []
     }
 }

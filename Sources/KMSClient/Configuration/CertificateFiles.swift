@@ -36,7 +36,7 @@ extension ConfigurationEntry {
         do throws(GivenFile.Failure) {
             names = try GivenFile.names(inFolder: folder)
         } catch {
-            throw self.error("cannot read the folder \(folder): \(error.reason)", error.kind)
+            throw self.error("cannot read the directory \(folder): \(error.reason)", error.kind)
         }
         var files: [CertificateFile] = []
         for name in names.sorted() where ConfigurationEntry.isCertificateName(name) {
@@ -52,7 +52,7 @@ extension ConfigurationEntry {
         }
         guard !files.isEmpty else {
             throw self.error(
-                "\(folder) has no readable certificate; put files with certificates there that end in .pem, .crt, .cer or"
+                "\(folder) has no readable certificate; add certificate files whose names end in .pem, .crt, .cer or"
                     + " .0")
         }
         return files

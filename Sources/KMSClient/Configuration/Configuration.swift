@@ -118,7 +118,7 @@ package struct Configuration: Sendable {
             } catch {
                 // It is another user's, and the variables say what this program needs.
                 if named == nil, error.isPermission, hasEndpoint(variable) {
-                    configuration.warnings.append("\(path) is not used: \(error.reason)")
+                    configuration.warnings.append("\(path) is ignored: \(error.reason)")
                     continue
                 }
                 let remedy = named.map { "correct \($0) or the file's permissions" }

@@ -13,7 +13,7 @@ package enum ConfigurationKeys {
         [
             ConfigurationKey("label", .text(SlotRules.label), standard: "\"Fortanix Token\""),
             ConfigurationKey("backend", .text(SlotRules.backend), standard: "\"fortanix\""),
-            ConfigurationKey("keys", .texts(SlotKeyNames.set), standard: "all that the KMS lists", group: .keys),
+            ConfigurationKey("keys", .texts(SlotKeyNames.set), standard: "all listed keys", group: .keys),
             ConfigurationKey(
                 "cache_ttl", .number(0...86_400) { slot, seconds, _ in slot.cacheSeconds = seconds }, standard: "60",
                 unit: "seconds"),
@@ -59,13 +59,13 @@ package enum ConfigurationKeys {
     private static var trust: [ConfigurationKey<Configuration.Slot>] {
         [
             ConfigurationKey(
-                "ca_certs_file", .text(SlotRules.authorityFile), standard: "the system's", group: .authorities,
-                effective: { $0.tls.authorities == nil ? "the system's" : "none" }),
+                "ca_certs_file", .text(SlotRules.authorityFile), standard: "system trust store", group: .authorities,
+                effective: { $0.tls.authorities == nil ? "system trust store" : "none" }),
             ConfigurationKey("ca_certs_dir", .text(SlotRules.authorityFolder), standard: "none", group: .authorities),
             ConfigurationKey("ca_certs", .text(SlotRules.authorities), standard: "none", group: .authorities),
             ConfigurationKey(
                 "ca_certs_system", .flag { slot, isOn, _ in slot.tls.addsSystemAuthorities = isOn },
-                standard: "true without the three keys above, else false", group: .authorities,
+                standard: "true unless CA certificates are configured", group: .authorities,
                 effective: { $0.tls.needsSystemAuthorities ? "true" : "false" }),
             ConfigurationKey("pinned_public_keys", .texts(SlotRules.pins), standard: "none"),
             ConfigurationKey(
@@ -91,7 +91,7 @@ package enum ConfigurationKeys {
             ConfigurationKey("level", .text(LogRules.level), standard: "\"warn\""),
             ConfigurationKey(
                 "stderr", .flag { log, isOn, _ in log.usesStandardError = isOn },
-                standard: "true without system and file, else false",
+                standard: "true unless system or file is set",
                 effective: { $0.writesStandardError ? "true" : "false" }),
             ConfigurationKey("system", .flag { log, isOn, _ in log.usesSystemLog = isOn }, standard: "false"),
             ConfigurationKey("system_socket", .text(LogRules.systemSocket), standard: "\"/dev/log\""),

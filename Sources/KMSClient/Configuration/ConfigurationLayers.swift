@@ -30,7 +30,7 @@ struct ConfigurationLayers {
         if let written = slots[0].entries["backend"] ?? top["backend"],
             ConfigurationLayers.backend(of: written) != ConfigurationLayers.backend(of: backend)
         {
-            throw backend.error("\(written.origin) names another backend; remove one of the two")
+            throw backend.error("\(written.origin) sets a different backend; remove one of the two")
         }
         slots[0].entries["backend"] = backend
     }
@@ -85,7 +85,8 @@ struct ConfigurationLayers {
             guard let entry = entries[key.name] else { continue }
             if let only = key.backend, only != backend {
                 throw entry.error(
-                    "only the backend \"\(only)\" has it, and this slot's is \"\(backend)\"; remove it, or set backend")
+                    "this setting applies only to backend \"\(only)\", not \"\(backend)\"; remove it, or set backend"
+                )
             }
             try key.apply(entry, to: &settings)
         }

@@ -72,7 +72,7 @@ struct ConfigurationReader {
             }
         }
         if let both = table["endpoints"], table["api_endpoint"] != nil {
-            throw error(both.line, "api_endpoint and endpoints exclude each other; keep one")
+            throw error(both.line, "api_endpoint and endpoints are mutually exclusive; keep one")
         }
         return entries
     }

@@ -24,7 +24,7 @@ package enum CredentialSource {
     ) throws(CredentialError) -> Secret {
         guard isReference(text) else { return try word(Secret(text), origin: "the credential") }
         guard hops > 0 else {
-            throw CredentialError("a credential's file names another file, which names another; name the last one")
+            throw CredentialError("too many nested file: or env: references; refer to the credential directly")
         }
         if text.hasPrefix("env:") {
             let name = String(text.dropFirst(4))
@@ -87,7 +87,7 @@ package enum CredentialSource {
         } catch {
             if let password { return password }
             throw CredentialError(
-                "\(origin) holds neither the credential alone nor TOML with api_key"
+                "\(origin) contains neither a plain credential nor TOML with api_key"
                     + (error.line > 0 ? " (line \(error.line))" : ""))
         }
         guard let entry = document.root["api_key"], case .text(let value) = entry.value else {

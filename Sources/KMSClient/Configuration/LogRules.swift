@@ -33,7 +33,7 @@ enum LogRules {
     static func countersDirectory(
         _ log: inout LogSettings, _ path: String, _ entry: ConfigurationEntry
     ) throws(ConfigurationError) {
-        guard path.hasPrefix("/") else { throw entry.error("it must be the absolute path of a folder") }
+        guard path.hasPrefix("/") else { throw entry.error("it must be the absolute path of a directory") }
         log.countersDirectory = path
     }
 }

@@ -30,7 +30,7 @@ extension SlotRules {
             try add(try entry.certificates(&bytes, of: "it"), to: &slot, entry)
         } catch {
             guard !isPEM else { throw error }
-            throw entry.error("it holds no PEM certificate; write the certificate itself between \"\"\" and \"\"\"")
+            throw entry.error("it contains no PEM certificate; write the certificate itself between \"\"\" and \"\"\"")
         }
     }
 
@@ -97,7 +97,7 @@ extension SlotRules {
                 (try KeyFile.text(of: identity.chain.map(\.der)), try identity.key.pem(in: context))
             }
         }
-        guard let pair else { throw key.error("it is not the key of the certificate in cert_file") }
+        guard let pair else { throw key.error("it does not match the certificate in cert_file") }
         (slot.tls.clientCertificate, slot.tls.clientKey) = pair
     }
 }

@@ -77,7 +77,7 @@ enum SlotRules {
             }
         }
         guard Set(endpoints).count == endpoints.count else {
-            throw entry.error("an endpoint is named twice; name each node once")
+            throw entry.error("an endpoint is listed twice; list each node once")
         }
         slot.endpoints = endpoints
     }
@@ -101,7 +101,7 @@ enum SlotRules {
         _ slot: inout Configuration.Slot, _ hosts: [String], _ entry: ConfigurationEntry
     ) throws(ConfigurationError) {
         guard hosts.allSatisfy({ $0.utf8.allSatisfy { $0 > 0x20 && $0 < 0x7F && $0 != UInt8(ascii: ",") } }) else {
-            throw entry.error("each host is a string of its own: [\"host\", \"10.0.0.0/8\"]")
+            throw entry.error("write each host as a separate string: [\"host\", \"10.0.0.0/8\"]")
         }
         slot.proxy.exceptions = hosts
     }

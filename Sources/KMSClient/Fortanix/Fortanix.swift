@@ -36,13 +36,14 @@ enum Fortanix: BackendKind {
     static var remedies: Remedies {
         Remedies(
             noCredential:
-                "Give the file that the PIN names, as in: kmsctl doctor --api-key-file /etc/kms-pkcs11/api-key"
+                "Pass the file that the PIN refers to, as in: kmsctl doctor --api-key-file /etc/kms-pkcs11/api-key"
                 + " (for the PIN file:/etc/kms-pkcs11/api-key); or set api_key or FORTANIX_API_KEY, or app_id.",
             wrongCredential: "Check the API key (kmsctl app show-key NAME), and that the app is enabled.",
-            unavailable: "Check network and load of the KMS. If kmsd's disk is full (507), run kmsd archive-log there.",
+            unavailable:
+                "Check the network and the KMS's load. If kmsd's disk is full (507), run kmsd archive-log there.",
             listing: "Check the app's groups and permissions.",
-            noKey: "Make or import one into a group of the app: kmsctl key generate, kmsctl key import.",
-            unseenKey: "Check the name (kmsctl key list), and that key and app share a group.",
+            noKey: "Generate or import a key in one of the app's groups: kmsctl key generate, kmsctl key import.",
+            unseenKey: "Check the name (kmsctl key list), and that the key and the app share a group.",
             signing: "Check the key's operations and policy, and the app's permissions in its group.",
             export: "Import or generate it with --exportable.",
             hiding: "Keep it in a group that this app is not in.",

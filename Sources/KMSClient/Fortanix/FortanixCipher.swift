@@ -106,7 +106,8 @@ extension Cipher {
     func check(_ output: Int, from input: Int, _ direction: CipherDirection, doing: String) throws(BackendError) {
         guard accepts(output, from: input, direction) else {
             throw BackendError(
-                .protocolViolation, "\(doing): the KMS made \(output) bytes of \(input), which is wrong for this mode")
+                .protocolViolation,
+                "\(doing): the KMS returned \(output) bytes for \(input) bytes of input, which is wrong for this mode")
         }
     }
 }

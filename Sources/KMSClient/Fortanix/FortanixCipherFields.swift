@@ -38,7 +38,7 @@ struct FortanixCipherFields {
     /// The KMS must have used the IV that it was given.
     func check(iv answered: Data?, doing: String) throws(BackendError) {
         guard let answered, !answered.isEmpty, answered != iv else { return }
-        throw BackendError(.protocolViolation, "\(doing): the KMS used another IV than it was given")
+        throw BackendError(.protocolViolation, "\(doing): the KMS used a different IV than requested")
     }
 
     /// - Returns: the tag of an encryption with GCM, none of any other.
@@ -46,7 +46,7 @@ struct FortanixCipherFields {
         let tag = answered.map { Array($0) } ?? []
         guard tag.count == tagLength else {
             throw BackendError(
-                .protocolViolation, "\(doing): the KMS's answer has a tag of \(tag.count) bytes instead of \(tagLength)"
+                .protocolViolation, "\(doing): the KMS response has a tag of \(tag.count) bytes instead of \(tagLength)"
             )
         }
         return tag
@@ -61,16 +61,16 @@ extension RSAPadding {
             guard hash == mgf else {
                 throw BackendError(
                     .unsupported,
-                    "\(doing): the KMS has one hash for OAEP's label and mask; \(hash.rawValue) with MGF1 of "
-                        + "\(mgf.rawValue) it cannot do")
+                    "\(doing): the KMS requires the same hash for OAEP and MGF1; \(hash.rawValue) with MGF1 "
+                        + "\(mgf.rawValue) is not supported")
             }
             guard hash != .ssl3 else {
-                throw BackendError(.unsupported, "\(doing): there is no OAEP with MD5 and SHA-1 in one")
+                throw BackendError(.unsupported, "\(doing): OAEP does not support the MD5-SHA1 hash")
             }
             return .oaep(hash)
         case .raw:
             guard direction == .decrypt else {
-                throw BackendError(.unsupported, "\(doing): the KMS does no RSA encryption without padding")
+                throw BackendError(.unsupported, "\(doing): the KMS does not support RSA encryption without padding")
             }
             return .rawDecrypt
         }
@@ -83,24 +83,24 @@ extension CipherMode {
         _ type: ObjectType, _ iv: [UInt8], _ associatedData: [UInt8], _ tagLength: Int, _ doing: String
     ) throws(BackendError) {
         func refuse(_ reason: String) -> BackendError { BackendError(.invalid, "\(doing): \(rawValue) \(reason)") }
-        guard let block = type.blockLength else { throw refuse("is no mode of \(type.rawValue) keys") }
+        guard let block = type.blockLength else { throw refuse("is not a mode for \(type.rawValue) keys") }
         switch self {
         case .cbc, .cbcNoPad, .ctr:
             guard iv.count == block else { throw refuse("needs an IV of \(block) bytes, not \(iv.count)") }
         case .gcm:
-            guard type == .aes else { throw refuse("is no mode of \(type.rawValue) keys") }
+            guard type == .aes else { throw refuse("is not a mode for \(type.rawValue) keys") }
             guard !iv.isEmpty else { throw refuse("needs an IV") }
-            guard (1...16).contains(tagLength) else { throw refuse("has no tag of \(tagLength) bytes") }
+            guard (1...16).contains(tagLength) else { throw refuse("does not support a tag of \(tagLength) bytes") }
         case .ecb:
             guard iv.isEmpty else { throw refuse("takes no IV") }
         case .kw, .kwp:
-            guard type == .aes else { throw refuse("is no mode of \(type.rawValue) keys") }
+            guard type == .aes else { throw refuse("is not a mode for \(type.rawValue) keys") }
             guard iv.isEmpty else {
-                throw BackendError(.unsupported, "\(doing): the KMS does \(rawValue) with the standard's IV only")
+                throw BackendError(.unsupported, "\(doing): the KMS supports \(rawValue) with the default IV only")
             }
         }
         guard self == .gcm || (associatedData.isEmpty && tagLength == 0) else {
-            throw refuse("has neither associated data nor tag")
+            throw refuse("supports neither associated data nor a tag")
         }
     }
 }

@@ -23,7 +23,7 @@ final class FortanixCipherStream: CipherStream {
     /// Only to carry the state from one call to the next; the caller sees to it that they come one by one.
     private let progress: Locked<Progress>
 
-    private var doing: String { direction == .encrypt ? "encrypt in parts" : "decrypt in parts" }
+    private var doing: String { direction == .encrypt ? "multi-part encryption" : "multi-part decryption" }
     private var path: String { direction == .encrypt ? "/crypto/v1/encrypt/" : "/crypto/v1/decrypt/" }
 
     init(
@@ -31,7 +31,7 @@ final class FortanixCipherStream: CipherStream {
     ) throws(BackendError) {
         let doing = direction == .encrypt ? "start to encrypt" : "start to decrypt"
         guard case .symmetric(_, let mode, _, _, _) = cipher, mode.isMultiPart else {
-            throw BackendError(.unsupported, "\(doing): the KMS does this mode in one part only")
+            throw BackendError(.unsupported, "\(doing): the KMS does not support multi-part operations in this mode")
         }
         self.session = session
         self.direction = direction
@@ -77,7 +77,7 @@ final class FortanixCipherStream: CipherStream {
         var answer = try session.call(call, request, as: CipherUpdateResponse.self, deadline: deadline)
         let output = try takeOutput(of: &answer)
         guard let next = answer.state else {
-            throw BackendError(.protocolViolation, "\(doing): the KMS's answer has no state")
+            throw BackendError(.protocolViolation, "\(doing): the KMS response has no state")
         }
         let checked = try FortanixCipherStream.state(next, doing: doing)
         progress.withLock { progress in
@@ -113,7 +113,7 @@ final class FortanixCipherStream: CipherStream {
 
     private func currentState() throws(BackendError) -> Data {
         guard let state = progress.withLock({ $0.state }) else {
-            throw BackendError(.invalid, "\(doing): it is finished already")
+            throw BackendError(.invalid, "\(doing): the operation has already finished")
         }
         return state
     }
@@ -123,13 +123,13 @@ final class FortanixCipherStream: CipherStream {
         let output = direction == .encrypt ? answer.cipher : answer.plain
         answer.cipher = nil
         answer.plain = nil
-        guard let output else { throw BackendError(.protocolViolation, "\(doing): the KMS's answer has no result") }
+        guard let output else { throw BackendError(.protocolViolation, "\(doing): the KMS response has no result") }
         return output
     }
 
     private static func state(_ state: Data, doing: String) throws(BackendError) -> Data {
         guard !state.isEmpty else {
-            throw BackendError(.protocolViolation, "\(doing): the KMS's answer has an empty state")
+            throw BackendError(.protocolViolation, "\(doing): the KMS response has an empty state")
         }
         return state
     }

@@ -9,7 +9,7 @@ extension FortanixDSM {
     package func agree(
         _ key: KeyID, with peer: KeyID, as specification: KeySpecification, deadline: Deadline
     ) throws(BackendError) -> KeyDescription {
-        let doing = "agree on a key"
+        let doing = "key agreement"
         let request = AgreeKeyRequest(
             privateKey: try SobjectDescriptor(key, doing: doing), publicKey: try SobjectDescriptor(peer, doing: doing),
             keyType: specification.type, object: try SobjectRequest(sized: specification, doing: doing))
@@ -49,7 +49,7 @@ extension FortanixDSM {
     ) throws(BackendError) -> KeyDescription {
         if let bits = sobject.keySize, let wanted = specification.wireBits, bits != wanted {
             throw BackendError(
-                .protocolViolation, "\(doing): the KMS made a key of \(bits) bits instead of \(wanted)")
+                .protocolViolation, "\(doing): the KMS created a key of \(bits) bits instead of \(wanted)")
         }
         return try made(sobject, as: specification, doing: doing, deadline: deadline)
     }
@@ -60,7 +60,7 @@ extension SobjectRequest {
     fileprivate init(sized specification: KeySpecification, doing: String) throws(BackendError) {
         try self.init(specification, doing: doing)
         guard let bits = specification.wireBits, bits > 0 else {
-            throw BackendError(.invalid, "\(doing): the size of the new key is not said")
+            throw BackendError(.invalid, "\(doing): the size of the new key is not specified")
         }
         keySize = bits
     }

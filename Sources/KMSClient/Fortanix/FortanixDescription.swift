@@ -37,7 +37,7 @@ extension SobjectRequest {
             guard let name = specification.name, FortanixName.isPossible(name) else {
                 throw BackendError(
                     .invalid,
-                    "\(doing): a stored object needs a name of one line, not blank, of at most \(FortanixName.longest)"
+                    "\(doing): a stored object needs a non-blank, single-line name of at most \(FortanixName.longest)"
                         + " bytes")
             }
             self.name = name
@@ -82,24 +82,25 @@ extension FortanixDSM {
         let id: KeyID
         if specification.isTransient {
             guard let name = sobject.transientKey, !name.isEmpty else {
-                throw BackendError(.protocolViolation, "\(doing): the KMS's answer names no transient key")
+                throw BackendError(.protocolViolation, "\(doing): the KMS response has no transient key")
             }
             id = KeyID(name.base64EncodedString(), .transient)
         } else {
             guard let kid = sobject.kid, !kid.isEmpty else {
-                throw BackendError(.protocolViolation, "\(doing): the KMS's answer has no kid")
+                throw BackendError(.protocolViolation, "\(doing): the KMS response has no kid")
             }
             id = KeyID(kid)
         }
         guard sobject.objType == specification.type else {
             throw BackendError(
                 .protocolViolation,
-                "\(doing): the KMS made an object of type \(sobject.objType.rawValue) instead of "
+                "\(doing): the KMS created an object of type \(sobject.objType.rawValue) instead of "
                     + specification.type.rawValue)
         }
         if let wanted = specification.curve, let curve = sobject.ellipticCurve, curve != wanted {
             throw BackendError(
-                .protocolViolation, "\(doing): the KMS made a key on \(curve.rawValue) instead of \(wanted.rawValue)")
+                .protocolViolation, "\(doing): the KMS created a key on \(curve.rawValue) instead of \(wanted.rawValue)"
+            )
         }
         return completed(sobject, id: id, doing: doing, deadline: deadline)
     }
@@ -118,7 +119,7 @@ extension FortanixDSM {
         do throws(BackendError) {
             return try describe(id, deadline: deadline)
         } catch {
-            Log.warning("\(doing): the KMS made \(id) and does not describe it: \(error.message)")
+            Log.warning("\(doing): the KMS created \(id) but does not describe it: \(error.message)")
             return answered
         }
     }

@@ -25,7 +25,7 @@ struct FortanixDialect: Dialect {
         }
         let answer = try WireJSON.decode(AuthResponse.self, response, doing: "login")
         let isToken = !answer.accessToken.isEmpty && answer.accessToken.utf8.allSatisfy { $0 > 0x20 && $0 < 0x7F }
-        guard isToken else { throw BackendError(.protocolViolation, "login: the KMS's answer has no usable token") }
+        guard isToken else { throw BackendError(.protocolViolation, "login: the KMS response has no usable token") }
         return SessionToken(
             header: Secret("Bearer " + answer.accessToken), owner: answer.entityID,
             life: .idle(max(0, answer.expiresIn)))

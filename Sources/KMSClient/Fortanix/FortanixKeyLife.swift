@@ -20,7 +20,7 @@ extension FortanixDSM {
         case .secret, .opaque, .certificate, .other:
             throw BackendError(
                 .unsupported,
-                "\(doing): the KMS generates no \(specification.type.rawValue) objects; of secret keys it generates "
+                "\(doing): the KMS cannot generate \(specification.type.rawValue) objects; its secret key types are "
                     + "AES, DES3 and HMAC")
         }
         var request = try SobjectRequest(specification, doing: doing)
@@ -61,7 +61,7 @@ extension FortanixDSM {
             guard FortanixName.isPossible(name) else {
                 throw BackendError(
                     .invalid,
-                    "\(doing): a name is one line, not blank, of at most \(FortanixName.longest) bytes")
+                    "\(doing): a name must be a single non-blank line of at most \(FortanixName.longest) bytes")
             }
             request.name = name
         }
@@ -98,7 +98,7 @@ extension FortanixDSM {
     ) throws(BackendError) -> KeyDescription {
         let doing = "store a transient key"
         guard let transientKey = try SobjectDescriptor(key, doing: doing).transientKey else {
-            throw BackendError(.invalid, "\(doing): \(key) is none")
+            throw BackendError(.invalid, "\(doing): \(key) is not a transient key")
         }
         var object = try SobjectRequest(specification, doing: doing)
         let operations = object.keyOps
@@ -118,7 +118,7 @@ extension FortanixDSM {
                 try delete(stored.id, deadline: deadline)
             } catch {
                 Log.warning(
-                    "\(doing): \(stored.id) stays at the KMS with operations that were not asked for: "
+                    "\(doing): \(stored.id) remains in the KMS with operations that were not requested: "
                         + error.message)
             }
             throw error
@@ -151,7 +151,7 @@ extension FortanixDSM {
         defer { sobject.value?.wipe() }
         try key.check(sobject.kid, doing: doing)
         guard let value = sobject.value, !value.isEmpty || sobject.objType == .opaque else {
-            throw BackendError(.protocolViolation, "\(doing): the KMS's answer has no value")
+            throw BackendError(.protocolViolation, "\(doing): the KMS response has no value")
         }
         return Secret(value)
     }

@@ -31,7 +31,7 @@ extension KeyID {
     /// The path of requests that name a stored key in their path.
     func path(doing: String) throws(BackendError) -> String {
         guard kind == .stored, !text.isEmpty else {
-            throw BackendError(.unsupported, "\(doing): the KMS can do that with stored keys only")
+            throw BackendError(.unsupported, "\(doing): the KMS supports this for stored keys only")
         }
         return "/crypto/v1/keys/" + PercentCoding.encode(text.utf8)
     }

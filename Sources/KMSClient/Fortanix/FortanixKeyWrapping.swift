@@ -23,7 +23,7 @@ extension FortanixDSM {
         switch sobject.objType {
         case .rsa, .ec:
             guard !sobject.publicOnly else {
-                throw BackendError(.invalid, "\(doing): it is a public key, which is not to be wrapped")
+                throw BackendError(.invalid, "\(doing): a public key cannot be wrapped")
             }
             request.keyFormat = .pkcs8
         case .aes, .des, .des3, .hmac, .secret, .opaque, .certificate, .other: break
@@ -32,7 +32,7 @@ extension FortanixDSM {
         let answer = try session.call(call, request, as: WrapKeyResponse.self, deadline: deadline)
         try fields.check(iv: answer.iv, doing: doing)
         guard !answer.wrappedKey.isEmpty else {
-            throw BackendError(.protocolViolation, "\(doing): the KMS's answer has no wrapped key")
+            throw BackendError(.protocolViolation, "\(doing): the KMS response has no wrapped key")
         }
         return Ciphertext(Array(answer.wrappedKey), tag: try fields.tag(answer.tag, doing: doing))
     }

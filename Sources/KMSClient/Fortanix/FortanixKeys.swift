@@ -54,7 +54,7 @@ extension FortanixDSM {
         }
         let entries = try WireJSON.decode(FortanixKeyList.self, response, doing: "list keys").entries
         if let page, let first = entries.first?.kid, first.lowercased() <= page.text.lowercased() {
-            Log.warning("the KMS ignores where a page begins; only the first page of its keys is used")
+            Log.warning("the KMS ignores the pagination parameters; only the first page of its keys is used")
             return []
         }
         return entries
@@ -67,7 +67,7 @@ extension FortanixDSM {
         for entry in entries {
             switch entry {
             case .unreadable(let kid, let reason):
-                Log.warning("key \(kid ?? "without kid") is left out: \(reason)")
+                Log.warning("key \(kid ?? "without kid") is skipped: \(reason)")
             case .readable(let sobject):
                 // A transient key has no kid; it is nobody's to list.
                 guard let kid = sobject.kid else { continue }

@@ -16,7 +16,7 @@ extension FortanixDSM {
         try key.check(answer.kid, doing: "mac")
         // Old servers say `digest`.
         guard let mac = answer.mac ?? answer.digest, algorithm.accepts(mac.count) else {
-            throw BackendError(.protocolViolation, "mac: the KMS's answer has no MAC of the right length")
+            throw BackendError(.protocolViolation, "mac: the KMS response has no MAC of the right length")
         }
         return Array(mac)
     }
@@ -27,7 +27,7 @@ extension FortanixDSM {
     ) throws(BackendError) -> Bool {
         let doing = "verify a MAC"
         guard algorithm.accepts(mac.count) else {
-            throw BackendError(.invalid, "\(doing): \(mac.count) bytes are not the length of this kind of MAC")
+            throw BackendError(.invalid, "\(doing): \(mac.count) bytes is the wrong length for this type of MAC")
         }
         let request = MACVerifyRequest(
             key: try SobjectDescriptor(key, doing: doing), alg: try algorithm.hash(doing: doing), data: Data(message),
@@ -43,7 +43,7 @@ extension MACAlgorithm {
     /// `alg`: of an HMAC its hash; a CMAC is asked for by leaving it out.
     fileprivate func hash(doing: String) throws(BackendError) -> HashAlgorithm? {
         switch self {
-        case .hmac(.ssl3): throw BackendError(.unsupported, "\(doing): there is no HMAC with MD5 and SHA-1 in one")
+        case .hmac(.ssl3): throw BackendError(.unsupported, "\(doing): HMAC does not support the MD5-SHA1 hash")
         case .hmac(let hash): return hash
         case .cmac: return nil
         }

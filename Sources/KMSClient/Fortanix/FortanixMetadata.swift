@@ -16,8 +16,8 @@ enum FortanixMetadata {
             guard text.utf8.count <= longestValue else {
                 throw BackendError(
                     .invalid,
-                    "\(doing): the attribute \"\(name)\" takes \(text.utf8.count) bytes when percent-coded; the KMS "
-                        + "stores \(longestValue)")
+                    "\(doing): the attribute \"\(name)\" needs \(text.utf8.count) bytes when percent-encoded; the KMS "
+                        + "stores at most \(longestValue)")
             }
             metadata[prefix + name] = text
         }

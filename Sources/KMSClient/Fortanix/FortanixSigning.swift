@@ -16,7 +16,7 @@ extension FortanixDSM {
         if let hash = algorithm.hash {
             guard input.count == hash.length else {
                 throw BackendError(
-                    .invalid, "sign: a digest of \(input.count) bytes; \(hash.rawValue) has \(hash.length)")
+                    .invalid, "sign: the digest is \(input.count) bytes, but \(hash.rawValue) needs \(hash.length)")
             }
             body.add("hash", base64: input)
             body.add("hash_alg", hash.rawValue)
@@ -34,7 +34,7 @@ extension FortanixDSM {
         guard algorithm.accepts(answer.bytes.count) else {
             throw BackendError(
                 .protocolViolation,
-                "sign: the KMS's answer has a signature of \(answer.bytes.count) bytes, which is wrong")
+                "sign: the KMS returned a signature of the wrong length, \(answer.bytes.count) bytes")
         }
         try key.check(answer.kid, doing: "sign")
         return answer.bytes

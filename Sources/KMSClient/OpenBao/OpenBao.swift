@@ -13,7 +13,7 @@ enum OpenBao: BackendKind {
             ConfigurationKey(
                 "auth", .choice { (slot, way: OpenBaoSettings.Way) in slot[OpenBaoSettings.self].way = way },
                 standard: "\"token\""),
-            ConfigurationKey("auth_mount", .text(authMount), standard: "that of auth"),
+            ConfigurationKey("auth_mount", .text(authMount), standard: "same as auth"),
             ConfigurationKey(
                 "auth_role", .text { slot, name, _ in slot[OpenBaoSettings.self].role = name }, standard: "none"),
             // `complete` reads the file, because only some auth methods need it.
@@ -61,7 +61,7 @@ enum OpenBao: BackendKind {
         let path = text.hasSuffix("/") ? String(text.dropLast()) : text
         let parts = path.split(separator: "/", omittingEmptySubsequences: false)
         guard !parts.contains(where: { $0.isEmpty || $0 == "." || $0 == ".." }) else {
-            throw entry.error("it must be a path without a slash in front, such as \"transit\" or \"team/keys\"")
+            throw entry.error("it must be a path without a leading slash, such as \"transit\" or \"team/keys\"")
         }
         return path
     }
@@ -112,21 +112,22 @@ enum OpenBao: BackendKind {
 
     static var remedies: Remedies {
         Remedies(
-            noCredential: "Set api_key (or auth and jwt_file) in the configuration, or give --api-key-file.",
+            noCredential: "Set api_key (or auth and jwt_file) in the configuration, or pass --api-key-file.",
             wrongCredential:
-                "Check the credential, and auth, auth_mount and namespace in the configuration. The endpoint has no /v1.",
-            unavailable: "Check the network, and with `bao status` that the node is unsealed and knows a leader.",
-            listing: "Check mount in the configuration, and that the policy may list MOUNT/keys and read MOUNT/keys/+.",
-            noKey: "Make one (bao write -f MOUNT/keys/NAME type=ecdsa-p256), and let the policy read MOUNT/keys/+.",
-            unseenKey: "Check the name (kmsctl key list), and that the policy may read MOUNT/keys/+.",
+                "Check the credential and the settings auth, auth_mount and namespace. Omit /v1 from the endpoint.",
+            unavailable: "Check the network, and run `bao status` to check that the node is unsealed and has a leader.",
+            listing:
+                "Check the mount setting, and that the policy grants list on MOUNT/keys and read on MOUNT/keys/+.",
+            noKey: "Create a key (bao write -f MOUNT/keys/NAME type=ecdsa-p256), and grant read on MOUNT/keys/+.",
+            unseenKey: "Check the name (kmsctl key list), and that the policy grants read on MOUNT/keys/+.",
             namedKey:
-                "Check mount and the name in the setting keys (bao list MOUNT/keys shows all names), and that the policy may"
-                + " read MOUNT/keys/NAME.",
-            signing: "Check that the policy may update MOUNT/sign/+.",
+                "Check mount and the name in the keys setting (see bao list MOUNT/keys), and that the policy"
+                + " grants read on MOUNT/keys/NAME.",
+            signing: "Check that the policy grants update on MOUNT/sign/+.",
             notForSigning:
                 "Use an RSA, ECDSA or Ed25519 key. Transit does not sign with a version below the key's min_encryption_version.",
-            export: "The key needs exportable=true, and the policy the right to read MOUNT/export/signing-key/+/+.",
-            hiding: "Keep it in another mount, or let the policy deny to read it.")
+            export: "The key needs exportable=true, and the policy must grant read on MOUNT/export/signing-key/+/+.",
+            hiding: "Keep it in another mount, or deny read access to it in the policy.")
     }
 
     static var healthRequest: HTTPRequest {

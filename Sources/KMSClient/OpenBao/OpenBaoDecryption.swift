@@ -21,7 +21,7 @@ extension OpenBaoTransit {
             "decrypt/\(id.name)", body, as: OpenBaoResult.self, doing: doing, deadline: deadline)
         // Of nothing there is nothing.
         guard var plaintext = Data(base64Encoded: answer.plaintext ?? "") else {
-            throw BackendError(.protocolViolation, "\(doing): the KMS's answer has no plaintext")
+            throw BackendError(.protocolViolation, "\(doing): the KMS response has no plaintext")
         }
         return Secret(wiping: &plaintext)
     }
@@ -39,9 +39,9 @@ extension OpenBaoTransit {
     package func obstacle(to cipher: Cipher) -> String? {
         switch cipher {
         case .rsa(.oaep(hash: .sha256, mgf: .sha256), let label) where label.isEmpty: nil
-        case .rsa: "the KMS decrypts OAEP with SHA-256, also for MGF1, and without a label"
+        case .rsa: "the KMS decrypts only OAEP with SHA-256, MGF1 with SHA-256, and no label"
         case .symmetric(.aes, .gcm, let iv, _, let tagLength) where iv.count == 12 && tagLength == 16: nil
-        case .symmetric: "the KMS decrypts GCM with an IV of 12 bytes and a tag of 16"
+        case .symmetric: "the KMS decrypts only GCM with a 12-byte IV and a 16-byte tag"
         }
     }
 }

@@ -7,7 +7,7 @@ extension OpenBaoTransit {
     /// Each version is a key of its own. The latest has the name as its label, an older one also its number.
     func descriptions(of key: OpenBaoKey, name: String, in context: LibraryContext) -> [KeyDescription] {
         guard let type = OpenBaoKeyType.named(key.type), key.isDerived != true else {
-            Log.info("key \(name) is left out: programs cannot use keys of this kind (\(key.type))")
+            Log.info("key \(name) is skipped: programs cannot use keys of this type (\(key.type))")
             return []
         }
         // Whoever rotates a key every minute leaves many behind.
@@ -52,7 +52,7 @@ extension OpenBaoTransit {
             return try PublicKey(parts, in: context).subjectPublicKeyInfo()
         }
         guard let key = try KeyFile(Secret(text), in: context).publicKeys.first else {
-            throw CryptoError("there is no public key where one belongs")
+            throw CryptoError("the public key is missing")
         }
         return key
     }

@@ -58,7 +58,7 @@ extension OpenBaoDialect {
         }
         guard OpenBaoJWTFile.isJWT(jwt) else {
             throw BackendError(
-                .unauthenticated, "login: the credential is not a JWT; to use jwt_file, give no PIN and no api_key")
+                .unauthenticated, "login: the credential is not a JWT; to use jwt_file, omit the PIN and api_key")
         }
         var body = JSONText(reserving: 256 + jwt.count)
         if let role = settings.role { body.add("role", role) }
@@ -72,7 +72,7 @@ extension OpenBaoDialect {
             refusal.remedy =
                 "Check auth_role and auth_mount, that the JWT has not expired, and that the role accepts its subject"
                 + " and audience."
-            if let readFailure { refusal.message += "; this JWT is an earlier one: \(readFailure.description)" }
+            if let readFailure { refusal.message += "; a cached JWT was used: \(readFailure.description)" }
             throw refusal
         }
     }
@@ -90,7 +90,7 @@ extension OpenBaoDialect {
         let answer = try WireJSON.decode(OpenBaoLogin.self, response, doing: "login")
         guard let auth = answer.auth, let token = auth.clientToken, !token.isEmpty else {
             throw BackendError(
-                .unauthenticated, "login: the KMS wants more than name and secret, such as a second factor")
+                .unauthenticated, "login: the KMS requires more than a name and secret, such as a second factor")
         }
         return SessionToken(
             header: Secret("Bearer " + token), owner: auth.entityID ?? "", life: .lease(auth.leaseDuration ?? 0),
@@ -105,7 +105,7 @@ extension OpenBaoDialect {
         guard !token.withBytes({ $0.contains(UInt8(ascii: ":")) }) else {
             throw BackendError(
                 .unauthenticated,
-                "login: the credential is no token; for a role or a user set auth = \"approle\" or \"userpass\"")
+                "login: the credential is not a token; for a role or a user set auth = \"approle\" or \"userpass\"")
         }
         let header = token.withBytes { Secret(Array("Bearer ".utf8) + $0) }
         let data = try ownToken(header, hiding: token, on: session, deadline: deadline)
@@ -120,7 +120,7 @@ extension OpenBaoDialect {
     ) throws(BackendError) -> SessionToken {
         guard credential.isEmpty else {
             throw BackendError(
-                .unauthenticated, "login: auth = \"agent\" takes no credential; give no PIN and no api_key")
+                .unauthenticated, "login: auth = \"agent\" uses no credential; omit the PIN and api_key")
         }
         let data = try ownToken(credential, hiding: nil, on: session, deadline: deadline)
         return SessionToken(

@@ -23,12 +23,12 @@ extension OpenBaoTransit {
             "export/\(kind)/\(id.name)/\(id.version)", method: .get, as: OpenBaoExport.self, doing: doing,
             deadline: deadline)
         guard let text = answer.keys["\(id.version)"] else {
-            throw BackendError(.protocolViolation, "\(doing): the KMS's answer has no such version")
+            throw BackendError(.protocolViolation, "\(doing): the KMS response has no such version")
         }
         do {
             return try OpenBaoTransit.material(text, type, in: libraryContext(doing: doing))
         } catch {
-            throw BackendError(.protocolViolation, "\(doing): the KMS's answer has no key: \(error)")
+            throw BackendError(.protocolViolation, "\(doing): the KMS response has no key: \(error)")
         }
     }
 
@@ -36,7 +36,7 @@ extension OpenBaoTransit {
     private static func material(_ text: String, _ type: OpenBaoKeyType, in context: LibraryContext) throws -> Secret {
         guard type.type != .rsa, type.type != .ec || type.curve == .ed25519 else {
             guard let key = try KeyFile(Secret(text), in: context).privateKeys.first else {
-                throw CryptoError("there is no private key where one belongs")
+                throw CryptoError("the private key is missing")
             }
             return key.der
         }

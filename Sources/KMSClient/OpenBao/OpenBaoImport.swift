@@ -56,7 +56,7 @@ extension OpenBaoTransit {
         _ value: Secret, _ type: OpenBaoKeyType, for recipient: String, in context: LibraryContext
     ) throws -> [UInt8] {
         guard let der = try KeyFile(Secret(recipient), in: context).publicKeys.first else {
-            throw CryptoError("the KMS gives no key for the import")
+            throw CryptoError("the KMS returned no wrapping key for the import")
         }
         var random = try Random.bytes(32, in: context)
         let key = Secret(copying: &random)
@@ -76,7 +76,7 @@ extension OpenBaoTransit {
             let key = try keys(name, deadline).last(where: { $0.type != .certificate })
         else {
             throw BackendError(
-                .invalid, "\(doing): the KMS keeps certificates with their keys; give it the label of its key")
+                .invalid, "\(doing): the KMS stores a certificate with its key; use the key's label")
         }
         let id = try OpenBaoKeyID(key.id, doing: doing)
         var body = JSONText()

@@ -19,12 +19,13 @@ package final class OpenBaoJWTFile: Sendable {
         do throws(GivenFile.Failure) {
             file = try GivenFile(path: path, limit: 1 << 16)
         } catch {
-            let remedy = error.isPermission ? "let user ID \(geteuid()) read it" : "check jwt_file"
+            let remedy = error.isPermission ? "make it readable by user ID \(geteuid())" : "check jwt_file"
             throw CredentialError(
                 "cannot read JWT file \(path): \(error.reason); \(remedy)", isPermission: error.isPermission)
         }
         guard let jwt = try? SecretText.word(Secret(copying: &file.bytes)), Self.isJWT(jwt) else {
-            throw CredentialError("\(path) does not hold a JWT; it must have only the token, HEADER.PAYLOAD.SIGNATURE")
+            throw CredentialError(
+                "\(path) does not contain a JWT; it must contain only the token, HEADER.PAYLOAD.SIGNATURE")
         }
         let mode = file.mode
         last.withLock { $0 = (jwt, mode) }
@@ -41,13 +42,13 @@ package final class OpenBaoJWTFile: Sendable {
                     .unauthenticated, "login: \(error.description)",
                     remedy: "Set jwt_file, or mount the service account's token in the pod.")
             }
-            Log.warning("\(error.description). The login uses the JWT that was read earlier, until that expires")
+            Log.warning("\(error.description). The login uses the cached JWT until it expires")
             return (jwt, error)
         }
     }
 
     var report: LoginReport {
-        var report = LoginReport("the JWT of \(path)")
+        var report = LoginReport("the JWT in \(path)")
         if geteuid() == 0, let mode = last.withLock({ $0?.mode }), mode & 0o044 == 0 {
             report.warning = (
                 "only its owner can read \(path), so workers that run as another user cannot log in once the JWT has expired",

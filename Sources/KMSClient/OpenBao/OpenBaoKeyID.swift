@@ -24,7 +24,7 @@ struct OpenBaoKeyID: Hashable {
 
     init(_ key: KeyID, doing: String) throws(BackendError) {
         guard key.kind == .stored, let id = OpenBaoKeyID(key.text) else {
-            throw BackendError(.invalid, "\(doing): \(key) is no key of Transit")
+            throw BackendError(.invalid, "\(doing): \(key) is not a Transit key")
         }
         self = id
     }

@@ -13,7 +13,7 @@ extension OpenBaoTransit {
         let name = try freeName(for: specification, doing: doing, deadline: deadline)
         let type = try OpenBaoKeyType(specification, doing: doing)
         guard specification.type != .rsa || specification.publicExponent ?? 65_537 == 65_537 else {
-            throw BackendError(.unsupported, "\(doing): the KMS makes RSA keys with the exponent 65537 only")
+            throw BackendError(.unsupported, "\(doing): the KMS generates RSA keys with the exponent 65537 only")
         }
         var body = JSONText()
         body.add("type", type.name)
@@ -29,13 +29,13 @@ extension OpenBaoTransit {
         let known = try call("keys/\(id.name)", method: .get, as: OpenBaoKey.self, doing: doing, deadline: deadline)
         guard id.isWhole else {
             throw BackendError(
-                .unsupported, "\(doing): a certificate stays as long as its key, or until another replaces it")
+                .unsupported, "\(doing): a certificate can only be replaced, or deleted with its key")
         }
         guard known.latestVersion == 1 else {
             throw BackendError(
                 .unsupported,
-                "\(doing): the KMS deletes a key with all its \(known.latestVersion) versions; if that is meant, delete it"
-                    + " with the KMS's own tool")
+                "\(doing): the KMS deletes a key with all its \(known.latestVersion) versions; to do that, use"
+                    + " the KMS's own tool")
         }
         var body = JSONText()
         body.add("deletion_allowed", raw: Array("true".utf8))
@@ -50,17 +50,17 @@ extension OpenBaoTransit {
         for specification: KeySpecification, doing: String, deadline: Deadline
     ) throws(BackendError) -> String {
         guard !specification.isTransient, let name = specification.name else {
-            throw BackendError(.unsupported, "\(doing): the KMS holds no keys of sessions")
+            throw BackendError(.unsupported, "\(doing): the KMS does not support session keys")
         }
         // The name that a second key of one label would get.
         if let label = specification.attributes["label"], !label.isEmpty {
             throw BackendError(
                 .conflict,
-                "\(doing): the label must be one that no other key has: letters, digits and _, between them also - and ."
+                "\(doing): the label must be unique and use only letters, digits and _, with - and . allowed in between"
             )
         }
         guard OpenBaoKeyID.isName(name) else {
-            throw BackendError(.conflict, "\(doing): \"\(name)\" cannot be a name at this KMS")
+            throw BackendError(.conflict, "\(doing): \"\(name)\" is not a valid key name in this KMS")
         }
         let id = OpenBaoKeyID(name: name, version: 1)
         let kept = ["label": name, "id": id.text]
@@ -72,10 +72,10 @@ extension OpenBaoTransit {
         if let lost {
             throw BackendError(
                 .invalid,
-                "\(doing): the KMS keeps no \"\(lost.key)\" beside a key; leave it out. The id will be \(id.text)")
+                "\(doing): the KMS cannot store \"\(lost.key)\" with a key; omit it. The id will be \(id.text)")
         }
         guard try keys(name, deadline).isEmpty else {
-            throw BackendError(.conflict, "\(doing): there is a key \(name)")
+            throw BackendError(.conflict, "\(doing): key \(name) already exists")
         }
         return name
     }
@@ -98,7 +98,7 @@ extension OpenBaoTransit {
                 return key
             }
             guard !patience.isOver else {
-                throw BackendError(.protocolViolation, "\(doing): the KMS has made key \(name) and does not show it")
+                throw BackendError(.protocolViolation, "\(doing): the KMS created key \(name) but does not return it")
             }
             Gate.pause(milliseconds: 20)
         }
@@ -124,8 +124,8 @@ extension OpenBaoKeyType {
         guard let found else {
             throw BackendError(
                 .unsupported,
-                "\(doing): the KMS has RSA with 2048, 3072 and 4096 bits, P-256, P-384, P-521, Ed25519, AES with 128 and 256"
-                    + " bits, and HMAC")
+                "\(doing): the KMS supports RSA with 2048, 3072 and 4096 bits, P-256, P-384, P-521, Ed25519,"
+                    + " AES with 128 and 256 bits, and HMAC")
         }
         self = found
     }

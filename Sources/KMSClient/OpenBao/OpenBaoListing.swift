@@ -79,7 +79,7 @@ extension OpenBaoTransit {
         let doing = "describe \(key)"
         let id = try OpenBaoKeyID(key, doing: doing)
         guard let found = try versions(of: id.name, deadline: deadline).first(where: { $0.id == key }) else {
-            throw BackendError(.notFound, "\(doing): the key has no such version, or shows it no longer")
+            throw BackendError(.notFound, "\(doing): the key has no such version, or it is no longer available")
         }
         return found
     }

@@ -11,12 +11,12 @@ extension LoginReport {
     init(token: OpenBaoToken?) {
         guard let token else {
             let detail = "the token's policy denies lookup-self, so its expiry is unknown and it is never renewed"
-            self.init("the token", warning: (detail, "Let the policy read auth/token/lookup-self."))
+            self.init("the token", warning: (detail, "Grant read on auth/token/lookup-self."))
             return
         }
         var limits: [String] = []
         if let uses = token.uses, uses != 0 {
-            limits.append("the token has \(max(uses, 0)) uses left (num_uses), and each request takes one")
+            limits.append("the token has \(max(uses, 0)) uses left (num_uses), and each request consumes one")
         }
         var expiry = "does not expire"
         if let seconds = token.seconds, seconds > 0 {

@@ -16,7 +16,7 @@ extension OpenBaoTransit {
             fields.add("hash_algorithm", hash.transitName ?? "none")
         case .rsaPSS(let hash, let mgf):
             guard hash == mgf else {
-                throw BackendError(.unsupported, "sign: the KMS uses one hash for PSS and its mask")
+                throw BackendError(.unsupported, "sign: the KMS requires the same hash for PSS and MGF1")
             }
             return try sign(input, pss: hash, saltLength: hash.length, key: key, deadline: deadline)
         case .ecdsa: fields.add("marshaling_algorithm", "asn1")
@@ -34,7 +34,9 @@ extension OpenBaoTransit {
     package func sign(
         _ digest: [UInt8], pss hash: HashAlgorithm, saltLength: Int, key: KeyID, deadline: Deadline
     ) throws(BackendError) -> [UInt8] {
-        guard let name = hash.transitName else { throw BackendError(.unsupported, "sign: the KMS has no such hash") }
+        guard let name = hash.transitName else {
+            throw BackendError(.unsupported, "sign: the KMS does not support this hash")
+        }
         var fields = JSONText()
         fields.add("signature_algorithm", "pss")
         fields.add("hash_algorithm", name)
@@ -61,7 +63,7 @@ extension OpenBaoTransit {
     ) throws(BackendError) -> [UInt8] {
         let id = try OpenBaoKeyID(key, doing: "mac")
         guard case .hmac(let hash) = algorithm, let name = hash.transitName else {
-            throw BackendError(.unsupported, "mac: the KMS makes HMACs only")
+            throw BackendError(.unsupported, "mac: the KMS supports HMAC only")
         }
         var body = JSONText(reserving: 128 + message.count / 3 * 4)
         body.add("input", base64: message)
@@ -89,7 +91,7 @@ extension OpenBaoKeyID {
             !data.isEmpty
         else {
             throw BackendError(
-                .protocolViolation, "\(doing): the KMS's answer has no result of version \(version) of key \(name)")
+                .protocolViolation, "\(doing): the KMS response has no result for version \(version) of key \(name)")
         }
         return Array(data)
     }

@@ -8,7 +8,7 @@ extension OpenBaoTransit {
         do throws(BackendError) {
             try rehearse()
         } catch {
-            Log.debug("the rehearsal for OpenBao ended early: \(error.message)")
+            Log.debug("the warm-up for OpenBao ended early: \(error.message)")
         }
     }
 

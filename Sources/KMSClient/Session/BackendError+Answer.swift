@@ -31,12 +31,12 @@ extension BackendError {
         let said = response.text(dialect)
         var text = said
         if headers.contains(where: response.repeats) {
-            text = "(not shown: the answer repeats the credential)"
+            text = "(not shown: the response contains the credential)"
         } else if secrets.contains(where: { $0.isQuoted(in: text) }) {
-            text = "(not shown: the answer repeats data of the request)"
+            text = "(not shown: the response contains request data)"
         }
         var answer = text.isEmpty ? "\(response.status)" : "\(response.status) \(text)"
-        if let seconds = response.retryAfterSeconds { answer += " (to be tried again in \(seconds) s)" }
+        if let seconds = response.retryAfterSeconds { answer += " (retry after \(seconds) s)" }
         self.init(dialect.kind(of: response, said), "\(doing): \(answer)" + BackendError.note(response.trace))
         isUnknownRoute = dialect.isUnknownRoute(said)
     }

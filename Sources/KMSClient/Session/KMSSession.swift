@@ -127,7 +127,7 @@ final class KMSSession: Sendable {
         var response = try send(request, deadline: deadline)
         var used = token
         if dialect.isSessionLost(response) {
-            Log.info("the KMS no longer knows the session; logging in again")
+            Log.info("the KMS no longer recognizes the session; logging in again")
             forget(token)
             used = try currentToken(deadline: deadline)
             request.authorization = used.authorization
@@ -183,7 +183,7 @@ final class KMSSession: Sendable {
             try dialect.end(
                 token, on: self, deadline: deadline.limited(toMilliseconds: KMSSession.farewellMilliseconds))
         } catch {
-            Log.info("the session at the KMS was not ended and will expire by itself: \(error.message)")
+            Log.info("the KMS session was not terminated and will expire by itself: \(error.message)")
         }
     }
 
@@ -239,7 +239,7 @@ final class KMSSession: Sendable {
             case .wait(let number):
                 awaited = number
                 guard !deadline.isOver else {
-                    throw BackendError(.timedOut, "another thread's login at the KMS took too long")
+                    throw BackendError(.timedOut, "another thread's login to the KMS took too long")
                 }
                 // Not a condition variable: its lock could be taken in the middle of a fork. A login takes milliseconds.
                 Gate.pause(milliseconds: 2)
@@ -258,14 +258,14 @@ final class KMSSession: Sendable {
         if let renewal { return .wait(number: renewal.number) }
         if let awaited, let failure = state.lastFailure, failure.number == awaited { return .fail(failure.error) }
         guard let credential = state.credential else {
-            return .fail(BackendError(.unauthenticated, "not logged in at the KMS"))
+            return .fail(BackendError(.unauthenticated, "not logged in to the KMS"))
         }
         guard now >= state.refusedUntil else {
             let seconds = (state.refusedUntil - now) / 1_000_000_000 + 1
             var error = state.lastFailure?.error ?? BackendError(.unauthenticated, "login")
             error.kind = .unauthenticated
             error.message =
-                "the KMS refused the credential that it had accepted before, and is not asked again for \(seconds) s: "
+                "the KMS rejected a credential that it had accepted before; no retry for \(seconds) s: "
                 + error.message
             return .fail(error)
         }
@@ -296,13 +296,13 @@ final class KMSSession: Sendable {
             }
             guard isCurrent else {
                 terminate(token, deadline: deadline)
-                throw BackendError(.unauthenticated, "logged out while the session was renewed")
+                throw BackendError(.unauthenticated, "logged out while the session was being renewed")
             }
             return token
         } catch {
             let stillGood = state.withLock { noteFailure(error, of: number, credential, &$0) }
             guard let stillGood else { throw error }
-            Log.info("\(error.message); the session goes on with the token that it has")
+            Log.info("\(error.message); keeping the current token")
             return stillGood
         }
     }

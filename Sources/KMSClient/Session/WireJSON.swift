@@ -23,7 +23,7 @@ enum WireJSON {
         do {
             return try JSONDecoder().decode(type, from: data)
         } catch {
-            throw BackendError(.protocolViolation, "\(doing): the KMS's answer makes no sense: \(describe(error))")
+            throw BackendError(.protocolViolation, "\(doing): the KMS response is invalid: \(describe(error))")
         }
     }
 
@@ -35,7 +35,7 @@ enum WireJSON {
         case DecodingError.typeMismatch(_, let context), DecodingError.valueNotFound(_, let context):
             return "\(path(context.codingPath)) has the wrong type"
         case DecodingError.dataCorrupted(let context):
-            return context.codingPath.isEmpty ? "it is not JSON" : "\(path(context.codingPath)) has no valid value"
+            return context.codingPath.isEmpty ? "it is not JSON" : "\(path(context.codingPath)) has an invalid value"
         default: return "it is not JSON"
         }
     }

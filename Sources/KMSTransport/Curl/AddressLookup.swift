@@ -28,7 +28,7 @@ struct AddressLookup {
         let pipe = name_lookup(host)
         guard pipe >= 0 else {
             throw TransportError(openFiles: errno, endpoint: endpoint)
-                ?? TransportError(.refused, "\(endpoint): no memory is left to look up \(host)", wasNeverSent: true)
+                ?? TransportError(.refused, "\(endpoint): not enough memory to look up \(host)", wasNeverSent: true)
         }
         defer { close(pipe) }
         var waiting = pollfd(fd: pipe, events: Int16(POLLIN), revents: 0)
@@ -41,7 +41,7 @@ struct AddressLookup {
         guard count > 0, read(pipe, &answer, MemoryLayout.size(ofValue: answer)) > 0 else {
             throw TransportError(
                 .timedOut,
-                "\(endpoint): no name server has told the address of \(host) in time; check this machine's DNS",
+                "\(endpoint): the DNS lookup of \(host) timed out; check this machine's DNS",
                 wasNeverSent: true)
         }
         guard answer.error == 0 else { throw failure(answer.error, endpoint) }

@@ -65,7 +65,7 @@ struct CurlExchange {
         handle.path = nil
         let isPath = path.utf8.first == UInt8(ascii: "/")
         guard isPath, path.utf8.allSatisfy({ $0 > 0x20 && $0 < 0x7F }) else {
-            throw TransportError(.refused, "a path that is not percent-encoded", wasNeverSent: true)
+            throw TransportError(.refused, "the request path is not percent-encoded", wasNeverSent: true)
         }
         try handle.setURL(settings.address + path)
         handle.path = path
@@ -117,7 +117,7 @@ struct CurlExchange {
             guard remaining > 0 else { return CURLE_OPERATION_TIMEDOUT }
             let events = driver.wait(milliseconds: min(remaining, ConnectionSockets.lookMilliseconds))
             if events == 0, handle.sockets.isSilent(since: began) {
-                strcpy(handle.errorText, "the other end acknowledges nothing")
+                strcpy(handle.errorText, "the peer does not acknowledge any data")
                 return number(CURLINFO_REQUEST_SIZE) == 0 ? CURLE_COULDNT_CONNECT : CURLE_SEND_ERROR
             }
         }

@@ -90,7 +90,7 @@ final class CurlHandle: @unchecked Sendable {
         let code = curl_url_set(url, CURLUPART_URL, text, UInt32(CURLU_PATH_AS_IS))
         guard code == CURLUE_OK else {
             throw TransportError(
-                .refused, "libcurl takes no such URL: error \(code.rawValue) of its URL functions", wasNeverSent: true)
+                .refused, "libcurl rejected the URL: URL API error \(code.rawValue)", wasNeverSent: true)
         }
     }
 
@@ -105,6 +105,6 @@ final class CurlHandle: @unchecked Sendable {
     }
 
     private static var outOfMemory: TransportError {
-        TransportError(.refused, "libcurl gives no handle: out of memory", wasNeverSent: true)
+        TransportError(.refused, "libcurl cannot create a handle: out of memory", wasNeverSent: true)
     }
 }

@@ -26,7 +26,7 @@ package enum CurlLibrary {
                 .refused, "\(String(cString: missing)) is missing; install libcurl 7.76 or newer", wasNeverSent: true)
         }
         guard let version = CCurl_version() else {
-            throw TransportError(.refused, "libcurl does not tell its version", wasNeverSent: true)
+            throw TransportError(.refused, "libcurl does not report its version", wasNeverSent: true)
         }
         let number = version.pointee.version_num
         let text = version.pointee.version.map { String(cString: $0) } ?? "?"
@@ -42,7 +42,8 @@ package enum CurlLibrary {
         let code = CURLcode(rawValue: UInt32(bitPattern: result))
         guard code == CURLE_OK else {
             throw TransportError(
-                .refused, "libcurl does not start: \(String(cString: curl_easy_strerror(code)))", wasNeverSent: true)
+                .refused, "libcurl failed to initialize: \(String(cString: curl_easy_strerror(code)))",
+                wasNeverSent: true)
         }
     }
 
@@ -59,7 +60,7 @@ package enum CurlLibrary {
         let series = "OpenSSL/" + own.prefix { $0 != "." } + "."
         guard tls.split(separator: " ").contains(where: { $0.hasPrefix(series) }) else {
             return
-                "libcurl uses \(tls) for TLS, and this module OpenSSL \(own); install the libcurl that is built with it"
+                "libcurl uses \(tls) for TLS, but this module uses OpenSSL \(own); install a libcurl built with it"
         }
         return nil
     }

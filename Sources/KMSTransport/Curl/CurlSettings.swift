@@ -150,7 +150,7 @@ struct OptionSetter {
         guard code == CURLE_OK else {
             throw TransportError(
                 .refused,
-                "libcurl refuses option \(option.rawValue): \(String(cString: curl_easy_strerror(code)))",
+                "libcurl rejected option \(option.rawValue): \(String(cString: curl_easy_strerror(code)))",
                 wasNeverSent: true)
         }
     }

@@ -142,7 +142,7 @@ package final class CurlTransport: HTTPTransport {
 extension TransportError {
     fileprivate static var nested: TransportError {
         TransportError(
-            .refused, "a request inside a request: OpenSSL or libcurl of this process uses this module for its own TLS",
+            .refused, "nested request: OpenSSL or libcurl in this process uses this module for its own TLS",
             wasNeverSent: true)
     }
 }

@@ -30,7 +30,7 @@ package final class RequestSigner: Sendable {
         } catch {
             throw TransportError(
                 .refused,
-                "this libcurl cannot sign requests for AWS; install one that is built with it: curl --aws-sigv4",
+                "this libcurl cannot sign requests for AWS; install one that supports curl --aws-sigv4",
                 wasNeverSent: true)
         }
         try accessKeyID.withBytes { bytes throws(TransportError) in

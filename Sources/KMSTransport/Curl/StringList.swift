@@ -16,7 +16,7 @@ final class StringList: @unchecked Sendable {
             list = longer
         }
         guard let list else {
-            throw TransportError(.refused, "libcurl takes no list: out of memory", wasNeverSent: true)
+            throw TransportError(.refused, "libcurl cannot create a list: out of memory", wasNeverSent: true)
         }
         pointer = list
     }

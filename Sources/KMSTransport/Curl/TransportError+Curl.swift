@@ -12,8 +12,8 @@ extension TransportError {
     ) {
         let text = detail.isEmpty ? String(cString: curl_easy_strerror(code)) : detail
         switch refusal {
-        case .tooLarge: self.init(.protocolViolation, "\(endpoint): the answer is larger than allowed")
-        case .noMemory: self.init(.noMemory, "\(endpoint): there is too little memory for the answer")
+        case .tooLarge: self.init(.protocolViolation, "\(endpoint): the response is larger than allowed")
+        case .noMemory: self.init(.noMemory, "\(endpoint): there is not enough memory for the response")
         case nil:
             let kind = TransportError.kind(of: code, text)
             let failure = kind == .tls ? TLSFailure(curlMessage: text) : nil
@@ -69,11 +69,11 @@ extension TransportError {
             return "check the host name of the proxy (proxy in the configuration, else HTTPS_PROXY)"
         case .resolution: return "check the host name of the endpoint and this machine's DNS"
         case .connection where text.contains("response 407"):
-            return "the proxy wants a user name and a password: proxy = \"http://user:password@host:port\""
+            return "the proxy requires a user name and a password: proxy = \"http://user:password@host:port\""
         case .connection where text.contains(refusedTunnel):
-            return "the proxy does not let through to \(server): allow it there, or name \(server) in no_proxy"
-        case .connection where code == CURLE_PROXY: return "check that the proxy is of the kind that its scheme says"
-        case .connection: return "check that \(server) runs and that endpoint, port and firewall are right"
+            return "the proxy denies connections to \(server): allow it there, or add \(server) to no_proxy"
+        case .connection where code == CURLE_PROXY: return "check that the scheme matches the proxy's type"
+        case .connection: return "check that \(server) is running and that the endpoint, port and firewall are correct"
         case .tls, .timedOut, .interrupted, .protocolViolation, .refused, .noMemory: return nil
         }
     }

@@ -32,7 +32,7 @@ package struct EndpointURL: Sendable, Equatable, CustomStringConvertible {
         if let scheme = Self.scheme(of: rest) {
             isPlain = scheme == "http" && (allowsLoopbackHTTP || !plainAddresses.isEmpty)
             guard isPlain || scheme != "http" else {
-                throw Failure(reason: "http:// would show credentials to everyone on the way; use https://")
+                throw Failure(reason: "http:// would send credentials unencrypted; use https://")
             }
             guard isPlain || scheme == "https" else {
                 throw Failure(reason: "the scheme must be https; write https://host[:port]")
@@ -40,13 +40,13 @@ package struct EndpointURL: Sendable, Equatable, CustomStringConvertible {
             rest = rest.dropFirst(scheme.utf8.count + 3)
         }
         guard !rest.utf8.contains(UInt8(ascii: "@")) else {
-            throw Failure(reason: "a user name or password does not belong into an address; use api_key")
+            throw Failure(reason: "a user name or password is not allowed in an address; use api_key")
         }
         let allowed = rest.utf8.allSatisfy { byte in
             byte > 0x20 && byte < 0x7F && byte != UInt8(ascii: "?") && byte != UInt8(ascii: "#")
         }
         guard allowed else {
-            throw Failure(reason: "spaces, ? and # do not belong into an address; write https://host[:port][/path]")
+            throw Failure(reason: "spaces, ? and # are not allowed in an address; write https://host[:port][/path]")
         }
         let slash = rest.firstIndex(of: "/") ?? rest.endIndex
         var path = rest[slash...]
@@ -55,7 +55,7 @@ package struct EndpointURL: Sendable, Equatable, CustomStringConvertible {
         let isNear = allowsLoopbackHTTP && Self.isLoopback(host) || plainAddresses.contains(String(host))
         guard !isPlain || isNear else {
             throw Failure(
-                reason: "http:// would show what is sent to everyone on the way; use https://, or http:// to 127.0.0.1")
+                reason: "http:// would send requests unencrypted; use https://, or http:// to 127.0.0.1")
         }
         self.host = String(host)
         self.port = port ?? (isPlain ? 80 : 443)
@@ -94,7 +94,7 @@ package struct EndpointURL: Sendable, Equatable, CustomStringConvertible {
         }
         guard !host.isEmpty else { throw Failure(reason: "the host is missing; write https://host[:port]") }
         guard host.utf8.allSatisfy({ isLiteral ? isAddress($0) : isName($0) }) else {
-            throw Failure(reason: "the host name has characters that host names do not have")
+            throw Failure(reason: "the host name contains invalid characters")
         }
         guard let port else { return (host, nil, isLiteral) }
         guard let number = Int(port), (1...65_535).contains(number), port.utf8.allSatisfy(isDigit) else {

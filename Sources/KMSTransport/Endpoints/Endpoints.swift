@@ -49,7 +49,7 @@ package final class Endpoints: Sendable {
                 ? throttling.record(attemptBegan: Deadline.now, now: began)
                 : outage.record(attemptBegan: began, now: Deadline.now)
             guard let wait = run.wait(isOpen: isOpen) else { return try run.result() }
-            Log.info("\(run.lastWords); next try in \(wait) ms")
+            Log.info("\(run.lastWords); retrying in \(wait) ms")
             Gate.pause(milliseconds: wait)
             began = Deadline.now
         }
@@ -167,13 +167,13 @@ package final class Endpoints: Sendable {
     private func record(_ response: HTTPResponse, from index: Int, mayPrefer: Bool) {
         // The primary is asked first for as long as it counts as healthy, so an internal error must set it aside.
         guard !response.isOutage, response.status != 500 || !order.isPrimary(index) else {
-            return setAside(index, isSilence: false) { "\(endpoints[index].address) answers \(response.status)" }
+            return setAside(index, isSilence: false) { "\(endpoints[index].address) returned \(response.status)" }
         }
         outage.end()
         if response.status != 429 { throttling.end() }
         // A node with an error of its own is no better choice than before.
         if mayPrefer, response.status != 500 { order.prefer(index) }
-        if endpoints[index].recordAnswer() { Log.info("\(endpoints[index].address) answers again") }
+        if endpoints[index].recordAnswer() { Log.info("\(endpoints[index].address) is available again") }
     }
 
     private func record(_ error: TransportError, at index: Int) {
@@ -185,7 +185,7 @@ package final class Endpoints: Sendable {
         let wasGood = endpoints[index].recordFailure(isSilence: isSilence)
         guard wasGood, endpoints.count > 1 else { return }
         counters.count(.openedBreakers)
-        Log.warning("endpoint set aside: \(reason())")
+        Log.warning("endpoint marked unavailable: \(reason())")
     }
 }
 
@@ -218,7 +218,7 @@ private struct EndpointRun {
     /// What the last attempt ended with, in words.
     var lastWords: String {
         if let error { return error.message }
-        return response.map { "\(address) answers \($0.status)" } ?? ""
+        return response.map { "\(address) returned \($0.status)" } ?? ""
     }
 
     /// The KMS has answered, and not that it is away.
@@ -244,7 +244,7 @@ private struct EndpointRun {
 
     func result() throws(TransportError) -> HTTPResponse {
         if let response { return response }
-        throw error ?? TransportError(.timedOut, "no endpoint was asked", wasNeverSent: true)
+        throw error ?? TransportError(.timedOut, "no endpoint was tried", wasNeverSent: true)
     }
 
     /// When the time is over before the next attempt.

@@ -46,8 +46,8 @@ final class RequestLimit: Sendable {
         guard let waited = wait(for: places, before: deadline) else {
             throw TransportError(
                 .timedOut,
-                "\(count) requests are under way already, as many as max_concurrent_requests_per_slot allows, and none "
-                    + "ended in time", wasNeverSent: true)
+                "\(count) requests are already in progress, as many as max_concurrent_requests_per_slot allows, and "
+                    + "none finished in time", wasNeverSent: true)
         }
         defer { sem_post(places.semaphore) }
         do {
@@ -56,7 +56,7 @@ final class RequestLimit: Sendable {
             guard error.kind == .timedOut, waited > 0 else { throw error }
             var error = error
             error.message +=
-                ", after \(waited) ms of waiting: max_concurrent_requests_per_slot allows \(count) requests at once"
+                ", after \(waited) ms of waiting: max_concurrent_requests_per_slot allows \(count) concurrent requests"
             throw error
         }
     }

@@ -84,8 +84,8 @@ extension TransportError {
     static func foreign(_ response: HTTPResponse, _ address: String) -> TransportError {
         TransportError(
             .protocolViolation,
-            "\(address): the answer is \(response.contentType.prefix(64)) instead of JSON; is another server "
-                + "at this address, or in between?")
+            "\(address): the response is \(response.contentType.prefix(64)) instead of JSON; is another server "
+                + "at this address, or a proxy in between?")
     }
 
     /// The endpoint could not be reached, was lost, hangs, or is not what it should be.

@@ -23,7 +23,7 @@ extension CurlTransport {
     /// Makes a connection that is not verified, sends nothing over it, no client certificate either, and ends it.
     package func peerCertificate(deadline: Deadline) throws(TransportError) -> PeerCertificate {
         try Gate.inside { () throws(TransportError) in
-            try CurlScope.run(refusing: TransportError(.refused, "inside a request", wasNeverSent: true)) {
+            try CurlScope.run(refusing: TransportError(.refused, "nested request", wasNeverSent: true)) {
                 () throws(TransportError) in
                 let settings = try probeSettings()
                 let handle = try CurlHandle(settings)

@@ -37,17 +37,19 @@ package enum TLSFailure: Sendable, CaseIterable {
     func remedy(server: String) -> String {
         switch self {
         case .notTLS: "this port does not speak TLS: check the endpoint"
-        case .unknownCA: "set ca_certs_file to the file with \(server)'s CA certificate, or add it to the system's"
+        case .unknownCA:
+            "set ca_certs_file to the file with \(server)'s CA certificate, or add it to the system trust store"
         case .expired: "renew \(server)'s certificate, or correct this machine's clock"
         case .notYetValid: "correct this machine's clock"
         case .wrongName:
-            "use a host name that \(server)'s certificate contains as endpoint, or name it in tls_server_name"
-        case .wrongPin: "\(server) has another key than pinned_public_keys allow: was it replaced, or is it not yours?"
+            "use a host name from \(server)'s certificate in the endpoint, or set it in tls_server_name"
+        case .wrongPin:
+            "\(server)'s key does not match pinned_public_keys: was it replaced, or is this the wrong server?"
         case .clientCertificateRejected:
-            "\(server) wants a client certificate that it knows: check cert_file and key_file"
+            "\(server) requires a client certificate that it trusts: check cert_file and key_file"
         case .unusableClientKey: "check cert_file and key_file"
         case .noCommonCipher: "\(server) accepts none of this machine's TLS versions and ciphers"
-        case .wrongVersion: "\(server) does not speak TLS 1.2 or newer, or not what min_tls_version asks for"
+        case .wrongVersion: "\(server) does not support TLS 1.2 or newer, or the version that min_tls_version requires"
         }
     }
 }

@@ -26,7 +26,7 @@ final class TrustStore: @unchecked Sendable {
         var example: Secret?
         for source in sources {
             guard let first = try TrustStore.add(source.pem, to: store, isStrict: source.isStrict) else {
-                throw TrustStore.failure("no certificate in it")
+                throw TrustStore.failure("no certificate found")
             }
             example = first
         }
@@ -42,7 +42,7 @@ final class TrustStore: @unchecked Sendable {
         try pem.withBytes { bytes throws(TransportError) in
             guard let length = Int32(exactly: bytes.count), let input = BIO_new_mem_buf(bytes.baseAddress, length)
             else {
-                throw failure("it is empty or too large")
+                throw failure("the input is empty or too large")
             }
             defer { BIO_free_all(input) }
             var first: Secret?
@@ -58,7 +58,7 @@ final class TrustStore: @unchecked Sendable {
                 } else if Int32(truncatingIfNeeded: error & 0x7F_FFFF) == PEM_R_NO_START_LINE {
                     break  // The reason is in bits 0–22; this one is how the end of the input looks.
                 } else if isStrict {
-                    throw failure("certificate \(number) in it cannot be read")
+                    throw failure("certificate \(number) cannot be read")
                 }
             }
             return first
@@ -79,8 +79,8 @@ final class TrustStore: @unchecked Sendable {
     private static func failure(_ reason: String) -> TransportError {
         TransportError(
             .refused,
-            "the CA certificates cannot be used: \(reason); ca_certs_file, ca_certs_dir and ca_certs take certificates in"
-                + " PEM form",
+            "the CA certificates cannot be used: \(reason); ca_certs_file, ca_certs_dir and ca_certs expect"
+                + " certificates in PEM format",
             wasNeverSent: true)
     }
 }

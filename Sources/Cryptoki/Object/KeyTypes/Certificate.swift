@@ -4,7 +4,7 @@ internal import OpenSSLCrypto
 /// X.509 certificates (section 4.6.3). CKA_ID is that of the key they belong to: the stored one, else the key's hash.
 enum CertificateObjects {
     static func make(_ source: ObjectSource) throws(CryptoError) -> [Object] {
-        guard let der = source.description.value else { throw CryptoError("the KMS gives no certificate") }
+        guard let der = source.description.value else { throw CryptoError("the KMS returned no certificate") }
         let certificate = try Certificate(der: der, in: source.context)
         let info = certificate.subjectPublicKeyInfo
         let id =

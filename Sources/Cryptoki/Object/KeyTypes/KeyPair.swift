@@ -26,7 +26,7 @@ enum KeyPairObjects {
 
     static func make(_ source: ObjectSource) throws(CryptoError) -> [Object] {
         guard let info = source.description.publicKey else {
-            throw CryptoError("the KMS gives no public key for it")
+            throw CryptoError("the KMS returned no public key for it")
         }
         let (publicKey, identifier) = try PublicKey.identified(subjectPublicKeyInfo: info, in: source.context)
         let components = try publicKey.components()

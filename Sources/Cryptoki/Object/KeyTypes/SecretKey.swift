@@ -8,7 +8,7 @@ enum SecretKeyObjects {
     static func make(_ source: ObjectSource) throws(CryptoError) -> [Object] {
         let description = source.description
         guard let bits = description.bits, let type = keyType(description.type, bits: bits) else {
-            throw CryptoError("the KMS gives no usable size for it")
+            throw CryptoError("the KMS returned no usable size for it")
         }
         let operations = description.operations
         let isMAC = operations.contains(.macGenerate)

@@ -32,7 +32,7 @@ final class AWSAccessKey: Sendable {
         guard parts.count >= 2, AWSAccessKey.isID(parts[0].text), !parts[1].isEmpty else {
             throw BackendError(
                 .unauthenticated,
-                "this is no access key of AWS: write ID:SECRET, or ID:SECRET:TOKEN for temporary credentials")
+                "this is not an AWS access key: write ID:SECRET, or ID:SECRET:TOKEN for temporary credentials")
         }
         self.init(id: parts[0].text, secret: parts[1], token: parts.count > 2 && !parts[2].isEmpty ? parts[2] : nil)
     }

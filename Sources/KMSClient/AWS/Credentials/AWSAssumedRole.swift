@@ -73,7 +73,7 @@ final class AWSAssumedRole: AWSTemporaryCredentials {
             var failure = BackendError(error)
             let cause = failure.message
             guard error.kind != .protocolViolation else { throw foreignAnswer(cause) }
-            failure.message = "\(origin) cannot be asked for: \(cause)"
+            failure.message = "\(origin) cannot be assumed: \(cause)"
             failure.remedy = service.remedy
             throw failure
         }
@@ -90,7 +90,7 @@ final class AWSAssumedRole: AWSTemporaryCredentials {
             }
             // `AWSTokenService.status` may have replaced the status.
             let cause = response.status == 429 ? "status 429" : "a server error"
-            throw BackendError(.unavailable, "ask STS for \(origin): \(cause)", remedy: service.remedy)
+            throw BackendError(.unavailable, "assume \(origin): \(cause)", remedy: service.remedy)
         }
     }
 
@@ -129,7 +129,7 @@ final class AWSAssumedRole: AWSTemporaryCredentials {
     private func foreignAnswer(_ cause: String) -> BackendError {
         BackendError(
             .unavailable,
-            "ask STS for \(origin): \(service.endpoint.value) does not answer as STS does (\(cause));"
+            "assume \(origin): \(service.endpoint.value) does not respond like STS (\(cause));"
                 + " check sts_endpoint", remedy: service.remedy)
     }
 
@@ -137,16 +137,17 @@ final class AWSAssumedRole: AWSTemporaryCredentials {
         func shown(_ text: String, limit: Int) -> String {
             let words = text.unicodeScalars.split { $0.value <= 0x20 || $0.value == 0x7F }
             let line = String(words.map { String($0) }.joined(separator: " ").prefix(limit))
-            return secrets.contains { $0.isQuoted(in: line) } ? "(not shown: the answer repeats a secret)" : line
+            return secrets.contains { $0.isQuoted(in: line) } ? "(not shown: the response contains a secret)" : line
         }
-        let text = "ask STS for \(origin): \(shown(code, limit: 80)) \(shown(message, limit: 300))"
+        let text = "assume \(origin): \(shown(code, limit: 80)) \(shown(message, limit: 300))"
         guard status < 500, status != 429 else { return BackendError(.unavailable, text, remedy: service.remedy) }
         let remedy =
             switch (proof, code) {
             case (.webIdentity, "ExpiredTokenException"):
-                "this program must be able to read the token's file, which is replaced from time to time"
+                "this program must be able to read the token file, which is rotated periodically"
             case (.webIdentity, _): "does the role trust this identity provider and service account?"
-            case (.credentials, _): "does the role trust these credentials, and may they call sts:AssumeRole?"
+            case (.credentials, _):
+                "does the role trust these credentials, and are they allowed to call sts:AssumeRole?"
             }
         return BackendError(.unauthenticated, "\(text); \(remedy)")
     }
@@ -175,9 +176,9 @@ struct AWSTokenService: Sendable {
     /// The remedy for an outage.
     var remedy: String {
         if endpoint.isOfRegion, let mistake = AWSRegion.mistake(in: region) {
-            return "The address of STS follows from the region, but \(mistake). Or set sts_endpoint."
+            return "The STS endpoint is derived from the region, but \(mistake). Or set sts_endpoint."
         }
-        return "Check that this machine reaches STS at \(endpoint.value) (sts_endpoint), and try again."
+        return "Check that this machine can reach STS at \(endpoint.value) (sts_endpoint), and try again."
     }
 
     /// For who needs it: to others a wrong address does not matter.

@@ -67,7 +67,7 @@ extension AWSCredentialSource {
         case (let name?, nil):
             guard !users.contains(where: { $0.name == name }) else {
                 throw ConfigurationError(
-                    "\(origin): there are no credentials to ask for the role with, because source_profile forms a loop")
+                    "\(origin): no credentials to assume the role with, because source_profile forms a loop")
             }
             let source = try profile.files.profile(name) { ConfigurationError("\(origin): source_profile: \($0)") }
             base = try ofProfile(source, scope, service, for: users + [profile])
@@ -81,7 +81,7 @@ extension AWSCredentialSource {
         }
         guard let base else {
             throw ConfigurationError(
-                "\(origin): there are no credentials to ask for the role with; correct source_profile or credential_source"
+                "\(origin): no credentials to assume the role with; correct source_profile or credential_source"
                     + (profile["source_profile"].map(profile.files.hint) ?? "")
             )
         }
@@ -95,7 +95,7 @@ extension AWSCredentialSource {
         guard let file = profile.option("web_identity_token_file", scope) else { return nil }
         guard let role = profile.option("role_arn", scope) else {
             throw ConfigurationError(
-                "\(file.origin): a token file is set, and AWS_ROLE_ARN is not; set it, or role_arn in the profile")
+                "\(file.origin): a token file is set, but AWS_ROLE_ARN is not; set it, or role_arn in the profile")
         }
         var terms = AWSAssumedRole.Terms(role: role.value, origin: role.origin)
         if let session = profile.option("role_session_name", scope) { terms.session = session.value }
@@ -106,7 +106,7 @@ extension AWSCredentialSource {
 
     /// Throws if botocore would use access keys from the file of an older tool.
     static func refuseLegacyFiles(_ scope: ConfigurationScope) throws(ConfigurationError) {
-        let reason = "botocore takes access keys from this file, but the module does not; move them to a profile, or"
+        let reason = "botocore reads access keys from this file, but the module does not; move them to a profile, or"
         guard scope.environment("AWS_CREDENTIAL_FILE") == nil else {
             throw ConfigurationError("AWS_CREDENTIAL_FILE: \(reason) unset the variable")
         }

@@ -25,7 +25,7 @@ enum AWSCredentialSource: Sendable {
     static func ofVariables(_ scope: ConfigurationScope) throws(ConfigurationError) -> AWSCredentialSource? {
         guard let id = scope.environment("AWS_ACCESS_KEY_ID") else { return nil }
         guard let secret = scope.environment("AWS_SECRET_ACCESS_KEY") else {
-            throw ConfigurationError("AWS_ACCESS_KEY_ID is set, and AWS_SECRET_ACCESS_KEY is not; set both")
+            throw ConfigurationError("AWS_ACCESS_KEY_ID is set, but AWS_SECRET_ACCESS_KEY is not; set both")
         }
         let token = scope.environment("AWS_SECURITY_TOKEN") ?? scope.environment("AWS_SESSION_TOKEN")
         let end = scope.environment("AWS_CREDENTIAL_EXPIRATION").flatMap(AWSAccessKey.expiry)
@@ -37,7 +37,7 @@ enum AWSCredentialSource: Sendable {
     ) throws(ConfigurationError) -> AWSAccessKey {
         guard AWSAccessKey.isID(id) else {
             throw ConfigurationError(
-                "\(origin): this is not the ID of an access key, which has letters and digits only")
+                "\(origin): this is not an access key ID, which contains only letters and digits")
         }
         return AWSAccessKey(id: id, secret: Secret(secret), token: token.map { Secret($0) }, end: end)
     }
@@ -110,7 +110,7 @@ enum AWSCredentialSource: Sendable {
                 server, allowsLoopbackHTTP: options.allowsLoopbackHTTP, plainAddresses: options.plainAddresses)
         } catch {
             throw ConfigurationError(
-                "\(variable): \(error.reason), or to one of AWS's addresses for credentials, such as"
+                "\(variable): \(error.reason), or to one of AWS's credential endpoints, such as"
                     + " \(AWSRole.addresses.container)")
         }
     }

@@ -56,7 +56,7 @@ final class AWSCredentials: Sendable {
     /// The credentials for a request that begins now.
     func current(deadline: Deadline) throws(BackendError) -> Current {
         guard let step = state.withLock({ AWSCredentials.nextStep(&$0) }) else {
-            throw BackendError(.unauthenticated, "not logged in at the KMS")
+            throw BackendError(.unauthenticated, "not logged in to the KMS")
         }
         switch step {
         case .use(let current): return current
@@ -65,7 +65,7 @@ final class AWSCredentials: Sendable {
                 return try renew(current, role, deadline: deadline)
             } catch {
                 guard !isUrgent else { throw error }
-                Log.info("\(error.message); the credentials that are there go on")
+                Log.info("\(error.message); keeping the current credentials")
                 return current
             }
         }
@@ -111,7 +111,7 @@ final class AWSCredentials: Sendable {
         case .waitedInVain: throw BackendError(.timedOut, "another thread's renewal of AWS credentials took too long")
         }
         guard let current = state.withLock({ $0.current }) else {
-            throw BackendError(.unauthenticated, "logged out while the credentials were renewed")
+            throw BackendError(.unauthenticated, "logged out while the credentials were being renewed")
         }
         return current
     }

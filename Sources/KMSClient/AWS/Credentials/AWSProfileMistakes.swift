@@ -54,14 +54,17 @@ extension AWSProfile {
     func missingCredential(
         namedBy entry: ConfigurationEntry?, _ scope: ConfigurationScope
     ) -> (cause: String, remedy: String) {
-        let naming = entry.map { "named by \($0.origin)" } ?? "used because neither profile nor AWS_PROFILE is set"
+        let naming = entry.map { "selected by \($0.origin)" } ?? "used because neither profile nor AWS_PROFILE is set"
         let cause = "profile \"\(name)\", \(naming), has no aws_access_key_id or role_arn in \(files.searched)"
         let hint = files.hint(for: name)
         if !hint.isEmpty { return (cause + hint, "Correct the file.") }
         if let entry, !entry.isVariable,
             let variable = ["AWS_ACCESS_KEY_ID", "AWS_ROLE_ARN"].first(where: { scope.environment($0) != nil })
         {
-            return (cause + "; the setting profile turns off \(variable)", "Remove profile to use the variables.")
+            return (
+                cause + "; the profile setting takes precedence over \(variable)",
+                "Remove profile to use the variables."
+            )
         }
         let others = files.namesWithCredentials.filter { $0 != name }.prefix(5).map { "\"\($0.prefix(60))\"" }
         guard others.isEmpty else {

@@ -66,7 +66,8 @@ final class AWSRole: AWSTemporaryCredentials {
             let names = try ask(.get, folder, headers, deadline: deadline).body
             let name = String(decoding: names, as: UTF8.self).split(whereSeparator: \.isNewline).first ?? ""
             guard !name.isEmpty else {
-                throw BackendError(.unauthenticated, "this instance has no role; attach one that may use the keys")
+                throw BackendError(
+                    .unauthenticated, "this instance has no role; attach one with permission to use the keys")
             }
             return try key(
                 ask(.get, folder + PercentCoding.encode(name.utf8), headers, deadline: deadline), role: String(name))
@@ -89,7 +90,7 @@ final class AWSRole: AWSTemporaryCredentials {
         } catch {
             var failure = BackendError(error)
             failure.message = "the credentials of \(origin) cannot be fetched: \(failure.message)"
-            failure.remedy = "Check that the service at \(address) runs."
+            failure.remedy = "Check that the service at \(address) is running."
             if method == .put, error.kind == .timedOut {
                 // The response with the token is the only one that has a hop limit.
                 failure.message += "; in a container, the instance's metadata hop limit must be at least 2"
@@ -104,15 +105,15 @@ final class AWSRole: AWSTemporaryCredentials {
     }
 
     private func refusal(_ status: Int, _ path: String) -> BackendError {
-        let text = "the credentials of \(origin): \(address)\(path) answers"
+        let text = "the credentials of \(origin): \(address)\(path) returned"
         guard status < 500, status != 429 else {
             return BackendError(
-                .unavailable, "\(text) \(status == 429 ? "429" : "with a server error")",
+                .unavailable, "\(text) \(status == 429 ? "429" : "a server error")",
                 remedy: "Check the log and the load of the service at \(address).")
         }
         let remedy =
             switch (status, place) {
-            case (404, _): "; attach a role that may use the keys"
+            case (404, _): "; attach a role with permission to use the keys"
             case (401, .container): "; is the token file readable?"
             case (403, .instance): "; is the instance's metadata service enabled?"
             default: ""
@@ -126,7 +127,7 @@ final class AWSRole: AWSTemporaryCredentials {
         defer { response.wipeBody() }
         let answer = try WireJSON.decode(AWSRoleCredentials.self, response, doing: "the credentials of \(origin)")
         guard let id = answer.id, let secret = answer.secret, AWSAccessKey.isID(id), !secret.isEmpty else {
-            let reason = answer.message ?? answer.code ?? "the answer has none"
+            let reason = answer.message ?? answer.code ?? "the response contains no credentials"
             throw BackendError(.unauthenticated, "the credentials of \(origin): \(reason.prefix(200))")
         }
         let owner = (role ?? answer.role).map { "\(origin) \($0.prefix(200))" }

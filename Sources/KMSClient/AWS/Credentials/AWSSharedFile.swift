@@ -49,7 +49,7 @@ struct AWSSharedFile {
                 absence = "not readable"
                 return
             }
-            throw ConfigurationError("\(path): cannot read this file of AWS's tools: \(error.reason)", error.kind)
+            throw ConfigurationError("\(path): cannot read this AWS configuration file: \(error.reason)", error.kind)
         }
         defer { file.bytes.withUnsafeMutableBytes { Secret.wipe($0) } }
         isWorldReadable = file.isWorldReadable
@@ -144,7 +144,7 @@ struct AWSSharedFile {
                     throw ConfigurationError("\(origin): expected [section], key = value, or a comment with #")
                 }
                 guard !sections.isEmpty else {
-                    let reason = isShell(key) ? shellAdvice + ", and" : "this setting is in no section;"
+                    let reason = isShell(key) ? shellAdvice + ", and" : "this setting is outside any section;"
                     throw ConfigurationError("\(origin): \(reason) add [default] above it")
                 }
                 let setting = Setting(value: value, origin: origin)
@@ -179,7 +179,7 @@ extension AWSSharedFile.Setting {
             return
         }
         guard let (key, text) = AWSSharedFile.pair(line, separators: "=") else {
-            throw ConfigurationError("\(origin): expected key = value; write a value on the line of its key")
+            throw ConfigurationError("\(origin): expected key = value; write each value on the same line as its key")
         }
         nested[key] = Self(value: text, origin: origin)
     }
