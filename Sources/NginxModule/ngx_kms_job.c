@@ -82,7 +82,7 @@ ngx_int_t ngx_kms_job_run(ngx_kms_job_t *job, ngx_connection_t *c) {
     if (status == ASYNC_PAUSE) return ASYNC_WAIT_CTX_get_status(job->wait) == STATUS_READY ? NGX_DECLINED : NGX_BUSY;
     ngx_kms_job_release(job);
     if (status == ASYNC_FINISH) return result;
-    ngx_ssl_error(NGX_LOG_ALERT, c->log, 0, "kms_pause: no memory for the job of a handshake");
+    ngx_ssl_error(NGX_LOG_ALERT, c->log, 0, "kms_pause: no memory for a handshake's async job");
     return NGX_ERROR;
 }
 

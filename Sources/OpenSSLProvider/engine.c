@@ -153,7 +153,7 @@ static EVP_PKEY *load_private_key(ENGINE *engine, const char *key_id, UI_METHOD 
     if (!converts_keys()) return load_key(engine, key_id, method, data);
     ERR_raise_data(
         ERR_LIB_ENGINE, ENGINE_R_NOT_LOADED,
-        "OpenSSL %s cannot load a key of the KMS through an engine; use a key reference file (`kmsctl key reference"
+        "OpenSSL %s cannot load a KMS key through an engine; use a key reference file (`kmsctl key reference"
         " NAME`), or libp11's engine",
         OpenSSL_version(OPENSSL_VERSION_STRING));
     return NULL;
@@ -208,7 +208,7 @@ unsigned long v_check(unsigned long interface) {
     fprintf(
         stderr,
         "kms-pkcs11: kms_openssl.so is built for OpenSSL %d without engines, but this program loads it as an engine;"
-        " build it for the program's OpenSSL with `make provider OPENSSL_PREFIX=FOLDER`\n",
+        " build it for the program's OpenSSL with `make provider OPENSSL_PREFIX=DIR`\n",
         OPENSSL_VERSION_MAJOR);
     return 0;
 }

@@ -5,7 +5,7 @@
 
 const OSSL_ITEM error_reasons[] = {
     {ERROR_MODULE, "the PKCS#11 module cannot be used"},
-    {ERROR_LOGIN, "login at the KMS failed"},
+    {ERROR_LOGIN, "login to the KMS failed"},
     {ERROR_KEY, "no such key in the KMS"},
     {ERROR_REFERENCE, "unusable key reference"},
     {ERROR_SIGNATURE, "the KMS did not sign"},

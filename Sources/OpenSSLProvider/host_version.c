@@ -13,7 +13,7 @@ int host_version_check(const struct provider *provider, unsigned long major) {
         text, sizeof text, "kms_openssl.so is built for OpenSSL %d, but this program uses OpenSSL %lu; %s",
         OPENSSL_VERSION_MAJOR, major,
         major < 3 ? "use a program with OpenSSL 3, or libp11's engine"
-                  : "build it for that version with `make provider OPENSSL_PREFIX=FOLDER`");
+                  : "build it for that version with `make provider OPENSSL_PREFIX=DIR`");
     fprintf(stderr, "kms-pkcs11: %s\n", text);
     return provider != NULL && raise_error(provider, ERROR_MODULE, "%s", text);
 }

@@ -57,7 +57,7 @@ struct key *key_find(const struct provider *provider, struct reference *referenc
             key->kind = (enum key_kind)kind;
             if (key_kind_matches(key->kind, key->public_half)) return key;
         }
-        raise_error(provider, ERROR_KEY, "this kind of key cannot sign; use an RSA, EC, Ed25519 or Ed448 key");
+        raise_error(provider, ERROR_KEY, "this type of key cannot sign; use an RSA, EC, Ed25519 or Ed448 key");
     }
     key_release(key);
     return NULL;

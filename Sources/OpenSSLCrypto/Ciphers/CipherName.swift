@@ -6,7 +6,7 @@ enum CipherName {
     /// - Parameter keyLength: in bytes.
     static func of(_ type: ObjectType, _ mode: CipherMode, keyLength: Int) throws(CryptoError) -> String {
         guard type == .aes || type == .des3 else {
-            throw CryptoError("a key of type \(type.rawValue) does not encrypt; AES and DES3 keys do")
+            throw CryptoError("a key of type \(type.rawValue) cannot encrypt; use an AES or DES3 key")
         }
         guard SymmetricCipher.isKeyLength(keyLength, of: type) else {
             throw CryptoError("an \(type.rawValue) key cannot have \(keyLength) bytes")
@@ -19,7 +19,7 @@ enum CipherName {
         case .gcm where type == .aes: return "\(family)-GCM"
         case .kw where type == .aes: return "\(family)-WRAP"
         case .kwp where type == .aes: return "\(family)-WRAP-PAD"
-        case .ctr, .gcm, .kw, .kwp: throw CryptoError("\(type.rawValue) has no mode \(mode.rawValue)")
+        case .ctr, .gcm, .kw, .kwp: throw CryptoError("\(type.rawValue) does not support mode \(mode.rawValue)")
         }
     }
 

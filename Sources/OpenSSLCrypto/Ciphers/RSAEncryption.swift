@@ -14,7 +14,7 @@ extension PublicKey {
         let setting = try RSAEncryption(padding, label: label, key: pointer, in: context)
         let size = Int(EVP_PKEY_get_size(pointer))
         guard padding != .raw || plaintext.count == size else {
-            throw CryptoError("raw RSA takes \(size) bytes, not \(plaintext.count)")
+            throw CryptoError("raw RSA needs \(size) bytes, not \(plaintext.count)")
         }
         var ciphertext = [UInt8](repeating: 0, count: size)
         var count = size
@@ -55,7 +55,7 @@ extension PrivateKey {
                     && EVP_PKEY_decrypt(operation, &plaintext, &count, ciphertext, ciphertext.count) == 1
             }
         }
-        guard done, (0...size).contains(count) else { throw CryptoError("the ciphertext does not decrypt") }
+        guard done, (0...size).contains(count) else { throw CryptoError("the ciphertext cannot be decrypted") }
         return plaintext.withUnsafeBytes { Secret(UnsafeRawBufferPointer(rebasing: $0.prefix(count))) }
     }
 }

@@ -28,7 +28,7 @@ package enum RSAPaddedBlock {
         // OpenSSL gives negative lengths a meaning of their own.
         guard let salt = Int32(exactly: saltLength), salt >= 0, digest.count == hash.length,
             let algorithm = context.digest(hash), let mask = context.digest(mgf)
-        else { throw CryptoError("no PSS padding of this kind") }
+        else { throw CryptoError("invalid PSS parameters") }
         return try context.asDefault { () throws(CryptoError) in
             guard let modulus = BigNumber(OSSL_PKEY_PARAM_RSA_N, of: key.pointer) else {
                 throw CryptoError("only RSA keys sign with PSS")

@@ -17,7 +17,7 @@ package final class Seal: @unchecked Sendable {
 
     /// - Parameter key: 32 bytes.
     package init(key: Secret, in context: LibraryContext) throws(CryptoError) {
-        guard key.count == 32 else { throw CryptoError("a sealing key has 32 bytes") }
+        guard key.count == 32 else { throw CryptoError("a sealing key must be 32 bytes") }
         guard let cipher = EVP_CIPHER_fetch(context.pointer, "AES-256-GCM", nil) else {
             throw CryptoError("OpenSSL has no AES-256-GCM")
         }
@@ -54,7 +54,7 @@ package final class Seal: @unchecked Sendable {
     package func open(_ box: [UInt8], for name: String) throws(CryptoError) -> Secret {
         let start = 1 + Seal.nonceLength
         guard box.count >= start + Seal.tagLength, box.first == Seal.format else {
-            throw CryptoError("not a sealed box")
+            throw CryptoError("the sealed data is malformed")
         }
         let nonce = Array(box[1..<start])
         let ciphertext = Array(box[start..<(box.count - Seal.tagLength)])
@@ -70,7 +70,7 @@ package final class Seal: @unchecked Sendable {
             return EVP_DecryptFinal_ex(context, &nothing, &written) == 1
         }
         let secret = Secret(copying: &plaintext)
-        guard done else { throw CryptoError("a sealed box does not open") }
+        guard done else { throw CryptoError("the sealed data cannot be decrypted") }
         return secret
     }
 

@@ -24,10 +24,10 @@ extension SymmetricCipher {
             }
         case .gcm:
             guard (1...128).contains(iv.count) else {
-                throw CryptoError("the IV has \(iv.count) bytes; GCM takes 1 to 128")
+                throw CryptoError("the IV has \(iv.count) bytes; GCM needs 1 to 128")
             }
             guard tagLength == 4 || tagLength == 8 || (12...16).contains(tagLength) else {
-                throw CryptoError("GCM has no tag of \(tagLength) bytes; it has 4, 8 and 12 to 16")
+                throw CryptoError("a GCM tag must be 4, 8 or 12 to 16 bytes, not \(tagLength)")
             }
         case .ecb, .kw, .kwp:
             guard iv.isEmpty else { throw CryptoError("\(mode.rawValue) takes no IV") }

@@ -44,7 +44,7 @@ package final class SymmetricCipher {
         let isReady = context.asDefault {
             begin(name, key: CipherName.expanded(key, of: type), iv: iv, associatedData: associatedData)
         }
-        guard isReady else { throw CryptoError("OpenSSL cannot begin \(name)") }
+        guard isReady else { throw CryptoError("OpenSSL cannot initialize \(name)") }
     }
 
     deinit { EVP_CIPHER_CTX_free(pointer) }
@@ -64,7 +64,7 @@ package final class SymmetricCipher {
     /// - Throws: `CryptoError` also when the input ends inside a block in a mode that does not pad, when the padding
     ///   or the wrapped key's integrity check is wrong, and for a GCM decryption, which needs its tag.
     package func finish() throws(CryptoError) -> [UInt8] {
-        guard mode != .gcm || direction == .encrypt else { throw CryptoError("GCM cannot end without its tag") }
+        guard mode != .gcm || direction == .encrypt else { throw CryptoError("GCM cannot finish without its tag") }
         return try end()
     }
 
@@ -81,7 +81,7 @@ package final class SymmetricCipher {
         let isSet = context.asDefault {
             EVP_CIPHER_CTX_ctrl(pointer, EVP_CTRL_AEAD_SET_TAG, Int32(clamping: tag.count), &tag) == 1
         }
-        guard isSet else { throw CryptoError("OpenSSL refuses the tag") }
+        guard isSet else { throw CryptoError("OpenSSL rejected the tag") }
         return try end()
     }
 
@@ -94,7 +94,7 @@ package final class SymmetricCipher {
         let isThere = context.asDefault {
             EVP_CIPHER_CTX_ctrl(pointer, EVP_CTRL_AEAD_GET_TAG, Int32(clamping: tagLength), &tag) == 1
         }
-        guard isThere else { throw CryptoError("OpenSSL gives no tag") }
+        guard isThere else { throw CryptoError("OpenSSL returned no tag") }
         return tag
     }
 
@@ -148,7 +148,7 @@ package final class SymmetricCipher {
             case (_, .decrypt): count >= 16 && count.isMultiple(of: 8)
             }
         guard isPossible, count <= SymmetricCipher.longestStep else {
-            throw CryptoError("key wrap cannot take an input of \(count) bytes")
+            throw CryptoError("key wrap does not accept an input of \(count) bytes")
         }
         var input: [UInt8] = []
         input.reserveCapacity(count)
@@ -186,7 +186,7 @@ package final class SymmetricCipher {
     private var whyNot: String {
         switch direction {
         case .encrypt: "the input cannot be encrypted: its length does not fit \(mode.rawValue)"
-        case .decrypt: "the input does not decrypt"
+        case .decrypt: "the input cannot be decrypted"
         }
     }
 

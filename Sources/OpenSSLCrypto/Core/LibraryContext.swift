@@ -18,7 +18,7 @@ package final class LibraryContext: @unchecked Sendable {
     private let groups = Locked<[String: OpaquePointer]>([:])
 
     package init() throws(CryptoError) {
-        guard let context = OSSL_LIB_CTX_new() else { throw CryptoError("cannot make an OpenSSL library context") }
+        guard let context = OSSL_LIB_CTX_new() else { throw CryptoError("cannot create an OpenSSL library context") }
         pointer = context
     }
 

@@ -25,7 +25,7 @@ package struct OID: Sendable, Hashable, CustomStringConvertible, ExpressibleBySt
     /// An ASN1_OBJECT that the caller frees.
     func object() throws(CryptoError) -> OpaquePointer {
         guard let object = OBJ_txt2obj(description, 1) else {
-            throw CryptoError("\(description) is no object identifier")
+            throw CryptoError("\(description) is not an object identifier")
         }
         return object
     }

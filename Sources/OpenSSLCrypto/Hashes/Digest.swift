@@ -32,7 +32,7 @@ package final class Digest {
         guard let pointer = EVP_MD_CTX_new() else { throw CryptoError("out of memory") }
         guard EVP_DigestInit_ex2(pointer, method, nil) == 1 else {
             EVP_MD_CTX_free(pointer)
-            throw CryptoError("OpenSSL cannot begin a digest \(algorithm.rawValue)")
+            throw CryptoError("OpenSSL cannot initialize the digest \(algorithm.rawValue)")
         }
         self.pointer = pointer
         length = algorithm.length
@@ -75,7 +75,7 @@ package final class Digest {
                 bytes.baseAddress, bytes.count, value.baseAddress?.assumingMemoryBound(to: UInt8.self), nil, method, nil
             )
         }
-        guard done == 1 else { throw CryptoError("OpenSSL cannot make a digest SHA256") }
+        guard done == 1 else { throw CryptoError("OpenSSL cannot compute a SHA256 digest") }
         return value
     }
 }

@@ -35,7 +35,7 @@ extension KeyDerivation {
         case .extractOnly:
             guard info.isEmpty else { throw CryptoError("HKDF's extract step takes no info") }
             guard length == hash.length else {
-                throw CryptoError("HKDF's extract step with \(hash.rawValue) gives \(hash.length) bytes")
+                throw CryptoError("HKDF's extract step with \(hash.rawValue) produces \(hash.length) bytes")
             }
             parameters.add(OSSL_KDF_PARAM_MODE, text: "EXTRACT_ONLY")
         case .expandOnly:
@@ -43,7 +43,7 @@ extension KeyDerivation {
             parameters.add(OSSL_KDF_PARAM_MODE, text: "EXPAND_ONLY")
         }
         guard (1...255 * hash.length).contains(length) else {
-            throw CryptoError("HKDF with \(hash.rawValue) gives 1 to \(255 * hash.length) bytes, not \(length)")
+            throw CryptoError("HKDF with \(hash.rawValue) produces 1 to \(255 * hash.length) bytes, not \(length)")
         }
         return try derive(OSSL_KDF_NAME_HKDF, parameters, length: length, in: context)
     }
@@ -56,7 +56,7 @@ extension KeyDerivation {
     ) throws(CryptoError) -> Secret {
         guard let digest = hash.openSSLName else { throw CryptoError("the KDF cannot use \(hash.rawValue)") }
         guard !secret.isEmpty else { throw CryptoError("the KDF needs a shared secret") }
-        guard (1...1 << 20).contains(length) else { throw CryptoError("the KDF cannot give \(length) bytes") }
+        guard (1...1 << 20).contains(length) else { throw CryptoError("the KDF cannot produce \(length) bytes") }
         let parameters = Parameters().add(OSSL_KDF_PARAM_DIGEST, text: digest)
         secret.withBytes { _ = parameters.add(OSSL_KDF_PARAM_KEY, bytes: $0) }
         if !sharedInfo.isEmpty { parameters.add(OSSL_KDF_PARAM_INFO, bytes: sharedInfo) }

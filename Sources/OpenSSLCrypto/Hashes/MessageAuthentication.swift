@@ -43,7 +43,7 @@ package final class MessageAuthentication {
                 parameters.withPointer { EVP_MAC_init(pointer, key.bytes, key.count, $0) == 1 }
             }
         }
-        guard isReady else { throw CryptoError("OpenSSL cannot begin \(method)") }
+        guard isReady else { throw CryptoError("OpenSSL cannot initialize \(method)") }
     }
 
     deinit { EVP_MAC_CTX_free(pointer) }
@@ -69,7 +69,7 @@ package final class MessageAuthentication {
     /// Begins anew under the same key, which takes less than half as long as with a new object.
     func restart() throws(CryptoError) {
         guard context.asDefault({ EVP_MAC_init(pointer, nil, 0, nil) == 1 }) else {
-            throw CryptoError("OpenSSL cannot begin a MAC anew")
+            throw CryptoError("OpenSSL cannot reinitialize the MAC")
         }
         isFinished = false
     }

@@ -39,28 +39,29 @@ enum ForeignForm: CaseIterable {
         switch self {
         case .openSSH:
             KeyFileError(
-                "is an OpenSSH private key with a passphrase, or of a kind that is not supported",
-                advice: "Take the passphrase off a copy: cp FILE COPY && ssh-keygen -p -N '' -f COPY; then give COPY.")
+                "is an OpenSSH private key with a passphrase, or of an unsupported type",
+                advice: "Remove the passphrase from a copy: cp FILE COPY && ssh-keygen -p -N '' -f COPY; then use COPY."
+            )
         case .openSSHPublic:
             KeyFileError(
                 "is an OpenSSH public key",
-                advice: "Convert it: ssh-keygen -e -m PKCS8 -f FILE >NEW; then give NEW. The private key is in another"
+                advice: "Convert it: ssh-keygen -e -m PKCS8 -f FILE >NEW; then use NEW. The private key is in another"
                     + " file.")
         case .putty:
             KeyFileError(
-                "is a PuTTY private key", advice: "Convert it: puttygen FILE -O private-openssh -o NEW; then give NEW.")
+                "is a PuTTY private key", advice: "Convert it: puttygen FILE -O private-openssh -o NEW; then use NEW.")
         case .javaKeyStore:
             KeyFileError(
                 "is a Java key store (JKS)",
                 advice: "Convert it: keytool -importkeystore -srckeystore FILE -destkeystore NEW.p12 -deststoretype"
-                    + " pkcs12; then give NEW.p12.")
+                    + " pkcs12; then use NEW.p12.")
         case .microsoftPVK:
             KeyFileError(
-                "is a private key in Microsoft's PVK form",
-                advice: "Convert it: openssl rsa -inform PVK -in FILE -out NEW; then give NEW.")
+                "is a private key in Microsoft's PVK format",
+                advice: "Convert it: openssl rsa -inform PVK -in FILE -out NEW; then use NEW.")
         case .openPGP:
-            KeyFileError("holds an OpenPGP key", advice: "OpenPGP keys have no X.509 form. Give another key.")
-        case .zip: KeyFileError("is a ZIP archive", advice: "Unpack it (unzip FILE), and give the file in it.")
+            KeyFileError("contains an OpenPGP key", advice: "OpenPGP keys have no X.509 form. Use another key.")
+        case .zip: KeyFileError("is a ZIP archive", advice: "Unpack it (unzip FILE), and use the file in it.")
         }
     }
 }

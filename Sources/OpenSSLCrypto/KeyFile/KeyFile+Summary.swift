@@ -23,8 +23,8 @@ extension KeyFile {
         guard !isLocked || wanted == "certificate" && !isPKCS12 else { return needsPassphrase }
         let isRequest = wanted == "certificate" && !requests.isEmpty
         return KeyFileError(
-            "holds \(summary), not a \(wanted)",
-            advice: isRequest ? "An authority makes a certificate of a request. Give that." : nil)
+            "contains \(summary), not a \(wanted)",
+            advice: isRequest ? "Have a CA issue a certificate for this CSR, and use that certificate." : nil)
     }
 
     /// The error of who cannot ask for a passphrase, with the command that takes it off. OpenSSL's algorithms of former
@@ -34,10 +34,10 @@ extension KeyFile {
             isPKCS12
             ? KeyFileError(
                 "is a PKCS #12 file that needs a passphrase",
-                advice: "Convert it: openssl pkcs12 -in FILE -legacy -noenc -out NEW; then give NEW.")
+                advice: "Convert it: openssl pkcs12 -in FILE -legacy -noenc -out NEW; then use NEW.")
             : KeyFileError(
                 "needs a passphrase",
-                advice: "Decrypt it: openssl pkey -provider default -provider legacy -in FILE -out NEW; then give NEW.")
+                advice: "Decrypt it: openssl pkey -provider default -provider legacy -in FILE -out NEW; then use NEW.")
         return isBase64 ? error.insideBase64 : error
     }
 }

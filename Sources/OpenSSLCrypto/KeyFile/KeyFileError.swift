@@ -25,13 +25,13 @@ package struct KeyFileError: Error, Sendable, Equatable, CustomStringConvertible
         guard self != .unknown, self != .empty else { return .unknown }
         return KeyFileError(
             "is base64 of a file that \(reason)",
-            advice: advice == nil ? nil : "Decode it: base64 -di FILE >NEW; then give NEW.")
+            advice: advice == nil ? nil : "Decode it: base64 -di FILE >NEW; then use NEW.")
     }
 
     static var empty: KeyFileError { KeyFileError("is empty") }
 
     static var unknown: KeyFileError {
-        KeyFileError("holds no certificate and no key in a known form (PEM or DER, PKCS #7, PKCS #12)")
+        KeyFileError("contains no certificate or key in a known format (PEM or DER, PKCS #7, PKCS #12)")
     }
 
     static func damaged(_ how: String) -> KeyFileError { KeyFileError("is damaged: \(how)") }

@@ -33,7 +33,7 @@ enum PEMText {
                     throw .damaged("PEM block \(number) lacks its BEGIN line; there is only END \(begin.label)")
                 }
                 guard let end = border(in: bytes, from: begin.end), !end.isBegin, end.label == begin.label else {
-                    throw .damaged("PEM block \(number) has no END line, or that of another")
+                    throw .damaged("PEM block \(number) has no matching END line")
                 }
                 guard let text = clean(begin.label, bytes[begin.end..<end.start]) else {
                     throw .damaged("PEM block \(number) is empty")

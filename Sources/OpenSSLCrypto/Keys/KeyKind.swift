@@ -60,9 +60,11 @@ private func curve(of key: OpaquePointer) throws(CryptoError) -> EllipticCurve {
     // Where the host's OpenSSL has an engine for EC, the key is the engine's in spite of our own context, and tells the
     // name of its curve but not how it is encoded.
     if let encoding = text(OSSL_PKEY_PARAM_EC_ENCODING, of: key), encoding != OSSL_PKEY_EC_ENCODING_GROUP {
-        throw CryptoError("the EC key spells out its curve parameters instead of naming a curve")
+        throw CryptoError("the EC key uses explicit curve parameters instead of a named curve")
     }
-    guard let name = text(OSSL_PKEY_PARAM_GROUP_NAME, of: key) else { throw CryptoError("the EC key names no curve") }
+    guard let name = text(OSSL_PKEY_PARAM_GROUP_NAME, of: key) else {
+        throw CryptoError("the EC key has no named curve")
+    }
     guard let curve = EllipticCurve.allCases.first(where: { $0.openSSLName == name }) else {
         throw CryptoError("the curve \(name) is not supported")
     }

@@ -10,7 +10,7 @@ extension PrivateKey {
     ///   secret of zeros, which a peer's key of small order gives (RFC 7748 section 6).
     package func agree(with peer: PublicKey) throws(CryptoError) -> Secret {
         guard case .ec(let curve) = kind, curve.family != .edwards else {
-            throw CryptoError("only EC, X25519 and X448 keys agree on a secret")
+            throw CryptoError("only EC, X25519 and X448 keys support key agreement")
         }
         guard try peer.kind() == kind else { throw CryptoError("the peer's key is not on \(curve.rawValue)") }
         var output = [UInt8](repeating: 0, count: (curve.bits + 7) / 8)

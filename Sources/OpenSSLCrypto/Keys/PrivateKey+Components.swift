@@ -59,7 +59,7 @@ extension PrivateKey {
             case .ec(let curve, let scalar): try ECBuilding.key(curve, scalar: scalar, in: context)
             }
         try self.init(takingOwnership: key, in: context)
-        guard isConsistent() else { throw CryptoError("the parts of the private key do not fit together") }
+        guard isConsistent() else { throw CryptoError("the components of the private key are inconsistent") }
     }
 
     private func rsa() throws(CryptoError) -> RSA {

@@ -24,7 +24,8 @@ extension PrivateKey {
 
     private func encode(_ i2d: KeyEncoding.Encoder) throws(CryptoError) -> Secret {
         guard hasPrimes else {
-            throw CryptoError("the RSA key has no primes, which PKCS#1 and PKCS#8 need: give them when it is imported")
+            throw CryptoError(
+                "the RSA key has no primes, which PKCS#1 and PKCS#8 need: include them when you import it")
         }
         var bytes = try context.asDefault { () throws(CryptoError) in try KeyEncoding.encode(pointer, i2d) }
         return Secret(copying: &bytes)

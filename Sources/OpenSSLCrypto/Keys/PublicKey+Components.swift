@@ -44,7 +44,7 @@ extension PublicKey {
         }
         self.init(takingOwnership: key, in: context)
         guard KeyBuilding.isPublicKeyValid(pointer, in: context) else {
-            throw CryptoError("the parts are not those of a valid public key")
+            throw CryptoError("the components do not form a valid public key")
         }
         _ = try kind()
     }
@@ -60,7 +60,7 @@ extension PublicKey {
         let parameters = Parameters()
             .add(OSSL_PKEY_PARAM_RSA_N, number: modulus).add(OSSL_PKEY_PARAM_RSA_E, number: exponent)
         guard let key = KeyBuilding.key(ProviderName.rsa, .publicKey, parameters, in: context) else {
-            throw CryptoError("OpenSSL does not take modulus and exponent for an RSA key")
+            throw CryptoError("OpenSSL rejected the RSA modulus and exponent")
         }
         return key
     }

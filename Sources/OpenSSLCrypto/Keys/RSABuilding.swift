@@ -13,7 +13,8 @@ enum RSABuilding {
             !privateExponent.isZero, privateExponent.length <= modulus.length
         else {
             throw CryptoError(
-                "an RSA key needs a modulus of 512 to 16384 bits, an exponent of at most 32 bits and a private one")
+                "an RSA key needs a 512- to 16384-bit modulus, a private exponent and a public one of up to 32 bits"
+            )
         }
         let parameters = Parameters()
             .add(OSSL_PKEY_PARAM_RSA_N, number: modulus).add(OSSL_PKEY_PARAM_RSA_E, number: publicExponent)
@@ -22,7 +23,7 @@ enum RSABuilding {
             try addPrimes(numbers, modulus: modulus, privateExponent: privateExponent, to: parameters)
         }
         guard let key = KeyBuilding.key(ProviderName.rsa, .keyPair, parameters, in: context) else {
-            throw CryptoError("OpenSSL does not take these numbers for an RSA key")
+            throw CryptoError("OpenSSL rejected the RSA key components")
         }
         return key
     }
@@ -33,7 +34,7 @@ enum RSABuilding {
     ) throws(CryptoError) {
         guard numbers.prime1 != nil || numbers.prime2 != nil else {
             guard numbers.exponent1 == nil, numbers.exponent2 == nil, numbers.coefficient == nil else {
-                throw CryptoError("an RSA key without primes cannot have their exponents or coefficient")
+                throw CryptoError("an RSA key without primes cannot have CRT exponents or a coefficient")
             }
             return
         }
@@ -65,7 +66,7 @@ enum RSABuilding {
     ) throws(CryptoError) -> BigNumber {
         guard let given else { return try compute() }
         let number = try BigNumber(given)
-        guard !number.isZero else { throw CryptoError("a number of the RSA key is zero") }
+        guard !number.isZero else { throw CryptoError("a component of the RSA key is zero") }
         return number
     }
 }
@@ -104,7 +105,7 @@ private final class Arithmetic {
     func inverse(_ number: BigNumber, modulo prime: BigNumber) throws(CryptoError) -> BigNumber {
         let inverse = try BigNumber()
         guard BN_mod_inverse(inverse.pointer, number.pointer, prime.pointer, scratch) != nil else {
-            throw CryptoError("the primes of the RSA key do not fit together")
+            throw CryptoError("the primes of the RSA key are inconsistent")
         }
         return inverse
     }

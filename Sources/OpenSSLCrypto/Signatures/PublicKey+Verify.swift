@@ -49,7 +49,7 @@ extension PublicKey {
             let operation = try newOperation(.rsaPSS(hash, mgf: mgf))
             defer { EVP_PKEY_CTX_free(operation) }
             guard EVP_PKEY_CTX_set_rsa_pss_saltlen(operation, salt) == 1 else {
-                throw CryptoError("OpenSSL refuses a PSS salt of \(saltLength) bytes")
+                throw CryptoError("OpenSSL rejects a PSS salt of \(saltLength) bytes")
             }
             return EVP_PKEY_verify(operation, signature, signature.count, input, input.count) == 1
         }
@@ -62,8 +62,8 @@ extension PublicKey {
     ///   - padding: `.pkcs1V15`: what is behind the padding, for instance a DigestInfo. `.raw`: as long as the modulus.
     /// - Returns: nil when the signature does not verify.
     package func recover(_ signature: [UInt8], padding: RSAPadding) throws(CryptoError) -> [UInt8]? {
-        if case .oaep = padding { throw CryptoError("OAEP is no signature padding") }
-        guard EVP_PKEY_is_a(pointer, "RSA") == 1 else { throw CryptoError("only RSA signatures can be recovered from") }
+        if case .oaep = padding { throw CryptoError("OAEP is not a signature padding") }
+        guard EVP_PKEY_is_a(pointer, "RSA") == 1 else { throw CryptoError("only RSA signatures support data recovery") }
         return try context.asDefault { () throws(CryptoError) in
             guard let operation = EVP_PKEY_CTX_new_from_pkey(context.pointer, pointer, nil) else {
                 throw CryptoError("out of memory")

@@ -34,14 +34,14 @@ package enum SignatureParameters {
             case .ecdsa: EVP_PKEY_is_a(key, "EC") == 1
             case .eddsa: EllipticCurve.ofAlgorithm(of: key)?.family == .edwards
             }
-        guard fits else { throw CryptoError("the signature algorithm does not fit the type of the key") }
+        guard fits else { throw CryptoError("the signature algorithm does not match the key type") }
     }
 
     private static func set(
         _ hash: HashAlgorithm, on operation: OpaquePointer, in context: LibraryContext
     ) throws(CryptoError) {
         guard EVP_PKEY_CTX_set_signature_md(operation, try digest(hash, in: context)) > 0 else {
-            throw CryptoError("this machine's OpenSSL refuses signatures with \(hash.rawValue)")
+            throw CryptoError("this machine's OpenSSL rejects signatures with \(hash.rawValue)")
         }
     }
 
@@ -53,6 +53,6 @@ package enum SignatureParameters {
     }
 
     private static func check(_ result: Int32) throws(CryptoError) {
-        guard result > 0 else { throw CryptoError("OpenSSL refuses these signature parameters") }
+        guard result > 0 else { throw CryptoError("OpenSSL rejects these signature parameters") }
     }
 }

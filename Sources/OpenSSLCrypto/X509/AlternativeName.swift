@@ -38,7 +38,7 @@ package enum AlternativeName: Sendable, Hashable {
             case .dns(let name): (GEN_DNS, try ASN1String.make(V_ASN1_IA5STRING, name.utf8))
             case .uri(let uri): (GEN_URI, try ASN1String.make(V_ASN1_IA5STRING, uri.utf8))
             case .address(let bytes): (GEN_IPADD, try ASN1String.make(V_ASN1_OCTET_STRING, bytes))
-            case .other: throw CryptoError("no alternative name")
+            case .other: throw CryptoError("unsupported type of subject alternative name")
             }
         guard let name = GENERAL_NAME_new() else {
             ASN1_STRING_free(value)

@@ -75,10 +75,10 @@ package struct CertificateDraft: Sendable {
         try CertificateDraft.check(X509_set_pubkey(certificate, publicKey.pointer))
         guard ASN1_TIME_set(X509_getm_notBefore(certificate), Int(notBefore)) != nil,
             ASN1_TIME_set(X509_getm_notAfter(certificate), Int(notAfter)) != nil
-        else { throw CryptoError("X.509 has no such time") }
+        else { throw CryptoError("the time is out of range for X.509") }
     }
 
     private static func check(_ result: Int32) throws(CryptoError) {
-        guard result == 1 else { throw CryptoError("OpenSSL cannot make the certificate") }
+        guard result == 1 else { throw CryptoError("OpenSSL cannot create the certificate") }
     }
 }

@@ -45,7 +45,7 @@ package enum CertificateExtension: Sendable {
             var hash = [UInt8](repeating: 0, count: Int(EVP_MAX_MD_SIZE))
             var count: UInt32 = 0
             guard X509_pubkey_digest(certificate, context.digest(.sha1), &hash, &count) == 1 else {
-                throw CryptoError("OpenSSL cannot make a digest of a key")
+                throw CryptoError("OpenSSL cannot compute the digest of a key")
             }
             let identifier = try ASN1String.make(V_ASN1_OCTET_STRING, hash.prefix(Int(count)))
             defer { ASN1_STRING_free(identifier) }

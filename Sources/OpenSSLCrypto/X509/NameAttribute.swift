@@ -51,7 +51,7 @@ package struct NameAttribute: Sendable, Hashable {
                 let value = Array(attribute.value.utf8)
                 guard let count = Int32(exactly: value.count),
                     X509_NAME_add_entry_by_OBJ(name, type, V_ASN1_UTF8STRING, value, count, -1, 0) == 1
-                else { throw CryptoError("cannot make a name with \(attribute.type)") }
+                else { throw CryptoError("cannot create a name with \(attribute.type)") }
             }
         } catch {
             X509_NAME_free(name)

@@ -135,7 +135,7 @@ static int prepare_rsa(struct signing_request *request, EVP_PKEY_CTX *context, u
     const struct digest *digest = &settings.digest;
     if (digest->nid != NID_undef && request->input_length != digest->size) {
         return raise_error(
-            provider, ERROR_SIGNATURE, "a digest of %s has %zu bytes, and not %zu", digest->name, digest->size,
+            provider, ERROR_SIGNATURE, "a %s digest must be %zu bytes, not %zu", digest->name, digest->size,
             request->input_length);
     }
     switch (settings.padding) {
@@ -208,5 +208,5 @@ int mechanism_sign(
     errors_drop(key->provider);
     if (*length > 0) return 1;
     return raise_error(
-        key->provider, ERROR_SIGNATURE, "the signature needs more room than the program has for it");
+        key->provider, ERROR_SIGNATURE, "the program's buffer is too small for the signature");
 }

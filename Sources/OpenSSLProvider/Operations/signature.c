@@ -83,7 +83,7 @@ static int refuse_unknown(const struct operation *operation, const OSSL_PARAM pa
     static const char *const names[] = {"instance", "context-string", "nonce-type"};
     for (size_t index = 0; parameters != NULL && index < sizeof names / sizeof *names; index++) {
         if (OSSL_PARAM_locate_const(parameters, names[index]) == NULL) continue;
-        raise_error(operation->provider, ERROR_SIGNATURE, "the KMS has no setting \"%s\"; leave it out", names[index]);
+        raise_error(operation->provider, ERROR_SIGNATURE, "the KMS does not support \"%s\"; omit it", names[index]);
         return 1;
     }
     return 0;
@@ -318,7 +318,7 @@ static int verify_message_init(void *data, void *key, const OSSL_PARAM parameter
 static int refuse_digest(void *data, void *key, const OSSL_PARAM parameters[]) {
     (void)key, (void)parameters;
     const struct operation *operation = data;
-    return raise_error(operation->provider, ERROR_SIGNATURE, "EdDSA takes the whole message, not its digest");
+    return raise_error(operation->provider, ERROR_SIGNATURE, "EdDSA signs the whole message, not its digest");
 }
 #endif
 

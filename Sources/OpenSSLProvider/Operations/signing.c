@@ -99,23 +99,23 @@ int signing_explain(const struct signing_request *request, const struct signing_
         case CKR_KEY_FUNCTION_NOT_PERMITTED:
             return raise_error(
                 provider, ERROR_SIGNATURE,
-                "the key may not sign this way: it needs the operation SIGN, and must be enabled and active");
+                "signing is not permitted: the key needs the operation SIGN, and must be enabled and active");
         case CKR_KEY_HANDLE_INVALID:
             return raise_error(
-                provider, ERROR_SIGNATURE, "the key is no longer there; `kmsctl key list` shows the keys");
+                provider, ERROR_SIGNATURE, "the key is no longer available; `kmsctl key list` shows the keys");
         case CKR_USER_NOT_LOGGED_IN:
         case CKR_PIN_INCORRECT:
             return raise_error(provider, ERROR_SIGNATURE, "the KMS no longer accepts the API key");
         case CKR_KMS_TOO_MANY_TASKS:
             return raise_error(
                 provider, ERROR_SIGNATURE,
-                "more signatures wait for the KMS than it makes in time (limits: 256 in progress, 4096 queued, 3 s in"
+                "too many signatures are waiting for the KMS (limits: 256 in progress, 4096 queued, 3 s in"
                 " the queue); `kmsctl doctor` measures how long one takes");
         case CKR_FUNCTION_NOT_SUPPORTED:
             return raise_error(
                 provider, ERROR_MODULE,
-                "the PKCS#11 module is older than this file, and cannot sign without blocking the server; install both"
-                " of one version");
+                "the PKCS#11 module is older than kms_openssl.so, and cannot sign without blocking the server;"
+                " install the same version of both");
         default:
             return raise_error(
                 provider, ERROR_SIGNATURE,

@@ -40,7 +40,7 @@ static int does_selection(void *provider, int selection) {
 static int explain_damage(const struct provider *provider) {
     return raise_error(
         provider, ERROR_REFERENCE,
-        "the key file is damaged, or of a newer version; write it anew with `kmsctl key reference NAME`");
+        "the key reference is damaged or from a newer version; recreate it with `kmsctl key reference NAME`");
 }
 
 /* MARK: PEM to DER */

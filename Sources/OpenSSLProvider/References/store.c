@@ -19,7 +19,7 @@ struct address {
 
 static void *open_address(void *provider, const char *uri) {
     if (strncmp(uri, scheme, strlen(scheme)) != 0 || uri[strlen(scheme)] == '\0') {
-        raise_error(provider, ERROR_KEY, "write kms: and the name of a key");
+        raise_error(provider, ERROR_KEY, "the key name is missing; write kms:NAME");
         return NULL;
     }
     struct address *address = OPENSSL_zalloc(sizeof *address);

@@ -67,14 +67,14 @@ static int start(const struct provider *provider, void *library, CK_FUNCTION_LIS
     if (result != CKR_OK) {
         return raise_error(
             provider, ERROR_MODULE,
-            "the PKCS#11 module does not accept its configuration (0x%lx): `kmsctl config check` names the mistake",
+            "the PKCS#11 module does not accept its configuration (0x%lx): `kmsctl config check` shows the error",
             result);
     }
     const struct kms_tasks *offered = find_interface(library, KMS_TASKS_INTERFACE);
     atomic_store(&tasks, offered);
     atomic_store(&loading, find_interface(library, KMS_LOADING_INTERFACE));
     if (offered == NULL || !provider->starts_early || offered->prepare() == CKR_OK) return 1;
-    return raise_error(provider, ERROR_MODULE, "openssl.cnf says `thread = early`, but no thread can start");
+    return raise_error(provider, ERROR_MODULE, "openssl.cnf sets `thread = early`, but no thread can start");
 }
 
 /* Needs no lock: what two threads do at once here has one result, and the loader counts. */
@@ -91,19 +91,19 @@ CK_FUNCTION_LIST *module_functions(const struct provider *provider) {
     if (library == NULL) {
         const char *cause = dlerror();
         raise_error(
-            provider, ERROR_MODULE, "%s; install kms-pkcs11, or name its module in %s", cause != NULL ? cause : path,
-            setting);
+            provider, ERROR_MODULE, "%s; install kms-pkcs11, or set the module path in %s",
+            cause != NULL ? cause : path, setting);
         return NULL;
     }
     CK_C_GetFunctionList get_list = (CK_C_GetFunctionList)dlsym(library, "C_GetFunctionList");
     if (get_list == NULL || get_list(&functions) != CKR_OK || functions == NULL) {
-        raise_error(provider, ERROR_MODULE, "%s is no PKCS#11 module; correct %s", path, setting);
+        raise_error(provider, ERROR_MODULE, "%s is not a PKCS#11 module; correct %s", path, setting);
         return NULL;
     }
     if (chosen != NULL && find_interface(library, KMS_TASKS_INTERFACE) == NULL) {
         raise_error(
             provider, ERROR_MODULE,
-            "%s is not the module of kms-pkcs11; set MODULE_PATH to %s, or use libp11's engine in dynamic_path", path,
+            "%s is not the kms-pkcs11 module; set MODULE_PATH to %s, or use libp11's engine in dynamic_path", path,
             installed);
         return NULL;
     }

@@ -35,7 +35,7 @@ static int explain_login(const struct provider *provider, const char *pin_settin
                 pin_setting);
         case CKR_PIN_LOCKED:
             return raise_error(
-                provider, ERROR_LOGIN, "the KMS makes this app wait after wrong API keys; correct %s", pin_setting);
+                provider, ERROR_LOGIN, "the KMS throttles logins after wrong API keys; correct %s", pin_setting);
         case CKR_DEVICE_ERROR:
             return raise_error(
                 provider, ERROR_LOGIN,
@@ -51,7 +51,7 @@ static int explain_search(const struct provider *provider, const struct key_name
         case CKR_FUNCTION_FAILED:
             return raise_error(
                 provider, ERROR_SEARCH,
-                "the KMS accepts the credential, but refuses the search for the key \"%s\"; the module's log has its"
+                "the KMS accepts the credential, but denies the search for the key \"%s\"; the module's log has its"
                 " response, which is usually a missing permission to read or list keys",
                 label);
         case CKR_USER_NOT_LOGGED_IN:
@@ -74,8 +74,8 @@ static int explain_missing_key(const struct provider *provider, const struct key
     if (name->label == NULL && name->id == NULL) {
         return raise_error(
             provider, ERROR_KEY,
-            "the app sees no private key with the public half that the key file names; import the key, or let key and"
-            " app share a group");
+            "the app sees no private key that matches the public key in the key file; import the key, or put the key"
+            " and the app in the same group");
     }
     char shown[SHOWN_NAME_SIZE];
     if (name->public_key != NULL) {
@@ -87,7 +87,7 @@ static int explain_missing_key(const struct provider *provider, const struct key
     }
     return raise_error(
         provider, ERROR_KEY,
-        "the app sees no private key \"%s\"; `kmsctl key list` shows the names that the credential may use",
+        "the app sees no private key \"%s\"; `kmsctl key list` shows the names that the credential can use",
         show(name, shown));
 }
 
@@ -99,7 +99,7 @@ static int explain_missing_slot(const struct provider *provider, const struct ke
     return raise_error(
         provider, ERROR_KEY, "no slot of the module has the label \"%.64s\"; %s", name->token,
         name->is_for_engine ? "`kmsctl key show NAME` prints the key's URI"
-                            : "write the key file anew with `kmsctl key reference NAME`");
+                            : "recreate the key reference with `kmsctl key reference NAME`");
 }
 
 int token_status_explain(const struct provider *provider, const struct key_name *name, struct token_status status) {
@@ -113,7 +113,7 @@ int token_status_explain(const struct provider *provider, const struct key_name 
         case TOKEN_NO_ENDPOINT:
             return raise_error(
                 provider, ERROR_MODULE,
-                "the module does not know the address of the KMS; set api_endpoint in /etc/kms-pkcs11/kms-pkcs11.conf,"
+                "no KMS endpoint is configured; set api_endpoint in /etc/kms-pkcs11/kms-pkcs11.conf,"
                 " or FORTANIX_API_ENDPOINT");
         case TOKEN_NO_PIN:
             return raise_error(
@@ -123,8 +123,8 @@ int token_status_explain(const struct provider *provider, const struct key_name 
         case TOKEN_HSM_PIN:
             return raise_error(
                 provider, ERROR_LOGIN,
-                "CLOUDHSM_PIN holds user:password of an HSM; set it to the API key of an app (`kmsctl app show-key"
-                " APP`) or to file:/path/of/the/key, which also takes credentials of OpenBao and AWS");
+                "CLOUDHSM_PIN contains an HSM's user:password; set it to the API key of an app (`kmsctl app show-key"
+                " APP`) or to file:/path/of/the/key, which also accepts OpenBao and AWS credentials");
         case TOKEN_MODULE_FAILED:
             return raise_error(
                 provider, ERROR_MODULE, "the module returned 0x%lx; `kmsctl config check` tests its configuration",
