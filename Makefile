@@ -86,7 +86,9 @@ MAN := docs/man
 MODULE_DIR := /usr/lib/kms-pkcs11
 SAMPLES := $(PREFIX)/share/kms-pkcs11
 ZSH_FUNCTIONS ?= $(PREFIX)/share/zsh/site-functions
-LIBRARIES ?= /usr/lib/x86_64-linux-gnu
+# The directory that contains OpenSSL's engines-3 and ossl-modules. It replaces Debian's x86-64 path in the samples.
+LIBRARIES ?= $(patsubst %/,%,$(dir $(or $(shell PATH=/usr/bin:$$PATH openssl info -modulesdir), \
+	$(error Cannot find the modules of OpenSSL: install openssl, or set LIBRARIES))))
 IMAGES := pkcs11-conf/container
 AWS := pkcs11-conf/aws
 

@@ -12,7 +12,7 @@ from services.tls_services import Apache, HAProxy
 
 pytestmark = [pytest.mark.slow, pytest.mark.provider]
 
-MODULES = Path("/usr/lib/x86_64-linux-gnu/ossl-modules")
+MODULES = Path(run("openssl", "info", "-modulesdir").stdout.decode().strip())
 
 
 def serve(site, authority, kind, key: str, environment: dict[str, str], directives: str = ""):

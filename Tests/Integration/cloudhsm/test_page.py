@@ -6,6 +6,7 @@ import pytest
 
 from processes import run, wait_until
 from reader import reader_of_the_pages
+from samples import engines_directory
 
 pytestmark = pytest.mark.slow
 
@@ -35,7 +36,7 @@ def test_page(reader):
     reader.follow("kmsd")
     text = reader.follow("cloudhsm")
     assert PAGE in text
-    assert "engine cloudhsm (/usr/lib/x86_64-linux-gnu/engines-3/cloudhsm.so)" in text
+    assert f"engine cloudhsm ({engines_directory()}/cloudhsm.so)" in text
     assert "Certificate request self-signature ok" in text
 
 

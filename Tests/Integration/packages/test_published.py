@@ -7,6 +7,7 @@ import pytest
 
 from isolated_host import NO_TIMEOUT, IsolatedHost
 from processes import wait_until
+from samples import engines_directory
 from services.bare_server import bare_server, put_packages
 
 # They take some minutes: `make packaging-tests`.
@@ -16,7 +17,7 @@ PAGE = "The private key of this page is in the KMS."
 VISIT = "curl --fail --cacert /etc/nginx/cert.pem --resolve app.aserracorp.com:443:127.0.0.1 https://app.aserracorp.com"
 MODULE = "libnginx-mod-kms-pause"
 ENGINE = "/usr/lib/engines/engine_pkcs11.so"
-LIBP11 = "/usr/lib/x86_64-linux-gnu/engines-3/pkcs11.so"
+LIBP11 = f"{engines_directory()}/pkcs11.so"
 
 SET_UP = f"""
 apt-get install nginx libengine-pkcs11-openssl curl ./kms*.deb ./{MODULE}_*.deb

@@ -97,7 +97,7 @@ class Reader(Operator):
         module = "/usr/local/lib/ngx_kms_pause_module.so"
         self.machine.write(module, (ROOT / ".build/nginx" / version / Path(module).name).read_bytes())
         self.machine.write("/etc/nginx/modules-enabled/50-mod-kms-pause.conf", f"load_module {module};\n")
-        self.machine("ln", "-s", "/usr/lib/kms-pkcs11/kms_openssl.so", "/usr/lib/x86_64-linux-gnu/engines-3/kms.so")
+        self.shell("ln -s /usr/lib/kms-pkcs11/kms_openssl.so $(openssl info -enginesdir)/kms.so")
 
     def follow(self, page: str, **environment: str) -> str:
         """Does all that a page says, in its order, in a folder with the site's files."""

@@ -29,8 +29,8 @@ RUN echo 'load_module modules/ngx_kms_pause_module.so;' >/etc/nginx/modules-enab
  && rm /tmp/test.conf
 
 # All that changes while the server runs is in /run, so everything else can be read-only.
-RUN ln -s /usr/lib/kms-pkcs11/kms_openssl.so /usr/lib/x86_64-linux-gnu/engines-3/cloudhsm.so \
- && ln -s /usr/lib/kms-pkcs11/kms_openssl.so /usr/lib/x86_64-linux-gnu/engines-3/kms.so \
+RUN ln -s /usr/lib/kms-pkcs11/kms_openssl.so "$(openssl info -enginesdir)/cloudhsm.so" \
+ && ln -s /usr/lib/kms-pkcs11/kms_openssl.so "$(openssl info -enginesdir)/kms.so" \
  && rm -rf /var/lib/nginx /var/log/nginx/* \
  && install -d /etc/nginx/default.d /etc/pki /opt/cloudhsm \
  && install -d -o nginx /run/kms /run/nginx /run/tls /run/tls/private \
