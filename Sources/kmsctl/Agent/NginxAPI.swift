@@ -44,7 +44,8 @@ final class NginxAPI {
             throw AgentFailure(
                 error.kind == .protocolViolation ? .protocolError : .unavailable,
                 "cannot reach NGINX's API: \(error.message)",
-                remedy: "Check that NGINX is running and that --nginx points to the server with `location /api`.")
+                remedy: "Check that NGINX is running and that --nginx points to the server with `location /api`."
+                    + " If kmsd runs on this machine, the two need different ports: both default to 8443.")
         }
     }
 

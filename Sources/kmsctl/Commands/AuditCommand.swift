@@ -26,9 +26,9 @@ struct AuditCommand: ParsableCommand {
     var object: String?
     @Option(help: "Show only actions by this app (name or ID), even if it was deleted.")
     var app: String?
-    @Option(help: "Show only entries with this severity: \(AuditSeverity.list).")
+    @Option(help: "Show only entries with this severity.")
     var severity: AuditSeverity?
-    @Option(help: "Show only actions of this type: \(AuditAction.list).")
+    @Option(help: "Show only actions of this type.")
     var action: AuditAction?
     @Option(
         help: ArgumentHelp(

@@ -81,7 +81,7 @@ struct LoginCommand: ParsableCommand {
     private func passwords() throws -> [Secret] {
         if let passwordFile { return try SecretInput.readings(passwordFile, what: "the password") }
         if let password = Environment.value("KMSCTL_PASSWORD") { return [Secret(password)] }
-        guard let password = Terminal.askSecret("Password for \(Output.printable(user)): "), !password.isEmpty else {
+        guard let password = Terminal.askSecret("Password of \(Output.printable(user)): "), !password.isEmpty else {
             throw CommandFailure(
                 .input, "no password was given",
                 remedy: "Specify --password-file FILE, set KMSCTL_PASSWORD, or run this on a terminal.")

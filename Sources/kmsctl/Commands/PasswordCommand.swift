@@ -66,7 +66,7 @@ struct PasswordCommand: ParsableCommand {
     private func present(of email: String) throws -> [Secret] {
         if let currentPasswordFile { return try SecretInput.readings(currentPasswordFile, what: "the password") }
         if let password = Environment.value("KMSCTL_PASSWORD") { return [Secret(password)] }
-        guard let password = Terminal.askSecret("Current password for \(Output.printable(email)): "), !password.isEmpty
+        guard let password = Terminal.askSecret("Present password of \(Output.printable(email)): "), !password.isEmpty
         else {
             throw CommandFailure(
                 .input, "no password was given",

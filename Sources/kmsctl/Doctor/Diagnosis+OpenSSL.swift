@@ -25,7 +25,7 @@ extension Diagnosis {
         } catch {
             return warn(
                 .openssl, slot: nil, subject: path, "\(path): \(error)",
-                remedy: "Correct the file; /usr/local/share/kms-pkcs11 has samples.")
+                remedy: "Correct the file. Samples are in /usr/share/kms-pkcs11 or /usr/local/share/kms-pkcs11.")
         }
         let loaders = OpenSSLLoader.all(in: configuration)
         for (name, section) in configuration.loaded("providers") where !loaders.contains(where: { $0.name == name }) {

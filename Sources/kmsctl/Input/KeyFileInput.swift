@@ -70,7 +70,7 @@ enum KeyFileInput {
     }
 
     private static func askPassphrase(of path: String) throws -> Secret {
-        guard let answer = Terminal.askSecret("Passphrase for \(Output.printable(path)): ") else {
+        guard let answer = Terminal.askSecret("Passphrase of \(Output.printable(path)): ") else {
             throw CommandFailure(
                 .input, "\(path) is encrypted", remedy: "Specify --passphrase-file FILE, or run this on a terminal.")
         }

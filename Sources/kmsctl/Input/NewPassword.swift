@@ -8,8 +8,8 @@ struct NewPassword: ParsableArguments {
 
     func read(for email: String) throws -> Secret {
         if let passwordFile { return try SecretInput.file(passwordFile, what: "the password") }
-        guard let first = Terminal.askSecret("New password for \(Output.printable(email)): "), !first.isEmpty,
-            let second = Terminal.askSecret("Confirm password: ")
+        guard let first = Terminal.askSecret("New password of \(Output.printable(email)): "), !first.isEmpty,
+            let second = Terminal.askSecret("Repeat it: ")
         else {
             throw CommandFailure(
                 .input, "no password was given", remedy: "Specify --password-file FILE, or run this on a terminal.")

@@ -43,7 +43,7 @@ struct DeletionOptions: ParsableArguments {
         if !yes {
             let labels = things.map(\.label).joined(separator: ", ")
             let isForEver = things.contains(where: \.isForEver)
-            Output.write("\(Output.printable("Delete \(labels)\(isForEver ? " permanently" : "")?")) [y/N] ")
+            Output.write("\(Output.printable("Delete \(labels)\(isForEver ? " for ever" : "")?")) [y/N] ")
             let answer = readLine()?.lowercased()
             guard answer == "y" || answer == "yes" else { throw CommandFailure(.refused, "nothing was deleted") }
         }

@@ -9,6 +9,4 @@ extension WordArgument {
         guard let match = Self.allCases.first(where: { $0.rawValue.lowercased() == word }) else { return nil }
         self = match
     }
-
-    static var list: String { allCases.map(\.rawValue).joined(separator: ", ") }
 }
