@@ -12,4 +12,4 @@ beside = os.path.join(os.path.dirname(os.path.abspath(__file__)), "kmsctl")
 try:
     os.execvp(beside if os.path.exists(beside) else "kmsctl", [NAME, *sys.argv[1:]])
 except FileNotFoundError:
-    sys.exit("kmsctl is neither beside this file nor on the PATH")
+    sys.exit("kmsctl was not found in this script's directory or on the PATH")

@@ -16,7 +16,7 @@ function main(): void {
     const content: unknown = file;
     const mistakes = faults(content);
     if (mistakes.length > 0) {
-        console.error(['app_config.json cannot be used:', ...mistakes].join('\n  '));
+        console.error(['app_config.json is invalid:', ...mistakes].join('\n  '));
         process.exitCode = 1;
         return;
     }

@@ -16,7 +16,7 @@ export function readChain(path: string): string {
         text = require('fs').readFileSync(path, 'utf8');
     } catch (error) {
         const code = (error as { code?: string }).code;
-        throw failure(`cannot be read (${code}). A relative path starts in the folder of app_config.json`);
+        throw failure(`cannot be read (${code}). Relative paths are resolved from the directory of app_config.json`);
     }
     if (text.includes('PRIVATE KEY-----')) {
         throw failure('contains a private key. Keep only certificates in it; the key belongs in AWS KMS');
@@ -30,7 +30,7 @@ export function readChain(path: string): string {
         try {
             return new X509Certificate((BEGIN + block).replace(/\s*[\r\n]\s*/g, '\n')).toString();
         } catch {
-            throw failure(`has a damaged certificate, number ${index + 1}. Get the file from your CA again`);
+            throw failure(`has an invalid certificate at position ${index + 1}. Get the file from your CA again`);
         }
     });
     const chain = certificates.join('');

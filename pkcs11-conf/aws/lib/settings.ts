@@ -64,14 +64,14 @@ type Rules = { readonly [key: string]: Rule | Rules };
 function id(prefix: string, what: string): Rule {
     return {
         pattern: new RegExp(`^${prefix}-([0-9a-f]{8}|[0-9a-f]{17})$`),
-        meaning: `the id of ${what} (${prefix}-…)`,
+        meaning: `the ID of ${what} (${prefix}-…)`,
     };
 }
 
 function secret(content: string): Rule {
     return {
         pattern: /^arn:[\w-]+:secretsmanager:[\w-]+:\d{12}:secret:[\w/+=.@-]+-\w{6}$/,
-        meaning: `the complete ARN of the secret with ${content}, which ends in a hyphen and six characters`,
+        meaning: `the complete ARN of the secret with ${content} (the ARN ends in a hyphen and six characters)`,
         isHidden: true,
     };
 }
@@ -82,7 +82,7 @@ const KEY_ARN =
     /^arn:aws[a-z-]*:kms:([a-z\d-]+):\d{12}:key\/(?:[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}|mrk-[\da-f]{32})$/;
 
 const COMMON_RULES: Rules = {
-    applicationAccount: { pattern: /^\d{12}$/, meaning: 'the 12 digits of the AWS account, in quotation marks' },
+    applicationAccount: { pattern: /^\d{12}$/, meaning: 'the 12-digit AWS account ID, in quotation marks' },
     applicationRegion: { pattern: /^[a-z]{2}(-[a-z]+)+-\d$/, meaning: 'an AWS region, such as us-east-1' },
     networkConfig: {
         vpcId: id('vpc', 'the VPC'),
@@ -114,14 +114,14 @@ const ENDPOINT_RULES: Rules = {
     ...COMMON_RULES,
     secrets: {
         cloudHsmPin: secret('the API key'),
-        fakePem: secret('the key file'),
+        fakePem: secret('the key reference'),
         serverCert: secret('the certificate'),
-        clusterCert: { ...secret("the KMS's authority"), isOptional: true },
+        clusterCert: { ...secret("the KMS's CA certificate"), isOptional: true },
     },
     kms: {
         endpoint: {
             pattern: ENDPOINT,
-            meaning: 'the address of the KMS: https://host[:port]. For AWS KMS, set kms.keyArn instead',
+            meaning: 'the URL of the KMS (https://host[:port]). For AWS KMS, set kms.keyArn instead',
         },
         securityGroup: { ...id('sg', "the KMS's security group"), isOptional: true },
     },
@@ -129,10 +129,10 @@ const ENDPOINT_RULES: Rules = {
 
 /** The errors for settings that belong to another kind of KMS. */
 const MISPLACED = new Map([
-    ['cloudhsm', 'cloudhsm: the keys are in a KMS here. Replace this table by kms, with keyArn or endpoint.'],
-    ['kms.endpoint', 'kms.keyArn and kms.endpoint exclude each other. For AWS KMS, keep only keyArn.'],
-    ['kms.securityGroup', 'kms.securityGroup has no use with kms.keyArn. Remove it.'],
-    ['secrets', 'secrets has no use with kms.keyArn. Remove it, and name the certificate in certificateFile.'],
+    ['cloudhsm', 'cloudhsm is not supported: these stacks use a KMS. Replace it with kms.keyArn or kms.endpoint.'],
+    ['kms.endpoint', 'kms.keyArn and kms.endpoint are mutually exclusive. For AWS KMS, keep only keyArn.'],
+    ['kms.securityGroup', 'kms.securityGroup cannot be used with kms.keyArn. Remove it.'],
+    ['secrets', 'secrets cannot be used with kms.keyArn. Remove it, and set certificateFile instead.'],
     ['certificateFile', 'certificateFile needs kms.keyArn. With kms.endpoint, use secrets.serverCert.'],
 ]);
 
@@ -146,10 +146,10 @@ function isTable(value: unknown): value is Record<string, unknown> {
 
 function faultsOfValue(rule: Rule, value: unknown, place: string): string[] {
     if (value === undefined) {
-        return rule.isOptional ? [] : [`${place} is missing: ${rule.meaning}.`];
+        return rule.isOptional ? [] : [`${place} is missing. Specify ${rule.meaning}.`];
     }
     if (rule.isList && (!Array.isArray(value) || value.length === 0)) {
-        return [`${place} must be a list with at least one entry: ${rule.meaning}.`];
+        return [`${place} must be a list with at least one entry. Each entry must be ${rule.meaning}.`];
     }
     const values: unknown[] = rule.isList ? (value as unknown[]) : [value];
     return values
@@ -160,13 +160,13 @@ function faultsOfValue(rule: Rule, value: unknown, place: string): string[] {
 
 function faultsOfTable(rules: Rules, table: unknown, place: string): string[] {
     if (!isTable(table)) {
-        return [`${place || 'The file'} must be a table with the keys ${Object.keys(rules).join(', ')}.`];
+        return [`${place || 'The file'} must be an object with the keys ${Object.keys(rules).join(', ')}.`];
     }
     const prefix = place && `${place}.`;
     const unknown = Object.keys(table)
         .filter((key) => !Object.prototype.hasOwnProperty.call(rules, key))
         .map((key) => prefix + key)
-        .map((name) => MISPLACED.get(name) ?? `${name} is no setting. There are ${Object.keys(rules).join(', ')}.`);
+        .map((name) => MISPLACED.get(name) ?? `${name} is unknown. Valid keys: ${Object.keys(rules).join(', ')}.`);
     const known = Object.entries(rules).flatMap(([key, rule]) =>
         isRule(rule)
             ? faultsOfValue(rule, table[key], prefix + key)
@@ -181,7 +181,7 @@ function faultsOfAwsKms({ applicationRegion, kms, certificateFile }: AwsKmsSetti
     if (region !== applicationRegion) {
         found.push(
             `kms.keyArn is in ${region}, but applicationRegion is ${applicationRegion}. ` +
-                'Name a key, or a replica of a multi-Region key, in that region.'
+                "Use a key, or a replica of a multi-Region key, in the application's region."
         );
     }
     try {
@@ -195,13 +195,13 @@ function faultsOfAwsKms({ applicationRegion, kms, certificateFile }: AwsKmsSetti
 function faultsOfEndpoint({ kms }: EndpointSettings): string[] {
     const found = [];
     if (AWS_KMS_ENDPOINT.test(kms.endpoint)) {
-        found.push('kms.endpoint is that of AWS KMS. Replace it with kms.keyArn.');
+        found.push('kms.endpoint points to AWS KMS. Replace it with kms.keyArn.');
     }
     if (portOf(kms) < 1 || portOf(kms) > 65535) {
-        found.push(`kms.endpoint has the port ${portOf(kms)}, but ports go from 1 to 65535.`);
+        found.push(`kms.endpoint has port ${portOf(kms)}, but valid ports range from 1 to 65535.`);
     }
     if (/^https:\/\/(localhost|127\.[\d.]+|\[::1\])([:/]|$)/.test(kms.endpoint)) {
-        found.push('kms.endpoint names the task itself. Give the address at which the tasks reach the KMS.');
+        found.push('kms.endpoint is a loopback address. Use the address at which the tasks reach the KMS.');
     }
     return found;
 }
@@ -211,7 +211,7 @@ function faultsOfMeaning(settings: Settings): string[] {
     const { publicSubnets, privateSubnets } = settings.networkConfig;
     const repeated = [...publicSubnets, ...privateSubnets]
         .filter((subnet, index, all) => all.indexOf(subnet) < index)
-        .map((subnet) => `networkConfig names ${subnet} twice. Each subnet is either public or private.`);
+        .map((subnet) => `networkConfig lists ${subnet} twice. Each subnet is either public or private.`);
     return [...repeated, ...(usesAwsKms(settings) ? faultsOfAwsKms(settings) : faultsOfEndpoint(settings))];
 }
 

@@ -12,12 +12,12 @@ fail() {
 store() {
     eval "value=\${$1:-}"
     if [ -z "$value" ]; then
-        [ -r "$2" ] || fail "$1 is not set. Put $3 there, as PEM text."
+        [ -r "$2" ] || fail "$1 is not set. Set it to $3, as PEM text."
         return
     fi
     case $value in
         *-----BEGIN\ *-----END\ *) ;;
-        *) fail "$1 holds no PEM text (-----BEGIN …). Put $3 there." ;;
+        *) fail "$1 contains no PEM text (-----BEGIN …). Set it to $3." ;;
     esac
     # Some tools put PEM text on one line, with \n between its parts.
     printf '%b\n' "$value" >"$2"
@@ -36,12 +36,12 @@ reference() {
 
 umask 022
 mkdir -p /run/kms /run/nginx /run/tls/private ||
-    fail '/run cannot be written. For a read-only container add --tmpfs /run:mode=1777.'
+    fail '/run is not writable. For a read-only container, add --tmpfs /run:mode=1777.'
 
 authorities=/etc/ssl/certs/ca-certificates.crt
 if [ -n "${CLUSTER_CERT:-}" ]; then
     authorities=/opt/cloudhsm/etc/customerCA.crt
-    store CLUSTER_CERT $authorities "the KMS's certificate authority"
+    store CLUSTER_CERT $authorities "the CA certificate of the KMS"
     # The module then trusts no other authority.
     export SSL_CERT_FILE=$authorities
 fi
@@ -63,19 +63,20 @@ if [ -z "${FAKE_PEM:-}" ] && [ -n "${KMS_PKCS11_KEYS:-}" ]; then
         [ -e $key ] || FAKE_PEM=$generated
     fi
 fi
-store FAKE_PEM $key 'the key file that `kmsctl key reference` writes'
+store FAKE_PEM $key 'the key reference that `kmsctl key reference` writes'
 unset FAKE_PEM SERVER_CERT CLUSTER_CERT
 
 # NGINX itself starts with a key of another type than the certificate's, and then fails each handshake.
 if [ "${1:-}" = nginx ]; then
-    certified=$(openssl x509 -in /etc/pki/nginx/server.crt -noout -pubkey) || fail 'SERVER_CERT holds no certificate.'
+    certified=$(openssl x509 -in /etc/pki/nginx/server.crt -noout -pubkey) ||
+        fail 'SERVER_CERT contains no valid certificate.'
     named=$(openssl pkey -engine cloudhsm -in $key -pubout) ||
-        fail "the key cannot be used, as the lines above say. Check $settings and $source."
+        fail "the key cannot be used; see the errors above. Check $settings and $source."
     [ "$named" = "$certified" ] ||
-        fail "SERVER_CERT is not for the key of $source. Put the certificate of that key there, before those of authorities."
+        fail "SERVER_CERT does not match the key in $source. List that key's certificate first, then CA certificates."
     # A container that cannot sign would pass the health check and replace those that can.
     [ $source = FAKE_PEM ] || openssl req -engine cloudhsm -new -key $key -subj /CN=test >/dev/null ||
-        fail "the key does not sign, as the lines above say. Check $settings and $source."
+        fail "signing with the key failed; see the errors above. Check $settings and $source."
 fi
 
 exec "$@"

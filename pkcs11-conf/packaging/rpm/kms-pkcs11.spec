@@ -24,19 +24,20 @@ Requires(postun): /usr/sbin/update-alternatives
 %description
 NGINX, OpenSSL, SSH, Java and other programs that speak PKCS#11 sign with
 private keys that never leave a key management service. Each signature is one
-HTTPS request to Fortanix DSM or kmsd.
+HTTPS request to Fortanix DSM, OpenBao, Vault, AWS KMS or kmsd.
 
 The package also contains the source of the NGINX module kms_pause.
 
 %package -n kmsctl
-Summary: Set-up and diagnosis of keys in a remote KMS
+Summary: Command-line tool to manage and troubleshoot keys in a KMS
 Group: System/Configuration
 Requires: libcurl.so.4()(64bit)
 
 %description -n kmsctl
-This tool makes groups, apps, keys and certificates in Fortanix DSM or kmsd.
-It shows the audit log, finds faults in the set-up of the PKCS#11 module, and
-loads TLS keys into the memory of NGINX.
+With Fortanix DSM or kmsd, kmsctl manages groups, apps, keys and certificates,
+shows the audit log, and loads TLS keys into NGINX's memory. It also diagnoses
+the PKCS#11 module's setup and writes key references for every supported KMS,
+including OpenBao, Vault and AWS KMS.
 
 %package -n kmsd
 Summary: Small key management server
@@ -45,8 +46,8 @@ Requires(pre): shadow-utils
 
 %description -n kmsd
 The server keeps private keys in an encrypted database and signs with them for
-apps that log in over HTTPS. Its API is that of Fortanix DSM, and it has a
-console for browsers.
+apps that log in over HTTPS. It provides a Fortanix DSM-compatible API and a
+web console.
 
 %package -n kms-openssl-cloudhsm
 Summary: OpenSSL provider and engine for keys in a remote KMS
@@ -55,11 +56,12 @@ Requires: kms-pkcs11 = %{version}-%{release}
 Conflicts: cloudhsm-dyn
 
 %description -n kms-openssl-cloudhsm
-Programs that read a private key from a PEM file can use a key in a KMS: the
-file is only a key reference. OpenSSL finds the provider and the engine under
-the names kms and cloudhsm, and the engine also as
-/usr/lib/engines/engine_pkcs11.so. Configurations for AWS CloudHSM and for
-Fortanix DSM therefore work unchanged.
+Programs that read a private key from a PEM file can use a key in Fortanix
+DSM, OpenBao, Vault, AWS KMS or kmsd instead: the file holds only a key
+reference. The provider and the engine are installed under the names kms and
+cloudhsm. The engine is also linked as /usr/lib/engines/engine_pkcs11.so.
+Existing configurations for AWS CloudHSM and Fortanix DSM therefore work
+unchanged.
 
 %install
 cp -a %{staged}/tree/* %{buildroot}
