@@ -35,7 +35,7 @@ export class Refusal extends Error {
 }
 
 /** @type {{ end: () => Promise<void> }} Signs in again; the frame says how. */
-export const onSession = { end: () => Promise.reject(new Error("Nobody is signed in.")) };
+export const onSession = { end: () => Promise.reject(new Error("You are not signed in.")) };
 
 /**
  * @param {string} method
@@ -57,7 +57,7 @@ export async function ask(method, path, options = {}) {
     headers: { authorization: authorization ?? `Bearer ${token ?? "none"}` },
     body: body === undefined ? undefined : JSON.stringify(body),
   }).catch(() => {
-    throw new Refusal(0, "The KMS does not answer. Is it running, and does the browser still trust its certificate?", request);
+    throw new Refusal(0, "Cannot reach the KMS. Check that it is running and that the browser trusts its certificate.", request);
   });
   if (response.status === 401 && !authorization) {
     // Another tab may have signed in meanwhile.
@@ -67,7 +67,7 @@ export async function ask(method, path, options = {}) {
   if (!authorization) used(sent);
   if (!response.ok) {
     const sentence = (await response.text()).trim();
-    throw new Refusal(response.status, sentence || `The KMS answered with status ${response.status}.`, request,
+    throw new Refusal(response.status, sentence || `The KMS returned status ${response.status}.`, request,
       Number(response.headers.get("retry-after")) || 0);
   }
   return response.headers.get("content-type")?.startsWith("application/json") ? response.json() : null;

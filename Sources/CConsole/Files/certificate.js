@@ -23,10 +23,10 @@ function elements(der) {
     let length = der[at++];
     if (length >= 0x80) {
       let count = length & 0x7f;
-      if (count === 0 || count > 4) throw new Error("This is no DER.");
+      if (count === 0 || count > 4) throw new Error("The data is not valid DER.");
       for (length = 0; count > 0; count--) length = length * 256 + der[at++];
     }
-    if (!(at + length <= der.length)) throw new Error("The DER ends too early.");
+    if (!(at + length <= der.length)) throw new Error("The DER data is truncated.");
     found.push({ tag, all: der.subarray(begin, at + length), content: der.subarray(at, at + length) });
     at += length;
   }

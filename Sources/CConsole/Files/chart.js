@@ -1,6 +1,6 @@
 // Use over time. `use` is a panel's content with a choice of the time and a bar for each part of it:
 //
-//   panel("Use", use(`${kid}/key`, "Uses of this key"))     what stands between /sys/v1/stats/ and the query
+//   panel("Usage", use(`${kid}/key`, "Usage of this key"))     what stands between /sys/v1/stats/ and the query
 import { ask } from "./api.js";
 import { exact } from "./dates.js";
 import { h, put, s } from "./dom.js";
@@ -68,6 +68,6 @@ export function use(subject, label) {
   }
   load();
   onReturn(place, load);
-  return h("div", { class: "use" }, segments("Time", `range-${subject}`,
+  return h("div", { class: "use" }, segments("Time range", `range-${subject}`,
     Object.entries(ranges).map(([value, { title }]) => [value, title]), range, (value) => { range = value; load(); }), place);
 }

@@ -1,7 +1,7 @@
 // The API key of an app. It is fetched when somebody asks for it, since the KMS records each reading, and it is gone with the
 // dialog:
 //
-//   await showKey(app, "The app is ready")
+//   await showKey(app, "App created")
 //   replaceKey(app, () => list.reload())
 import { ask, base64, utf8 } from "./api.js";
 import { dialog } from "./dialog.js";
@@ -39,12 +39,12 @@ export async function showKey(app, title, closed) {
   const settings = `# /etc/kms-pkcs11/kms-pkcs11.conf\napi_endpoint = "${endpoint}"\nca_certs_file = "/etc/kms-pkcs11/ca.pem"\n`;
   const element = dialog(title, [
     h("p", {}, "This is the API key of ", h("strong", {}, h("bdi", {}, app.name)),
-      ". Whoever has it has the rights of the app, so keep it where only the program can read it."),
+      ". It grants all of the app's permissions, so store it where only the app can read it."),
     h("div", { class: "secret" }, h("code", { tabindex: 0 }, key), h("div", { class: "actions" },
       copyButton("COPY API KEY", () => key, "primary"),
       h("button", { type: "button", click: () => save("api-key", key) }, icon("save"), "Save as api-key"))),
     h("details", {}, h("summary", {}, "Next, on the web server"),
-      h("p", { class: "quiet" }, "Save the key as /etc/kms-pkcs11/api-key. Two more files tell OpenSSL and the module where things are:"),
+      h("p", { class: "quiet" }, "Save the key as /etc/kms-pkcs11/api-key. Then configure the module and OpenSSL:"),
       code(settings), code(openssl)),
   ], { action: "I have saved it", cancel: null, once: true, submit() {}, closed });
   /** @type {HTMLElement | null} */ (element.querySelector(".secret button"))?.focus();
@@ -57,12 +57,12 @@ export async function showKey(app, title, closed) {
  */
 export function replaceKey(app, done) {
   dialog("New API key", [
-    h("p", {}, h("bdi", {}, app.name), " gets a new API key. Until the old one ends, programs can use either."),
-    field("The old one works on for", select({ name: "keep" }, [
-      ["3600", "1 hour"], ["86400", "1 day"], ["604800", "1 week"], ["0", "no time: others know it"],
+    h("p", {}, h("bdi", {}, app.name), " gets a new API key. Both keys work until the old key expires."),
+    field("Revoke the old key", select({ name: "keep" }, [
+      ["3600", "In 1 hour"], ["86400", "In 1 day"], ["604800", "In 1 week"], ["0", "Immediately"],
     ])),
-  ], { action: "Make a new key", async submit(form) {
+  ], { action: "Generate key", async submit(form) {
     await ask("POST", `/sys/v1/apps/${app.app_id}/reset_secret`, { body: { credential_migration_period: Number(form.get("keep")) } });
-    return () => showKey(app, "The new API key", done);
+    return () => showKey(app, "API key generated", done);
   } });
 }

@@ -25,20 +25,20 @@ const deeds = [
   ["POST", `(/crypto/v1|${key})/sign`, "sign with", " a key"],
   ["POST", `(/crypto/v1|${key})/encrypt(/init)?`, "encrypt with", " a key"],
   ["POST", `(/crypto/v1|${key})/decrypt(/init)?`, "decrypt with", " a key"],
-  ["POST", `(/crypto/v1|${key})/mac`, "make a MAC with", " a key"],
+  ["POST", `(/crypto/v1|${key})/mac`, "compute a MAC with", " a key"],
   ["POST", `(/crypto/v1|${key})/wrapkey`, "wrap a key with", " a key"],
   ["POST", `(/crypto/v1|${key})/unwrapkey`, "unwrap a key with", " a key"],
   ["POST", `(/crypto/v1|${key})/derive`, "derive a key from", " a key"],
-  ["POST", "/crypto/v1/agree", "agree on a key with", " a key"],
-  ["POST", "/sys/v1/groups", "make a group", ""],
+  ["POST", "/crypto/v1/agree", "perform key agreement with", " a key"],
+  ["POST", "/sys/v1/groups", "create a group", ""],
   ["PATCH", "/sys/v1/groups/[^/]+", "change the group", ""],
   ["DELETE", "/sys/v1/groups/[^/]+", "delete the group", ""],
-  ["POST", "/sys/v1/apps", "make an app", ""],
+  ["POST", "/sys/v1/apps", "create an app", ""],
   ["PATCH", "/sys/v1/apps/[^/]+", "change the app", ""],
   ["DELETE", "/sys/v1/apps/[^/]+", "delete the app", ""],
   ["GET", "/sys/v1/apps/[^/]+/credential", "read the API key of", " an app"],
   ["POST", "/sys/v1/apps/[^/]+/reset_secret", "replace the API key of", " an app"],
-  ["POST", "/sys/v1/users(/invite)?", "make a user", ""],
+  ["POST", "/sys/v1/users(/invite)?", "create a user", ""],
   ["PATCH", "/sys/v1/users/[^/]+", "change the user", ""],
   ["DELETE", "/sys/v1/users/[^/]+(/accounts)?", "remove the user", ""],
   ["POST", "/sys/v1/plugins/[^/]+", "run the plugin", ""],
@@ -53,7 +53,7 @@ export function deed({ method, operation, body }) {
   const path = operation.split("?")[0];
   if (method === "PATCH" && path.startsWith("/sys/v1/groups/") && body?.approval_policy) {
     const isRemoval = ['"remove"', "{}"].includes(JSON.stringify(body.approval_policy).toLowerCase());
-    return { words: isRemoval ? "end the approvals of the group" : "change who must agree in the group", unnamed: "" };
+    return { words: isRemoval ? "remove the approval policy of the group" : "change the approval policy of the group", unnamed: "" };
   }
   const found = deeds.find(([methods, pattern]) => new RegExp(`^(${methods}) ${pattern}$`).test(`${method} ${path}`));
   return found ? { words: found[2], unnamed: found[3] } : null;

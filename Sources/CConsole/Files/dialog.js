@@ -5,7 +5,7 @@
 //   menu(`Actions for ${app.name}`, [{ title: "Disable", act: () => … }, { title: "Delete…", danger: true, act: () => … }])
 //
 // What `submit` throws is shown in the dialog, which stays open. A refusal that an approval would lift brings the button
-// "Ask for approval" with it, here and wherever `complaint` shows an error.
+// "Request approval" with it, here and wherever `complaint` shows an error.
 import { ask, Refusal } from "./api.js";
 import { h, icon, put } from "./dom.js";
 import { field, keepNotes, notify } from "./parts.js";
@@ -22,7 +22,7 @@ export function complaint(error, asked) {
   const message = error instanceof Error ? error.message : String(error);
   if (!(error instanceof Refusal) || !error.needsApproval) return [message];
   return [`${message} `, h("button", { type: "button", class: "small", click: () => askForApproval(error, asked) },
-    "Ask for approval")];
+    "Request approval")];
 }
 
 /**
@@ -31,12 +31,12 @@ export function complaint(error, asked) {
  * @param {() => void} [asked]
  */
 function askForApproval(refusal, asked) {
-  dialog("Ask for approval", [
-    h("p", {}, "The group of this object lets others decide. They see the exact request and this reason:"),
+  dialog("Request approval", [
+    h("p", {}, "The group's policy requires approval. Approvers will see the exact request and your reason."),
     field("Reason", h("input", { name: "description", required: true, maxlength: 200, autocomplete: "off" })),
-  ], { action: "Ask", async submit(form) {
+  ], { action: "Submit", async submit(form) {
     await ask("POST", "/sys/v1/approval_requests", { body: { ...refusal.request, description: form.get("description") } });
-    notify("Your request waits for approval. You find it under Approvals.");
+    notify("Approval requested. Track the request under Approvals.");
     asked?.();
   } });
 }
@@ -150,10 +150,10 @@ export function deletion({ name, sentence, action = "Delete", instead, remove })
   } }, instead.title);
   const element = dialog(`${action} “${name}”?`, [
     h("p", {}, sentence),
-    field("Type its name to confirm", h("input", { name: "name", autocomplete: "off", spellcheck: "false", required: true }),
+    field("Type the name to confirm", h("input", { name: "name", autocomplete: "off", spellcheck: "false", required: true }),
       h("bdi", {}, name)),
   ], { action, danger: true, aside: gentle, async submit(form) {
-    if (form.get("name") !== name) throw new Error("This is not its name.");
+    if (form.get("name") !== name) throw new Error("The name does not match.");
     await remove();
   } });
 }

@@ -35,7 +35,7 @@ export const exportMenu = (name, fields, records) => menu("Export", [
     const rows = (await records()).map((record) => fields.map((field) => record[field]));
     save(`${name}.csv`, csv([fields, ...rows]), "text/csv");
   } },
-  { title: "JSON lines, for programs", async act() {
+  { title: "JSON Lines, for scripts", async act() {
     save(`${name}.jsonl`, (await records()).map((record) => `${JSON.stringify(record)}\n`).join(""), "application/jsonl");
   } },
 ], "save");

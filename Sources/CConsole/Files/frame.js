@@ -46,10 +46,10 @@ async function signOut() {
 function whoIsHere() {
   const { email, accountName } = user() ?? {};
   return h("div", { class: "who" }, h("div", {}, name(email), h("small", {}, name(accountName))),
-    menu("More", [{ title: "Turn the key / for the search on or off", act() {
+    menu("More", [{ title: "Toggle the search shortcut (/)", act() {
       const isOff = stored("kmsd shortcuts") === "off";
       localStorage.setItem("kmsd shortcuts", isOff ? "on" : "off");
-      notify(`The key / ${isOff ? "searches again." : "is a plain letter now."}`);
+      notify(`The search shortcut (/) is ${isOff ? "enabled." : "disabled."}`);
     } }]));
 }
 
@@ -105,7 +105,7 @@ export function watchEnd() {
   const left = h("strong", { "aria-hidden": "true" });
   const stay = h("button", { type: "button", class: "small", click: refresh }, "Stay signed in");
   const warning = h("div", { class: "ending", role: "alert" },
-    h("span", {}, "Your session ends within a minute. ", left), stay);
+    h("span", {}, "Your session expires within a minute. ", left), stay);
   let isOver = false;
   async function refresh() {
     await ask("POST", "/sys/v1/session/refresh").catch((error) => notify(error.message, "bad"));

@@ -24,13 +24,13 @@ export function actions(object, again) {
     notify(`“${object.name}” is ${enabled ? "enabled" : "disabled"}.`);
     again();
   };
-  const instead = object.enabled && isUsable ? { title: "Disable it instead", act: () => turn(false) } : undefined;
+  const instead = object.enabled && isUsable ? { title: "Disable instead", act: () => turn(false) } : undefined;
 
-  const edit = () => dialog("Name, description and end", [
+  const edit = () => dialog("Edit security object", [
     field("Name", h("input", { name: "name", value: object.name, required: true, spellcheck: "false" }),
-      "Programs that find it by its name need the new one."),
+      "If you rename the object, update the clients that refer to it by name."),
     field("Description", h("input", { name: "description", value: object.description })),
-    isUsable && field("Ends", h("input", { name: "ends", type: "date", value: time(object.deactivation_date)?.toLocaleDateString("sv") })),
+    isUsable && field("Expires", h("input", { name: "ends", type: "date", value: time(object.deactivation_date)?.toLocaleDateString("sv") })),
   ], { action: "Save", async submit(form) {
     const day = String(form.get("ends") ?? "");
     const isNewDay = day && day !== time(object.deactivation_date)?.toLocaleDateString("sv");
@@ -40,18 +40,18 @@ export function actions(object, again) {
   } });
 
   const revoke = () => dialog(`Revoke “${object.name}”?`, [
-    h("p", {}, "It signs and encrypts no more. What it has signed can still be verified, and what it has encrypted decrypted."),
-    field("Reason", select({ name: "code" }, [["Superseded", "Another one has taken its place"], ["CessationOfOperation", "It is not needed any more"],
-      ["KeyCompromise", "Others may know the key"], ["PrivilegeWithdrawn", "Its owner may not use it any more"], ["Unspecified", "Another one"]])),
+    h("p", {}, "A revoked key can no longer sign or encrypt. It can still verify and decrypt."),
+    field("Reason", select({ name: "code" }, [["Superseded", "Superseded"], ["CessationOfOperation", "No longer needed"],
+      ["KeyCompromise", "Key compromised"], ["PrivilegeWithdrawn", "Privilege withdrawn"], ["Unspecified", "Unspecified"]])),
   ], { action: "Revoke", danger: true, async submit(form) {
     await ask("POST", `${path}/revoke`, { body: { code: form.get("code") } });
-    notify(`“${object.name}” is revoked.`);
+    notify(`“${object.name}” was revoked.`);
     again();
   } });
 
   return [
     isUsable && h("button", { type: "button", click: () => rotate(object) }, "Rotate"),
-    isUsable && h("button", { type: "button", click: () => attempt("This was refused", () => turn(!object.enabled)) },
+    isUsable && h("button", { type: "button", click: () => attempt("Request failed", () => turn(!object.enabled)) },
       object.enabled ? "Disable" : "Enable"),
     menu(`Actions for ${object.name}`, [
       { title: "Edit…", act: edit },
@@ -62,7 +62,7 @@ export function actions(object, again) {
       isAlive && object.state !== "Compromised" && { title: "Revoke…", danger: true, act: revoke },
       isAlive && { title: "Destroy the key…", danger: true, act: () => deletion({
         name: object.name, action: "Destroy", instead,
-        sentence: "The key itself is erased for ever. Its name and its history stay, so that you can look them up.",
+        sentence: "This permanently erases the key material. The object's name and history are kept.",
         async remove() {
           await ask("POST", `${path}/destroy`);
           again();
@@ -70,10 +70,10 @@ export function actions(object, again) {
       }) },
       { title: "Delete…", danger: true, act: () => deletion({
         name: object.name, instead,
-        sentence: "The object is gone for ever, with its history of versions. Programs that use it fail from now on.",
+        sentence: "This permanently deletes the object and its version history. Clients that use it will fail.",
         async remove() {
           await ask("DELETE", path);
-          notify(`“${object.name}” is deleted.`);
+          notify(`“${object.name}” was deleted.`);
           location.replace("#/keys");
         },
       }) },
@@ -91,19 +91,19 @@ function rotate(object) {
   let isImport = Boolean(onlyImport) || ["SECRET", "OPAQUE"].includes(object.obj_type);
   file.element.hidden = !isImport;
   dialog(`Rotate “${object.name}”`, [
-    h("p", {}, "A new object takes the name, and programs use it from their next start or reload. The old one stays under another name."),
+    h("p", {}, "Rotation creates a new object with this name and renames the old one. Clients use the new object after a restart or reload."),
     ["RSA", "EC"].includes(object.obj_type) && !onlyImport ? h("p", {}, h("strong", {}, "A new key needs a new certificate."),
       " NGINX does not start with the new key and the old certificate.") : null,
-    isImport ? null : segments("Where the new key comes from", "way", [["generate", "GENERATE"], ["import", "IMPORT"]], "generate", (way) => {
+    isImport ? null : segments("Key source", "way", [["generate", "GENERATE"], ["import", "IMPORT"]], "generate", (way) => {
       isImport = way === "import";
       file.element.hidden = !isImport;
     }),
     file.element,
-    h("label", { class: "check" }, h("input", { type: "checkbox", name: "end" }), "The old one signs and encrypts no more"),
+    h("label", { class: "check" }, h("input", { type: "checkbox", name: "end" }), "Deactivate the old key"),
   ], { action: "Rotate", async submit(form) {
     const fresh = await ask("POST", "/crypto/v1/keys/rekey", { body: { name: object.name, deactivate_rotated_key: form.has("end"),
       value: isImport ? base64(file.value(object.obj_type)) : undefined } });
-    notify(`“${object.name}” is a new object now.`);
+    notify(`“${object.name}” was rotated.`);
     location.hash = `#/keys/${fresh.kid}`;
   } });
 }

@@ -27,7 +27,7 @@ function blocks(text) {
  */
 function fromHex(text) {
   const digits = text.replace(/[\s:]/g, "");
-  if (!/^([0-9a-f]{2})+$/i.test(digits)) throw new Error("This is not Hex: it needs pairs of the digits 0 to 9 and a to f.");
+  if (!/^([0-9a-f]{2})+$/i.test(digits)) throw new Error("The file is not valid hex: expected pairs of the digits 0–9 and a–f.");
   return Uint8Array.from(digits.match(/../g) ?? [], (pair) => parseInt(pair, 16));
 }
 
@@ -39,7 +39,7 @@ function fromBase64(text) {
   try {
     return bytes(text.replace(/\s/g, "").replaceAll("-", "+").replaceAll("_", "/"));
   } catch {
-    throw new Error("This is neither PEM nor Base64. Choose another format, or another file.");
+    throw new Error("The file is neither PEM nor Base64. Choose another format or file.");
   }
 }
 
@@ -85,7 +85,7 @@ export function keyFile(chosen) {
   const words = h("span", {}, "Drop the file here, or choose it");
   /** @type {HTMLInputElement} */
   const input = h("input", { type: "file", change: () => take(input.files?.[0]) });
-  const formats = segments("Format of the value", "format", [["base64", "Base64"], ["hex", "Hex"], ["raw", "Raw"]], format,
+  const formats = segments("Value format", "format", [["base64", "Base64"], ["hex", "Hex"], ["raw", "Raw"]], format,
     (value) => { format = value; });
   /** @type {HTMLElement} */
   const zone = h("div", {
@@ -136,7 +136,7 @@ export function keyFile(chosen) {
   }
 
   return {
-    element: h("div", { class: "fields" }, h("div", { class: "field" }, h("strong", {}, "Format of the value"), formats,
+    element: h("div", { class: "fields" }, h("div", { class: "field" }, h("strong", {}, "Value format"), formats,
       h("small", {}, "PEM files are Base64. DER files are Raw.")), zone),
 
     /**
@@ -144,16 +144,16 @@ export function keyFile(chosen) {
      * @returns {Uint8Array}
      */
     value(type) {
-      if (!content) throw new Error("Choose the file with the key or the certificate first.");
+      if (!content) throw new Error("Choose a key or certificate file first.");
       if (content.length === 0) throw new Error("The file is empty. Choose another one.");
       if (format === "raw") return content;
       if (format === "hex") return fromHex(text);
       const block = type === "CERTIFICATE" ? pem.find(({ label }) => label === type) : privateBlock() ?? pem[0];
       if (block?.isEncrypted) {
-        throw new Error("This key is encrypted. Write a plain copy first: openssl pkey -in FILE -out plain.pem");
+        throw new Error("This key is encrypted. Decrypt it first: openssl pkey -in FILE -out plain.pem");
       }
       if (block?.label.startsWith("OPENSSH")) {
-        throw new Error("This key has OpenSSH's form. Import it with: kmsctl key import NAME --file FILE");
+        throw new Error("This key is in OpenSSH format. Import it with: kmsctl key import NAME --file FILE");
       }
       return block?.der ?? fromBase64(text);
     },

@@ -1,6 +1,6 @@
 // The audit log as a list that new records join at the top:
 //
-//   const log = liveLog({ query: () => ({ severity: "WARNING" }), nothing: h("p", {}, "Nothing matches.") });
+//   const log = liveLog({ query: () => ({ severity: "WARNING" }), nothing: h("p", {}, "No results.") });
 //   await log.reload();   log.element, and log.turn(false) to stop it
 //
 // While somebody reads, nothing moves: with the pointer, the focus or a selection in the list, or further down the page, a
@@ -64,7 +64,7 @@ export function liveLog({ query, nothing }) {
 
   /** @param {number} [added]  so many at the top are new */
   function show(added = 0) {
-    const titles = [["Time", "clock"], ["What", ""], ["From", "wide"], ["Outcome", "medium"]];
+    const titles = [["Time", "clock"], ["Event", ""], ["Client IP", "wide"], ["Outcome", "medium"]];
     const heads = h("thead", {}, h("tr", {}, ...titles.map(([title, kind]) => h("th", { scope: "col", class: kind }, title)),
       h("th", { scope: "col", class: "actions" }, h("span", { class: "hidden" }, "Details"))));
     /** @type {Node[]} */
@@ -92,7 +92,7 @@ export function liveLog({ query, nothing }) {
   function showEnd(isReached, archived) {
     older.hidden = isReached;
     end.hidden = !isReached || (shown.length === 0 && !archived);
-    put(end, archived ?? "There are no older ones.");
+    put(end, archived ?? "No older records.");
   }
 
   function tell() {

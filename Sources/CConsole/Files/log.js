@@ -32,7 +32,7 @@ export async function search(query) {
   const answer = await ask("GET", "/sys/v1/logs", { query });
   const before = time(answer.archived_before);
   const isCut = before && Number(query.range_from ?? 0) * 1000 <= before.getTime();
-  return { hits: answer.hits, archived: isCut ? `Records before ${exact(before)} have moved to the archives of kmsd.` : null };
+  return { hits: answer.hits, archived: isCut ? `Records before ${exact(before)} have been archived.` : null };
 }
 
 /** @param {LogRecord} record */
@@ -63,7 +63,7 @@ export function told({ message, actor_id: actor }, names) {
 
 /** @param {LogRecord} record */
 export const outcome = (record) =>
-  isBad(record) ? badge(record.outcome === "refusal" ? "refused" : "error", "bad") : h("span", { class: "quiet" }, "ok");
+  isBad(record) ? badge(record.outcome === "refusal" ? "denied" : "error", "bad") : h("span", { class: "quiet" }, "ok");
 
 /**
  * All fields of a record, and the way to others like it.
@@ -77,15 +77,15 @@ export function showRecord({ _id: id, _source: record }, names) {
   const element = dialog(`Record ${id}`, [
     h("p", {}, told(record, names)),
     facts([
-      ["Time", exact(new Date(record.time))], ["Outcome", outcome(record)], ["From", record.client_ip],
-      ["Took", duration && `${(duration.secs * 1000 + duration.nanos / 1e6).toLocaleString("en", { maximumFractionDigits: 1 })} ms`],
-      ["By", record.actor_id ? h("span", {}, `${record.actor_type} ${names.get(record.actor_id) ?? ""} `, h("code", {}, record.actor_id)) : record.actor_type],
-      ["About", record.object_id && h("code", {}, record.object_id)],
-      ["In the log", h("code", {}, record.message)],
+      ["Time", exact(new Date(record.time))], ["Outcome", outcome(record)], ["Client IP", record.client_ip],
+      ["Duration", duration && `${(duration.secs * 1000 + duration.nanos / 1e6).toLocaleString("en", { maximumFractionDigits: 1 })} ms`],
+      ["Actor", record.actor_id ? h("span", {}, `${record.actor_type} ${names.get(record.actor_id) ?? ""} `, h("code", {}, record.actor_id)) : record.actor_type],
+      ["Object", record.object_id && h("code", {}, record.object_id)],
+      ["Message", h("code", {}, record.message)],
     ]),
     h("ul", { class: "plain-list" },
-      record.actor_id && h("li", {}, link(`#/audit?actor=${record.actor_id}`, `Everything by this ${record.actor_type.toLowerCase()}`)),
-      record.object_id && h("li", {}, link(`#/audit?object=${record.object_id}`, "Everything about this object"))),
+      record.actor_id && h("li", {}, link(`#/audit?actor=${record.actor_id}`, `All activity of this ${record.actor_type.toLowerCase()}`)),
+      record.object_id && h("li", {}, link(`#/audit?object=${record.object_id}`, "All events for this object"))),
   ], { action: "Copy as JSON", cancel: "Close", async submit() {
     await navigator.clipboard.writeText(JSON.stringify(record, null, 2));
     notify("Copied.");

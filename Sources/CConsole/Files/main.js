@@ -68,11 +68,11 @@ function failure(error, path) {
   const list = id ? pages.find((page) => page.path === first) : null;
   const back = list?.title ? backTo(list.title, `#/${first}`) : null;
   if (back && error instanceof Refusal && error.status === 404) {
-    return view(back, heading("It is not here"),
-      h("p", {}, "It was deleted, or it is in a group that you do not see."),
-      h("p", {}, h("a", { href: `#/audit?object=${id}` }, "What the audit log tells of it")));
+    return view(back, heading("Not found"),
+      h("p", {}, "This item was deleted, or is in a group that you cannot access."),
+      h("p", {}, h("a", { href: `#/audit?object=${id}` }, "View its audit records")));
   }
-  return view(back, heading("That did not work"), h("p", { class: "problem" }, ...complaint(error)),
+  return view(back, heading("Could not load this page"), h("p", { class: "problem" }, ...complaint(error)),
     h("p", {}, h("button", { type: "button", click: show }, "Try again")));
 }
 
@@ -93,7 +93,7 @@ async function show() {
   /** @type {Node} */
   let content;
   try {
-    content = page ? await page.show(place) : view(heading("There is no such page"), h("a", { href: "#/overview" }, "Overview"));
+    content = page ? await page.show(place) : view(heading("Page not found"), h("a", { href: "#/overview" }, "Overview"));
   } catch (error) {
     content = failure(error, path);
   }
@@ -123,7 +123,7 @@ async function start() {
 /** @type {Promise<void> | null} */
 let signingIn = null;
 onSession.end = () => {
-  signingIn ??= signIn("Your session has ended. Sign in to go on where you were.").finally(() => { signingIn = null; });
+  signingIn ??= signIn("Your session has expired. Sign in to continue.").finally(() => { signingIn = null; });
   return signingIn;
 };
 

@@ -106,7 +106,7 @@ export function copyButton(label, text, kind = "") {
       words.textContent = "Copied";
       setTimeout(() => { words.textContent = label; }, 2000);
     } catch (error) {
-      notify(`Nothing was copied: ${/** @type {Error} */ (error).message} Select the text and copy it yourself.`, "bad");
+      notify(`Copy failed: ${/** @type {Error} */ (error).message} Select the text and copy it manually.`, "bad");
     }
   } }, icon("copy"), words);
   return button;

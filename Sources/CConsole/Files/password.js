@@ -19,7 +19,7 @@ function made() {
 /** A field with a new password that can be replaced by another one. */
 export const newPassword = () => field("Password",
   h("input", { name: "password", class: "mono", value: made(), required: true, minlength: 8, maxlength: 1024, autocomplete: "off",
-    autocapitalize: "none", spellcheck: "false" }), "Made just now; you can enter another one. It is shown once more after you save.");
+    autocapitalize: "none", spellcheck: "false" }), "Randomly generated; you can replace it. It is shown once more after you save.");
 
 /**
  * What the user needs to sign in.
@@ -30,11 +30,11 @@ export const newPassword = () => field("Password",
 export function handOver(title, email, password) {
   const words = `${location.origin}/console/\nEmail: ${email}\nPassword: ${password}\n`;
   const element = dialog(title, [
-    h("p", {}, "Give this to ", name(email), " in a way that nobody else reads. It is not shown again.",
-      " The user can choose another password."),
+    h("p", {}, "Send these credentials to ", name(email), " over a secure channel. They will not be shown again.",
+      " The user can change the password later."),
     h("div", { class: "secret" }, h("code", { tabindex: 0, class: "lines-of-text" }, words), h("div", { class: "actions" },
       copyButton("Copy", () => words, "primary"))),
-  ], { action: "I have passed it on", cancel: null, once: true, submit() {} });
+  ], { action: "I have sent them", cancel: null, once: true, submit() {} });
   /** @type {HTMLElement | null} */ (element.querySelector(".secret button"))?.focus();
 }
 
@@ -46,15 +46,15 @@ export function changeOwnPassword() {
   dialog("Change my password", [
     // For password managers.
     h("input", { type: "text", autocomplete: "username", value: email, hidden: true }),
-    field("Present password", present),
-    field("New password", input("new", "new-password"), "8 characters or more. Your other sessions end."),
-    field("New password, once more", input("again", "new-password")),
+    field("Current password", present),
+    field("New password", input("new", "new-password"), "At least 8 characters. Your other sessions will be signed out."),
+    field("Confirm new password", input("again", "new-password")),
   ], { action: "Change", async submit(form) {
-    if (form.get("new") !== form.get("again")) throw new Error("The two new passwords are not the same.");
+    if (form.get("new") !== form.get("again")) throw new Error("The new passwords do not match.");
     // With an authorization of its own, a refusal means the password and does not end the session.
     await ask("POST", "/sys/v1/users/change_password", { authorization: `Bearer ${token}`,
       body: { current_password: form.get("current"), new_password: form.get("new") } });
-    notify("Your password is changed.");
+    notify("Your password was changed.");
   } });
   present.focus();
 }

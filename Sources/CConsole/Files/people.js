@@ -31,8 +31,8 @@ export async function ownGroups() {
 
 /** Why somebody without such a group can make nothing. */
 export const missingRole = () => user()?.role === "ACCOUNTAUDITOR"
-  ? "You are an auditor: you read everything and change nothing. An administrator can give you another role."
-  : "You administer no group. Ask an administrator of the account for that role in a group.";
+  ? "You are an auditor and have read-only access. An administrator can change your role."
+  : "You are not a group administrator. Ask an account administrator for that role.";
 
 /** @type {[value: string, text: string][]} */
 export const accountRoles = [["ACCOUNTADMINISTRATOR", "Administrator"], ["ACCOUNTMEMBER", "Member"], ["ACCOUNTAUDITOR", "Auditor"]];

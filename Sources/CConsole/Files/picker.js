@@ -37,7 +37,7 @@ export async function groupPicker({ selected, without = [] } = {}) {
   look();
   return {
     element: h("div", { class: "fields" },
-      field("Group", choice, "Apps use the objects of their groups."), naming),
+      field("Group", choice, "Apps can use the objects in their groups."), naming),
     /** The id of the chosen group, which is made first if it is a new one. */
     async id() {
       if (choice.value === fresh) {

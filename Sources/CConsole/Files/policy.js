@@ -1,6 +1,6 @@
 // Approval policies of groups, in words and in a form:
 //
-//   inWords(group.approval_policy)                       "2 of 3 must agree", "not needed"
+//   inWords(group.approval_policy)                       "2 of 3 must approve", "not required"
 //   const form = await policyForm(group.approval_policy); form.element, and form.policy() when it is sent
 import { h, icon, put } from "./dom.js";
 import { field, name } from "./parts.js";
@@ -20,9 +20,9 @@ export function votes({ quorum }) {
 
 /** @param {Policy | null | undefined} policy */
 export function inWords(policy) {
-  if (!policy) return "not needed";
+  if (!policy) return "not required";
   const count = votes(policy);
-  return count ? `${count.needed} of ${count.of} must agree` : "several groups of people must agree";
+  return count ? `${count.needed} of ${count.of} must approve` : "nested quorum";
 }
 
 /**
@@ -55,8 +55,8 @@ export async function policyForm(policy) {
   // All of them, unless somebody says otherwise.
   let wanted = policy ? votes(policy)?.needed ?? Infinity : Infinity;
   const needed = h("input", { type: "number", min: 1, required: true, input: () => { wanted = Number(needed.value); } });
-  const neededField = field("How many of them must agree", needed,
-    "Whoever asks has a vote, too, if they are in the list. With 2, nobody decides alone.");
+  const neededField = field("Required approvals", needed,
+    "Approvers can approve their own requests. Require at least 2 so that no one can act alone.");
 
   function add() {
     const actor = known.get(input.value.trim());
@@ -72,7 +72,7 @@ export async function policyForm(policy) {
 
   function show() {
     put(list, ...chosen.map((actor, index) => h("li", {}, name(title(actor)),
-      h("button", { type: "button", class: "bare", "aria-label": `Take out ${title(actor)}`, click() {
+      h("button", { type: "button", class: "bare", "aria-label": `Remove ${title(actor)}`, click() {
         chosen.splice(index, 1);
         show();
         input.focus();
@@ -85,7 +85,7 @@ export async function policyForm(policy) {
   show();
   return {
     element: h("div", { class: "fields" }, h("div", { class: "with-button" },
-      field("Approver", input, "A user or an app. Without any, nothing needs an approval."),
+      field("Approver", input, "A user or an app. An empty list turns approvals off."),
       h("button", { type: "button", click: () => { if (input.value) add(); else input.focus(); } }, "Add")), names, list, neededField),
     /** In the form of the API. What is typed and not added yet counts, too. */
     policy() {

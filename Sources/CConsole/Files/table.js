@@ -99,7 +99,7 @@ export async function listing(place, { label, columns, load, search, filters = [
     change({ page: page() + step > 1 ? String(page() + step) : null });
   } }, title);
   const [previous, next] = [turner("Previous", -1), turner("Next", 1)];
-  const nothing = h("div", { class: "nothing", hidden: true }, h("p", {}, "Nothing matches."), clear);
+  const nothing = h("div", { class: "nothing", hidden: true }, h("p", {}, "No results."), clear);
   const table = h("div", { class: "table", tabindex: 0, role: "region", "aria-label": label },
     h("table", {}, h("thead", {}, h("tr", {}, ...heads)), body), nothing);
   const toolbar = input || filters.length || tools.length
@@ -133,7 +133,7 @@ export async function listing(place, { label, columns, load, search, filters = [
       }
     }
     put(count, items.length ? `${number.format(from + 1)}–${number.format(from + items.length)} of ${number.format(total)}`
-      : total ? `Nothing on this page of ${number.format(total)}` : "");
+      : total ? `No results on this page (${number.format(total)} in total)` : "");
     previous.hidden = next.hidden = total <= size && page() === 1;
     // They keep the focus at the first and the last page.
     previous.setAttribute("aria-disabled", String(page() === 1));

@@ -1,7 +1,7 @@
 // Sentences of the KMS in the words of people. Programs compare its refusals and search its log, so these keep the words of
 // the API; the console translates them here:
 //
-//   inWords("sobject already exists")                  "There is a security object of this name already. …"
+//   inWords("sobject already exists")                  "A security object with this name already exists. …"
 //   parts('App "a \"b\"" signed with "key"')           words and names in turn: "App ", 'a "b"', " signed with ", "key", ""
 import { deed } from "./deed.js";
 
@@ -13,8 +13,8 @@ export const quoted = String.raw`"(?:[^"\\]|\\.)*"`;
  * @type {Record<string, string>}
  */
 const fields = {
-  name: "Name", description: "Description", value: "File", "credential.certificate": "File", group_id: "Group", key_ops: "May be used to",
-  deactivation_date: "Ends", user_email: "Email", user_password: "Password", new_password: "New password", approval_policy: "Approver",
+  name: "Name", description: "Description", value: "File", "credential.certificate": "File", group_id: "Group", key_ops: "Key operations",
+  deactivation_date: "Expires", user_email: "Email", user_password: "Password", new_password: "New password", approval_policy: "Approver",
 };
 
 /** @type {Record<string, string>} */
@@ -25,12 +25,12 @@ const thing = Object.keys(things).join("|");
 
 /** @type {[pattern: RegExp, words: string | ((...found: string[]) => string)][]} */
 const translations = [
-  [/^user already exists in this account$/, "This user is in the account already"],
-  [/^user already exists$/, "There is a user with this email already"],
-  [/^user does not exist; .*/, "Nobody signs in to this KMS with this email. Make a new user instead"],
-  [new RegExp(`^(${thing}) already exists$`), (_, one) => `There is ${one === "app" ? "an" : "a"} ${things[one]} of this name already. Choose another name`],
-  [new RegExp(`^(${thing}) does not exist$`), (_, one) => `There is no such ${things[one]} any more`],
-  [/; POST …\/revoke ends an object now/, "; revoke the object to end it now"],
+  [/^user already exists in this account$/, "This user is already in the account"],
+  [/^user already exists$/, "A user with this email already exists"],
+  [/^user does not exist; .*/, "No user with this email exists on this KMS. Create a new user instead"],
+  [new RegExp(`^(${thing}) already exists$`), (_, one) => `${one === "app" ? "An" : "A"} ${things[one]} with this name already exists. Choose another name`],
+  [new RegExp(`^(${thing}) does not exist$`), (_, one) => `The ${things[one]} no longer exists`],
+  [/; POST …\/revoke ends an object now/, "; revoke the object to deactivate it now"],
   [/\bwas refused (\S+) (\/\S+)( on )?/g, (all, method, path, on) => {
     const found = deed({ method, operation: path });
     return found ? `was not allowed to ${found.words}${on ? " " : found.unnamed}` : all;

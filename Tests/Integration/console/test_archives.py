@@ -12,7 +12,7 @@ pytestmark = pytest.mark.slow
 def test_pages_mention_archives(visitor, kms):
     kid = kms.json("key", "show", RSA_KEY)["kid"]
     pages = {f"keys/{kid}": RSA_KEY, f"groups/{kms.group_id}": kms.group, f"audit?object={kid}": "Audit Log"}
-    sentence = visitor.page.get_by_text("have moved to the archives of kmsd")
+    sentence = visitor.page.get_by_text("have been archived")
     for count in (0, 1):
         for place, title in pages.items():
             visitor.go(place, title)

@@ -79,17 +79,17 @@ def test_a_refusal_says_what_is_missing(visitor, kms, person):
     assert person.is_refused("POST", "/sys/v1/groups", {"name": "x"})
     visitor.go("audit", "Audit Log")
     page = visitor.page
-    page.get_by_label("All outcomes").select_option("Refused")
+    page.get_by_label("All outcomes").select_option("Denied")
     row = rows(page).filter(has_text=person.email).first
-    expect(row).to_contain_text(f"User “{person.email}” was not allowed to make a group")
+    expect(row).to_contain_text(f"User “{person.email}” was not allowed to create a group")
     expect(row.locator("strong")).to_have_text("It needs an administrator of the account")
     # The address has the filter, so a link brings the same records.
     expect(page).to_have_url(re.compile("#/audit\\?outcome=refused$"))
-    page.get_by_label("Everybody").select_option(person.email)
+    page.get_by_label("All actors").select_option(person.email)
     expect(rows(page)).to_have_count(1)
     rows(page).get_by_role("button").click()
     expect(page.get_by_role("dialog")).to_contain_text(person.id)
-    page.get_by_role("link", name="Everything by this user").click()
+    page.get_by_role("link", name="All activity of this user").click()
     expect(rows(page)).to_have_count(2)
     expect(rows(page).last).to_contain_text("logged in")
 
@@ -98,12 +98,12 @@ def test_filters_by_keyboard(visitor, kms):
     kid = kms.json("key", "show", RSA_KEY)["kid"]
     visitor.go(f"audit?object={kid}", "Audit Log")
     page = visitor.page
-    expect(page.get_by_text(f"About {RSA_KEY}")).to_be_visible()
+    expect(page.get_by_text(f"Object: {RSA_KEY}")).to_be_visible()
     expect(rows(page).last).to_contain_text(f"imported “{RSA_KEY}”")
-    what = page.get_by_label("Everything")
+    what = page.get_by_label("All events")
     tab_to(page, what)
     page.keyboard.type("Sign-ins")
-    expect(page.get_by_text("Nothing matches.")).to_be_visible()
+    expect(page.get_by_text("No results.")).to_be_visible()
     tab_to(page, page.get_by_role("button", name="Show all", exact=True))
     page.keyboard.press("Enter")
     expect(rows(page).first).to_be_visible()
@@ -117,7 +117,7 @@ def test_older_records(visitor, kms, person):
     expect(rows(visitor.page)).to_have_count(100)
     visitor.page.get_by_role("button", name="Show older records").click()
     expect(rows(visitor.page)).to_have_count(106)
-    expect(visitor.page.get_by_text("There are no older ones.")).to_be_visible()
+    expect(visitor.page.get_by_text("No older records.")).to_be_visible()
 
 
 def test_export(visitor, kms, person):

@@ -31,7 +31,7 @@ def test_a_group_from_its_beginning_to_its_end(visitor, kms):
     page.get_by_role("link", name=MARKUP).click()
 
     visitor.act(MARKUP, "Delete…")
-    page.get_by_label("Type its name to confirm").fill(MARKUP)
+    page.get_by_label("Type the name to confirm").fill(MARKUP)
     page.get_by_role("button", name="Delete", exact=True).click()
     # The KMS itself says what is in the way.
     expect(page.get_by_role("alert").filter(has_text="The group is in use by")).to_contain_text("1 app(s)")
@@ -62,22 +62,22 @@ def test_approvals_are_required_by_keyboard(visitor, kms):
         page.keyboard.type(email)
         page.keyboard.press("Enter")
     expect(page.locator(".chosen li")).to_have_text([kms.admin, other.email])
-    tab_to(page, page.get_by_label("How many of them must agree"))
+    tab_to(page, page.get_by_label("Required approvals"))
     page.keyboard.press("Enter")
-    expect(page.get_by_text("2 of 2 must agree")).to_be_visible()
+    expect(page.get_by_text("2 of 2 must approve")).to_be_visible()
     (group,) = [group for group in kms.ask("GET", "/sys/v1/groups") if group["name"] == "guarded by keyboard"]
     quorum = group["approval_policy"]["quorum"]
     assert quorum["n"] == 2 and [member["user"] for member in quorum["members"]] == [admin_id(kms), other.id]
 
     # Now the group itself is guarded, and what was refused can be asked for.
-    page.get_by_role("button", name="Change who must agree").click()
-    page.get_by_role("button", name=f"Take out {other.email}").click()
+    page.get_by_role("button", name="Edit approval policy").click()
+    page.get_by_role("button", name=f"Remove {other.email}").click()
     page.get_by_role("button", name="Save").click()
     expect(page.get_by_role("alert").filter(has_text="This operation requires approval")).to_be_visible()
-    page.get_by_role("button", name="Ask for approval").click()
+    page.get_by_role("button", name="Request approval").click()
     page.get_by_label("Reason").fill("she has left")
-    page.get_by_role("button", name="Ask", exact=True).click()
-    expect(page.get_by_text("Your request waits for approval.")).to_be_visible()
+    page.get_by_role("button", name="Submit", exact=True).click()
+    expect(page.get_by_text("Approval requested.")).to_be_visible()
     (request,) = kms.ask("GET", f"/sys/v1/approval_requests?subject={group['group_id']}")
     assert request["description"] == "she has left"
     assert request["body"]["approval_policy"]["quorum"]["members"] == [{"user": admin_id(kms)}]

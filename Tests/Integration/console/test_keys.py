@@ -28,9 +28,9 @@ def test_rotation(visitor, kms, make_key):
     visitor.go(f"keys/{old['kid']}", name)
     page.get_by_role("button", name="Rotate").click()
     expect(page.get_by_role("dialog")).to_contain_text("A new key needs a new certificate.")
-    page.get_by_label("The old one signs and encrypts no more").check()
+    page.get_by_label("Deactivate the old key").check()
     page.get_by_role("dialog").get_by_role("button", name="Rotate").click()
-    expect(page.get_by_text(f"“{name}” is a new object now.")).to_be_visible()
+    expect(page.get_by_text(f"“{name}” was rotated.")).to_be_visible()
     expect(page.locator("dialog")).to_have_count(0)
 
     # Programs find the new key by the name, and the old one is a link away.
@@ -57,9 +57,9 @@ def test_what_others_must_approve(visitor, kms, make_key):
     visitor.go(f"keys/{key['kid']}", key["name"])
 
     def ask(reason: str) -> dict:
-        page.get_by_role("button", name="Ask for approval").click()
+        page.get_by_role("button", name="Request approval").click()
         page.get_by_label("Reason").fill(reason)
-        page.get_by_role("button", name="Ask", exact=True).click()
+        page.get_by_role("button", name="Submit", exact=True).click()
         # Both dialogs have done their work.
         expect(page.locator("dialog")).to_have_count(0)
         requests = other.ask("GET", f"/sys/v1/approval_requests?subject={key['kid']}")
@@ -77,7 +77,7 @@ def test_what_others_must_approve(visitor, kms, make_key):
 
     other.ask("POST", f"/sys/v1/approval_requests/{request['request_id']}/approve")
     visitor.go("approvals", "Approvals")
-    page.get_by_role("article", name=f"You ask to rotate {key['name']}").get_by_role("button", name="Do it now").click()
-    expect(page.get_by_role("dialog")).to_contain_text("It is done")
+    page.get_by_role("article", name=f"You ask to rotate {key['name']}").get_by_role("button", name="Run now").click()
+    expect(page.get_by_role("dialog")).to_contain_text("Request completed")
     assert kms.json("key", "show", key["name"])["kid"] != key["kid"]
     visitor.expect_refusals(403)

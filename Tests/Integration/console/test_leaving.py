@@ -37,14 +37,14 @@ def test_back_leaves_a_secret_that_is_shown_once(visitor):
     page.get_by_role("button", name="New user").click()
     page.get_by_label("Email", exact=True).fill(email)
     page.get_by_role("button", name="Save").click()
-    secret = page.get_by_role("dialog", name="The user is ready")
+    secret = page.get_by_role("dialog", name="User created")
     expect(secret).to_contain_text(email)
     page.go_back()
     expect(page.locator("main h1")).to_have_text("Apps")
     for _ in range(3):
         page.keyboard.press("Escape")
     expect(secret).to_contain_text(email)
-    page.get_by_role("button", name="I have passed it on").click()
+    page.get_by_role("button", name="I have sent them").click()
     expect(page.locator("dialog")).to_have_count(0)
 
 
@@ -54,15 +54,15 @@ def test_a_deleted_app(visitor, kms):
     visitor.go("groups", "Groups")
     visitor.go(f"apps/{app}", name)
     visitor.act(name, "Delete…")
-    page.get_by_label("Type its name to confirm").fill(name)
+    page.get_by_label("Type the name to confirm").fill(name)
     page.get_by_role("button", name="Delete", exact=True).click()
     expect(page.locator("main h1")).to_have_text("Apps")
     # The way back does not lead to what is gone.
     page.go_back()
     expect(page.locator("main h1")).to_have_text("Groups")
 
-    visitor.go(f"apps/{app}", "It is not here")
-    page.get_by_role("link", name="What the audit log tells of it").click()
+    visitor.go(f"apps/{app}", "Not found")
+    page.get_by_role("link", name="View its audit records").click()
     expect(page.get_by_role("row", name=f"App “{name}” deleted")).to_be_visible()
     page.go_back()
     page.get_by_role("main").get_by_role("link", name="Apps", exact=True).click()
@@ -74,7 +74,7 @@ def test_whoever_can_make_nothing_is_told_what_is_missing(browser, kms):
     web = kms.group_id
     for role, groups, words in (
         ("ACCOUNTAUDITOR", None, "You are an auditor"),
-        ("ACCOUNTMEMBER", {web: ["GROUPAUDITOR"]}, "You administer no group."),
+        ("ACCOUNTMEMBER", {web: ["GROUPAUDITOR"]}, "You are not a group administrator."),
     ):
         person = Person(kms, role, groups)
         visitor = Visitor(browser, kms)

@@ -80,5 +80,5 @@ def test_first_steps_of_a_new_kms(browser, binaries, tmp_path):
         expect(page.get_by_role("link", name="shop-key")).to_be_visible()
         expect(steps).to_have_count(0)
         expect(page.locator(".ranking li").first).to_have_text("shop-key1")
-        expect(page.get_by_role("img", name=re.compile("Uses of all keys: [1-9]"))).to_be_visible()
+        expect(page.get_by_role("img", name=re.compile("Usage of all keys: [1-9]"))).to_be_visible()
         visitor.close()

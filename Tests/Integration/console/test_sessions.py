@@ -64,7 +64,7 @@ def test_a_form_survives_the_end_of_the_session(browser, kms):
     page.get_by_label("Group", exact=True).select_option(label=kms.group)
     assert status(kms.port, "DELETE", "/console/session", *halves(visitor)) == 204
     page.get_by_role("button", name="GENERATE", exact=True).click()
-    expect(page.get_by_text("Your session has ended.")).to_be_visible()
+    expect(page.get_by_text("Your session has expired.")).to_be_visible()
     expect(page.get_by_label("Email")).to_have_value(kms.admin)
     page.get_by_label("Password").fill("wrong")
     page.get_by_role("button", name="Sign in").click()
@@ -83,14 +83,14 @@ def test_a_warning_comes_before_the_end(browser, kms):
     visitor = Visitor(browser, kms)
     visitor.page.clock.install()
     visitor.sign_in()
-    warning = visitor.page.get_by_text("Your session ends within a minute.")
+    warning = visitor.page.get_by_text("Your session expires within a minute.")
     expect(warning).to_have_count(0)
     visitor.page.clock.fast_forward(850_000)
     expect(warning).to_be_visible()
     visitor.page.get_by_role("button", name="Stay signed in").click()
     expect(warning).to_have_count(0)
     visitor.page.clock.fast_forward(901_000)
-    expect(visitor.page.get_by_text("Your session has ended.")).to_be_visible()
+    expect(visitor.page.get_by_text("Your session has expired.")).to_be_visible()
     visitor.close()
 
 

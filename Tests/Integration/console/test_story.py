@@ -61,7 +61,7 @@ def test_from_an_empty_kms_to_a_served_page(browser, binaries, authority, tmp_pa
 
         page.reload()
         expect(page.locator(".facts")).to_contain_text(re.compile("Last used(just now|.* ago)"))
-        expect(page.get_by_role("img", name="Uses of this key: 4 operations")).to_be_visible()
+        expect(page.get_by_role("img", name="Usage of this key: 4 operations")).to_be_visible()
         expect(page.get_by_role("region", name="Records")).to_contain_text("signed with")
         visitor.turn_to("Apps")
         expect(page.locator("main h1")).to_have_text("Apps")

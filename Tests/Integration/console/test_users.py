@@ -19,7 +19,7 @@ def test_a_new_user_signs_in_with_what_the_administrator_hands_over(browser, vis
     page.get_by_label("Role in <i>tills</i>").select_option("auditor")
     page.get_by_role("button", name="Save").click()
     words = dict(line.split(": ") for line in visitor.copy("Copy").splitlines()[1:])
-    page.get_by_role("button", name="I have passed it on").click()
+    page.get_by_role("button", name="I have sent them").click()
     expect(page.locator("dialog")).to_have_count(0)
     assert words["Password"] not in page.content()
     expect(page.get_by_role("row", name="new@example.com")).to_contain_text("<i>tills</i> (auditor)")
@@ -62,7 +62,7 @@ def test_roles_end_at_once(browser, visitor, kms):
     expect(page.get_by_role("row", name=person.email)).to_contain_text("Disabled")
     assert "STATEDISABLED" in person.look()["account_role"]
     visitor.act(person.email, "Remove…")
-    page.get_by_label("Type its name to confirm").fill(person.email)
+    page.get_by_label("Type the name to confirm").fill(person.email)
     page.get_by_role("button", name="Remove", exact=True).click()
     expect(page.get_by_role("row", name=person.email)).to_have_count(0)
     assert kms.ask("GET", f"/sys/v1/users?user_email={person.email}") == []
@@ -95,7 +95,7 @@ def test_an_invitation(browser, visitor, kms, stranger):
     other.page.get_by_label("Password").fill(PASSWORD)
     other.page.get_by_role("button", name="Sign in").click()
     other.page.get_by_role("button", name="Test – accept the invitation").click()
-    expect(other.page.get_by_text("You are in no group yet")).to_be_visible()
+    expect(other.page.get_by_text("You are not in a group yet")).to_be_visible()
     other.close()
     page.reload()
     expect(page.get_by_role("row", name=stranger)).to_contain_text("Enabled")
@@ -109,7 +109,7 @@ def test_my_own_password_by_keyboard(browser, kms):
     page = visitor.page
     tab_to(page, page.get_by_role("button", name="Change my password"))
     page.keyboard.press("Enter")
-    expect(page.get_by_label("Present password")).to_be_focused()
+    expect(page.get_by_label("Current password")).to_be_focused()
 
     def enter(*words: str):
         for word in words:
@@ -122,9 +122,9 @@ def test_my_own_password_by_keyboard(browser, kms):
     enter("not mine", "a better one", "a better one")
     # A wrong password is no end of the session.
     expect(page.get_by_role("alert").filter(has_text="Authentication failed")).to_be_visible()
-    page.get_by_label("Present password").focus()
+    page.get_by_label("Current password").focus()
     enter(PASSWORD, "a better one", "a better one")
-    expect(page.get_by_text("Your password is changed.")).to_be_visible()
+    expect(page.get_by_text("Your password was changed.")).to_be_visible()
     assert sign_in(kms, person.email, "a better one")
     visitor.expect_refusals(401)
     visitor.close()

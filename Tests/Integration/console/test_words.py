@@ -43,15 +43,17 @@ def test_refusals(visitor, kms):
     page.get_by_label("Group", exact=True).select_option(label=kms.group)
     page.get_by_role("button", name="GENERATE", exact=True).click()
     expect(page.get_by_role("alert")).to_have_text(
-        "There is a security object of this name already. Choose another name."
+        "A security object with this name already exists. Choose another name."
     )
     page.get_by_label("Name", exact=True).fill(" ")
     page.get_by_role("button", name="GENERATE", exact=True).click()
     expect(page.get_by_role("alert")).to_have_text("“Name” is missing or blank.")
     page.get_by_label("Name", exact=True).fill("ended")
-    page.get_by_label("Ends").fill("2020-01-01")
+    page.get_by_label("Expires").fill("2020-01-01")
     page.get_by_role("button", name="GENERATE", exact=True).click()
-    expect(page.get_by_role("alert")).to_have_text("“Ends” must be in the future; revoke the object to end it now.")
+    expect(page.get_by_role("alert")).to_have_text(
+        "“Expires” must be in the future; revoke the object to deactivate it now."
+    )
     visitor.complaints = [complaint for complaint in visitor.complaints if "status of 4" not in complaint]
 
 

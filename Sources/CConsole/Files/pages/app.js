@@ -15,8 +15,8 @@ import { latest } from "./audit.js";
 const permissions = [
   { title: "Use keys", words: ["SIGN", "VERIFY", "ENCRYPT", "DECRYPT", "WRAPKEY", "UNWRAPKEY", "DERIVEKEY", "AGREEKEY", "MACGENERATE",
     "MACVERIFY", "MASKDECRYPT", "ENCAPSULATE", "DECAPSULATE", "CALCULATE_DIGEST"] },
-  { title: "Take keys out", words: ["EXPORT"] },
-  { title: "Make objects", words: ["CREATE_SOBJECTS", "COPY_SOBJECTS", "TRANSFORM"] },
+  { title: "Export keys", words: ["EXPORT"] },
+  { title: "Create objects", words: ["CREATE_SOBJECTS", "COPY_SOBJECTS", "TRANSFORM"] },
   { title: "Change and delete objects", words: ["MANAGE", "ROTATE_SOBJECTS", "ACTIVATE_SOBJECTS", "REVOKE_SOBJECTS", "REVERT_SOBJECTS",
     "MOVE_SOBJECTS", "UPDATE_SOBJECTS_PROFILE", "UPDATE_SOBJECTS_ENABLED_STATE", "UPDATE_SOBJECT_POLICIES", "UPDATE_KEY_OPS",
     "DELETE_KEY_MATERIAL", "DELETE_SOBJECTS", "DESTROY_SOBJECTS", "RESTORE_EXTERNAL_SOBJECTS"] },
@@ -29,7 +29,7 @@ function inWords(granted) {
     const some = words.filter((word) => granted.includes(word));
     return some.length === words.length ? [title] : some;
   });
-  return parts.length ? parts.join(", ") : "nothing";
+  return parts.length ? parts.join(", ") : "none";
 }
 
 /** @param {import("../main.js").Place} place */
@@ -45,13 +45,13 @@ export async function app({ id }) {
    * @param {string} group
    * @param {string[]} granted
    */
-  const change = (group, granted) => dialog(`What it may do in “${names.get(group)}”`, [
+  const change = (group, granted) => dialog(`Permissions in “${names.get(group)}”`, [
     h("div", { class: "fields" }, ...permissions.map(({ title, words }) => h("fieldset", { class: "field" }, h("legend", {}, title),
       h("div", { class: "checks" }, ...words.map((value) => h("label", { class: "check" },
         h("input", { type: "checkbox", name: "may", value, checked: granted.includes(value) }), value)))))),
   ], { action: "Save", async submit(form) {
     await ask("PATCH", path, { body: { mod_groups: { [group]: form.getAll("may") } } });
-    notify("The change holds at once, also for running sessions.");
+    notify("Saved. The change applies immediately, including to active sessions.");
     again();
   } });
 
@@ -63,7 +63,7 @@ export async function app({ id }) {
     } });
   }
 
-  const rename = () => dialog("Name and description", [
+  const rename = () => dialog("Edit app", [
     field("App name", h("input", { name: "name", value: app.name, required: true })),
     field("Description", h("input", { name: "description", value: app.description })),
   ], { action: "Save", async submit(form) {
@@ -78,25 +78,25 @@ export async function app({ id }) {
       panel("Details", later(async () => {
         const now = await ask("GET", path);
         return facts([
-          ["Last used", when(time(now.lastused_at), "never")], ["Description", now.description], ["Logs in with",
-            /** @type {Record<string, string>} */ ({ Secret: "an API key", Certificate: "a certificate", TrustedCa: "certificates of an authority" })[now.auth_type] ?? now.auth_type],
+          ["Last used", when(time(now.lastused_at), "never")], ["Description", now.description], ["Authentication",
+            /** @type {Record<string, string>} */ ({ Secret: "API key", Certificate: "Certificate", TrustedCa: "Trusted CA" })[now.auth_type] ?? now.auth_type],
           ["Role", now.role === "admin" ? "manages groups and apps" : null], ["Created", when(time(now.created_at))],
-          ["Id", h("code", {}, now.app_id)],
+          ["ID", h("code", {}, now.app_id)],
         ]);
       }, "lines")),
-      panel("Use", use(`${id}/app`, "Uses of keys by this app"))),
+      panel("Usage", use(`${id}/app`, "Key usage by this app"))),
     panel("Groups", rows("Groups", [
       { title: "Group", cell: ([group]) => name(names.get(group) ?? group) },
-      { title: "May", cell: ([, granted]) => inWords(granted) },
+      { title: "Permissions", cell: ([, granted]) => inWords(granted) },
       { title: "Actions", kind: "actions", cell: ([group, granted]) => mayChange() && menu(`Actions for ${names.get(group)}`, [
-        { title: "Change what it may do…", act: () => change(group, granted) },
-        { title: "Take it out of this group", danger: true, async act() {
+        { title: "Edit permissions…", act: () => change(group, granted) },
+        { title: "Remove from group", danger: true, async act() {
           await ask("PATCH", path, { body: { del_groups: [group] } });
           again();
         } },
       ]) },
-    ], groups, "It is in no group, so it can use no key."),
+    ], groups, "This app is not in a group, so it cannot use any keys."),
       mayChange() && h("div", {}, h("button", { type: "button", class: "small", click: () => attempt("Add a group", addGroup) }, "Add a group"))),
-    panel("Latest events", later(() => latest({ actor_id: id }, "It has done nothing yet."), "lines"),
-      h("a", { href: `#/audit?actor=${id}` }, "All events of it")));
+    panel("Latest events", later(() => latest({ actor_id: id }, "No events yet."), "lines"),
+      h("a", { href: `#/audit?actor=${id}` }, "View all events")));
 }

@@ -90,17 +90,17 @@ async function lookUp(requests) {
         const policy = groups.get(id ?? "")?.approval_policy;
         return policy ? [votes(policy)] : [];
       });
-      return counts.length === 1 && counts[0] ? `${counts[0].needed} of ${counts[0].of} must agree` : null;
+      return counts.length === 1 && counts[0] ? `${counts[0].needed} of ${counts[0].of} must approve` : null;
     },
   };
 }
 
 /** @param {Request} request */
 function state(request) {
-  if (waitsForMe(request)) return badge("Waits for you", "warn");
-  if (canRun(request)) return badge("Approved: do it now", "good");
+  if (waitsForMe(request)) return badge("Waiting for you", "warn");
+  if (canRun(request)) return badge("Ready to run", "good");
   if (request.status === "APPROVED") return request.started_at ? badge("Done") : badge("Approved", "good");
-  return { PENDING: badge("Waits for others"), DENIED: badge("Denied", "bad"), FAILED: badge("Approved, but it failed", "bad") }[request.status];
+  return { PENDING: badge("Waiting for others"), DENIED: badge("Denied", "bad"), FAILED: badge("Approved, but failed", "bad") }[request.status];
 }
 
 /**
@@ -112,9 +112,9 @@ async function run(request, done) {
   const { status, body } = await ask("POST", `${path}/${request.request_id}/result`);
   await done();
   const text = typeof body === "string" ? body : JSON.stringify(body, null, 2);
-  if (status < 300 && text === undefined) return notify("It is done.");
-  dialog(status < 300 ? "It is done" : "It was approved, but the KMS refused it", [
-    status < 300 ? h("p", {}, "The KMS answered this. You can read it again until the request expires:") : h("p", { class: "problem" }, text),
+  if (status < 300 && text === undefined) return notify("Request completed.");
+  dialog(status < 300 ? "Request completed" : "The approved request failed", [
+    status < 300 ? h("p", {}, "This response remains available until the request expires:") : h("p", { class: "problem" }, text),
     status < 300 && code(text),
   ], { action: "Close", cancel: null, submit() {} });
 }
@@ -148,25 +148,25 @@ function card(request, known, reload) {
       ` to ${words}`, ...subjects), state(request)),
     description && h("blockquote", {}, description),
     h("ul", { class: "votes" }, ...reviewers.map((reviewer) => {
-      const [kind, ofMe, ofOthers] = approvers.some((one) => isSame(one, reviewer)) ? ["good", "agree", "agrees"]
-        : isSame(denier, reviewer) ? ["bad", "deny", "denies"]
+      const [kind, ofMe, ofOthers] = approvers.some((one) => isSame(one, reviewer)) ? ["good", "approved", "approved"]
+        : isSame(denier, reviewer) ? ["bad", "denied", "denied"]
           : status === "PENDING" ? ["", "have not voted", "has not voted"] : ["", "did not vote", "did not vote"];
       return h("li", { class: kind }, name(isMe(reviewer) ? "You" : known.nameOf(reviewer)),
         h("span", {}, isMe(reviewer) ? ofMe : ofOthers));
     })),
-    h("details", { open: waitsForMe(request) }, h("summary", {}, "The exact request"), code(exact)),
-    h("footer", {}, h("p", { class: "quiet" }, needed && status === "PENDING" && `${needed}. `, "Asked ", when(time(request.created_at)),
-      ", ends ", when(time(request.expiry)), "."),
+    h("details", { open: waitsForMe(request) }, h("summary", {}, "Request details"), code(exact)),
+    h("footer", {}, h("p", { class: "quiet" }, needed && status === "PENDING" && `${needed}. `, "Requested ", when(time(request.created_at)),
+      ", expires ", when(time(request.expiry)), "."),
       h("div", { class: "actions" },
-        isMine && !canRun(request) && button(status === "PENDING" ? "Withdraw" : "Forget", withdraw),
-        isMine && status !== "PENDING" && request.started_at && button("Show the answer", () => run(request, () => {})),
-        waitsForMe(request) && button("Deny", decide("deny", "You have denied it."), "danger"),
-        waitsForMe(request) && button("Approve", decide("approve", "You have agreed."), "primary"),
-        canRun(request) && button("Do it now", () => run(request, reload), "primary"))));
+        isMine && !canRun(request) && button(status === "PENDING" ? "Withdraw" : "Delete", withdraw),
+        isMine && status !== "PENDING" && request.started_at && button("Show response", () => run(request, () => {})),
+        waitsForMe(request) && button("Deny", decide("deny", "You denied the request."), "danger"),
+        waitsForMe(request) && button("Approve", decide("approve", "You approved the request."), "primary"),
+        canRun(request) && button("Run now", () => run(request, reload), "primary"))));
 }
 
-const nothing = () => emptyPage("approvals", "Nothing waits for an approval",
-  "A group can require that several people agree before its keys are used or changed. You switch that on at the page of the group.",
+const nothing = () => emptyPage("approvals", "No approval requests",
+  "A group can require approval before its keys are used or changed. Set the policy on the group's page.",
   h("a", { class: "button", href: "#/groups" }, icon("groups"), "Groups"));
 
 /** @param {import("../main.js").Place} _place */
@@ -187,7 +187,7 @@ export async function approvals(_place) {
     /** @param {string} title @param {Request[]} some */
     const part = (title, some) => some.length === 0 ? [] : [h("h2", { class: "part" }, title), ...some.map((one) => card(one, known, reload))];
     const rest = requests.filter((one) => !isMyTurn(one));
-    put(list, ...part("Your turn", requests.filter(isMyTurn)),
+    put(list, ...part("Action required", requests.filter(isMyTurn)),
       ...part("Waiting for others", rest.filter(({ status }) => status === "PENDING")),
       ...part("Decided", rest.filter(({ status }) => status !== "PENDING")), requests.length === 0 && nothing());
     if (focused) document.getElementById(focused)?.focus();

@@ -40,16 +40,16 @@ export function actions(app, changed, gone) {
     await changed();
   };
   return menu(`Actions for ${app.name}`, [
-    hasKey && { title: "Show API key (is recorded)", act: () => showKey(app, "API key") },
+    hasKey && { title: "Show API key (audited)", act: () => showKey(app, "API key") },
     hasKey && { title: "New API key…", act: () => replaceKey(app, changed) },
     { title: app.enabled ? "Disable" : "Enable", act: () => turn(!app.enabled) },
     { title: "Delete…", danger: true, act: () => deletion({
       name: app.name,
-      sentence: "Programs that use its API key can do nothing any more. The keys in its groups stay.",
-      instead: app.enabled ? { title: "Disable it instead", act: () => turn(false) } : undefined,
+      sentence: "Clients that authenticate as this app will lose access. The keys in its groups are kept.",
+      instead: app.enabled ? { title: "Disable instead", act: () => turn(false) } : undefined,
       async remove() {
         await ask("DELETE", path);
-        notify(`“${app.name}” is deleted.`);
+        notify(`“${app.name}” was deleted.`);
         await gone();
       },
     }) },
@@ -58,7 +58,7 @@ export function actions(app, changed, gone) {
 
 /** The choice of permissions for an app that joins a group. It suggests what a TLS server needs. */
 export const permissionField = () => field("Permissions", select({ name: "permissions" }, [["sign", "Sign only"], ["all", "All permissions"]]),
-  "A TLS server only signs. You can grant single permissions on the page of the app.");
+  "A TLS server only needs to sign. You can grant individual permissions on the app's page.");
 
 /**
  * The value of `add_groups` for a form with a `permissionField`.
@@ -86,8 +86,8 @@ async function add(done) {
     const credential = way === "secret" ? undefined : { certificate: base64(file.value("CERTIFICATE")) };
     const app = await ask("POST", "/sys/v1/apps", { body: { name: form.get("name"), add_groups: grant(await group.id(), form), credential } });
     done();
-    if (way === "secret") return () => showKey(app, "The app is ready");
-    return notify(`“${app.name}” is ready.`);
+    if (way === "secret") return () => showKey(app, "App created");
+    return notify(`“${app.name}” was created.`);
   } });
 }
 
@@ -112,7 +112,7 @@ export async function apps(place) {
     load: ({ limit, offset, text, sort, filters }) => page("/sys/v1/apps", { limit, offset, sort, group_id: filters.group || null,
       filter: containing("name", text) }),
     empty: () => emptyPage("apps", "No apps yet",
-      "An app is a program that may use keys, such as a web server. It proves who it is with an API key.", plus()),
+      "An app is a client that uses keys, such as a web server. It authenticates with an API key or a certificate.", plus()),
   });
   reload = list.reload;
   return view(heading("Apps", plus()), list.element);

@@ -16,10 +16,10 @@ import { rows } from "../table.js";
  * @param {Map<string, string>} [names]  of users and apps, by id
  */
 export const records = (some, none, names) => rows("Records", [
-  { title: "When", from: "medium", cell: (record) => when(time(record.time)) },
-  { title: "What", kind: "words", cell: (record) =>
+  { title: "Time", from: "medium", cell: (record) => when(time(record.time)) },
+  { title: "Event", kind: "words", cell: (record) =>
     h("div", {}, told(record, names), h("small", { class: "narrow" }, when(time(record.time)))) },
-  { title: "From", from: "wide", cell: (record) => record.client_ip ?? "–" },
+  { title: "Client IP", from: "wide", cell: (record) => record.client_ip ?? "–" },
   { title: "Outcome", from: "medium", cell: outcome },
 ], some.map((hit) => hit._source), none);
 
@@ -64,12 +64,12 @@ async function all(address) {
     for (const { _id: id, _source: record } of some) found.push({ id, ...record });
     last = some.at(-1)?._id;
     isOver = some.length < 1000;
-    if (isOver && archived) notify(`The file lacks older records. ${archived}`, "bad");
+    if (isOver && archived) notify(`The export omits older records. ${archived}`, "bad");
     if (found.length >= mostInFile && !isOver) {
-      notify(`The file has the newest ${mostInFile.toLocaleString("en")} records. Choose a shorter time, or use kmsctl audit.`, "bad");
+      notify(`The export contains only the newest ${mostInFile.toLocaleString("en")} records. Choose a shorter time range, or use kmsctl audit.`, "bad");
       isOver = true;
     }
-    if (found.length === 5000) notify("The file follows as soon as all records are read.");
+    if (found.length === 5000) notify("The download will start when all records are loaded.");
   }
   const { names } = await everybody();
   return found.map((record) => ({ ...record, actor: names.get(String(record.actor_id)) ?? "" }));
@@ -94,10 +94,10 @@ export async function audit(place) {
     return element;
   };
   const actor = place.query.get("actor");
-  const who = filter("actor", "Everybody", actor ? [[actor, "…"]] : []);
+  const who = filter("actor", "All actors", actor ? [[actor, "…"]] : []);
   const filters = [who,
-    filter("what", "Everything", [["use", "Keys made and used"], ["change", "Administration"], ["login", "Sign-ins"], ["plugin", "Plugins"]]),
-    filter("outcome", "All outcomes", [["refused", "Refused"], ["error", "Errors"], ["ok", "Done"]]),
+    filter("what", "All events", [["use", "Key operations"], ["change", "Administration"], ["login", "Sign-ins"], ["plugin", "Plugins"]]),
+    filter("outcome", "All outcomes", [["refused", "Denied"], ["error", "Errors"], ["ok", "Succeeded"]]),
     filter("time", "Any time", [["hour", "Last hour"], ["day", "Last 24 hours"], ["week", "Last 7 days"], ["month", "Last 30 days"]])];
   const about = h("span", { class: "about" });
   const clear = () => h("button", { type: "button", click() {
@@ -106,7 +106,7 @@ export async function audit(place) {
     change({ actor: null, what: null, outcome: null, time: null, object: null });
     who.focus();
   } }, "Show all");
-  const log = liveLog({ query: () => query(place.query), nothing: h("div", { class: "nothing" }, h("p", {}, "Nothing matches."), clear()) });
+  const log = liveLog({ query: () => query(place.query), nothing: h("div", { class: "nothing" }, h("p", {}, "No results."), clear()) });
 
   /** @param {Record<string, string | null>} changes */
   function change(changes) {
@@ -120,13 +120,13 @@ export async function audit(place) {
     if (actor && !names.has(actor)) all.push([actor, actor]);
     const chosen = who.value;
     log.name(names);
-    put(who, h("option", { value: "" }, "Everybody"),
+    put(who, h("option", { value: "" }, "All actors"),
       ...all.map(([value, text]) => h("option", { value, selected: value === chosen }, text)));
   }, (error) => notify(error.message, "bad"));
   const object = place.query.get("object");
   if (object) {
     const title = h("span", {}, object);
-    put(about, "About ", title, h("button", { type: "button", class: "small", click() {
+    put(about, "Object: ", title, h("button", { type: "button", class: "small", click() {
       put(about);
       change({ object: null });
       who.focus();

@@ -20,12 +20,12 @@ import { appsOf, editGroup, objectsOf } from "./groups.js";
  */
 async function changePolicy(group, again) {
   const form = await policyForm(group.approval_policy);
-  dialog("Who must agree", [
-    h("p", {}, "Each use and each change of the keys in ", name(group.name), " then waits until enough of these people and apps agree."),
+  dialog("Approval policy", [
+    h("p", {}, "Using or changing the keys in ", name(group.name), " will require approval from a quorum of these users and apps."),
     form.element,
   ], { action: "Save", async submit() {
     await ask("PATCH", `/sys/v1/groups/${group.group_id}`, { body: { approval_policy: form.policy() } });
-    notify("The change holds at once.");
+    notify("Saved. The change applies immediately.");
     again();
   } });
 }
@@ -33,10 +33,10 @@ async function changePolicy(group, again) {
 /** @param {string} id */
 async function people(id) {
   const users = /** @type {import("../people.js").User[]} */ (await ask("GET", "/sys/v1/users", { query: { group_id: id } }));
-  return rows("People", [
+  return rows("Users", [
     { title: "User", cell: (user) => name(user.user_email) },
     { title: "Role in this group", cell: (user) => rolesInWords(user.groups[id] ?? []) },
-  ], users, "Only the administrators of the account look after it.");
+  ], users, "Only account administrators manage this group.");
 }
 
 /** @param {import("../main.js").Place} place */
@@ -48,10 +48,10 @@ export async function group({ id }) {
   const policy = group.approval_policy;
 
   const remove = () => deletion({
-    name: group.name, sentence: "A group can be deleted when no object and no app is in it any more.",
+    name: group.name, sentence: "A group can be deleted only if it contains no objects or apps.",
     async remove() {
       await ask("DELETE", path);
-      notify(`“${group.name}” is deleted.`);
+      notify(`“${group.name}” was deleted.`);
       location.replace("#/groups");
     },
   });
@@ -63,20 +63,20 @@ export async function group({ id }) {
       h("div", { class: "stack" },
         panel("Details", facts([
           ["Objects", objectsOf(group)], ["Apps", appsOf(group)], ["Description", group.description], ["Created", when(time(group.created_at))],
-          ["Id", h("code", {}, id)],
+          ["ID", h("code", {}, id)],
         ])),
-        panel("Approval", facts([
-          ["Use and change", inWords(policy)],
+        panel("Approval policy", facts([
+          ["Quorum", inWords(policy)],
           ["Approvers", policy && later(async () => {
             const all = approvers(policy);
             const names = await namesOf(all);
             return h("ul", { class: "plain-list" }, ...all.map((actor) => h("li", {}, name(nameOf(names, actor)))));
           })],
         ]), mayChange() && h("button", { type: "button", class: "small",
-          click: () => attempt("Who must agree", () => changePolicy(group, again)) },
-          policy ? "Change who must agree" : "Require approvals"))),
+          click: () => attempt("Approval policy", () => changePolicy(group, again)) },
+          policy ? "Edit approval policy" : "Require approvals"))),
       h("div", { class: "stack" },
-        panel("Use", use(`${id}/group`, "Uses of keys in this group")), panel("People", later(() => people(id))))),
-    panel("Latest events", later(() => latest({ object_id: id }, "Nothing has happened to it yet."), "lines"),
-      h("a", { href: `#/audit?object=${id}` }, "All events of it")));
+        panel("Usage", use(`${id}/group`, "Key usage in this group")), panel("Users", later(() => people(id))))),
+    panel("Latest events", later(() => latest({ object_id: id }, "No events yet."), "lines"),
+      h("a", { href: `#/audit?object=${id}` }, "View all events")));
 }

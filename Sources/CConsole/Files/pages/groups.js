@@ -34,9 +34,9 @@ export const appsOf = ({ group_id: id, num_app: count = 0 }) =>
  * @param {Group | null} group
  * @param {(group: Group) => unknown} done
  */
-export const editGroup = (group, done) => dialog(group ? "Name and description" : "New group", [
+export const editGroup = (group, done) => dialog(group ? "Edit group" : "New group", [
   field("Name", h("input", { name: "name", value: group?.name, required: true, maxlength: 255, autocomplete: "off", spellcheck: "false" }),
-    group ? "" : "For example web: what belongs together is in one group."),
+    group ? "" : "For example, web. Use one group for related keys and apps."),
   field("Description", h("input", { name: "description", value: group?.description, autocomplete: "off" })),
 ], { action: "Save", async submit(form) {
   const body = { name: form.get("name"), description: form.get("description") || (group ? "" : undefined) };
@@ -46,7 +46,7 @@ export const editGroup = (group, done) => dialog(group ? "Name and description" 
 /** @param {import("../main.js").Place} place */
 export async function groups(place) {
   const add = () => isAdministrator() && h("button", { type: "button", class: "primary", click: () => editGroup(null, (group) => {
-    notify(`“${group.name}” is ready.`);
+    notify(`“${group.name}” was created.`);
     location.hash = `#/groups/${group.group_id}`;
   }) }, icon("plus"), "New group");
   const list = await listing(place, {
@@ -64,7 +64,7 @@ export async function groups(place) {
     load: ({ limit, offset, text, sort }) =>
       page("/sys/v1/groups", { limit, offset, sort, with_counts: true, filter: containing("name", text) }),
     empty: () => emptyPage("groups", "No groups yet",
-      "A group holds keys that belong together, and the apps that may use them. Make one for each purpose, such as web.", add()),
+      "A group contains related keys and the apps that can use them. Create one for each purpose, such as web.", add()),
   });
   return view(heading("Groups", add()), list.element);
 }

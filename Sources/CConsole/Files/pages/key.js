@@ -102,16 +102,16 @@ async function details(object) {
     ["Last used", h("span", {}, when(time(object.lastused_at), "never"), by)],
     ["Description", object.description],
     ["Group", name(group.name)],
-    ["May be used to", object.key_ops.join(", ") || "nothing"],
-    ["Ends", object.deactivation_date ? when(time(object.deactivation_date)) : null],
+    ["Key operations", object.key_ops.join(", ") || "none"],
+    ["Expires", object.deactivation_date ? when(time(object.deactivation_date)) : null],
     ["Certificate", own && h("span", {}, own.object === object ? `${own.subject}, issued by ${own.issuer}, `
       : h("span", {}, h("a", { href: `#/keys/${own.object.kid}` }, name(own.object.name)), ", "),
-    own.end > new Date() ? "ends " : "ended ", ending(own.end))],
-    ["Names", own?.names.length ? own.names.join(", ") : null],
+    own.end > new Date() ? "expires " : "expired ", ending(own.end))],
+    ["DNS names", own?.names.length ? own.names.join(", ") : null],
     ...links,
     ["Created", when(time(object.created_at))],
-    ["Origin", object.origin === "External" ? "imported" : object.origin === "FortanixHSM" ? "made in the KMS" : null],
-    ["Id", h("code", {}, object.kid)],
+    ["Origin", object.origin === "External" ? "imported" : object.origin === "FortanixHSM" ? "generated in the KMS" : null],
+    ["ID", h("code", {}, object.kid)],
   ]);
 }
 
@@ -120,7 +120,7 @@ function publicPart(object) {
   const [label, value] = object.obj_type === "CERTIFICATE" ? ["CERTIFICATE", object.value] : ["PUBLIC KEY", object.pub_key];
   if (!value) return null;
   const pem = `-----BEGIN ${label}-----\n${value.match(/.{1,64}/g)?.join("\n")}\n-----END ${label}-----\n`;
-  const words = label === "CERTIFICATE" ? "Save the certificate" : "Save the public key";
+  const words = label === "CERTIFICATE" ? "Download certificate" : "Download public key";
   return h("button", { type: "button", class: "small", click: () => save(`${object.name}.pem`, pem, "application/x-pem-file") }, words);
 }
 
@@ -136,8 +136,8 @@ export async function key({ id }) {
     h("div", { class: "columns" },
       panel("Details", later(async () => details(await ask("GET", path)), "lines"), publicPart(object)),
       h("div", { class: "stack" },
-        panel("Use", use(`${id}/key`, "Uses of this key")),
-        !!lines && panel("In NGINX", code(lines, "Copy nginx configuration")))),
-    panel("Latest events", later(() => latest({ object_id: id }, "Nothing has happened to it yet."), "lines"),
-      h("a", { href: `#/audit?object=${id}` }, "All events of it")));
+        panel("Usage", use(`${id}/key`, "Usage of this key")),
+        !!lines && panel("NGINX configuration", code(lines, "Copy nginx configuration")))),
+    panel("Latest events", later(() => latest({ object_id: id }, "No events yet."), "lines"),
+      h("a", { href: `#/audit?object=${id}` }, "View all events")));
 }

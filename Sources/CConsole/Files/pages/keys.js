@@ -121,7 +121,7 @@ export async function keys(place) {
     filters: [
       { name: "type", label: "All types", options: types.map((type) => [type, type]) },
       { name: "state", label: "All states", options: [["Active", "Active"], ["Disabled", "Disabled"], ["PreActive", "Not yet active"],
-        ["Deactivated", "Deactivated"], ["Compromised", "Compromised"], ["Destroyed", "Destroyed"], ["ending", "Ends within 30 days"]] },
+        ["Deactivated", "Deactivated"], ["Compromised", "Compromised"], ["Destroyed", "Destroyed"], ["ending", "Expires within 30 days"]] },
       { name: "group", label: "All groups", options: groups.map((group) => [group.group_id, group.name]) },
     ],
     tools: [exportMenu("security-objects",
@@ -133,12 +133,12 @@ export async function keys(place) {
       { title: "Type", from: "medium", cell: kind },
       { title: "Group", from: "wide", cell: (object) => name(names.get(object.group_id)) },
       { title: "State", cell: state },
-      { title: "Ends", from: "wide", cell: (object) => ending(endOf(object)) },
+      { title: "Expires", from: "wide", cell: (object) => ending(endOf(object)) },
       { title: "Last used", from: "medium", cell: (object) => when(time(object.lastused_at), "never") },
     ],
     load,
     empty: () => emptyPage("keys", "No security objects yet",
-      "Import the TLS key of a web site, or let the KMS make a key that never leaves it. Programs then use it by its name.", add()),
+      "Import a website's TLS key, or generate a key that never leaves the KMS. Clients refer to it by name.", add()),
   });
   return view(heading("Security Objects", add()), list.element);
 }

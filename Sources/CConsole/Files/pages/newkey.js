@@ -44,7 +44,7 @@ const sizes = {
 export async function newKey({ query }) {
   const back = backTo("Security Objects", "#/keys");
   if (!isAdministrator() && (await ownGroups()).length === 0) {
-    return view(back, heading("New security object"), emptyPage("keys", "Your role lacks the right to make objects", missingRole()));
+    return view(back, heading("New security object"), emptyPage("keys", "You do not have permission to create objects", missingRole()));
   }
   const group = await groupPicker({ selected: query.get("group") });
   const name = h("input", { name: "name", required: true, autocomplete: "off", spellcheck: "false" });
@@ -54,8 +54,8 @@ export async function newKey({ query }) {
   const sizeLabel = /** @type {HTMLElement} */ (sizeField.querySelector("label"));
   const checks = h("div", { class: "checks" });
   const certificateName = h("input", { autocomplete: "off", spellcheck: "false" });
-  const certificateField = field("Name of the certificate in the same file", certificateName,
-    "It is imported, too. Leave this empty if you do not want it in the KMS.");
+  const certificateField = field("Certificate name", certificateName,
+    "The file also contains a certificate. Leave this empty to import only the key.");
   const file = keyFile((found) => {
     if (found.type) type.value = found.type;
     if (!name.value) name.value = found.name;
@@ -109,14 +109,14 @@ export async function newKey({ query }) {
       const other = isImport && file.certificate();
       if (other && certificateName.value) await addCertificate(certificateName.value, common.group_id, other, object.pub_key);
       const keys = isImport ? file.keys() : 1;
-      if (keys > 1) notify(`“${object.name}” is in the KMS. The file has ${keys} private keys, and only the first was imported.`, "bad");
-      else notify(`“${object.name}” is in the KMS.`);
+      if (keys > 1) notify(`“${object.name}” was created. The file has ${keys} private keys, and only the first was imported.`, "bad");
+      else notify(`“${object.name}” was created.`);
       // The way back leads to the list, not to the form.
       location.replace(`#/keys/${object.kid}`);
     } catch (error) {
       put(problem, ...complaint(error, () => { location.hash = "#/approvals"; }),
         error instanceof Refusal && error.sentence.includes('Field "value"') && !error.sentence.includes("kmsctl")
-          && " kmsctl key import takes files in more forms.");
+          && " kmsctl key import supports more file formats.");
       problem.scrollIntoView({ block: "nearest" });
     } finally {
       button.removeAttribute("aria-disabled");
@@ -124,13 +124,13 @@ export async function newKey({ query }) {
   }
 
   const form = h("form", { class: "panel form", submit },
-    segments("Where it comes from", "way", [["import", "IMPORT"], ["generate", "GENERATE"]], isImport ? "import" : "generate", turn),
-    field("Name", name, "Programs find it by this name, for example app.example.com-key."),
+    segments("Key source", "way", [["import", "IMPORT"], ["generate", "GENERATE"]], isImport ? "import" : "generate", turn),
+    field("Name", name, "Clients refer to the object by this name, for example app.example.com-key."),
     h("div", { class: "pair" }, field("Type", type), sizeField),
     file.element, certificateField, group.element,
-    h("fieldset", { class: "field" }, h("legend", {}, "May be used to"), checks,
-      h("small", {}, "Without EXPORT nobody gets the key out of the KMS again.")),
-    field("Ends", ends, "After this day it signs and encrypts no more. Without a date it does not end."),
+    h("fieldset", { class: "field" }, h("legend", {}, "Key operations"), checks,
+      h("small", {}, "Without EXPORT, the key can never be exported from the KMS.")),
+    field("Expires", ends, "From this date on, the key cannot sign or encrypt. Leave empty for no expiry."),
     problem, h("footer", {}, h("a", { class: "button", href: "#/keys" }, "Cancel"), button));
   turn(isImport ? "import" : "generate");
   return view(back, heading("New security object"), form);

@@ -35,11 +35,11 @@ function steps({ apps, objects, isUsed }) {
     h("div", {}, h("h3", {}, title, isDone && h("span", { class: "hidden" }, " (done)")), h("p", { class: "quiet" }, text)),
     !isDone && h("a", { class: "button", href }, action));
   return panel("First steps", h("ol", { class: "steps" },
-    step(apps > 0, "Make an app",
-      "An app stands for a program that uses keys, such as your web server. It gets an API key and a group.", "#/apps", "Apps"),
-    step(objects > 0, "Import the TLS key", "Or let the KMS make one. Put it into the group of the app, and it never leaves the KMS again.",
+    step(apps > 0, "Create an app",
+      "An app represents a client that uses keys, such as your web server. It gets an API key and a group.", "#/apps", "Apps"),
+    step(objects > 0, "Import the TLS key", "Or generate a new key. Put it in the app's group. The key stays in the KMS.",
       "#/keys/new", "New security object"),
-    step(isUsed, "Use it", "The page of the key has the lines for NGINX. After the first handshake the use appears here.",
+    step(isUsed, "Configure NGINX", "Copy the configuration from the key's page. Usage appears here after the first handshake.",
       "#/keys", "Security Objects")));
 }
 
@@ -59,13 +59,13 @@ async function busiest() {
   const objects = await withIds("/crypto/v1/keys", "kid", all.map(([id]) => id), { show_destroyed: true });
   const names = new Map(objects.map((object) => [object.kid, object.name]));
   return h("ol", { class: "ranking" }, ...all.map(([id, count]) => h("li", {},
-    names.has(id) ? h("a", { href: `#/keys/${id}` }, name(names.get(id))) : h("span", { class: "quiet" }, "deleted meanwhile"),
+    names.has(id) ? h("a", { href: `#/keys/${id}` }, name(names.get(id))) : h("span", { class: "quiet" }, "deleted key"),
     h("span", {}, number.format(count)), h("meter", { min: 0, max: all[0][1], value: count, "aria-hidden": "true" }))));
 }
 
 /** @param {import("./keys.js").SecurityObject[]} objects */
 function nextToEnd(objects) {
-  if (objects.length === 0) return h("p", { class: "quiet" }, "No key and no certificate ends within 30 days.");
+  if (objects.length === 0) return h("p", { class: "quiet" }, "No keys or certificates expire within 30 days.");
   return h("ul", { class: "ranking" }, ...objects.map((object) => h("li", {},
     h("a", { href: `#/keys/${object.kid}` }, name(object.name)), h("span", { class: "badge warn" }, when(endOf(object))))));
 }
@@ -75,7 +75,7 @@ async function refused() {
   // Most messages begin with whoever did it.
   const actors = some.filter(({ _source: { message } }) => !/^(App|User) "/.test(message))
     .map(({ _source: { actor_type: type, actor_id: id } }) => ({ [type === "App" ? "app" : "user"]: id ?? undefined }));
-  return records(some, archived ?? "Nothing was refused.", await namesOf(actors));
+  return records(some, archived ?? "No requests were denied.", await namesOf(actors));
 }
 
 /** Version and health of the KMS, in its own words. */
@@ -88,8 +88,8 @@ async function health() {
 /** @param {import("../main.js").Place} _place */
 export async function overview(_place) {
   if (user()?.role === "ACCOUNTMEMBER" && (await page("/sys/v1/groups", { limit: 0 })).total === 0) {
-    return view(heading("Overview"), emptyPage("groups", "You are in no group yet",
-      "You see the keys, apps and events of your groups. Ask an administrator of the account for a role in one."));
+    return view(heading("Overview"), emptyPage("groups", "You are not in a group yet",
+      "You can see only the keys, apps and events of your groups. Ask an account administrator to add you to a group."));
   }
   /** @param {number} limit @param {object} filter @param {string} [sort] */
   const objects = (limit, filter, sort) => ask("GET", "/crypto/v1/keys", { query: { with_metadata: true, limit, sort, filter } });
@@ -97,11 +97,11 @@ export async function overview(_place) {
     page("/sys/v1/apps", { limit: 0 }), ask("GET", `/sys/v1/accounts/${user()?.account}/usage`), waiting()]);
   // The panels do not wait for the figures.
   const panels = h("div", { class: "halves" },
-    panel("Use of keys", use("groups", "Uses of all keys")),
+    panel("Key usage", use("groups", "Usage of all keys")),
     panel("Most used keys, last 7 days", later(busiest, "lines")),
-    panel("Refused in the last 24 hours", later(refused, "lines"),
-      h("a", { href: "#/audit?outcome=refused&time=day" }, "All refusals")),
-    panel("Next to end", later(async () => nextToEnd((await figures)[0].items), "lines")));
+    panel("Denied requests, last 24 hours", later(refused, "lines"),
+      h("a", { href: "#/audit?outcome=refused&time=day" }, "All denied requests")),
+    panel("Expiring soon", later(async () => nextToEnd((await figures)[0].items), "lines")));
   const state = later(health);
   const [soon, { metadata: { total_count: total, filtered_count: compromised } }, apps, usage, votes] = await figures;
   return view(heading("Overview", state),
@@ -109,8 +109,8 @@ export async function overview(_place) {
     h("div", { class: "figures" },
       figure(total, ["security object", "security objects"], "#/keys"),
       figure(apps.total, ["app", "apps"], "#/apps"),
-      figure(soon.metadata.filtered_count, ["ends within 30 days", "end within 30 days"], "#/keys?state=ending", "warn"),
+      figure(soon.metadata.filtered_count, ["expires within 30 days", "expire within 30 days"], "#/keys?state=ending", "warn"),
       figure(compromised, ["compromised", "compromised"], "#/keys?state=Compromised", "bad"),
-      figure(votes, ["request waits for you", "requests wait for you"], "#/approvals", "warn")),
+      figure(votes, ["request waiting for you", "requests waiting for you"], "#/approvals", "warn")),
     panels);
 }

@@ -102,12 +102,12 @@ export const signIn = (reason) => new Promise((resolve) => {
       }
     }
     const known = all.find(({ id }) => id === before?.account && answer.entity_id === before?.id) ?? all[0];
-    if (!known) throw new Error("You belong to no account. Ask an administrator to invite you.");
+    if (!known) throw new Error("You do not belong to an account. Ask an administrator to invite you.");
     if (all.length === 1 && !known.isInvitation) return take(known);
     if (known.id === before?.account) return take(known);
     const buttons = all.map((account) => h("button", { type: "button", click: () => take(account) },
       account.name, account.isInvitation ? " – accept the invitation" : ""));
-    put(form, h("p", {}, "Which account?"), ...buttons, problem);
+    put(form, h("p", {}, "Choose an account:"), ...buttons, problem);
     buttons[0].focus();
   }
 

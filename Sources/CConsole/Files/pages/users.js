@@ -59,12 +59,12 @@ function roleFields(groups, user) {
         if (choice.value) wanted.set(id, choice.value);
         else wanted.delete(id);
         if (!choice.value) show();
-      } }, [...groupRoles, ["", "take out"]], now);
+      } }, [...groupRoles, ["", "remove"]], now);
       return h("div", { class: "with-choice" }, name(title), choice);
     }), open.length > 0 && add);
     members.hidden = role.value !== "ACCOUNTMEMBER";
-    put(hint, { ACCOUNTADMINISTRATOR: "May do everything.", ACCOUNTAUDITOR: "Reads everything but secrets, and changes nothing.",
-      ACCOUNTMEMBER: "Sees the groups below only: an administrator manages a group, an auditor reads it." }[role.value] ?? "");
+    put(hint, { ACCOUNTADMINISTRATOR: "Full access.", ACCOUNTAUDITOR: "Read-only access to everything except secrets.",
+      ACCOUNTMEMBER: "Access to the groups below only, as administrator or read-only auditor." }[role.value] ?? "");
   }
 
   show();
@@ -85,10 +85,10 @@ function add(groups, done) {
   const role = roleFields(groups);
   const password = newPassword();
   const hint = h("p", { class: "quiet", hidden: true },
-    "For somebody who signs in to another account of this KMS. The next sign-in there shows your invitation; no mail is sent.");
+    "Invite a user from another account on this KMS. They see the invitation at their next sign-in; no email is sent.");
   let isInvitation = false;
   dialog("New user", [
-    segments("Way", "way", [["new", "New user"], ["invite", "Invite from another account"]], "new", (way) => {
+    segments("Method", "way", [["new", "New user"], ["invite", "Invite from another account"]], "new", (way) => {
       isInvitation = way === "invite";
       hint.hidden = !isInvitation;
       password.hidden = isInvitation;
@@ -103,8 +103,8 @@ function add(groups, done) {
     if (isInvitation) await ask("POST", "/sys/v1/users/invite", { body });
     else await ask("POST", "/sys/v1/users", { body: { ...body, user_password: form.get("password") } });
     done();
-    if (isInvitation) return notify(`${email} is invited.`);
-    return () => handOver("The user is ready", email, String(form.get("password")));
+    if (isInvitation) return notify(`${email} was invited.`);
+    return () => handOver("User created", email, String(form.get("password")));
   } });
 }
 
@@ -126,18 +126,18 @@ function actions(user, groups, changed) {
 
   function change() {
     const role = roleFields(groups, user);
-    dialog("Change role", [h("p", {}, "What may ", name(email), " do?"), role.element], { action: "Save", async submit() {
+    dialog("Change role", [h("p", {}, "Choose a role for ", name(email), "."), role.element], { action: "Save", async submit() {
       await ask("PATCH", path, { body: role.changes() });
-      notify("The change holds at once, also for running sessions.");
+      notify("Saved. The change applies immediately, including to active sessions.");
       await changed();
     } });
   }
 
   const replace = () => dialog("New password", [
-    h("p", {}, "All sessions of ", name(email), " end."), newPassword(),
+    h("p", {}, "This signs ", name(email), " out of all sessions."), newPassword(),
   ], { action: "Save", async submit(form) {
     await ask("PATCH", path, { body: { user_password: form.get("password") } });
-    return () => handOver("The password is new", email, String(form.get("password")));
+    return () => handOver("Password changed", email, String(form.get("password")));
   } });
 
   if (user.user_id === me()?.id) return menu(`Actions for ${email}`, [{ title: "Change my password…", act: changeOwnPassword }]);
@@ -147,11 +147,11 @@ function actions(user, groups, changed) {
     { title: isEnabled ? "Disable" : "Enable", act: () => turn(!isEnabled) },
     { title: "Remove…", danger: true, act: () => deletion({
       name: email, action: "Remove",
-      sentence: "The user cannot sign in to this account any more. What the audit log says of them stays.",
+      sentence: "The user will lose access to this account. Their audit records are kept.",
       instead: isEnabled ? { title: "Disable instead", act: () => turn(false) } : undefined,
       async remove() {
         await ask("DELETE", path);
-        notify(`${email} is removed.`);
+        notify(`${email} was removed.`);
         await changed();
       },
     }) },
@@ -180,11 +180,11 @@ export async function users(place) {
     ],
     load: ({ limit, offset, text, sort }) =>
       page("/sys/v1/users", { limit, offset, sort, filter: containing("user_email", text) }),
-    empty: () => emptyPage("users", "No users", "Users administer the KMS or read what happens in it."),
+    empty: () => emptyPage("users", "No users", "Users administer or audit the KMS."),
   });
   reload = list.reload;
   return view(heading("Users", h("button", { type: "button", click: changeOwnPassword }, "Change my password"), plus),
     me()?.role === "ACCOUNTMEMBER"
-      && h("p", { class: "quiet" }, "You see yourself only. Administrators of the account see and manage all users."),
+      && h("p", { class: "quiet" }, "You can see only your own user. Account administrators manage all users."),
     list.element);
 }
