@@ -435,6 +435,7 @@ install-kms-pkcs11:
 		pkcs11-conf/systemd/nginx.service.d/kms-pkcs11.conf
 	$(call install-text,$(SAMPLES)/doc,docs/*.md docs/kmsd-openapi.yaml)
 	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES)/doc/console docs/console/*.webp
+	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES)/Benchmarks Benchmarks/*.md Benchmarks/handshakes.svg
 	$(call install-text,$(PREFIX)/share/man/man5,docs/man/*.5)
 
 install-kmsctl:

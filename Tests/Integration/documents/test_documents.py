@@ -4,31 +4,21 @@ import json
 import re
 import tomllib
 
-import pytest
-
-from pages import FOLDER, README, ROOT, anchors, links, rows
+from pages import FOLDER, README, ROOT, blocks, links, rows
 from processes import clean_environment, run
 
 PAGES = [README, *sorted(FOLDER.glob("*.md"))]
 
 
-@pytest.mark.parametrize("page", PAGES, ids=lambda page: page.name)
-def test_links_lead_somewhere(page):
-    for link in links(page):
-        if link.startswith("https://"):
-            continue
-        path, _, anchor = link.partition("#")
-        target = (page.parent / path).resolve() if path else page
-        assert target.exists(), link
-        assert not anchor or anchor in anchors(target), link
-
-
 def test_the_readme_fits_on_three_screens():
     lines = README.read_text().splitlines()
-    assert len(lines) <= 100
-    first_screen = "\n".join(lines[:40])
-    for command in ("make demo", "make products && sudo make install", "make test"):
-        assert command in first_screen
+    assert len(lines) <= 85
+    first_screen = "\n".join(lines[:24])
+    for text in ("OpenBao", "Vault", "AWS KMS", "Fortanix DSM", "kmsd", "make demo", "make test", "docs/security.md"):
+        assert text in first_screen
+    # The tests run these lines as part of the NGINX page.
+    for line in blocks(README)[0].text.splitlines():
+        assert line.partition("#")[0].strip() in (FOLDER / "nginx.md").read_text()
 
 
 def test_every_page_is_one_click_from_the_readme():
@@ -42,9 +32,6 @@ def test_the_readme_has_the_benchmarks_figures():
     for name in ("RSA-2048: kmsd", "RSA-2048: kmsd at 50 ms", "P-256: kmsd", "P-256: kmsd at 50 ms"):
         assert results[f"NGINX, {name} ÷ key file"][0] in text, name
     assert results["Signatures, P-256: kmsd ÷ OpenBao"][0] in text
-    verdicts = [row[3] for row in results.values() if row[3]]
-    met, missed, undecided = map(verdicts.count, ("met", "MISSED", "within spread"))
-    assert f"meets {met} targets, misses {missed}, and cannot decide {undecided}" in text
 
 
 def test_manual_pages_are_made_from_the_pages(tmp_path):

@@ -135,6 +135,18 @@ def test_troubleshooting(reader):
     assert "All steps pass." in reader.follow("troubleshooting")
 
 
+def test_security(reader):
+    """The API key on the web server is the stolen one."""
+    doctor = "kmsctl doctor --key www-key --api-key-file"
+    reader.shell(f"{doctor} /etc/kms-pkcs11/api-key")
+    for denied in ("audit", "key delete www-key --yes"):
+        assert "403" in reader.shell(f"! kmsctl {denied} {AS_WEB_SERVER}")
+    reader.follow("security")
+    assert "www-key" in reader.machine.read("/root/security/www-audit.jsonl")
+    assert "401" in reader.shell(f"! {doctor} /etc/kms-pkcs11/api-key")
+    reader.shell(f"{doctor} www.api-key; install -m 0600 www.api-key /etc/kms-pkcs11/api-key", "/root/security")
+
+
 def test_backup(reader):
     data = "/var/lib/kmsd/data"
     reader.shell(f"mkdir /backup; install -D -m 0600 {data}/master.key /safe/master.key")

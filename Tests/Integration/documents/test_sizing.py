@@ -43,7 +43,7 @@ def test_quantities():
 
 
 def test_workers():
-    table = rows("A web server")
+    table = rows("Web server capacity")
     assert table
     for trip, _, pausing, blocking in table:
         wait = SIGNATURE + number(trip) / 1000
@@ -62,13 +62,13 @@ def test_servers():
     core, server = re.search(r"1 ÷ C = ([\d,]+) .* 8 cores ([\d,]+)\.", TEXT).groups()
     assert number(core) == pytest.approx(1 / CPU, rel=0.1)
     assert number(server) == pytest.approx(8 / CPU, rel=0.1)
-    kmsd, openbao, _ = rows("The KMS")
+    kmsd, openbao, _ = rows("KMS capacity")
     assert number(kmsd[1]) == pytest.approx(1 / KMS["RSA-2048"], rel=0.1)
     assert number(kmsd[2]) == pytest.approx(1 / KMS["P-256"], rel=0.1)
     assert number(openbao[2]) == pytest.approx(1 / KMS["OpenBao, P-256"], rel=0.1)
 
 
 def test_cores():
-    for cells in rows("From a thousand to a million"):
+    for cells in rows("Cores by handshake rate"):
         for cell, seconds in zip(cells[1:], (P256_CPU, KMS["P-256"], KMS["OpenBao, P-256"]), strict=True):
             assert number(cell) == pytest.approx(number(cells[0]) * seconds, rel=0.1, abs=0.1), cells
