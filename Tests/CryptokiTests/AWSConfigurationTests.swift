@@ -137,11 +137,11 @@ struct AWSConfigurationTests {
     @Test(
         "Roles of profiles",
         arguments: [
-            ("source_profile = base", "no error"), ("credential_source = Environment", "no credentials to ask"),
+            ("source_profile = base", "no error"), ("credential_source = Environment", "no credentials to assume"),
             ("", "needs either source_profile, or credential_source"),
             ("source_profile = base\ncredential_source = Environment", "needs either source_profile"),
             ("source_profile = none", "there is no profile \"none\""),
-            ("source_profile = web", "no credentials to ask"),
+            ("source_profile = web", "no credentials to assume"),
             ("source_profile = base\nmfa_serial = x", "cannot use mfa_serial"),
             ("web_identity_token_file = /none", "cannot use /none"),
         ])
@@ -161,7 +161,7 @@ struct AWSConfigurationTests {
     @Test(
         "An invalid profile is refused with its line, and no secret",
         arguments: [
-            ("aws_secret_access_key = canary", "config:1: this setting is in no section"),
+            ("aws_secret_access_key = canary", "config:1: this setting is outside any section"),
             ("[default]\ncanary", "config:2: expected [section], key = value"),
             ("[default]\n= canary", "config:2: expected [section], key = value"),
             ("[default\nregion = eu-west-1", "config:1: expected [section], key = value"),
@@ -175,7 +175,7 @@ struct AWSConfigurationTests {
             ("[default]\nregion = eu-west-1\naws_access_key_id =", "config:3: aws_access_key_id is empty"),
             ("[default]\nregion = eu-west-1\nuse_fips_endpoint = 1", "config:3: use_fips_endpoint must be true or"),
             ("[default]\nregion = eu-west-1\nservices = x", "config:3: the config file has no section [services x]"),
-            ("[default]\nregion = eu-west-1\nendpoint_url = http://127.0.0.1", "config:3: http:// would show"),
+            ("[default]\nregion = eu-west-1\nendpoint_url = http://127.0.0.1", "config:3: http:// would send"),
             ("[default]\nregion = eu-west-1\ncredential_process = canary", "aws_signing_helper serve"),
             ("[default]\nregion = eu-west-1\ncredential_process = canary", "expire and are not renewed"),
         ])

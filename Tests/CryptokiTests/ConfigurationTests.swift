@@ -144,11 +144,14 @@ private let privateKey = TestIdentity.privateKey
         ("backend = 'hsm'", "kms-pkcs11.conf:1: backend: unknown backend \"hsm\"; known: fortanix"),
         ("app_id = 'me'", "kms-pkcs11.conf:1: app_id: it must be the app's UUID"),
         ("app_id = '0f9d3fbc-4a5c-4b7b-9f0e-2f6f7f1d3c11'", "kms-pkcs11.conf:1: app_id: it needs cert_file"),
-        ("api_endpoint = 'a'\nendpoints = ['b']", "kms-pkcs11.conf:2: api_endpoint and endpoints exclude each other"),
-        ("api_endpoint = \"http://a.example.com\"", "kms-pkcs11.conf:1: api_endpoint: http:// would show credentials"),
+        (
+            "api_endpoint = 'a'\nendpoints = ['b']",
+            "kms-pkcs11.conf:2: api_endpoint and endpoints are mutually exclusive"
+        ),
+        ("api_endpoint = \"http://a.example.com\"", "kms-pkcs11.conf:1: api_endpoint: http:// would send credentials"),
         ("ca_certs_file = \"missing.pem\"", "kms-pkcs11.conf:1: ca_certs_file: cannot read missing.pem: No such file"),
         ("ca_certs_file = \"/\"", "kms-pkcs11.conf:1: ca_certs_file: cannot read /: is a directory"),
-        ("ca_certs_file = \"kms-pkcs11.conf\"", "kms-pkcs11.conf:1: ca_certs_file: kms-pkcs11.conf holds no cert"),
+        ("ca_certs_file = \"kms-pkcs11.conf\"", "kms-pkcs11.conf:1: ca_certs_file: kms-pkcs11.conf contains no cert"),
         ("cert_file = \"own.pem\"", "kms-pkcs11.conf:1: cert_file: it needs key_file"),
         ("key_file = \"own.key\"", "kms-pkcs11.conf:1: key_file: it needs cert_file"),
         ("api_key = \"env:\"", "kms-pkcs11.conf:1: api_key: env: without a name"),
@@ -382,7 +385,7 @@ private let privateKey = TestIdentity.privateKey
         let cases: [(String, String)] = [
             ("", "the credential is empty"),
             ("\n", "the credential is empty"),
-            (canary + "\u{1B}[A", "the credential holds control characters"),
+            (canary + "\u{1B}[A", "the credential contains control characters"),
             ("env:EMPTY", "environment variable EMPTY is empty"),
             ("env:UNSET", "environment variable UNSET is not set"),
             ("file:", "file: needs an absolute path"),
@@ -392,13 +395,13 @@ private let privateKey = TestIdentity.privateKey
             ("file:\(try folder.write("\n", to: "empty"))", "credential file \(folder.path)/empty is empty"),
             (
                 "file:\(try folder.write("api_key = \(canary)", to: "words"))",
-                "credential file \(folder.path)/words holds neither the credential alone nor TOML with api_key (line 1)"
+                "credential file \(folder.path)/words contains neither a plain credential nor TOML with api_key (line 1)"
             ),
             (
                 "file:\(try folder.write("# \(canary)\ncache_ttl = 1", to: "keyless"))",
                 "credential file \(folder.path)/keyless has no api_key"
             ),
-            ("file:\(chained)", "a credential's file names another file"),
+            ("file:\(chained)", "too many nested file: or env: references"),
         ]
         for (text, expected) in cases {
             do {

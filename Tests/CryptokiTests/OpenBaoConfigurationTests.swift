@@ -59,7 +59,7 @@ struct OpenBaoConfigurationTests {
         #expect(try folder.load(backend + "auth = 'jwt'").slots[0].credential == nil)
         try folder.write("role:canary", to: "jwt")
         let message = try folder.failure(text)
-        #expect(message.contains("does not hold a JWT") && !message.contains("canary"))
+        #expect(message.contains("does not contain a JWT") && !message.contains("canary"))
         #expect(try folder.failure(backend + "auth = 'jwt'\njwt_file = 'none'").contains("cannot read JWT file"))
         #expect(try folder.failure(backend + "auth = 'kubernetes'").contains("set auth_role"))
     }

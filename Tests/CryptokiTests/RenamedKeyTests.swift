@@ -118,12 +118,12 @@ extension Rig {
     }
 
     @Test(arguments: [
-        ("keys = []", [:], "it must name 1 to 10000 keys"),
+        ("keys = []", [:], "it must list 1 to 10000 keys"),
         ("keys = [\"\"]", [:], "each name must have 1 to 2048 bytes"),
         ("keys = \"www\"", [:], "keys must be an array of strings"),
-        ("", ["KMS_PKCS11_KEYS": ","], "KMS_PKCS11_KEYS: it must name"),
+        ("", ["KMS_PKCS11_KEYS": ","], "KMS_PKCS11_KEYS: it must list"),
         ("", ["KMS_PKCS11_BACKEND": "vault"], "KMS_PKCS11_BACKEND: unknown backend"),
-        ("backend = \"fortanix\"", ["KMS_PKCS11_BACKEND": "openbao"], "kms-pkcs11.conf:1 names another backend"),
+        ("backend = \"fortanix\"", ["KMS_PKCS11_BACKEND": "openbao"], "kms-pkcs11.conf:1 sets a different backend"),
     ])
     func mistakes(text: String, variables: [String: String], message: String) throws {
         #expect(try ConfigurationFolder().failure(text, variables).contains(message))

@@ -65,7 +65,7 @@ struct CurlTransportTests {
         }
         // The holder keeps the only place until its connect timeout. On a busy machine that may come first: try again.
         var refusal: TransportError?
-        for _ in 0..<10 where refusal?.message.contains("under way") != true {
+        for _ in 0..<10 where refusal?.message.contains("in progress") != true {
             let isOver = Locked(false)
             let holder = try #require(
                 Thread.start {
@@ -75,11 +75,11 @@ struct CurlTransportTests {
             while transport.openConnections == 0, !isOver.withLock({ $0 }) { Gate.pause(milliseconds: 1) }
             refusal = request(milliseconds: 20)
             // This one waits until the holder gives the place back.
-            #expect(clock.run { request(milliseconds: 100) }?.message.contains("under way") == false)
+            #expect(clock.run { request(milliseconds: 100) }?.message.contains("in progress") == false)
             pthread_join(holder, nil)
         }
         #expect(refusal?.kind == .timedOut && refusal?.wasNeverSent == true)
-        #expect(refusal?.message.contains("1 requests are under way already") == true)
+        #expect(refusal?.message.contains("1 requests are already in progress") == true)
     }
 
     @Test func aPortWithoutTLSIsNamed() throws {

@@ -9,7 +9,7 @@ struct LibcurlTests {
         (0x08_15_00, "OpenSSL/4.0.0", "4.0.1", nil),
         (0x08_05_00, "(GnuTLS/3.8.3) OpenSSL/3.0.13", "3.0.13", nil),
         (0x07_4B_00, "OpenSSL/3.0.7", "3.0.16", "too old"),
-        (0x08_15_00, "OpenSSL/4.0.0", "3.5.1", "this module OpenSSL 3.5.1"),
+        (0x08_15_00, "OpenSSL/4.0.0", "3.5.1", "this module uses OpenSSL 3.5.1"),
         (0x07_58_01, "GnuTLS/3.7.9", "3.0.16", "GnuTLS/3.7.9"),
         (0x08_05_00, "GnuTLS/3.8.3 (OpenSSL/3.0.13)", "3.0.13", "GnuTLS"),
     ])

@@ -105,8 +105,8 @@ struct OpenBaoTests {
 
     @Test(arguments: [
         (#""ttl":0,"num_uses":0"#, "does not expire", ""),
-        (#""ttl":0,"num_uses":4"#, "does not expire", "4 uses left (num_uses), and each request takes one"),
-        (#""ttl":0,"num_uses":-1"#, "does not expire", "0 uses left (num_uses), and each request takes one"),
+        (#""ttl":0,"num_uses":4"#, "does not expire", "4 uses left (num_uses), and each request consumes one"),
+        (#""ttl":0,"num_uses":-1"#, "does not expire", "0 uses left (num_uses), and each request consumes one"),
         (#""ttl":600,"renewable":false"#, "expires at 2", "cannot be renewed"),
         (#""ttl":9223372036854775807"#, "expires at 2", "cannot be renewed"),
         (#""ttl":600,"renewable":true"#, "expires at 2", "maximum TTL in any case"),

@@ -86,9 +86,9 @@ struct JSONCheckTests {
     func work() {
         func numbers(_ count: Int) -> String { "[0" + String(repeating: ",1", count: count) + "]" }
         #expect(JSONCheckTests.fault(numbers(49_998)) == nil)
-        #expect(JSONCheckTests.fault(numbers(49_999)) == "holds too many values; send them in parts")
+        #expect(JSONCheckTests.fault(numbers(49_999)) == "holds too many values; split them across several requests")
         #expect(JSONCheckTests.fault("[\"\"" + String(repeating: ",\"\"", count: 500_000) + "]") == nil)
         let deep = String(repeating: "[", count: 50) + numbers(20_000) + String(repeating: "]", count: 50)
-        #expect(JSONCheckTests.fault(deep) == "holds too many values; send them in parts")
+        #expect(JSONCheckTests.fault(deep) == "holds too many values; split them across several requests")
     }
 }

@@ -68,7 +68,7 @@ struct KeyMaterialTests {
         #expect(complaint(request(rsa, .ec)).contains("says EC"))
         #expect(complaint(request(ec, .rsa)).contains("says RSA"))
         #expect(complaint(request(rsa, .certificate)).contains("says CERTIFICATE"))
-        #expect(complaint(request([1, 2, 3], .certificate)).contains("not one X.509 certificate"))
+        #expect(complaint(request([1, 2, 3], .certificate)).contains("not a single X.509 certificate"))
         #expect(complaint(request(rsa + [0], .rsa)).contains("not an RSA"))
         #expect(complaint(request(Array(rsa.dropLast()), .rsa)).contains("not an RSA"))
         #expect(complaint(request(Array("-----BEGIN RSA PRIVATE KEY-----".utf8), .rsa)).contains("PEM"))

@@ -59,9 +59,9 @@ struct VerificationTests {
         return [
             (
                 "UPDATE sobject SET sealed_value = CAST(substr(sealed_value, 1, 20) || x'0000' || substr(sealed_value, 23) "
-                    + "AS BLOB) WHERE name = 'a'", ["object ", "\"a\"", "does not open"]
+                    + "AS BLOB) WHERE name = 'a'", ["object ", "\"a\"", "cannot be decrypted"]
             ),
-            ("UPDATE sobject SET sealed_value = \(value) 'b') WHERE name = 'a'", ["\"a\"", "does not open"]),
+            ("UPDATE sobject SET sealed_value = \(value) 'b') WHERE name = 'a'", ["\"a\"", "cannot be decrypted"]),
             ("UPDATE sobject SET sealed_value = NULL WHERE name = 'c'", ["\"c\"", "value is missing"]),
             (
                 "UPDATE sobject SET attributes = json_set(attributes, '$.key_size', 128) WHERE name = 'c'",
@@ -76,7 +76,7 @@ struct VerificationTests {
             ("UPDATE sobject SET name = 'e' WHERE name = 'd'", ["\"e\"", "contradict", "name"]),
             ("UPDATE sobject SET attributes = '[]' WHERE name = 'd'", ["\"d\"", "cannot be read"]),
             ("UPDATE app SET secret_hash = zeroblob(32)", ["app ", "\"web\"", "hash"]),
-            ("UPDATE app SET sealed_secret = zeroblob(90)", ["app ", "\"web\"", "does not open"]),
+            ("UPDATE app SET sealed_secret = zeroblob(90)", ["app ", "\"web\"", "cannot be decrypted"]),
             ("DELETE FROM tls_identity WHERE name = 'authority'", ["TLS key authority"]),
             (
                 """

@@ -32,7 +32,7 @@ final class GivenFileTests {
         let pipe = folder + "/pipe"
         #expect(mkfifo(pipe, 0o600) == 0)
         #expect(
-            reason(pipe, pipes) == (pipes == .refused ? "is a pipe, not a file" : "is a pipe that nobody writes to"))
+            reason(pipe, pipes) == (pipes == .refused ? "is a pipe, not a file" : "is a pipe with no writer"))
     }
 
     @Test("A pipe is read to its end, in however many parts it comes, and also when its writer comes later")

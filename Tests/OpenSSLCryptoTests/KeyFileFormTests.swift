@@ -147,11 +147,13 @@ struct KeyFileFormTests {
             #expect(throws: KeyFileError.self) { try Self.read(Array(Self.encoded(bytes).utf8)) }
         }
         let cutOff = failure(try Self.sample("rsa").prefix(500))
-        #expect(cutOff?.reason.hasPrefix("is base64 of a file that is damaged: PEM block 1 has no END line") == true)
+        #expect(
+            cutOff?.reason.hasPrefix("is base64 of a file that is damaged: PEM block 1 has no matching END line")
+                == true)
         let store = failure([0xFE, 0xED, 0xFE, 0xED, 0, 0, 0, 2])
         #expect(store?.reason == "is base64 of a file that is a Java key store (JKS)")
         #expect(store?.remedy(for: "a")?.contains("base64 -di a >NEW") == true)
-        #expect(failure("some text".utf8)?.reason.hasPrefix("holds no certificate and no key") == true)
+        #expect(failure("some text".utf8)?.reason.hasPrefix("contains no certificate or key") == true)
     }
 
     @Test("the parameters before an EC key are ignored")

@@ -16,7 +16,7 @@ struct KeyFileTests {
     }
 
     static let damaged: [(String, String)] = [
-        ("no END line", begin + content),
+        ("no matching END line", begin + content),
         ("nothing but BEGIN", begin),
         ("cut in the END line", begin + content + "-----END PUBLIC KEY---"),
         ("END of another label", begin + content + "-----END PRIVATE KEY-----\n"),
@@ -50,13 +50,13 @@ struct KeyFileTests {
                 return "\(error)"
             }
         }
-        #expect(message(Self.block + Self.begin) == "is damaged: PEM block 2 has no END line, or that of another")
+        #expect(message(Self.block + Self.begin) == "is damaged: PEM block 2 has no matching END line")
         #expect(
             message(Self.begin + "A!AA\n" + Self.end)
                 == "is damaged: PEM block 1 is not base64 between BEGIN and END, or is cut off")
         #expect(message(Self.content + Self.end)?.contains("lacks its BEGIN line") == true)
         #expect(message("  \r\n") == "is empty")
-        #expect(message("no PEM -- at all, to the END of it\n")?.contains("no certificate and no key") == true)
+        #expect(message("no PEM -- at all, to the END of it\n")?.contains("no certificate or key") == true)
     }
 
     static let whole: [(String, Int)] = [

@@ -19,7 +19,7 @@ def test_an_ended_certificate_among_others(agent_kms, agent, api, ca, tmp_path):
     agent_kms.bring(hosts[1], ca, make_key())
     agent.watch("keyval", ZONE, "--hosts-file", hosts_file(tmp_path / "hosts.toml", hosts), "--interval", "3600")
     failed = agent.wait_for("failed", host=hosts[0])
-    assert "has expired" in failed["message"] and failed["retry_in"] >= 1
+    assert "expired on" in failed["message"] and failed["retry_in"] >= 1
     # The pauses grow: 1, 2, 4 and 8 seconds, less a third at most.
     looks = []
     while len(looks) < 4:

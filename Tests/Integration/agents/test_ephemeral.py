@@ -237,4 +237,4 @@ def test_chain_that_is_not_needed(agent_kms, agent, api, issuer):
     ):  # fmt: skip
         code, (event,) = agent(*ephemeral("--type", "ec", *arguments))
         assert (code, event["event"], len(split(api.zones[ZONE][HOST])[1])) == (0, "loaded", sent)
-        assert ("left out 1 of the certificates that --chain names" in event.get("message", "")) == ("--chain" in arguments)
+        assert ("omitted 1 of the --chain certificates" in event.get("message", "")) == ("--chain" in arguments)

@@ -40,7 +40,7 @@ def refused(agent, api, host, *more, code: int, words: str):
 @pytest.mark.parametrize(
     ("kind", "words"),
     [
-        ({"begin": NOW - 9 * DAY, "end": NOW - DAY}, "the certificate has expired, on "),
+        ({"begin": NOW - 9 * DAY, "end": NOW - DAY}, "the certificate expired on "),
         ({"begin": NOW + DAY, "end": NOW + 9 * DAY}, "the certificate is not valid before "),
         ({"san": False}, "no such subject alternative name"),
     ],
@@ -67,7 +67,7 @@ def test_certificate_of_another_host(agent_kms, agent, api, ca):
 def test_certificate_of_another_key(agent_kms, agent, api, ca):
     agent_kms.bring_key("mismatch.example-key", make_key())
     agent_kms.bring_certificate("mismatch.example-cert", ca.issue("mismatch.example", make_key()))
-    refused(agent, api, "mismatch.example", code=65, words="do not belong together")
+    refused(agent, api, "mismatch.example", code=65, words="do not match")
 
 
 @pytest.mark.parametrize("curve", [ec.SECP224R1(), ec.SECP256K1()], ids=["P-224", "secp256k1"])
@@ -129,7 +129,7 @@ def test_nginx_api_faults(agent, api, host):
     assert "client_body_buffer_size" in agent(*keyval(host))[1][0]["remedy"]
     api.buffer_size = 64 << 10
     api.fault = "garbage"
-    refused(agent, api, host, code=76, words="does not answer with the versions")
+    refused(agent, api, host, code=76, words="did not return a list of NGINX Plus API versions")
     api.fault = "half"
     refused(agent, api, host, code=69, words="cannot reach NGINX's API")
     api.fault = "full"

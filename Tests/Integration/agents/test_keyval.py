@@ -189,7 +189,7 @@ def test_api_key_is_asked_for(agent_kms, agent, api, ca):
     ("content", "words"),
     [
         ('[[host]]\nname = "a.example"\nkey = "k"\n', 'hosts.toml:1: the host has no "certificate"'),
-        ('[[host]]\nname = "a.example"\nkey = "k"\ncertificate = "c"\nport = 1\n', 'hosts.toml:5: "port" is none of'),
+        ('[[host]]\nname = "a.example"\nkey = "k"\ncertificate = "c"\nport = 1\n', 'hosts.toml:5: "port" is not one of'),
         ('[[host]]\nname = "../a"\nkey = "k"\ncertificate = "c"\n', 'hosts.toml:2: "../a" is not a host name'),
         ('[[host]]\nname = ""\nkey = "k"\ncertificate = "c"\n', 'hosts.toml:2: "name" is empty'),
         ("[[host]\n", "hosts.toml:1: "),
@@ -267,4 +267,4 @@ def test_api_over_tls(agent_kms, agent, authority, tmp_path, ca):
 def test_plain_http_to_this_machine_only(agent_kms, agent, ca):
     code, events = agent(*keyval("second.example", "--nginx", "http://192.0.2.1:8443"))
     assert (code, events[0]["code"]) == (78, "configuration")
-    assert "http:// would show what is sent" in events[0]["message"]
+    assert "http:// would send requests unencrypted" in events[0]["message"]

@@ -149,5 +149,5 @@ def test_no_name(agent):
 def test_no_parent(agent, memory):
     for more in ((), ("--dry-run",)):
         code, events = agent(*alone(memory / "missing" / "tls", *more))
-        assert (code, events[0]["remedy"]) == (73, "Create its folder first.")
+        assert (code, events[0]["remedy"]) == (73, "Create the parent directory first.")
     assert list(memory.iterdir()) == []

@@ -68,7 +68,7 @@ def test_a_log_that_ends(agent, api):
     agent.process.stdout.close()
     load_again(agent, api, 2)
     assert agent.stop() == 0
-    assert (agent.directory / "stderr").read_text().count("the agent goes on all the same") == 1
+    assert (agent.directory / "stderr").read_text().count("the agent keeps running") == 1
 
 
 @pytest.mark.parametrize("more", [(), ("--json",)])
@@ -81,7 +81,7 @@ def test_a_reader_that_stops_reading(agent, api, more):
             pipe.write(b"x" * 4095 + b"\n")
             watch(agent, more, pipe, pipe)
         load_again(agent, api, 3)
-        dropped = '"event":"dropped"' if more else "not written, because the reader did not take it"
+        dropped = '"event":"dropped"' if more else "dropped because the log reader was blocked"
 
         def read_report() -> str:
             """The agent logs a load after NGINX has it, so the line of an earlier load may come first."""

@@ -87,7 +87,7 @@ def test_a_deleted_key_is_withdrawn_at_the_third_look(agent_kms, agent, api, hos
     assert host not in api.zones[ZONE] and agent.stop() == 0
     versions = [path for method, path, _ in api.requests[before:] if path.rstrip("/").endswith("/api")]
     assert len(versions) == 3, api.requests[before:]
-    assert "3 looks in a row" in agent.events("failed")[0]["remedy"]
+    assert "3 consecutive polls" in agent.events("failed")[0]["remedy"]
 
 
 def test_an_ephemeral_certificate_outlives_its_issuer(agent_kms, agent, api, issuer, ca):  # noqa: F811

@@ -85,7 +85,7 @@ def example(section: str, word: str) -> str:
 
 def make_role(server: Transit) -> str:
     """Follows the documentation; the credential."""
-    policy = example("Set it up", 'path "transit/')
+    policy = example("Setup", 'path "transit/')
     server.ask("POST", "sys/auth/approle", {"type": "approle"})
     server.ask("POST", "sys/policies/acl/kms-pkcs11", {"policy": policy})
     role = {"token_policies": "kms-pkcs11", "token_no_default_policy": True, "token_ttl": "1h"}

@@ -105,7 +105,7 @@ class Machine:
 
         def steps_without_timeout():
             steps = self.doctor()
-            return not re.search("cannot be (fetched|asked for)", str(steps)) and steps
+            return not re.search("cannot be (fetched|assumed)", str(steps)) and steps
 
         return wait_until(steps_without_timeout, "a login without a timeout")
 
@@ -411,7 +411,9 @@ def test_an_answer_that_is_not_of_sts(machine, page):
     machine.set_up(**POD)
     machine.aws.page = page
     identity, text = machine.identity_of_module()
-    assert identity == REFUSED and f"{machine.aws.url} does not answer as STS" in text and "sts_endpoint" in text, text
+    assert identity == REFUSED and f"{machine.aws.url} does not respond like STS" in text and "sts_endpoint" in text, (
+        text
+    )
     assert "KMS" not in text and "canary" not in text
 
 
@@ -472,7 +474,7 @@ MISSING = {
     "no AWS_PROFILE": ('other profiles have credentials: "web"', {"credentials": "[web]\n" + keys("A")}),
     "no file": ("/none (not found)", {"AWS_CONFIG_FILE": "HOME/none"}),
     "variables that are turned off": (
-        "the setting profile turns off AWS_ACCESS_KEY_ID",
+        "the profile setting takes precedence over AWS_ACCESS_KEY_ID",
         {"config": "[profile web]\n", "slot": {"profile": "web"}} | KEYS,
     ),
 }  # fmt: skip
@@ -494,7 +496,7 @@ def test_missing_credentials_have_a_cause(machine, binaries, case):
     machine.set_up(**setup | NO_CONTAINER | NO_METADATA)
     for text in outputs(machine, binaries):
         assert expected in text and re.search(r'profile "\w+", .* in \S+/.aws/credentials and ', text), text
-        assert "secret/" not in text and "name a profile" not in text
+        assert "secret/" not in text and "select a profile" not in text
 
 
 def test_a_mistake_that_leads_to_the_machines_role_is_a_warning(machine, binaries):
@@ -531,7 +533,7 @@ def test_a_transient_failure_is_retried(machine, setup, failure):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "setup, remedy", [(POD, "reaches STS at http://127.0.0.1"), ({}, "service at http://127.0.0.1")]
+    "setup, remedy", [(POD, "can reach STS at http://127.0.0.1"), ({}, "service at http://127.0.0.1")]
 )
 def test_an_outage_names_its_service(machine, setup, remedy):
     machine.set_up(**setup)

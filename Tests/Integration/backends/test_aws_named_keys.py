@@ -20,7 +20,7 @@ from services.custom_nginx import CustomNginx, http, server
 
 pytestmark = pytest.mark.slow
 PIN = ":".join(ACCESS_KEY)
-ONE_KEY, LISTING, MANAGING = "Set it up", "Without `keys`", "Generate, import and delete keys"
+ONE_KEY, LISTING, MANAGING = "Setup", "Without `keys`", "Generate, import and delete keys"
 
 
 def policy(section: str, *keys: str, account: str = OWN_ACCOUNT) -> dict:
@@ -181,7 +181,7 @@ def test_a_listing_warns_once_and_outlasts_throttling(aws, site, configure, bina
     with ModuleHost(binaries.module, configure(cache_ttl=0), tmp_path / "log") as host:
         host.login()
         assert len(host.find(kind=PRIVATE)) == len(host.find(kind=PRIVATE)) == 1
-        assert host.log().count("in the setting `keys`") == 1
+        assert host.log().count("to the `keys` setting") == 1
     assert aws.account.delayed and aws.account.denied["DescribeKey"] >= 300
 
 

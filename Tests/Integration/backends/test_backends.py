@@ -124,7 +124,7 @@ def test_kmsctl(binaries, backend, env, tmp_path):
     assert backend.settings["api_endpoint"] in checked
     result = output_of(run(binaries.kmsctl, "doctor", "--api-key-file", credential, env=env))
     # The one warning is of this key.
-    assert "No step fails, but one has a warning." in result and "finds no key at all" in result
+    assert "No step fails, but one has a warning." in result and "engine finds no keys" in result
     assert "ECDSA" in result
 
 

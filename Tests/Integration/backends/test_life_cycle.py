@@ -129,7 +129,7 @@ def test_the_name_leaves_the_key(serve, kms, way, is_named):
             assert site.nginx.command("-t", check=False).returncode == 1
             if site.reference:
                 code, report = site.doctor()
-                assert code == 5 and ("is now another key" in report) == (change == kms.rotate), report
+                assert code == 5 and ("is now a different key" in report) == (change == kms.rotate), report
             site.attempt_reload()
         site.check()
 

@@ -20,10 +20,10 @@ def kmsctl(binaries, backend, public_keys, tmp_path):
 
 def test_a_mistyped_entry_is_named(kmsctl, backend):
     code, report = kmsctl("doctor", keys=["p256", "p265"])
-    assert code == 5 and '"p265"' in report and "the name in the setting keys" in report, report
+    assert code == 5 and '"p265"' in report and "the name in the keys setting" in report, report
     assert "p256: ECDSA, verified" in report and "kmsctl key list" not in report
     if backend.settings["backend"] != "fortanix":
-        assert 'the setting keys names "p265"' in kmsctl("key", "list", keys=["p265"])[1]
+        assert 'the keys setting lists "p265"' in kmsctl("key", "list", keys=["p265"])[1]
 
 
 def test_a_disabled_entry_fails_doctor(kmsctl, backend):

@@ -58,12 +58,12 @@ def test_a_key_is_made_used_and_destroyed(tool, server, tmp_path):
     verify_message(public_key_file(server, "made"), "sha256", tmp_path / "data", signature)
     text = login("--keypairgen", "--key-type", "EC:prime256v1", "--label", "chosen", "--id", "01", check=False)
     assert "The id will be chosen/1" in text and server.send("GET", "transit/keys/chosen")[0] == 404
-    for label, reason in (("made", "no other key has"), ("two words", "letters, digits")):
+    for label, reason in (("made", "must be unique"), ("two words", "letters, digits")):
         text = login("--keypairgen", "--key-type", "EC:prime256v1", "--label", label, check=False)
         assert "CKR_ATTRIBUTE_VALUE_INVALID" in text and reason in text
     refused = login("--delete-object", "--type", "pubkey", "--label", "made", check=False)
     # CKR_ACTION_PROHIBITED, of which OpenSC 0.23 knows only the number.
-    assert "destroy that one" in refused and "0x1b" in refused
+    assert "destroy the private key" in refused and "0x1b" in refused
     login("--delete-object", "--type", "privkey", "--label", "made")
     assert server.send("GET", "transit/keys/made")[0] == 404
 

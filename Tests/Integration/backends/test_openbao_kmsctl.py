@@ -133,7 +133,7 @@ def test_versions_after_a_reboot(bao, env, agent, tmp_path):
     bao.server.ask("POST", "transit/keys/old/rotate")
     run(*agent("old"), env=env)
     assert_loaded(tmp_path, first)
-    assert "store a certificate" in output_of(run(*agent("old/2"), env=env, check=False))
+    assert "Store a certificate" in output_of(run(*agent("old/2"), env=env, check=False))
     for name, certificate in (("old/2", certify(bao, "old")), ("old/1", first)):
         run(*agent(name), env=env)
         assert_loaded(tmp_path, certificate)
@@ -162,7 +162,7 @@ def test_each_slot_of_several(binaries, bao, kms, env):
         assert "token=Bao;" in show("kept-inside", "--endpoint", bao.server.url)
         assert "token=Own;" in show(P256_KEY, "--slot", "Own", "--api-key-file", kms.api_key_file)
         assert f"Configured: {', '.join(order)}" in show(P256_KEY, "--slot", "Typo")
-    assert "--slot chooses another" in show(P256_KEY)
+    assert "--slot to select another" in show(P256_KEY)
 
 
 @pytest.mark.parametrize(("name", "code", "words"), [("kept-inside", 77, "not exportable"), ("typo", 66, "no object")])
@@ -174,7 +174,7 @@ def test_keys_that_cannot_be_loaded(env, agent, name, code, words):
 def test_a_certificate_under_another_name(bao, env, agent):
     make_site(bao, "shop")
     result = run(*agent("shop")[:-1], "shop-cert", env=env, check=False)
-    assert result.returncode == 66 and "Give the key's name for the certificate" in output_of(result)
+    assert result.returncode == 66 and "use the key's name as the certificate" in output_of(result)
 
 
 def test_short_lived_keys_need_another_kms(binaries, env, tmp_path):

@@ -279,7 +279,7 @@ def agent(bao, shared, tmp_path):
     }  # fmt: skip
 
     def page(word: str) -> str:
-        text = example("An agent", word)
+        text = example("OpenBao Agent and Vault Agent", word)
         for old, new in values.items():
             text = text.replace(old, str(new))
         return text
@@ -336,7 +336,7 @@ def test_an_agents_listener(binaries, bao, agent, site, doctor, tmp_path):
 
 @pytest.fixture
 def one_key_token(bao):
-    bao.server.ask("POST", "sys/policies/acl/one", {"policy": example("A policy for one key", "path ")})
+    bao.server.ask("POST", "sys/policies/acl/one", {"policy": example("Single-key policy", "path ")})
     bao.make_key("p256", "other")
     return new_token(bao, policies=["one"], no_default_policy=True)
 
@@ -355,7 +355,7 @@ def test_a_key_reference_needs_a_policy_for_one_key(binaries, bao, one_key_token
 
 
 def test_named_keys_need_a_policy_for_one_key(bao, one_key_token, site, doctor, tmp_path):
-    keys = tomllib.loads(example("A policy for one key", "keys ="))
+    keys = tomllib.loads(example("Single-key policy", "keys ="))
     env = environment(bao, tmp_path, auth="token", api_key=one_key_token, **keys)
     before = bao.server.denials()
     with site(env) as (_, failures):

@@ -15,8 +15,8 @@ def openssl_steps(site, *providers: str) -> list[dict]:
 def test_order_of_providers(site):
     found, loaded = openssl_steps(site, "default", "cloudhsm")
     assert "engine cloudhsm" in found["detail"] and "provider cloudhsm" in found["detail"]
-    assert loaded["state"] == "ok" and "the provider cloudhsm reads key files" in loaded["detail"]
-    for providers, words in ((("cloudhsm", "default"), "stands before default"), (("cloudhsm",), "no other")):
+    assert loaded["state"] == "ok" and "the provider cloudhsm reads key references" in loaded["detail"]
+    for providers, words in ((("cloudhsm", "default"), "is listed before default"), (("cloudhsm",), "no other")):
         wrong = openssl_steps(site, *providers)[-1]
         assert wrong["state"] == "warning" and words in wrong["detail"] and wrong["remedy"]
 
@@ -26,11 +26,11 @@ def test_section_called_default(site):
     path.write_text(path.read_text().replace("default = active", "default = default") + "[default]\nactivate = 1\n")
     site.openssl_cnf = lambda *_: path
     wrong = openssl_steps(site)[-1]
-    assert wrong["state"] == "warning" and "the section [default]" in wrong["detail"]
+    assert wrong["state"] == "warning" and "OpenSSL reserves [default]" in wrong["detail"]
 
 
 def test_a_provider_after_ours(site):
-    assert "stands before base" in openssl_steps(site, "default", "cloudhsm", "base")[-1]["detail"]
+    assert "is listed before base" in openssl_steps(site, "default", "cloudhsm", "base")[-1]["detail"]
     wrong = openssl_steps(site, "default", "cloudhsm", "null")[-1]
     assert wrong["state"] == "warning" and "identity = kms" in wrong["remedy"]
     site.own_settings = "identity = kms\nmodule = cloudhsm.so"

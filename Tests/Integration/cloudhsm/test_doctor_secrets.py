@@ -53,7 +53,7 @@ def test_key_files(site):
     expected = {reference: ("ok", "is a key reference,"), locked: ("warning", "is encrypted")}
     for key in (RSA_KEY, P256_KEY):
         file = site.hardware_reference(key)
-        expected |= dict.fromkeys((file, convert(file, f"{key}.p8")), ("ok", "is a key reference of an HSM"))
+        expected |= dict.fromkeys((file, convert(file, f"{key}.p8")), ("ok", "is an HSM key reference"))
     others = (real_key(site, "RSA"), real_key(site, "ed25519"), convert(real, "der", "-outform", "DER"))
     expected |= dict.fromkeys((real, both, *others), ("warning", "is a real private key"))
     steps = {step.get("subject"): step for step in doctor(site, *(f"--key-file={path}" for path in expected))}
@@ -85,8 +85,8 @@ def test_keys_of_nginx(site):
 
     found = details("ssl_engine cloudhsm;")
     assert found[f"{real}, data:<redacted>"].startswith("warning: these are real private keys")
-    assert found[str(hsm)].startswith("ok: these key references of an HSM")
-    assert details("")[str(hsm)].startswith("warning: no provider of kms-pkcs11 is loaded")
+    assert found[str(hsm)].startswith("ok: these HSM key references")
+    assert details("")[str(hsm)].startswith("warning: the kms-pkcs11 provider is not loaded")
 
 
 def test_credentials_in_openssl_and_nginx(site):

@@ -57,7 +57,7 @@ def test_damaged_file(site):
     file = site.reference(P256_KEY)
     first, second, *_, last = file.read_text().splitlines(keepends=True)
     file.write_text(first + second + last)
-    assert "write it anew with `kmsctl key reference" in error(site, file)
+    assert "recreate it with `kmsctl key reference" in error(site, file)
 
 
 def test_authority_and_address(site, authority):
@@ -84,12 +84,12 @@ def test_each_failure_of_the_search_has_its_own_sentence(site, authority, tmp_pa
     write_configuration(site.settings, authority.certificate)
     with FailingSearch(identity) as server:
         for server.status, words in (
-            (403, 'accepts the credential, but refuses the search for the key "www"'),
+            (403, 'accepts the credential, but denies the search for the key "www"'),
             (401, 'no longer accepts the credential, so the key "www" cannot be looked up'),
             (200, 'the search for the key "www" got no usable response'),
         ):
             text = error(site, "kms:www", FORTANIX_API_ENDPOINT=server.url)
-            assert words in text and "login at the KMS failed" not in text, text
+            assert words in text and "login to the KMS failed" not in text, text
 
 
 def test_module(site, tmp_path):

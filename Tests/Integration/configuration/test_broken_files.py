@@ -55,7 +55,7 @@ def test_a_missing_file_and_wrong_variables(initialise, configuration):
     assert answers[0] == "CKR_GENERAL_ERROR" and f"{configuration}: cannot read the configuration file" in lines[0]
     for variable, value, words in (
         ("KMS_PKCS11_LOG", "loud", "KMS_PKCS11_LOG: unknown level; use"),
-        ("FORTANIX_API_ENDPOINT", "http://kms", "FORTANIX_API_ENDPOINT: http:// would show credentials"),
+        ("FORTANIX_API_ENDPOINT", "http://kms", "FORTANIX_API_ENDPOINT: http:// would send credentials"),
     ):
         configuration.touch()
         answers, lines = initialise(**{variable: value})

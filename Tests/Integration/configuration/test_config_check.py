@@ -64,7 +64,7 @@ def test_without_a_file(check):
     [
         (78, "cache_tll = 1", ":1: unknown key \"cache_tll\""),
         (78, "\ncache_ttl = true", ":2: cache_ttl must be an integer from 0 to 86400, not a boolean"),
-        (78, "api_endpoint = \"http://x\"", ":1: api_endpoint: http:// would show"),
+        (78, "api_endpoint = \"http://x\"", ":1: api_endpoint: http:// would send"),
         (78, "a = = b", ":1: "),
         (66, "ca_certs_file = \"/no/such.pem\"", ":1: ca_certs_file: cannot read /no/such.pem: No such file"),
         (77, "api_key = \"canary\"", ":1: api_key: every user of this machine can read the API key; chmod o-rwx"),

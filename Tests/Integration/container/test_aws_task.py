@@ -39,8 +39,8 @@ def test_it_serves_and_restarts(host, task):
 @pytest.mark.parametrize(
     ("change", "sentences"),
     [
-        ("KMS_PKCS11_KEYS=$OTHER_KEY", ["SERVER_CERT is not for the key of KMS_PKCS11_KEYS"]),
-        ("touch deny-Sign", ["kms:Sign", "the key does not sign"]),
+        ("KMS_PKCS11_KEYS=$OTHER_KEY", ["SERVER_CERT does not match the key in KMS_PKCS11_KEYS"]),
+        ("touch deny-Sign", ["kms:Sign", "signing with the key failed"]),
         ("touch deny-DescribeKey", ["the key cannot be used", "the policies of the role and the key"]),
         ("AWS_ENDPOINT_URL=https://127.0.0.1:1", ["the key cannot be used", "127.0.0.1"]),
     ],

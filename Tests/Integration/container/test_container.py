@@ -120,8 +120,8 @@ def test_without_rights(site):
 @pytest.mark.parametrize(
     ("change", "sentence"),
     [
-        ("SERVER_CERT=", "SERVER_CERT is not set. Put the certificate of the web server there"),
-        ("FAKE_PEM=web.key", "FAKE_PEM holds no PEM text"),
+        ("SERVER_CERT=", "SERVER_CERT is not set. Set it to the certificate of the web server"),
+        ("FAKE_PEM=web.key", "FAKE_PEM contains no PEM text"),
         ("CLOUDHSM_PIN=wrong", "API key"),
         ("CLUSTER_CERT=", "CLUSTER_CERT"),
     ],
@@ -135,7 +135,7 @@ def test_a_wrong_variable_is_named(site, change, sentence):
 def test_a_key_of_another_type_than_the_certificates(site):
     site.shell("podman rm --force web; podman exec kms kmsctl key generate curve --type ec --group web")
     result = site.run(f'FAKE_PEM="$(podman exec kms kmsctl key reference curve)" {RUN} --rm kms-nginx', check=False)
-    assert result.returncode != 0 and "SERVER_CERT is not for the key of FAKE_PEM" in output_of(result)
+    assert result.returncode != 0 and "SERVER_CERT does not match the key in FAKE_PEM" in output_of(result)
 
 
 def test_an_elliptic_key_with_its_own_certificate(site):

@@ -91,7 +91,7 @@ def assert_nobody_noticed(traffic, nginx, bound):
     longest = max(one.seconds for one in traffic.visits)
     print(f"{len(traffic.visits)} handshakes, the longest took {longest:.2f} s")
     bound(longest, FAILOVER, "seconds of the longest handshake")
-    assert "set aside" in nginx.error_log()
+    assert "marked unavailable" in nginx.error_log()
 
 
 def test_no_handshake_fails_while_one_node_is_there(nginx, nodes, authority, bound):

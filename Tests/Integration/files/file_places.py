@@ -100,10 +100,10 @@ def served(setting: str) -> Callable[[World, Path], tuple[object, str]]:
 
         def said():
             text = world.served.log.read_bytes()[begin:].decode()
-            return text if "reloaded the TLS certificate" in text or "certificate stays as it is" in text else None
+            return text if "reloaded the TLS certificate" in text or "keeping the current TLS" in text else None
 
         text = wait_until(said, "the reload")
-        if "stays as it is" in text:
+        if "keeping the current" in text:
             return None, text
         return ssl.get_server_certificate(("127.0.0.1", world.served.port)), text
 

@@ -78,8 +78,8 @@ def test_names_and_what_is_said(kms, pair, authority, passphrase, name, tmp_path
     path = by_openssl(*pair, authority.certificate, tmp_path)
     options = ("--file", path, "--passphrase-file", passphrase, "--group", kms.group, "--cert-name", f"{name}-c")
     said = output_of(kms.run_kmsctl("key", "import", name, *options))
-    assert f"Delete {path} when the rest is safe, too" in said
-    assert "1 more certificate; only that of CN = localhost was imported" in said
+    assert f"Delete {path} once the rest is safe" in said
+    assert "1 more certificate; only the one for CN = localhost was imported" in said
     assert "Subject" in said and f"{name}-c" in said
 
 

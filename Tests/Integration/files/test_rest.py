@@ -33,7 +33,7 @@ def test_line_breaks(put, pair):
 def test_what_is_no_der(put, pair):
     pem = pair[0].read_text()
     for value in (pem, base64.b64encode(pem.encode()).decode()):
-        with pytest.raises(AssertionError, match="400 .*PEM text; send the base64 between its dashed lines"):
+        with pytest.raises(AssertionError, match="400 .*PEM text; send the base64 between the BEGIN and END lines"):
             put(value)
     with pytest.raises(AssertionError, match="400 .*value.*not base64"):
         put("not base64")

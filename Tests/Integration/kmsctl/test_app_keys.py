@@ -40,7 +40,7 @@ def test_old_key_works_for_a_while(admin, app, tmp_path):
     old = key_file(tmp_path / "old", admin.done("app", "show-key", app).out)
     new = tmp_path / "new"
     outcome = admin.done("app", "reset-key", app, "--keep-old", "1h", "--output", new)
-    assert "had before works until" in outcome.err
+    assert "the previous API key of" in outcome.err and "is valid until" in outcome.err
     for key in (old, new):
         admin.done("key", "list", "--api-key-file", key)
     shown = admin.done("app", "show-key", app, "--json").json
@@ -65,7 +65,7 @@ def test_a_second_reset_ends_no_key_that_was_promised(admin, app, tmp_path):
     old = key_file(tmp_path / "old", admin.done("app", "show-key", app).out)
     admin.done("app", "reset-key", app, "--keep-old", "1h", "--output", tmp_path / "new")
     refused = admin("app", "reset-key", app, "--keep-old", "1h", "--output", tmp_path / "newer")
-    assert refused.code == 1 and "would end it now" in refused.err and "app show-key" in refused.err
+    assert refused.code == 1 and "would revoke it now" in refused.err and "app show-key" in refused.err
     assert not (tmp_path / "newer").exists()
     for key in (old, tmp_path / "new"):
         admin.done("key", "list", "--api-key-file", key)

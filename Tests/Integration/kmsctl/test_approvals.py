@@ -65,7 +65,7 @@ def test_a_key_is_deleted_by_three_people(admin, people, name):
     assert asker("approval", "approve", request).code == 1
     assert "more approvals" in first.done("approval", "approve", request).out
     assert "APPROVED" in second.done("approval", "approve", request).out
-    assert "APPROVED already" in second("approval", "deny", request).err
+    assert "already APPROVED" in second("approval", "deny", request).err
     refused = first("approval", "result", request)
     assert refused.code == 1 and "only the requester" in refused.err
     assert asker("key", "show", f"{name}-key").code == 0
@@ -89,7 +89,7 @@ def test_a_signature_and_a_denial(people, name, tmp_path):
 
     request = asker.done(*ask).json["request_id"]
     assert "Denied POST /crypto/v1/sign" in first.done("approval", "deny", request).out
-    assert "DENIED already" in second("approval", "approve", request).err
+    assert "already DENIED" in second("approval", "approve", request).err
     assert "DENIED" in asker("approval", "result", request).err
     denied = asker.done("approval", "list", "--status", "denied", "--json").json
     assert [view["request_id"] for view in denied] == [request]
@@ -106,7 +106,7 @@ def test_what_is_approved_and_fails(people, name):
         who.done("approval", "approve", request)
     outcome = asker("approval", "result", request)
     assert outcome.code == 1 and "was refused" in outcome.err and "HTTP 400" in outcome.err
-    assert "make another request" in outcome.err
+    assert "create a new request" in outcome.err
 
 
 def test_wrong_usage(admin, kms, tmp_path):
@@ -123,7 +123,7 @@ def test_wrong_usage(admin, kms, tmp_path):
         (("group", "update", kms.group), 64, "Nothing to change"),
         (("group", "update", kms.group, "--required", "1", "--description", "x"), 64, "--required"),
         (("group", "update", kms.group, "--approver", kms.admin, "--required", "2"), 64, "--required"),
-        (("group", "update", kms.group, "--approver", kms.admin, "--no-approval"), 64, "exclude"),
+        (("group", "update", kms.group, "--approver", kms.admin, "--no-approval"), 64, "mutually exclusive"),
         (("group", "update", kms.group, "--approver", "nobody"), 5, "kmsctl user list"),
         (("group", "update", "no such group", "--description", "x"), 5, "kmsctl group list"),
     ]:

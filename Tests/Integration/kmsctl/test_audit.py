@@ -178,7 +178,7 @@ def test_deleted_apps_and_keys_have_names(own_kms):
         own_kms.run_kmsctl("app", "delete", 'the "leaver"', "--yes")
     result = own_kms.run_kmsctl("audit", "--app", 'the "leaver"', "--json")
     # One of two that had this name; the other one is said.
-    assert b"was also the name of something that is deleted" in result.stderr
+    assert b"was also the name of a deleted object" in result.stderr
     entries = lines(result)
     assert {entry["actor"] for entry in entries} == {'the "leaver"'}
     assert {entry.get("object") for entry in entries} >= {"their key"}

@@ -36,7 +36,7 @@ def test_success_and_the_same_again(bring, certificate, name):
 def test_chain_file(bring, admin, certificate, authority, name):
     """The server's own is imported, and what to do with the others is said."""
     outcome = bring(certificate.read_bytes() + b"\nSubject: the CA\n" + authority.certificate.read_bytes())
-    assert outcome.code == 0 and "1 more certificate; only that of CN = app.aserracorp.com was imported" in outcome.err
+    assert outcome.code == 0 and "1 more certificate; only the one for CN = app.aserracorp.com was imported" in outcome.err
     assert "--chain NAME" in outcome.err
     der = run("openssl", "x509", "-in", certificate, "-outform", "DER").stdout
     assert base64.b64decode(admin.done("key", "show", name, "--json").json["certificate"]) == der
@@ -57,11 +57,11 @@ def refused(outcome, *words):
 
 
 def test_no_certificate(bring, kms):
-    refused(bring(b"nothing of the kind\n", "--json"), "Give an X.509 certificate as PEM or DER")
-    refused(bring(b"", "--json"), "Give an X.509 certificate")
-    refused(bring(kms.rsa_private_key.read_bytes(), "--json"), "holds a private key, not a certificate", "kmsctl key import")
+    refused(bring(b"nothing of the kind\n", "--json"), "Provide an X.509 certificate as PEM or DER")
+    refused(bring(b"", "--json"), "Provide an X.509 certificate")
+    refused(bring(kms.rsa_private_key.read_bytes(), "--json"), "contains a private key, not a certificate", "kmsctl key import")
     block = b"-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"
-    refused(bring(block, "--json"), "PEM block 1", "Give an X.509 certificate")
+    refused(bring(block, "--json"), "PEM block 1", "Provide an X.509 certificate")
 
 
 @pytest.mark.parametrize("where", ["first", "second"])

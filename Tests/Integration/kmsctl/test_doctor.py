@@ -144,7 +144,7 @@ def test_variables_that_programs_do_not_know(doctor, kms, tmp_path):
     configuration.write_text(f'api_endpoint = "{kms.url}"\napi_key = "file:{kms.api_key_file}"\n')
     environment = {"KMSCTL_CA_FILE": str(kms.ca_file), "KMS_PKCS11_CONF": str(configuration)}
     outcome = doctor("--key", "p256-key", environment=environment)
-    assert outcome.code == 0 and "programs trust other certificate authorities" in outcome.out
+    assert outcome.code == 0 and "programs trust different CAs" in outcome.out
     assert "All steps pass." in doctor("--key", "p256-key", environment=with_endpoint).out
 
 
@@ -165,7 +165,7 @@ def test_signature(doctor, admin, kms, name):
     failed(doctor("--json", "--key", name), "signature", 5, "group")
     public = kms.public_key_file("p256-key")
     admin.done("key", "import", name + "-public", "--file", public, "--group", kms.group)
-    failed(doctor("--json", "--key", name + "-public"), "signature", 1, "may sign")
+    failed(doctor("--json", "--key", name + "-public"), "signature", 1, "permits signing")
 
 
 def test_app_without_keys(doctor, admin, name, tmp_path):
@@ -205,7 +205,7 @@ def test_world_readable_key(doctor, kms, tmp_path):
 def test_the_certificate_is_described(doctor, kms, authority):
     detail = next(step["detail"] for step in doctor("--json").json["steps"] if step["step"] == "tls")
     assert "trusted by the configured CA" in detail and "DNS:localhost" in detail and "IP Address:127.0.0.1" in detail
-    assert "days more" in detail and "its pin is sha256//" in detail
+    assert "more days" in detail and "its pin is sha256//" in detail
     # Also when it is not trusted.
     outcome = doctor("--json", ca_certs_file=str(authority.certificate))
     failed(outcome, "tls", 3, "ca_certs_file", "DNS:localhost", "its pin is sha256//")
@@ -262,7 +262,7 @@ def test_a_certificate_that_ends_soon(doctor, kms, authority, tmp_path):
                          ca_certs_file=authority.certificate)  # fmt: skip
     warning = next(step for step in outcome.json["steps"] if step["state"] == "warning")
     assert outcome.code == 0 and warning["step"] == "tls" and "Renew it before" in warning["remedy"]
-    assert re.search(r"ends in [45] days", warning["detail"])
+    assert re.search(r"expires in [45] days", warning["detail"])
 
 
 def test_proxy(doctor, kms):
@@ -281,7 +281,7 @@ def test_counters(doctor, kms, binaries, tmp_path):
     folder = tmp_path / "counters"
     settings = {"log.counters_dir": str(folder)}
     outcome = doctor("--json", "--key", "p256-key", **settings)
-    assert outcome.code == 2 and outcome.json["failed_step"] == "counters" and "Make the folder" in outcome.out
+    assert outcome.code == 2 and outcome.json["failed_step"] == "counters" and "Create the directory" in outcome.out
     folder.mkdir()
     outcome = doctor("--json", "--key", "p256-key", **settings)
     assert outcome.code == 0 and "no process" in outcome.json["steps"][-1]["detail"]

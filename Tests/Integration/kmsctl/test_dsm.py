@@ -202,7 +202,7 @@ def test_keys_of_unknown_kinds(at_dsm, dsm, kms):
     listed = {key["name"]: key for key in at_dsm.done("key", "list", "--json").json}
     assert strange.items() <= listed["p192"].items() and listed["lms"]["obj_type"] == "LMS"
     report = at_dsm.done("doctor", "--api-key-file", kms.api_key_file).all
-    assert "finds no key at all" not in report
+    assert "engine finds no keys" not in report
 
 
 def test_requests_of_the_module_that_kmsd_rarely_causes(binaries, module_env, kms, dsm, tmp_path):

@@ -193,9 +193,9 @@ def test_digits_that_could_be_either_key(admin, kms, name, tmp_path, option, val
 @pytest.mark.parametrize(
     ("content", "note"),
     [
-        (b"a secret of text\n", "the line end at the end of "),
-        (b"a secret of text\r\n", "the line end at the end of "),
-        ("text\n".encode("utf-16"), "the byte order mark or UTF-16 of "),
+        (b"a secret of text\n", "the trailing newline in "),
+        (b"a secret of text\r\n", "the trailing newline in "),
+        ("text\n".encode("utf-16"), "the byte order mark or UTF-16 encoding of "),
         (DIGITS, "the secret is the hexadecimal digits in "),
         (b"a secret of text", None),
         (bytes(range(1, 11)), None),

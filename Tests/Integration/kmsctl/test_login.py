@@ -175,7 +175,7 @@ def test_broken_session_file(admin, kms):
     for content in ("{", "", "[]", "\0"):
         session_file(admin).write_text(content)
         outcome = admin("group", "list")
-        assert outcome.code == 2 and f"{session_file(admin)} is not a login" in outcome.err
+        assert outcome.code == 2 and f"{session_file(admin)} is not a kmsctl session file" in outcome.err
         # An app needs no login.
         admin.done("key", "list", "--api-key-file", kms.api_key_file)
         outcome = admin.done("logout")

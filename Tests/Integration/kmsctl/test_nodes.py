@@ -54,7 +54,7 @@ def test_doctor_signs_at_each_node_and_reports_differences(at_both, nodes):
 
     first.run_kmsctl("app", "update", first.app, "--group", f"{first.group}=VERIFY")
     (difference,) = steps(at_both("doctor", "--json", "--key", P256_KEY), "nodes")
-    assert f'only one of them signs with "{P256_KEY}"' in difference["detail"]
+    assert f'only one node can sign with "{P256_KEY}"' in difference["detail"]
 
     first.run_kmsctl("app", "update", first.app, "--disable-login")
     outcome = at_both("doctor", "--json")
@@ -69,10 +69,10 @@ def test_a_user_learns_that_a_command_reaches_the_copy(at_both, nodes):
     assert at_both.done(*login).err == ""
     first.stop()
     outcome = at_both("group", "list")
-    assert outcome.code == 4 and f"{copy.url} does not know it" in outcome.err
+    assert outcome.code == 4 and f"is not valid at {copy.url}" in outcome.err
     assert f"Logged in at {copy.url}" in at_both.done(*login).out
     assert f"using {copy.url} instead of {first.url}" in at_both.done("group", "list").err
     first.start()
     outcome = at_both("app", "update", first.app, "--disable-login")
-    assert outcome.code == 4 and f"{first.url} does not know it" in outcome.err
+    assert outcome.code == 4 and f"is not valid at {first.url}" in outcome.err
     assert f"Logged in at {first.url}" in at_both.done(*login).out

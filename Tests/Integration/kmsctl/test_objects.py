@@ -202,12 +202,12 @@ def test_key_file_that_names_a_key(admin, kms, name, tmp_path):
     assert file.read_text() == reference.out and file.stat().st_mode & 0o777 == 0o600
     admin.done("key", "reference", key["kid"], "--output", file)
     private = kms.rsa_private_key.read_text()
-    for precious, words in ((private, "not changed"), (reference.out + private, "not changed"), ("x", "Move it away")):
+    for precious, words in ((private, "not changed"), (reference.out + private, "not changed"), ("x", "Move or delete it")):
         file.write_text(precious)
         outcome = admin("key", "reference", key["kid"], "--output", file)
         assert outcome.code == 2 and words in outcome.err and file.read_text() == precious
     outcome = admin("key", "reference", "app.aserracorp.com-cert")
-    assert outcome.code == 1 and "is no private key" in outcome.err and "kmsctl key list" in outcome.err
+    assert outcome.code == 1 and "is not a private key" in outcome.err and "kmsctl key list" in outcome.err
     assert admin("key", "reference", "no-such-key").code == 5
 
 
@@ -222,7 +222,7 @@ def test_certificate(admin, kms, authority, name, tmp_path):
     expired = authority.issue(kms.public_key_file("p256-key"), f"{name}-old", days=0)
     wait_until(lambda: run("openssl", "x509", "-checkend", "-1", "-in", expired, check=False).returncode, "its end")
     outcome = admin.done("cert", "import", name + "-old", "--file", expired, "--group", kms.group)
-    assert "the certificate has expired" in outcome.err
+    assert "the certificate expired on" in outcome.err
 
     chain = tmp_path / "chain.pem"
     chain.write_bytes(b"A text before.\n" + certificate.read_bytes() + authority.certificate.read_bytes())

@@ -50,7 +50,7 @@ def test_deleted_things_are_named(admin, kms, name):
 
 def test_places_to_write(admin, kms, tmp_path):
     outcome = admin("app", "show-key", kms.app, "--output", tmp_path / "no" / "key")
-    assert outcome.code == 2 and "Create its folder" in outcome.err
+    assert outcome.code == 2 and "Create the parent directory" in outcome.err
 
 
 def test_a_throttled_login_says_so_in_its_own_words(binaries, kmsctl, tmp_path):

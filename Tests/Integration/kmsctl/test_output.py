@@ -74,7 +74,7 @@ def test_links_to_files(admin, kms, tmp_path):
 
 def test_folder_is_refused(admin, kms, tmp_path):
     outcome = admin("app", "show-key", kms.app, "--output", tmp_path)
-    assert outcome.code == 2 and "it is a folder" in outcome.err and tmp_path.is_dir()
+    assert outcome.code == 2 and "it is a directory" in outcome.err and tmp_path.is_dir()
 
 
 def test_names_of_standard_output(admin, kms, tmp_path):
@@ -102,7 +102,7 @@ def test_session_file_is_no_device(kmsctl, kms, tmp_path):
     outcome = kmsctl("logout", KMSCTL_SESSION=pipe)
     assert outcome.code == 2 and stat.S_ISFIFO(os.lstat(pipe).st_mode)
     outcome = kmsctl(*login, KMSCTL_SESSION=tmp_path)
-    assert outcome.code == 2 and "it is a folder" in outcome.err
+    assert outcome.code == 2 and "it is a directory" in outcome.err
 
 
 @pytest.mark.parametrize("command", ["app show-key app.aserracorp.com", "key list --json", "--help", "--version",

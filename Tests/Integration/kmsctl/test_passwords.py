@@ -33,9 +33,9 @@ def test_own_password(admin, member, files, tmp_path):
     assert login(admin, member, old, mine) == login(admin, member, old, other) == 0
     change = ("password", "--current-password-file")
     wrong = admin(*change, new, "--password-file", new, KMSCTL_SESSION=mine)
-    assert wrong.code == 4 and "does not accept the present password" in wrong.err
+    assert wrong.code == 4 and "does not accept the current password" in wrong.err
     done = admin.done(*change, old, "--password-file", "-", input=NEW.encode(), KMSCTL_SESSION=mine)
-    assert done.out == f"The password of {member} is changed.\n"
+    assert done.out == f"The password of {member} was changed.\n"
     # This session goes on, the other one has ended.
     assert admin("user", "list", KMSCTL_SESSION=mine).code == 0
     assert admin("user", "list", KMSCTL_SESSION=other).code == 4

@@ -44,7 +44,7 @@ def test_authority(kmsctl, kms, authority, tmp_path):
 @pytest.mark.parametrize("address", ["http://127.0.0.1:1", "ftp://x", "https://", "https://a:b", "https://u:canary@h"])
 def test_addresses(kmsctl, kms, address):
     outcome = kmsctl("key", "list", "--api-key-file", kms.api_key_file, "--endpoint", address)
-    assert outcome.code == 2 and "address" in outcome.err and "canary" not in outcome.all
+    assert outcome.code == 2 and "invalid KMS endpoint" in outcome.err and "canary" not in outcome.all
 
 
 def test_no_address(kmsctl):
@@ -91,7 +91,7 @@ def test_another_server(kmsctl, kms, authority, tmp_path):
     with https_server(Handler, tmp_path) as (url, ca_file):
         arguments = ("key", "list", "--api-key-file", kms.api_key_file, "--endpoint", url, "--ca-file", ca_file)
         outcome = kmsctl(*arguments)
-        assert outcome.code == 1 and "not what a KMS says" in outcome.err
+        assert outcome.code == 1 and "invalid response from" in outcome.err
         outcome = kmsctl(*arguments, "--endpoint", url.replace("localhost", "127.0.0.1"))
         assert outcome.code == 3 and "certificate" in outcome.err
         Handler.status, Handler.body = 400, b"no\x1b[31mred\x07\nsecond line"
@@ -125,7 +125,7 @@ def test_redirect(kmsctl, kms, authority, tmp_path, status):
         outcome = kmsctl(*arguments, "--json")
     assert outcome.code == 3 and visits == ["/sys/v1/session/auth"]
     assert f"redirects to {url}/elsewhere/sys/v1/session/auth (HTTP {status})" in outcome.error["message"]
-    assert "nothing was sent" in outcome.error["message"] and "--endpoint" in outcome.error["remedy"]
+    assert "was not followed" in outcome.error["message"] and "--endpoint" in outcome.error["remedy"]
 
 
 def test_timeout_and_progress(kmsctl, kms):
@@ -134,9 +134,9 @@ def test_timeout_and_progress(kmsctl, kms):
     try:
         arguments = ("key", "list", "--api-key-file", kms.api_key_file, "--timeout", "3")
         outcome = kmsctl(*arguments)
-        assert outcome.code == 3 and "takes a while" in outcome.err
+        assert outcome.code == 3 and "still in progress" in outcome.err
         outcome = kmsctl(*arguments, "--json")
-        assert outcome.code == 3 and outcome.error["code"] == "unreachable" and "takes a while" not in outcome.err
+        assert outcome.code == 3 and outcome.error["code"] == "unreachable" and "still in progress" not in outcome.err
     finally:
         kms.resume()
 

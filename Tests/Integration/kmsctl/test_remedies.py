@@ -81,7 +81,7 @@ def test_certificate_and_key_of_the_client(diagnose, tmp_path):
     other.chmod(0o600)
     step, code, detail, remedy = diagnose(cert_file=str(certificate), key_file=str(other))
     # The configuration is read, and with it the two are compared.
-    assert (step, code) == ("configuration", 2) and "key_file: it is not the key of the certificate" in detail
+    assert (step, code) == ("configuration", 2) and "key_file: it does not match the certificate" in detail
     assert not about_trust(remedy)
 
 
@@ -91,7 +91,7 @@ def test_silent_kms(diagnose, kms):
         step, code, _, remedy = diagnose(retry_timeout_millis=2000)
     finally:
         kms.resume()
-    assert (step, code) == ("tls", 3) and "hangs" in remedy and not about_trust(remedy)
+    assert (step, code) == ("tls", 3) and "is hung" in remedy and not about_trust(remedy)
 
 
 @pytest.mark.kmsd_only("it uses a wrong path on purpose")
@@ -140,7 +140,7 @@ def test_every_address_is_tried(binaries, kmsctl, two_addresses, tmp_path):
             outcome = kmsctl("doctor", "--json", KMSCTL_ENDPOINT=f"https://localhost:{port}", KMSCTL_CA_FILE=kms.ca_file)
             steps = {step["step"]: step for step in outcome.json["steps"]}
             assert steps["tcp"]["state"] == "ok" and address.strip("[]") in steps["tcp"]["detail"], outcome.all
-            assert steps["tls"]["state"] == "ok" and "health answers 204;" in steps["tls"]["detail"], outcome.all
+            assert steps["tls"]["state"] == "ok" and "health check returned 204;" in steps["tls"]["detail"], outcome.all
         finally:
             service.stop()
 
@@ -185,4 +185,4 @@ def test_the_address_that_answers_is_named(binaries, kmsctl, two_addresses, tmp_
         kms.stop()
     details = {step["step"]: step["detail"] for step in outcome.json["steps"]}
     assert details["tcp"] == f"::1, 127.0.0.1 port {kms.port} accepts connections"
-    assert re.search(r"health answers 204 from (::1|127\.0\.0\.1);", details["tls"]), outcome.all
+    assert re.search(r"health check returned 204 from (::1|127\.0\.0\.1);", details["tls"]), outcome.all

@@ -113,7 +113,7 @@ def test_what_is_no_name(binaries, tmp_path, name):
 def test_names_beside_a_given_certificate(binaries):
     names = {"KMSD_TLS_NAMES": "kms.example.com", "KMSD_TLS_CERTIFICATE": "kms.crt", "KMSD_TLS_KEY": "kms.key"}
     result = run(binaries.kmsd, "serve", "--check", env=clean_environment(**names), check=False)
-    assert result.returncode == 78 and "leave out one of them" in output_of(result)
+    assert result.returncode == 78 and "remove one of them" in output_of(result)
 
 
 def test_a_given_certificate_comes_and_goes_with_a_signal(configured, authority, tmp_path):
@@ -121,7 +121,7 @@ def test_a_given_certificate_comes_and_goes_with_a_signal(configured, authority,
     kms.start()
     own = certificate(kms)["serialNumber"]
     kms.configuration.write_text("limits.requests = 77\n" + install(authority, tmp_path, "given", days=90))
-    hang_up(kms, "restart kmsd for the new values of limits.requests")
+    hang_up(kms, "restart kmsd to apply the new values of limits.requests")
     given = certificate(kms, authority.certificate)
     assert given["serialNumber"] != own
     assert end_in_metrics(kms) == ssl.cert_time_to_seconds(given["notAfter"])
@@ -138,12 +138,12 @@ def test_its_end_is_told_before_it_comes(configured, authority, tmp_path):
     """At 60, 14 and 0 days, once each; the file is named that has to be renewed."""
     kms = configured(install(authority, tmp_path, "long", days=61))
     kms.start()
-    told = re.compile(r" (notice|warning|error) kmsd: .*the TLS certificate (?:ends in|has ended).*")
+    told = re.compile(r" (notice|warning|error) kmsd: .*the TLS certificate (?:expires in|has expired).*")
     assert told.findall(kms.log.read_text()) == []
     for days, level, text in [
-        (59, "notice", "ends in 59 days"),
-        (13, "warning", "ends in 13 days"),
-        (-1, "error", "has ended, and clients refuse it"),
+        (59, "notice", "expires in 59 days"),
+        (13, "warning", "expires in 13 days"),
+        (-1, "error", "has expired, and clients will reject it"),
     ]:
         install(authority, tmp_path, f"days{days}", days=days)
         before = len(told.findall(kms.log.read_text()))

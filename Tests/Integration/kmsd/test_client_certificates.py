@@ -192,7 +192,7 @@ def test_unknown_certificates_do_no_harm(client, server):
         ({"certificate": "AAAA"}, "certificate"),
         ({"certificate": "AAAA", "secret": None}, "exactly one"),
         ({"ldap": "x"}, "secret, certificate and trustedca"),
-        ({"trustedca": {"subject": {"subject": [["CN", "x"]]}, "ca_certificate": "AAAA"}}, "authority"),
+        ({"trustedca": {"subject": {"subject": [["CN", "x"]]}, "ca_certificate": "AAAA"}}, "not a CA certificate"),
         ({"trustedca": {"subject": {}, "ca_certificate": "AAAA"}}, "subject_general"),
     ],
 )

@@ -124,7 +124,7 @@ def test_refused_keys(app, openssl_der):
     small = openssl_der("genrsa", "1024")
     table = [
         ("RSA", forms(openssl_der, small)["pkcs8"], {}, "2048 to 4096"),
-        ("EC", openssl_der("pkey", "-outform", "DER", input=explicit), {}, "spells out"),
+        ("EC", openssl_der("pkey", "-outform", "DER", input=explicit), {}, "explicit curve parameters"),
         ("RSA", encrypted, {}, "encrypted private key"),
         ("RSA", openssl_der("genpkey", "-algorithm", "ed25519", "-outform", "DER"), {}, "says RSA"),
         ("EC", openssl_der("genpkey", "-algorithm", "DH", "-pkeyopt", "group:ffdhe2048", "-outform", "DER"), {}, "neither an RSA"),
@@ -151,4 +151,4 @@ def test_inconsistent_key(app, openssl_der):
     # Version, then the modulus: 4 bytes of SEQUENCE, 3 of version, 4 of the INTEGER's head, 257 of its content.
     mixed = value[:11] + other[11:268] + value[268:]
     answer = put(app, "mixed", "RSA", mixed)
-    assert (answer.status, "do not fit" in answer.text) == (400, True), answer
+    assert (answer.status, "are inconsistent" in answer.text) == (400, True), answer

@@ -98,9 +98,9 @@ def test_lists_in_a_batch(full, bound):
         items = [item(COUNT), *[item(16)] * 20]
         answer = app.expect(200, "POST", "/batch/v1", {"Batch": {"batch_execution_type": "Unordered", "items": items}})
         first, *others = [item["SingleItem"]["Result"] for item in answer.json()["Batch"]["items"]]
-        assert first == {"status": 413, "body": 'The answer is over 8 MiB; ask for fewer entries with "limit"'}
+        assert first == {"status": 413, "body": 'The response exceeds 8 MiB; ask for fewer entries with "limit"'}
         assert [other["status"] for other in others] == [200] * 2 + [413] * 18
-        assert "over 8 MiB" in others[-1]["body"]
+        assert "exceed 8 MiB" in others[-1]["body"]
         assert others[0]["body"][0]["custom_metadata"] == METADATA
 
     bound(growth(kms, batch), 80 * MIB, GROWTH)

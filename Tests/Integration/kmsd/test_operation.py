@@ -147,7 +147,7 @@ def test_request_limit(start, rest_client):
         wait_until(answered, "a refusal")
         held, refused = sorted(answers, key=answers.get)
         assert answers[held] == b"" and wire.statuses(answers[refused]) == [503]
-        assert b"\r\nretry-after: 1\r\n" in answers[refused].lower() and b"1 requests already" in answers[refused]
+        assert b"\r\nretry-after: 1\r\n" in answers[refused].lower() and b"handling 1 requests" in answers[refused]
         assert value(kms, "kmsd_requests_refused_total") == 1
         held.settimeout(PATIENCE)
         held.sendall(request[-1:])
@@ -294,7 +294,7 @@ def test_stop_does_not_wait_for_ever(start, rest_client, how):
         kms.send_signal(signal.SIGTERM)
         wait_until(lambda: "kmsd: stopping" in kms.log.read_text(), "the beginning of the end")
         assert kms.stop(signal.SIGTERM if how == "second signal" else 0) == 0
-    assert "ending without the requests under way" in kms.log.read_text()
+    assert "aborting the requests in progress" in kms.log.read_text()
 
 
 def test_reload(start, authority, tmp_path):
@@ -345,8 +345,8 @@ def test_reload(start, authority, tmp_path):
         second = serial()
         assert second != first
         files[0].write_text("nonsense")
-        hang_up("the TLS certificate stays as it is")
-        assert "holds no certificate" in kms.log.read_text()
+        hang_up("keeping the current TLS certificate")
+        assert "contains no certificate" in kms.log.read_text()
         assert serial() == second
         assert " debug kmsd: request" not in kms.log.read_text()
         install("third")
@@ -356,7 +356,7 @@ def test_reload(start, authority, tmp_path):
         ask(old)
         wait_until(lambda: " debug kmsd: request" in kms.log.read_text(), "the new log level")
         configuration.write_text("[log]\nlevel = 5\n")
-        hang_up("the log level stays as it is")
+        hang_up("cannot read the settings; keeping the current ones")
 
 
 # --- systemd

@@ -51,10 +51,10 @@ def test_backup_writes_over_nothing_but_files_elsewhere(new_kms, refused, tmp_pa
     nowhere.symlink_to(tmp_path / "missing")
     loop.symlink_to(loop)
     for place, part in [
-        (pipe, "not an ordinary file"),
-        (to_pipe, "not an ordinary file"),
-        (bound, "not an ordinary file"),
-        (tmp_path, "not an ordinary file"),
+        (pipe, "not a regular file"),
+        (to_pipe, "not a regular file"),
+        (bound, "not a regular file"),
+        (tmp_path, "not a regular file"),
         (kms.data / "master.key", "in the data directory"),
         (kms.data / "kmsd.sqlite", "in the data directory"),
         (kms.data / "new", "in the data directory"),
@@ -97,8 +97,8 @@ def test_restore_takes_no_link_and_no_pipe(new_kms, refused, tmp_path):
     empty.mkdir()
     link.symlink_to(empty)
     new = tmp_path / "new"
-    assert "not an ordinary file" in refused(DATA, "restore", "--data", new, *key, pipe)
-    assert "not an ordinary file" in refused(DATA, "restore", "--data", new, *key, tmp_path)
+    assert "not a regular file" in refused(DATA, "restore", "--data", new, *key, pipe)
+    assert "not a regular file" in refused(DATA, "restore", "--data", new, *key, tmp_path)
     assert "symbolic link" in refused(CANNOT_CREATE, "restore", "--data", link, *key, backup)
     assert "create its directory" in refused(CANNOT_CREATE, "restore", "--data", tmp_path / "no" / "new", *key, backup)
     other = tmp_path / "other.key"
@@ -117,8 +117,8 @@ def test_init_keeps_the_master_key_out_of_places(refused, tmp_path):
     os.mkfifo(tmp_path / "pipe")
     init = ("init", "--data", data, "--master-key-file")
     assert "in the data directory" in refused(CANNOT_CREATE, *init, data / "kmsd.sqlite-wal")
-    assert "not an ordinary file" in refused(CANNOT_CREATE, *init, tmp_path / "pipe")
-    assert "name another one" in refused(CANNOT_CREATE, *init, tmp_path / "kept")
+    assert "not a regular file" in refused(CANNOT_CREATE, *init, tmp_path / "pipe")
+    assert "choose another path" in refused(CANNOT_CREATE, *init, tmp_path / "kept")
     assert "create its directory" in refused(CANNOT_CREATE, *init, tmp_path / "no" / "key")
     assert (tmp_path / "kept").read_text() == "kept" and not list(data.iterdir())
 
@@ -212,12 +212,12 @@ def test_advice_fits_the_command(refused, tmp_path):
     for command in (["verify"], ["backup", tmp_path / "backup"], ["rotate-master-key"], ["change-passphrase"]):
         for directory, code in ((missing, NO_INPUT), (empty, DATA), (foreign, DATA)):
             text = refused(code, command[0], "--data", directory, *command[1:])
-            assert "--data names a directory that kmsd init made" in text, text
+            assert "--data must be a directory created by kmsd init" in text, text
         assert "--data is empty" in refused(USAGE, command[0], "--data", "", *command[1:])
     for directory, code in ((missing, NO_INPUT), (empty, DATA)):
         assert f"kmsd init --data {directory}" in refused(code, "serve", "--data", directory)
     assert "init --data" not in refused(DATA, "serve", "--data", foreign)
-    assert "not empty" in refused(USAGE, "serve", "--data", "")
+    assert "non-empty" in refused(USAGE, "serve", "--data", "")
     assert "create its directory" in refused(CANNOT_CREATE, "init", "--data", tmp_path / "no" / "data")
     for option, part in (("--data", "--data is empty"), ("--account", "--account"), ("--admin-email", "name@host")):
         assert part in refused(USAGE, "init", "--data", tmp_path / "new", option, "")
@@ -251,12 +251,12 @@ def test_a_bad_certificate_is_blamed_on_the_place_that_names_it(new_kms, authori
     kms.start()
     certificate.write_text("nonsense")
     kms.send_signal(signal.SIGHUP)
-    wait_until(lambda: "the TLS certificate stays as it is" in kms.log.read_text(), "the reload")
-    (line,) = re.findall(r".*stays as it is.*", kms.log.read_text())
-    assert f"tls.certificate ({configuration}:2) {certificate} holds no certificate" in line and "--tls" not in line
+    wait_until(lambda: "keeping the current TLS certificate" in kms.log.read_text(), "the reload")
+    (line,) = re.findall(r".*keeping the current.*", kms.log.read_text())
+    assert f"tls.certificate ({configuration}:2) {certificate} contains no certificate" in line and "--tls" not in line
     kms.stop()
     serve = ("serve", "--data", kms.data, "--listen", "127.0.0.1:0")
     variables = {"KMSD_TLS_CERTIFICATE": str(certificate), "KMSD_TLS_KEY": str(key)}
     assert "tls.certificate (KMSD_TLS_CERTIFICATE)" in refused(CONFIGURATION, *serve, **variables)
     flags = ("--tls-certificate", certificate, "--tls-key", key)
-    assert f"--tls-certificate {certificate} holds" in refused(CONFIGURATION, *serve, *flags)
+    assert f"--tls-certificate {certificate} contains" in refused(CONFIGURATION, *serve, *flags)

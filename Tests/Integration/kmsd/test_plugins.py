@@ -246,14 +246,14 @@ def test_other_inputs_are_refused_by_the_name_of_the_field(site, field, value):
 
 
 def test_the_ca_must_be_one(site, directory):
-    assert 'Field "issuer_cert": the certificate is for another key' in site.refuse(400, issuer_cert="web P-384 cert")
+    assert 'Field "issuer_cert": the certificate does not match' in site.refuse(400, issuer_cert="web P-384 cert")
     assert "the object is not a certificate" in site.refuse(400, issuer_cert="web P-256")
     assert "operation is not allowed" in site.refuse(403, issuer_key="web P-256 cert")
     site.add_authority(directory, "leaf", OPENSSL_KEYS["P-256"], "-addext", "basicConstraints=critical,CA:FALSE")
     assert "not a CA's" in site.refuse(400, authority="leaf")
     site.add_authority(directory, "crl", OPENSSL_KEYS["P-256"], "-addext", "keyUsage=critical,cRLSign")
     assert "lacks keyCertSign" in site.refuse(400, authority="crl")
-    assert "outlive its CA's" in site.refuse(400, cert_lifetime=31 * 86_400)
+    assert "outlive its CA certificate" in site.refuse(400, cert_lifetime=31 * 86_400)
     assert "sobject does not exist" in site.refuse(404, issuer_key="no such key")
     assert 'Field "subject_key"' in site.refuse(404, subject_key="no such key")
 
@@ -358,7 +358,7 @@ def test_no_certificate_outlives_its_ca_and_path_lengths_do_not_matter_to_it(sit
     assert accepted_by_openssl(tmp_path, pem, authority, "-x509_strict")
     end = x509.load_pem_x509_certificate(authority.read_bytes()).not_valid_after_utc
     assert x509.load_pem_x509_certificate(pem.encode()).not_valid_after_utc <= end
-    assert "outlive its CA's" in site.refuse(400, authority="last", cert_lifetime=30 * 86_400 + 60)
+    assert "outlive its CA certificate" in site.refuse(400, authority="last", cert_lifetime=30 * 86_400 + 60)
 
 
 def test_an_expired_ca_issues_nothing(site, directory):

@@ -70,7 +70,7 @@ def test_init_prints_a_password_once(binaries, tmp_path, new_kms):
 def test_init_that_fails_leaves_nothing(binaries, tmp_path):
     for arguments, part, code in [
         (["--admin-password-file", tmp_path / "missing"], "missing", NO_INPUT),
-        (["--admin-email", "not an address"], "not an e-mail", USAGE),
+        (["--admin-email", "not an address"], "not an email", USAGE),
         (["--host", ""], "host", USAGE),
     ]:
         result = run(binaries.kmsd, "init", "--data", tmp_path / "data", *arguments, check=False)
@@ -88,13 +88,13 @@ def test_init_that_fails_leaves_nothing(binaries, tmp_path):
 def test_wrong_master_key(new_kms):
     kms, other = new_kms(), new_kms("other")
     (kms.data / "master.key").write_bytes((other.data / "master.key").read_bytes())
-    sentence(serve(kms, code=CONFIGURATION), "master key", "does not belong", "put the right one back")
+    sentence(serve(kms, code=CONFIGURATION), "master key", "does not belong", "restore the correct key")
 
 
 def test_missing_master_key(new_kms):
     kms = new_kms()
     (kms.data / "master.key").unlink()
-    sentence(serve(kms, code=NO_INPUT), "master.key does not exist", "put the master key")
+    sentence(serve(kms, code=NO_INPUT), "master.key does not exist", "restore the master key")
 
 
 @pytest.mark.parametrize("content", [b"", b"abc\n", b"g" * 64 + b"\n", b"0" * 63 + b"\n", b"0" * 66 + b"\n"])
@@ -135,12 +135,12 @@ def test_what_is_no_data_directory(new_kms, tmp_path):
     sentence(serve(kms, code=DATA), "is not a directory")
     kms.data = tmp_path / "empty"
     kms.data.mkdir(mode=0o700)
-    sentence(serve(kms, code=DATA), "no data", "kmsd init")
+    sentence(serve(kms, code=DATA), "no kmsd data", "kmsd init")
     kms.data = whole
     key = (whole / "master.key").read_bytes()
     (whole / "master.key").unlink()
     (whole / "master.key").mkdir(mode=0o700)
-    sentence(serve(kms, code=DATA), "master.key is not an ordinary file", "put the master key")
+    sentence(serve(kms, code=DATA), "master.key is not a regular file", "restore the master key")
     (whole / "master.key").rmdir()
     (whole / "master.key").write_bytes(key)
     (whole / "master.key").chmod(0o600)
@@ -159,7 +159,7 @@ def test_database_of_a_newer_kmsd(new_kms):
     kms = new_kms()
     with closing(sqlite3.connect(kms.data / "kmsd.sqlite")) as database, database:
         database.execute("INSERT INTO grdb_migrations VALUES ('999: what is to come')")
-    sentence(serve(kms, code=CONFIGURATION), "made by a newer kmsd", "start that version")
+    sentence(serve(kms, code=CONFIGURATION), "written by a newer kmsd", "start that version")
 
 
 def test_concurrent_inits(binaries, tmp_path):
@@ -272,7 +272,7 @@ def test_foreign_directory(new_kms, tmp_path):
     kms.data = tmp_path / "foreign"
     kms.data.mkdir(mode=0o755)
     (kms.data / "file").write_text("text")
-    sentence(serve(kms, code=DATA), "no data of kmsd", "kmsd init")
+    sentence(serve(kms, code=DATA), "no kmsd data", "kmsd init")
 
 
 def test_stops_in_order(new_kms, rest_client):
@@ -332,11 +332,11 @@ def test_other_names_and_certificate(binaries, authority, new_kms, tmp_path):
         (certificate, missing, ("--tls-key", "/missing", "No such file")),
         (missing, key, ("--tls-certificate", "/missing", "No such file")),
         (certificate, other, ("does not belong", "other.pem")),
-        (key, certificate, ("--tls-certificate", "holds a private key, not a certificate")),
-        (certificate, certificate, ("--tls-key", "holds a certificate, not a private key")),
+        (key, certificate, ("--tls-certificate", "contains a private key, not a certificate")),
+        (certificate, certificate, ("--tls-key", "contains a certificate, not a private key")),
         (certificate, encrypted, ("needs a passphrase", "openssl pkey")),
-        (text, key, ("--tls-certificate", "holds no certificate and no key")),
-        (certificate, text, ("--tls-key", "holds no certificate and no key")),
+        (text, key, ("--tls-certificate", "contains no certificate or key")),
+        (certificate, text, ("--tls-key", "contains no certificate or key")),
         (tmp_path, key, ("--tls-certificate", "cannot read")),
     ]:
         code = NO_INPUT if missing in (first, second) else CONFIGURATION
@@ -350,7 +350,7 @@ def test_other_names_and_certificate(binaries, authority, new_kms, tmp_path):
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("command", "name", "remedy"),
-    [("serve", "", "run this as the file's owner"), ("init", "new", "run this as root, or name a place")],
+    [("serve", "", "run this as the file's owner"), ("init", "new", "run this as root, or choose a path")],
 )
 def test_another_user_is_told_who_may(new_kms, command, name, remedy):
     """The data belongs to root."""

@@ -133,7 +133,7 @@ def test_a_head_without_end(new_kms):
     with connect(kms) as connection:
         connection.sendall(f"GET {VERSION} HTTP/1.1\r\nX: ".encode() + b"y" * 40_000)
         answer = read_all(connection)
-        assert statuses(answer) == [400] and b"The head of the request is too long" in answer
+        assert statuses(answer) == [400] and b"The request line or headers are too long" in answer
         end = time.monotonic() + PATIENCE
         with pytest.raises((ConnectionError, ssl.SSLError)):
             while time.monotonic() < end:

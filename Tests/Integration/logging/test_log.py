@@ -141,7 +141,7 @@ def test_the_debug_log_has_the_reason_of_an_error(binaries, root, tool):
     log = run(sys.executable, host, binaries.module, env=environment).stderr.decode()
     assert re.findall(r"debug: C_CreateObject: (.*) \(Cryptoki/\w+\.swift:\d+\)$", log, re.MULTILINE) == [
         "CKR_TEMPLATE_INCOMPLETE: CKA_VALUE is missing",
-        "CKR_ATTRIBUTE_VALUE_INVALID: CKA_VALUE has a wrong length for the key type",
+        "CKR_ATTRIBUTE_VALUE_INVALID: CKA_VALUE has the wrong length for the key type",
         "CKR_ATTRIBUTE_TYPE_INVALID: CKA_MODULUS does not apply to this object",
         "CKR_ATTRIBUTE_TYPE_INVALID: attribute 0x80001234 does not apply to this object",
     ]

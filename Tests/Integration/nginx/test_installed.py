@@ -105,7 +105,7 @@ def test_another_user_needs_the_variables_only(reader):
     machine("chmod", "600", "/etc/kms-pkcs11/kms-pkcs11.conf")
     try:
         text = as_nobody(reader, "ssh-keygen", "-D", MODULE, **variables)
-        assert "ssh-rsa " in text and "kms-pkcs11.conf is not used: Permission denied" in text
+        assert "ssh-rsa " in text and "kms-pkcs11.conf is ignored: Permission denied" in text
     finally:
         machine("chmod", "644", "/etc/kms-pkcs11/kms-pkcs11.conf")
 

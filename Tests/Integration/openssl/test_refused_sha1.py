@@ -33,4 +33,4 @@ def test_pss_signatures_are_refused_with_the_reason(kms, tool, tmp_path):
         "--input-file", tmp_path / "data", "--output-file", tmp_path / "signature", check=False,
     )  # fmt: skip
     assert "CKR_DEVICE_ERROR" in output_of(result)
-    assert "if this machine's OpenSSL refuses SHA-1, use another hash" in output_of(result)
+    assert "if this machine's OpenSSL rejects SHA-1, use another hash" in output_of(result)

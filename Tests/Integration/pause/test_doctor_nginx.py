@@ -71,7 +71,7 @@ def test_each_spelling(doctor, nginx, canary):
     assert state_of(steps, "real private keys", "file.key") == "warning"
     assert canary not in str(steps)
     nginx.configure(f"ssl_engine kms;\n{http(server(443, '$name.key', certificate))}")
-    assert state_of(doctor(), "only variables choose keys") == "warning"
+    assert state_of(doctor(), "all keys are selected by variables") == "warning"
 
 
 @pytest.mark.slow

@@ -144,9 +144,9 @@ def test_mistakes(engine, kms, tmp_path):
     text = engine.error()
     assert "correct the engine's PIN" in text and wrong_secret(kms.api_key) not in text
     engine.configure(MODULE_PATH=tmp_path / "missing.so")
-    assert "name its module in MODULE_PATH" in engine.error()
+    assert "set the module path in MODULE_PATH" in engine.error()
     engine.configure(MODULE_PATH=next(Path("/usr/lib").glob("*/opensc-pkcs11.so")))
-    assert "is not the module of kms-pkcs11" in engine.error()
+    assert "is not the kms-pkcs11 module" in engine.error()
 
 
 @pytest.mark.slow

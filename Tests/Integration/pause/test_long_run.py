@@ -63,7 +63,7 @@ class LongRun:
 
     def hang(self, hanging, healthy):
         def failures_of_healthy():
-            return self.nginx.error_log().count(f"endpoint set aside: {healthy.url}")
+            return self.nginx.error_log().count(f"endpoint marked unavailable: {healthy.url}")
 
         known = failures_of_healthy()
         hanging.hang()

@@ -180,7 +180,7 @@ def test_a_damaged_public_key(nginx, query):
     path, _, valid = reference_uri(key).partition("?")
     write_reference(f"{path}?{query.format(valid)}", key)
     result = run("openssl", "pkey", "-engine", "kms", "-in", key, "-pubout", env=nginx.environment, check=False)
-    assert result.returncode == 1 and "the key file is damaged" in output_of(result)
+    assert result.returncode == 1 and "the key reference is damaged" in output_of(result)
 
 
 @pytest.mark.slow

@@ -25,7 +25,7 @@ def test_a_revoked_key_decrypts_and_does_not_sign(own, kms, sealed, code, state)
     assert own.output(*decrypt) == b"kept"
     data = own.file("data", b"abc")
     text = own.refused("--sign", "--mechanism", "SHA256-RSA-PKCS", "--id", "01", "--input-file", data)
-    assert f"is not used: it is {state} at the KMS" in text
+    assert f"cannot be used: it is {state} at the KMS" in text
 
 
 def test_a_disabled_key_does_nothing(own, kms, sealed):

@@ -78,7 +78,7 @@ def test_archiving_says_when_it_is_not_enough(disk, kms):
     assert "not enough" not in archive_log(kms)
     disk.fill()
     wait_until(lambda: ready(kms)[0] == 503, "the outage")
-    (lack,) = re.findall(r"^not enough: +kmsd signs again when (\d+) MB more are free", archive_log(kms), re.MULTILINE)
+    (lack,) = re.findall(r"^not enough: +signing resumes when (\d+) MB more are free", archive_log(kms), re.MULTILINE)
     assert 4 <= int(lack) <= 6 and ready(kms)[0] == 503
     filler = disk.directory / "filler"
     # One more for what kmsd writes meanwhile.

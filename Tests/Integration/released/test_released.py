@@ -98,7 +98,7 @@ def test_verify_and_backup_change_nothing(binaries, old, facts, tmp_path):
 @pytest.mark.parametrize(
     "change,finding",
     [
-        ("UPDATE sobject SET sealed_value = zeroblob(99) WHERE name = 'aes'", "its value does not open"),
+        ("UPDATE sobject SET sealed_value = zeroblob(99) WHERE name = 'aes'", "its value cannot be decrypted"),
         ("DROP TRIGGER audit_no_delete", "trigger audit_no_delete is missing"),
         ("UPDATE audit_head SET count = 1", "its head was changed"),
     ],
@@ -122,5 +122,5 @@ def test_commands_need_no_earlier_start(binaries, old, release, tmp_path):
         data = shutil.copytree(old.data, tmp_path / command)
         result = run(binaries.kmsd, command, "--data", data, env=environment, check=False)
         # The recorded keys have no passphrase. That is noticed after the directory was opened.
-        assert result.returncode == 0 or "is under no passphrase" in output_of(result), output_of(result)
+        assert result.returncode == 0 or "has no passphrase" in output_of(result), output_of(result)
         run(binaries.kmsd, "verify", "--data", data)

@@ -227,20 +227,24 @@ def test_a_stand_in_creates_them(root, released):
 @pytest.mark.parametrize(
     ("place", "value", "sentence"),
     [
-        ("applicationAccount", "2945xxxx", 'applicationAccount has the value "2945xxxx", but must be the 12 digits'),
+        ("applicationAccount", "2945xxxx", 'applicationAccount has the value "2945xxxx", but must be the 12-digit'),
         ("applicationAccount", 123456789012, "in quotation marks"),
         ("networkConfig.privateSubnets", [], "networkConfig.privateSubnets must be a list with at least one entry"),
-        ("networkConfig", "vpc", "networkConfig must be a table with the keys vpcId, publicSubnets"),
-        ("networkConfig.subnets", [], "networkConfig.subnets is no setting. There are vpcId"),
-        ("secrets.fakePem", None, "secrets.fakePem is missing: the complete ARN of the secret with the key file"),
+        ("networkConfig", "vpc", "networkConfig must be an object with the keys vpcId, publicSubnets"),
+        ("networkConfig.subnets", [], "networkConfig.subnets is unknown. Valid keys: vpcId"),
+        (
+            "secrets.fakePem",
+            None,
+            "secrets.fakePem is missing. Specify the complete ARN of the secret with the key reference",
+        ),
         ("kms.endpoint", "http://kms", "kms.endpoint has the value"),
-        ("kms.endpoint", "https://kms:84433", "ports go from 1 to 65535"),
-        ("kms.endpoint", "https://localhost:8443", "names the task itself"),
-        ("networkConfig.privateSubnets", ["subnet-0123456789abcde01"], "names subnet-0123456789abcde01 twice"),
+        ("kms.endpoint", "https://kms:84433", "ports range from 1 to 65535"),
+        ("kms.endpoint", "https://localhost:8443", "is a loopback address"),
+        ("networkConfig.privateSubnets", ["subnet-0123456789abcde01"], "lists subnet-0123456789abcde01 twice"),
         ("secrets.cloudHsmPin", "CANARY", "secrets.cloudHsmPin must be the complete ARN"),
-        ("cloudhsm", {"clusterId": "cluster-1"}, "Replace this table by kms"),
+        ("cloudhsm", {"clusterId": "cluster-1"}, "Replace it with kms.keyArn or kms.endpoint"),
         ("kms.endpoint", "https://kms.us-east-1.amazonaws.com", "Replace it with kms.keyArn"),
-        ("kms.keyArn", KEY, "secrets has no use with kms.keyArn"),
+        ("kms.keyArn", KEY, "secrets cannot be used with kms.keyArn"),
         ("certificateFile", "web.crt", "certificateFile needs kms.keyArn"),
     ],
 )
@@ -256,7 +260,7 @@ def test_a_wrong_setting_is_named(released, place, value, sentence):
         ("kms.keyArn", KEY.partition("key/")[0] + "key/*", "must be the ARN of a key"),
         ("kms.keyArn", KEY.replace("us-east-1", "eu-west-1"), "is in eu-west-1, but applicationRegion is us-east-1"),
         ("kms.keyArn", None, "kms.keyArn is missing"),
-        ("kms.endpoint", "https://kms.example.com", "kms.keyArn and kms.endpoint exclude each other"),
+        ("kms.endpoint", "https://kms.example.com", "kms.keyArn and kms.endpoint are mutually exclusive"),
         ("certificateFile", None, "certificateFile is missing"),
         ("certificateFile", "none.crt", 'certificateFile "none.crt" cannot be read (ENOENT)'),
     ],
@@ -271,7 +275,7 @@ def test_a_wrong_setting_of_aws_kms_is_named(copy, place, value, sentence):
     [
         ("{pem}-----BEGIN PRIVATE KEY-----\nCANARY\n", "contains a private key"),
         ("-----BEGIN CERTIFICATE REQUEST-----\n", "contains no -----BEGIN CERTIFICATE-----"),
-        ("{pem}{pem:.300}", "has a damaged certificate, number 2"),
+        ("{pem}{pem:.300}", "has an invalid certificate at position 2"),
         ("{pem}" * 100, "is too large"),
     ],
     ids=["key", "CSR", "truncated", "bundle"],
@@ -285,7 +289,7 @@ def test_the_compiler_leaves_mistakes_to_the_app(app, copy):
     run("cp", "-r", app / "bin", app / "lib", app / "tsconfig.json", copy)
     (copy / "app_config.json").write_text((app / "app_config.json").read_text().replace('"kms"', '"cloudhsm"'))
     run("tsc", cwd=copy, timeout=300)
-    assert "Replace this table by kms" in output_of(synthesize(copy, check=False))
+    assert "Replace it with kms.keyArn or kms.endpoint" in output_of(synthesize(copy, check=False))
 
 
 def test_a_vpc_that_needs_no_endpoints(copy):

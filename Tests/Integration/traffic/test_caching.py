@@ -179,7 +179,7 @@ def test_a_kms_that_is_away_is_not_asked_by_every_search(host, server, site):
     found = despite_timeouts(one.find, label=site.key)
     server.keep_silent()
     began = time.monotonic()
-    wait_until(lambda: one.find(label=site.key) == found and "older listing" in one.log(), "an answer from an older listing")
+    wait_until(lambda: one.find(label=site.key) == found and "cached key list" in one.log(), "an answer from an older listing")
     opened = server.opened
     for _ in range(20):
         assert one.find(label=site.key) == found

@@ -38,7 +38,7 @@ def test_requests_at_once(host, server, site, limit):
     signatures = one.sign_in_threads(key=key, count=THREADS)
     assert all(len(one) == 128 for one in signatures), signatures
     assert crowd.most <= limit
-    assert "under way already" not in one.log()
+    assert "already in progress" not in one.log()
 
 
 def test_no_limit(host, server, site):

@@ -95,7 +95,7 @@ def test_a_silent_kms_does_not_keep_a_host_from_ending(host, server, bound):
     began = time.monotonic()
     one.finalise()
     bound(time.monotonic() - began, 2, "seconds of C_Finalize")
-    assert "the session at the KMS was not ended" in one.log()
+    assert "the KMS session was not terminated" in one.log()
     server.heal()
 
 

@@ -39,7 +39,7 @@ def test_a_wait_that_is_too_long(host, server, site):
     refused(one, site.pin, "CKR_PIN_LOCKED")
     assert server.count(LOGIN) - asked == 1
     line = one.log().splitlines()[-1]
-    assert "after wrong PINs the KMS makes this app wait" in line
-    assert "429 Too many failed logins" in line and "to be tried again in" in line
+    assert "the KMS throttles this app's logins after wrong PINs" in line
+    assert "429 Too many failed logins" in line and "retry after" in line
     # A program that gave no wrong PIN is not told that its PIN is locked.
     refused(host(is_logged_in=False), site.pin, "CKR_DEVICE_ERROR")

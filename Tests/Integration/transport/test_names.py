@@ -35,7 +35,7 @@ def test_a_name_server_that_hangs(binaries, kms, settings, silent_names, old_lib
         host.open()
         for _ in range(2):
             bound(seconds_of_login(host, kms.api_key), DEADLINE * 1.1, "seconds of C_Login")
-        assert "no name server has told the address of kms.silent in time" in host.log()
+        assert "the DNS lookup of kms.silent timed out" in host.log()
 
 
 def test_a_name_server_that_hangs_and_another_endpoint(attempt, kms, silent_names):

@@ -68,7 +68,7 @@ def test_a_password(attempt, kms, trusted, canary):
 
 def test_a_proxy_that_refuses(attempt, kms, trusted):
     with ConnectProxy(status=403) as proxy:
-        assert attempt(kms.url, proxy=proxy.url, **trusted).failed("403", "does not let through")
+        assert attempt(kms.url, proxy=proxy.url, **trusted).failed("403", "denies connections")
 
 
 def test_the_certificate_is_verified_behind_a_proxy(attempt, kms, authority, proxy):

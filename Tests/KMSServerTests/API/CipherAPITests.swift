@@ -141,7 +141,7 @@ struct CipherAPITests {
             ("decrypt", #""mode":"GCM","iv":"AAAAAAAAAAAAAAAA","tag":"AAAA","cipher":"AAAA""#, "3 bytes"),
             ("decrypt", #""mode":"GCM","iv":"AAAAAAAAAAAAAAAA","tag":"AAAAAA==","cipher":"AAAA""#, "failed"),
             ("decrypt", #""mode":"KW","cipher":"AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA""#, "failed"),
-            ("encrypt/init", #""mode":"ECB""#, "in parts"), ("encrypt/init", #""mode":"KWP""#, "in parts"),
+            ("encrypt/init", #""mode":"ECB""#, "multi-part"), ("encrypt/init", #""mode":"KWP""#, "multi-part"),
             ("decrypt/init", #""mode":"GCM""#, "iv"), ("encrypt/init", #""mode":"CTR","ad":"AAAA""#, "ad"),
             ("encrypt/update", #""plain":"AAAA","state":"AAAA""#, "state"),
             ("encrypt/update", #""plain":"AAAA""#, "state"), ("decrypt/final", #""state":"""#, "state"),
@@ -256,7 +256,7 @@ struct RSACipherAPITests {
             let refused = try await kms.post("encrypt", start + #","plain":"\#(long)"}"#, app)
             #expect(refused.status == 400 && refused.text.contains("at most"))
             let short = try await kms.post("decrypt", start + #","cipher":"AAAA"}"#, app)
-            #expect(short.status == 400 && short.text.contains("makes 256"))
+            #expect(short.status == 400 && short.text.contains("requires 256"))
             let wrong = base64([UInt8](repeating: 1, count: 256))
             let failed = try await kms.post("decrypt", start + #","cipher":"\#(wrong)"}"#, app)
             // PKCS #1 v1.5 may be made to answer something random instead.

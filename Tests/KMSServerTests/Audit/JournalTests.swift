@@ -115,7 +115,7 @@ struct JournalTests {
             }
             #expect(numbers == damage.left)
             #expect(verified.findings.count == (damage.isNoticed ? 1 : 0), "\(verified.findings)")
-            #expect(verified.findings.allSatisfy { $0.hasPrefix("audit journal: 1 line is not kmsd's") })
+            #expect(verified.findings.allSatisfy { $0.hasPrefix("audit journal: 1 line is invalid") })
             #expect(verified.result?.auditRecords == damage.left.count + 1)
         }
     }

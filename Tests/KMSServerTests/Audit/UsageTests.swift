@@ -258,7 +258,7 @@ struct UsageTests {
             ] {
                 let found = try await kms.findings(after: sql)
                 #expect(!found.isEmpty, "\(sql)")
-                #expect(found.allSatisfy { $0.hasPrefix("tally of uses: ") }, "\(found)")
+                #expect(found.allSatisfy { $0.hasPrefix("usage statistics: ") }, "\(found)")
                 #expect(found.contains { $0.contains(part) }, "\(sql): \(found)")
             }
         }

@@ -143,7 +143,7 @@ def test_a_journal_that_is_a_folder(new_kms):
     journal.mkdir()
     for command in (["serve", "--listen", "127.0.0.1:0"], ["verify"]):
         text = kmsd(kms, *command, code=DATA)
-        assert str(journal) in text and "not an ordinary file" in text and "move it away" in text
+        assert str(journal) in text and "not a regular file" in text and "move it away" in text
 
 
 @pytest.mark.parametrize("is_changed", [False, True])

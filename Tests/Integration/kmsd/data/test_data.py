@@ -160,7 +160,7 @@ def test_restore_refuses_what_does_not_verify(new_kms, rest_client, tmp_path):
         database.execute("UPDATE sobject SET sealed_value = zeroblob(150)")
     text = kmsd(kms, "restore", "--master-key-file", kms.data / "master.key", tmp_path / "backup",
                 data=tmp_path / "new", code=DATA)  # fmt: skip
-    assert '"key": its value does not open' in text and "nothing was restored" in text
+    assert '"key": its value cannot be decrypted' in text and "nothing was restored" in text
     assert not (tmp_path / "new").exists()
 
 
@@ -185,7 +185,7 @@ def test_verify_names_what_was_changed(new_kms, rest_client):
         for _, sql in triggers:
             database.execute(sql)
     lines = kmsd(kms, "verify", code=DATA).splitlines()
-    assert lines[0] == f'object {kid} "key": its value does not open under the master key'
+    assert lines[0] == f'object {kid} "key": its value cannot be decrypted with the master key'
     assert lines[1].startswith("audit record 1 (20") and 'deleted")' in lines[1] and "chain" in lines[1]
     assert lines[2].startswith("audit record 3: removed; the next one is audit record 4 (20")
     assert lines[3].startswith(f"audit record {last}: removed from the end; the log now ends with audit record {last - 1} (")
@@ -265,7 +265,7 @@ def test_key_of_another_kind(new_kms):
     kmsd(kms, "verify", KMSD_MASTER_KEY=DIGITS[::-1], code=CONFIGURATION)
     kmsd(kms, rotate, "--new-master-key", "file", KMSD_MASTER_KEY=DIGITS)
     assert "all is well" in kmsd(kms, "verify")
-    assert "under no passphrase" in kmsd(kms, "change-passphrase", KMSD_NEW_PASSPHRASE=PASSPHRASE, code=USAGE)
+    assert "has no passphrase" in kmsd(kms, "change-passphrase", KMSD_NEW_PASSPHRASE=PASSPHRASE, code=USAGE)
 
 
 @pytest.mark.slow

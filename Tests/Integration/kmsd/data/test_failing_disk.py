@@ -16,7 +16,7 @@ pytestmark = pytest.mark.slow
 
 FULL = (507, "The disk that holds the data directory is full; nothing was stored")
 # SQLite calls a page that the disk does not give out damaged.
-UNREADABLE = (503, "The database is damaged or its disk fails; run kmsd verify, and restore a backup if need be")
+UNREADABLE = (503, "The database is damaged or its disk is failing; run kmsd verify, and restore a backup if necessary")
 BROKEN = (503, "The data directory cannot be read or written (I/O error)")
 
 
@@ -60,7 +60,7 @@ def test_full_disk(new_kms, small_disk, tmp_path, rest_client):  # noqa: F811
     finally:
         work.stop()
     assert {refusal for refused in work.refusals.values() for refusal in refused} == {FULL}
-    assert count_in_log(kms, "storage fails") == 1
+    assert count_in_log(kms, "storage failure") == 1
     assert count_in_log(kms, "storage works again") == 1
     work.check()
     work.restart()
@@ -188,7 +188,7 @@ def test_broken_disk(new_kms, tmp_path, rest_client, call, number, answer):
     finally:
         work.stop()
     assert {refusal for refused in work.refusals.values() for refusal in refused} == {answer}
-    assert count_in_log(kms, "storage fails") == 1
+    assert count_in_log(kms, "storage failure") == 1
     assert count_in_log(kms, "storage works again") == 1
     work.check()
     work.restart()
@@ -265,7 +265,7 @@ def test_unreadable_disk(new_kms, tmp_path, rest_client):
     refusals = [(answer.status, answer.text) for answer in answers if answer.status != 200]
     # A connection that kmsd opens meanwhile cannot read the file's header, which SQLite calls an I/O error.
     assert refusals.count(UNREADABLE) > 20 and set(refusals) <= {UNREADABLE, BROKEN}
-    assert count_in_log(kms, "storage fails") == 1
+    assert count_in_log(kms, "storage failure") == 1
     assert kms.log.read_text().count("error kmsd") == 1
     disk.repair()
     for kid, value in values.items():
@@ -289,8 +289,8 @@ def test_faults_by_turns_are_one_outage(new_kms, tmp_path, rest_client):
             assert (answer.status, answer.text) == expected
         disk.repair()
         wait_until(lambda: health(work.app)[0] == 204, "health")
-        assert count_in_log(kms, "storage fails") == outages
-        assert count_in_log(kms, "storage has another fault") == outages
+        assert count_in_log(kms, "storage failure") == outages
+        assert count_in_log(kms, "storage has an additional error") == outages
         assert count_in_log(kms, "kmsd archive-log") == outages
         assert count_in_log(kms, "storage works again") == outages
 
@@ -321,7 +321,7 @@ def test_disk_that_fails_in_the_middle_of_a_list(new_kms, tmp_path, rest_client)
                 received += part
     assert b"chunked" in received and not received.endswith(b"0\r\n\r\n")
     assert len(received) < 60 * 64 * 4096
-    assert count_in_log(kms, "storage fails") == 1
+    assert count_in_log(kms, "storage failure") == 1
     disk.repair()
     assert len(app.expect(200, "GET", KEYS).json()) == 60
     app.close()

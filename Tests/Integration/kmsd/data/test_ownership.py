@@ -84,5 +84,5 @@ def test_backup_names_the_full_disk(new_kms, small_disk, tmp_path):  # noqa: F81
     result = run(kms.program, "backup", "--data", kms.data, small_disk.directory / "backup", check=False)
     assert result.returncode == 74
     text = output_of(result).strip()
-    assert text.endswith(f"the disk that is mounted at {small_disk.directory} is full; make room there"), text
+    assert text.endswith(f"the disk that is mounted at {small_disk.directory} is full; free up disk space"), text
     assert [path.name for path in small_disk.directory.iterdir()] == ["filler"]
