@@ -1,4 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "arguments.h"
+#include "version_suffix.h"
+
 /* Swift's Glibc module omits these headers: mallopt(3) and statfs(2). */
 #include <malloc.h>
 #include <sys/vfs.h>
