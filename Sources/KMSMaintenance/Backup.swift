@@ -90,7 +90,7 @@ package struct Backup: Sendable {
             try SettingStore.set(.journal, journal, in: db)
             let problems = try String.fetchAll(db, sql: "PRAGMA integrity_check(1)").filter { $0 != "ok" }
             if let problem = problems.first {
-                throw StartError("no backup was made, because the database is damaged: \(problem)", .data)
+                throw StartError("no backup was created, because the database is damaged: \(problem)", .data)
             }
             return Result(
                 size: 0, objects: try Int.fetchOne(db, sql: "SELECT count(*) FROM sobject") ?? 0,

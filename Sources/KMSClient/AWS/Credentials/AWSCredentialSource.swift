@@ -110,7 +110,7 @@ enum AWSCredentialSource: Sendable {
                 server, allowsLoopbackHTTP: options.allowsLoopbackHTTP, plainAddresses: options.plainAddresses)
         } catch {
             throw ConfigurationError(
-                "\(variable): \(error.reason), or to one of AWS's credential endpoints, such as"
+                "\(variable): \(error.reason). http:// is also allowed for AWS's credential endpoints, such as"
                     + " \(AWSRole.addresses.container)")
         }
     }
