@@ -38,7 +38,8 @@ enum Fortanix: BackendKind {
             noCredential:
                 "Pass the file that the PIN refers to, as in: kmsctl doctor --api-key-file /etc/kms-pkcs11/api-key"
                 + " (for the PIN file:/etc/kms-pkcs11/api-key); or set api_key or FORTANIX_API_KEY, or app_id.",
-            wrongCredential: "Check the API key (kmsctl app show-key NAME), and that the app is enabled.",
+            wrongCredential:
+                "Check the API key (kmsctl app show-key NAME), and that the app is enabled and allows this address.",
             unavailable:
                 "Check the network and the KMS's load. If kmsd's disk is full (507), run kmsd archive-log there.",
             listing: "Check the app's groups and permissions.",

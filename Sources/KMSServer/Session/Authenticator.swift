@@ -36,7 +36,8 @@ package struct Authenticator: Sendable {
         guard case .bearer(let token) = try Credential(authorization), let session = sessions.use(token),
             case .app(let id) = session.owner, let app = apps.cached(id)
         else { return nil }
-        return try principal(app, in: session, from: address)
+        // The ordinary path rejects the request and records why.
+        return try? principal(app, in: session, from: address)
     }
 
     private func principal(_ app: Shared<AppRecord>?, in session: Sessions.Session, from address: String?) throws
@@ -50,7 +51,12 @@ package struct Authenticator: Sendable {
     package func principal(of session: Sessions.Session, _ context: KMSContext) async throws -> Principal {
         switch session.owner {
         case .app(let id):
-            return try principal(try await app(id), in: session, from: context.clientAddress)
+            do {
+                return try principal(try await app(id), in: session, from: context.clientAddress)
+            } catch {
+                try await recordDeniedAddress(error, .app(id), context)
+                throw error
+            }
         case .user(let id):
             guard let account = session.account, let user = try await user(id, account), user.isActive else {
                 throw KMSError.noAccountSelected
@@ -67,24 +73,28 @@ package struct Authenticator: Sendable {
 
     /// The app with this API key; with an empty secret, the app whose certificate the client has shown.
     package func login(_ id: String, _ secret: Secret, _ context: KMSContext) async throws -> AppLogin {
-        let login = try await attempt(.app(id), context) { () -> AppLogin in
-            guard secret.isEmpty, let certificate = await context.clientCertificate() else {
-                return try await app(id, secret)
+        try await attempt(.app(id), context) { () -> AppLogin in
+            let login: AppLogin
+            if secret.isEmpty, let certificate = await context.clientCertificate() {
+                let found = try await app(id, certificate)
+                login = AppLogin(app: found, credential: found.credentialTag)
+            } else {
+                login = try await app(id, secret)
             }
-            let found = try await app(id, certificate)
-            return AppLogin(app: found, credential: found.credentialTag)
+            try login.app.checkAddress(context.clientAddress)
+            return login
         }
-        try login.app.checkAddress(context.clientAddress)
-        return login
     }
 
     /// The only app that the certificate belongs to.
     package func login(certificate: [UInt8], _ context: KMSContext) async throws -> AppLogin {
         let hash = try Digest.hash(certificate, .sha256, in: self.context)
         let name = Hex.text(hash)
-        let found = try await attempt(.certificate(name), context) { try await app(certificate, hash) }
-        try found.checkAddress(context.clientAddress)
-        return AppLogin(app: found, credential: found.credentialTag)
+        return try await attempt(.certificate(name), context) { () -> AppLogin in
+            let found = try await app(certificate, hash)
+            try found.checkAddress(context.clientAddress)
+            return AppLogin(app: found, credential: found.credentialTag)
+        }
     }
 
     /// The user with this password.
@@ -112,8 +122,17 @@ package struct Authenticator: Sendable {
             let isWrong = (error as? KMSError)?.status == .unauthorized
             throttle.finish(claim.name, from: context.clientAddress, isWrong ? .failure : .undecided)
             if isWrong { try await recordFailure(claim, context) }
+            try await recordDeniedAddress(error, claim, context)
             throw error
         }
+    }
+
+    /// A valid credential from a denied address may be stolen, so it counts as a failed login. It is not a guess, so
+    /// it is not throttled.
+    private func recordDeniedAddress(_ error: any Error, _ claim: LoginClaim, _ context: KMSContext) async throws {
+        guard (error as? KMSError)?.status == .forbidden else { return }
+        throttle.refused.add()
+        try await recordFailure(claim, context)
     }
 
     private func recordFailure(_ claim: LoginClaim, _ context: KMSContext) async throws {

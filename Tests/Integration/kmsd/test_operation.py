@@ -196,6 +196,26 @@ def test_login_limits(start, rest_client):
     rest.close()
 
 
+def test_a_credential_from_a_denied_address_is_a_failed_login(start, rest_client):
+    kms = start(limits_login_failures=2)
+    with_key = rest_client(kms, f"Basic {kms.make_app('app')}")
+    with_key.expect(201, "POST", KEYS, {"name": "key", "obj_type": "EC", "elliptic_curve": "NistP256"})
+    session = with_key.expect(200, "POST", "/sys/v1/session/auth").json()
+    with_token = rest_client(kms, f"Bearer {session['access_token']}")
+    sign = ("POST", "/crypto/v1/sign", {"key": {"name": "key"}, "hash_alg": "SHA256", "data": "AAAA"})
+    with_token.expect(200, *sign)
+    admin, app = kms.admin_session(), session["entity_id"]
+    admin.expect(200, "PATCH", f"/sys/v1/apps/{app}", {"ip_address_policy": {"whitelist": ["192.0.2.1"]}})
+    accepted = value(kms, "kmsd_logins_total", outcome="accepted")
+    for _ in range(3):
+        with_key.expect(403, "POST", "/sys/v1/session/auth")
+        with_token.expect(403, *sign)
+    assert [value(kms, "kmsd_logins_total", outcome=outcome) for outcome in ("accepted", "failed")] == [accepted, 6]
+    assert admin.expect(200, "GET", f"/sys/v1/logs?actor_id={app}&size=50").text.count("Login failed") == 6
+    for client in (with_key, with_token, admin):
+        client.close()
+
+
 # --- Metrics and readiness
 
 
