@@ -51,7 +51,7 @@ package struct KMSError: Error, Sendable, Equatable {
     }
 
     package static var wrongCredential: KMSError {
-        unauthenticated("Authentication failed: no such app or user, or wrong API key or password")
+        unauthenticated("Authentication failed: unknown or disabled app or user, or wrong API key or password")
     }
     package static var noCredential: KMSError {
         unauthenticated("Authentication required: send an API key as Basic or a session token as Bearer")

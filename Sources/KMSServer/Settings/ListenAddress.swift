@@ -13,7 +13,7 @@ package struct ListenAddress: Sendable, Equatable, CustomStringConvertible {
     package init(_ text: String) throws(SettingError) {
         let example = "write HOST:PORT, for example 127.0.0.1:8443 or [::1]:8443"
         guard let colon = text.lastIndex(of: ":") else {
-            throw SettingError("\"\(text)\" has no port; \(example)")
+            throw SettingError("\"\(text)\" needs both a host and a port; \(example)")
         }
         guard let port = Int(text[text.index(after: colon)...]), (0...65_535).contains(port) else {
             throw SettingError("the port in \"\(text)\" is not a number from 0 to 65535; \(example)")

@@ -13,7 +13,7 @@ extension KeyMaterial {
             }
             // Of an odd number OpenSSL makes a key that is one bit shorter.
             guard KeyRules.rsaBits.contains(bits), bits.isMultiple(of: 2) else {
-                throw KMSError.badRequest("Field \"key_size\": \(KeyRules.rsaBitsSentence), an even number")
+                throw KMSError.badRequest("Field \"key_size\": \(KeyRules.rsaBitsSentence); the size must be even")
             }
             let exponent = request.pubExponent ?? request.rsa?.publicExponent ?? 65537
             guard (3...0xFFFF_FFFF).contains(exponent), exponent % 2 == 1 else {

@@ -76,7 +76,7 @@ extension AddressPolicy {
                 guard let range = AddressRange(text) else {
                     throw .badRequest(
                         "Field \"ip_address_policy\": \(text.prefix(64).quoted) is neither an IPv4 or IPv6 address nor "
-                            + "a range such as 10.0.0.0/8, whose bits after the prefix are zero")
+                            + "a CIDR range such as 10.0.0.0/8 (host bits must be zero)")
                 }
                 ranges.append(range)
             }

@@ -26,7 +26,7 @@ struct AgentCommand: ParsableCommand {
           65  unusable key or certificate: mismatch, expired, wrong host, bad chain
           66  object or plugin not found in the KMS
           69  the KMS or NGINX is unreachable or unavailable
-          73  the --output directory is unwritable, on disk, or used for other files
+          73  the --output directory is unwritable, is not on tmpfs, or has other files
           74  standard output cannot be written (not with --watch)
           75  interrupted, or another agent is writing; try again
           76  invalid response from the KMS or NGINX

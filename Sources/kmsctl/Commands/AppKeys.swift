@@ -29,11 +29,11 @@ extension AppCommand {
                 abstract: "Rotate an app's API key, and print the new key or write it to a file.",
                 discussion: """
                     The old key and its sessions are revoked immediately, so clients cannot sign until they have the \
-                    new key. Use --output to write it to their API key file. To rotate without downtime, use \
-                    --keep-old, which keeps the old key valid for a grace period. For NGINX:
+                    new key. To rotate without downtime, keep the old key valid for a grace period:
 
-                      kmsctl app reset-key NAME --keep-old 1h --output /etc/kms-pkcs11/api-key
-                      nginx -s reload
+                      kmsctl app reset-key NAME --keep-old 1h --output NAME.api-key
+
+                    Then move that file to /etc/kms-pkcs11/api-key on the web server, and reload NGINX.
                     """)
         }
 

@@ -85,7 +85,7 @@ struct ApprovalCommand: ParsableCommand {
             let views = try client.all(
                 ApprovalView.self, where: status.map { [("status", $0.rawValue.uppercased())] } ?? [])
             try Output.show(views, asJSON: options.json) {
-                var table = Table("ID", "STATUS", "REQUEST", "ASKED BY", "APPROVED BY", "ENDS")
+                var table = Table("ID", "STATUS", "REQUEST", "ASKED BY", "APPROVED BY", "EXPIRES")
                 for view in views {
                     table.add(
                         view.request_id, view.status, view.request, client.name(of: view.requester),

@@ -34,7 +34,7 @@ struct KeyList: ParsableCommand {
         // Only objects that PKCS#11 programs made have labels of their own, and then they matter.
         let hasLabels = views.contains { $0.label != nil }
         var table = Table(
-            ["NAME", "TYPE", "SIZE", "STATE", "ID (PKCS#11)", "KID", "GROUP", "ENDS"] + (hasLabels ? ["LABEL"] : []))
+            ["NAME", "TYPE", "SIZE", "STATE", "ID (PKCS#11)", "KID", "GROUP", "EXPIRES"] + (hasLabels ? ["LABEL"] : []))
         for view in views {
             let cells = [
                 view.name, view.kindName, view.sizeName, view.stateName, view.id, view.kid, view.group ?? view.group_id,

@@ -152,7 +152,7 @@ extension Diagnosis {
             certificate.isEarly
             ? "not valid yet" : certificate.daysLeft < 0 ? "expired" : "valid for \(certificate.daysLeft) more days"
         return "the KMS's certificate is for \(certificate.names), issued by \(certificate.issuer), \(life)"
-            + " (until \(certificate.end)), sent with \(certificate.chainLength - 1) more in its chain;"
+            + " (until \(certificate.end)), sent with \(certificate.chainLength - 1) chain certificate(s);"
             + " its pin is \(certificate.pin)"
     }
 

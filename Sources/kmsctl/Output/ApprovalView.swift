@@ -41,7 +41,7 @@ struct ApprovalView: Codable {
             ("Denied by", denier.flatMap { client.name(of: $0) }),
             ("May approve", reviewers.map { client.names(of: $0) }),
             ("Created", created_at.text),
-            ("Ends", expiry.text),
+            ("Expires", expiry.text),
         ])
     }
 }

@@ -180,7 +180,7 @@ def test_a_key_that_hides_all_others_from_the_engine(doctor, kms):
     kms.run_kmsctl("key", "generate", "of-ed25519", "--type", "ed25519", "--group", kms.group)
     try:
         outcome = doctor("--key", "p256-key")
-        assert outcome.code == 0 and "one has a warning" in outcome.out and "sees of-ed25519" in outcome.out
+        assert outcome.code == 0 and "one has a warning" in outcome.out and "can see of-ed25519" in outcome.out
     finally:
         kms.run_kmsctl("key", "delete", "of-ed25519", "--yes")
 
@@ -311,7 +311,7 @@ def test_openssl_cnf(doctor, binaries, kms, tmp_path):
         ((f"PIN=file:{kms.api_key_file}", "PIN=file:/no/key"), "/no/key: No such file", "api_key in kms-pkcs11.conf"),
         ((f"PIN=file:{kms.api_key_file}", "PIN=env:NO_KEY"), "NO_KEY is not set", "api_key in kms-pkcs11.conf"),
         (("openssl_conf=", "#"), "loads no PKCS#11 module", "a copy of openssl.cnf"),
-        (("[pkcs11_section]", "[pkcs11_section"), "line 20", "samples"),
+        (("[pkcs11_section]", "[pkcs11_section"), "line 20", "Samples"),
     ]:
         assert change[0] in good
         openssl_cnf.write_text(good.replace(*change))

@@ -86,6 +86,23 @@ def test_the_service_serves_what_commands_of_root_have_left(machine):
     machine("rm", "-rf", "/root/old", "/var/lib/kmsd/backup")
 
 
+def test_a_passphrase_from_an_environment_file(machine):
+    """As backup.md describes it. The nightly backup needs no passphrase."""
+    protect = ("--new-master-key", "passphrase", "--new-passphrase-file", "/root/first")
+    machine("kmsd", "rotate-master-key", "--data", DATA, *protect)
+    drop_in = f"/etc/systemd/system/{UNIT}.d/override.conf"
+    machine.write(drop_in, "[Service]\nEnvironmentFile=/run/kmsd.env\n")
+    machine.write("/run/kmsd.env", f"KMSD_PASSPHRASE={PASSPHRASES['/root/first']}\n", "600")
+    try:
+        machine.systemctl("daemon-reload")
+        machine.systemctl("start", UNIT)
+        assert serves(machine)
+        machine.systemctl("start", "kmsd-backup")
+    finally:
+        machine("rm", "-rf", drop_in, "/run/kmsd.env", "/var/lib/kmsd-backup")
+        machine.systemctl("daemon-reload")
+
+
 def test_what_older_commands_of_root_have_left_is_named(machine):
     """With the command that mends it."""
     verify = ("runuser", "-u", "kmsd", "--", "kmsd", "verify", "--data", DATA)

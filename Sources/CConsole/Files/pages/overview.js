@@ -111,6 +111,6 @@ export async function overview(_place) {
       figure(apps.total, ["app", "apps"], "#/apps"),
       figure(soon.metadata.filtered_count, ["expires within 30 days", "expire within 30 days"], "#/keys?state=ending", "warn"),
       figure(compromised, ["compromised", "compromised"], "#/keys?state=Compromised", "bad"),
-      figure(votes, ["request waiting for you", "requests waiting for you"], "#/approvals", "warn")),
+      figure(votes, ["request to review", "requests to review"], "#/approvals", "warn")),
     panels);
 }
