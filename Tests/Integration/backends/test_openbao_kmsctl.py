@@ -144,7 +144,7 @@ def test_doctor_in_an_administrators_shell(binaries, bao, kms, env, tmp_path):
     assert "ECDSA" in output_of(run(binaries.kmsctl, "doctor", "--key", "kept-inside/1", env=shell))
     elsewhere = environment(bao, tmp_path, api_key=bao.pin, mount="typo")
     for words in (["doctor"], ["key", "list"]):
-        assert "Check mount" in output_of(run(binaries.kmsctl, *words, env=elsewhere, check=False))
+        assert "Check the mount setting" in output_of(run(binaries.kmsctl, *words, env=elsewhere, check=False))
 
 
 def test_each_slot_of_several(binaries, bao, kms, env):

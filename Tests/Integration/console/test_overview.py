@@ -28,7 +28,7 @@ def test_every_figure_leads_to_what_it_counts(visitor, kms):
         "app": "Apps",
         "within 30 days": "Security Objects",
         "compromised": "Security Objects",
-        "for you": "Approvals",
+        "to review": "Approvals",
     }
     expect(figures).to_have_count(len(leads_to))
     for words, title in leads_to.items():

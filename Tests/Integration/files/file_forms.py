@@ -147,6 +147,6 @@ CERTIFICATES = [
     Form(
         "request",
         lambda source: run("openssl", "req", "-new", "-key", source.key, "-subj", "/CN=wanted").stdout,
-        refusal=("certificate request", "authority"),
+        refusal=("certificate request", "Have a CA issue"),
     ),
 ]
