@@ -53,7 +53,9 @@ extension FortanixDSM {
             isSearch && FortanixKeyList.isEmpty($0)
         }
         let entries = try WireJSON.decode(FortanixKeyList.self, response, doing: "list keys").entries
-        if let page, let first = entries.first?.kid, first.lowercased() <= page.text.lowercased() {
+        // The last ID is the next cursor. If it does not advance, the listing never ends.
+        let bounds = [entries.first?.kid, entries.last?.kid].compactMap { $0?.lowercased() }
+        if let page, bounds.contains(where: { $0 <= page.text.lowercased() }) {
             Log.warning("the KMS ignores the pagination parameters; only the first page of its keys is used")
             return []
         }

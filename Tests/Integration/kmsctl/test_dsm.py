@@ -197,12 +197,18 @@ def test_keys_of_unknown_kinds(at_dsm, dsm, kms):
     known = at_dsm.done("key", "show", P256_KEY, "--json").json
     strange = {"elliptic_curve": "NistP192", "state": "Frozen", "origin": "Elsewhere", "key_ops": ["MASKDECRYPT"]}
     template = {name: known[name] for name in ("obj_type", "pub_key", "group_id")}
-    others = [template | strange | {"name": "p192", "kid": "f1"}, {"name": "lms", "kid": "f2", "obj_type": "LMS"}]
+    others = [template | strange | {"name": "p192", "kid": "g1"}, {"name": "lms", "kid": "g2", "obj_type": "LMS"}]
     dsm.rewrites["GET /crypto/v1/keys"] = lambda keys: keys and keys + others
     listed = {key["name"]: key for key in at_dsm.done("key", "list", "--json").json}
     assert strange.items() <= listed["p192"].items() and listed["lms"]["obj_type"] == "LMS"
     report = at_dsm.done("doctor", "--api-key-file", kms.api_key_file).all
     assert "engine finds no keys" not in report
+
+
+def test_a_listing_ends_if_its_cursor_does_not_advance(at_dsm, dsm, kms):
+    dsm.rewrites["GET /crypto/v1/keys"] = lambda keys: [*keys, {"name": "lms", "kid": "0", "obj_type": "LMS"}]
+    assert P256_KEY in at_dsm.done("doctor", "--api-key-file", kms.api_key_file).all
+    assert sum("&start=0" in request for request in dsm.requests) == 1
 
 
 def test_requests_of_the_module_that_kmsd_rarely_causes(binaries, module_env, kms, dsm, tmp_path):
