@@ -33,7 +33,7 @@ package struct LogArchiving: Sendable {
         try directory.checkModes()
         DiskRoom.giveWhenFull(directory, logger: logger)
         let found = try DataStore.masterKey(of: directory, from: masterKey)
-        try refuseOlder()
+        try directory.refuseOlderSchema()
         let pool = try KMSDatabase.open(directory.databaseFile)
         defer { try? pool.close() }
         let keys = try pool.read { db in try StoreKeys.open(try DataStore.engine(directory, found, in: db), in: db) }
@@ -45,17 +45,6 @@ package struct LogArchiving: Sendable {
             return result
         } catch let error as DatabaseError {
             throw StartError(cannotWrite: "the database", error, at: directory.databaseFile)
-        }
-    }
-
-    /// A server that is at work must not find another schema under it.
-    private func refuseOlder() throws {
-        let isCurrent = try KMSDatabase.openForReading(directory.databaseFile).read { db in
-            try Migrations.all.hasCompletedMigrations(db)
-        }
-        guard isCurrent else {
-            throw StartError(
-                "\(directory.path) was last written by an older kmsd; start this version of kmsd serve on it first")
         }
     }
 

@@ -25,8 +25,8 @@ package struct SealedPlace: Sendable {
             case .auditKey: .auditKey
             case .transientKey: .transientKey
             // A new check is written with each master key.
-            case .masterKeyCheck, .masterKeyID, .keyReplacement, .auditLimits, .hosts, .writeProbe, .backup, .journal,
-                nil:
+            case .masterKeyCheck, .masterKeyID, .keyReplacement, .auditLimits, .hosts, .allowedExports, .writeProbe,
+                .backup, .journal, nil:
                 nil
             }
         }

@@ -8,9 +8,23 @@ extension KMSCore {
     package func key(
         _ descriptor: SobjectDescriptor?, for action: Policy.Action, by principal: Principal
     ) async throws -> LoadedKey {
-        let key = try await load(descriptor, principal)
+        var key = try await load(descriptor, principal)
+        if action == .read || action == .attest || action == .rotate, try await evictIfStale(key.object) {
+            key = try await load(descriptor, principal)
+        }
         try Policy.check(principal, may: action, key.object)
         return key
+    }
+
+    /// Evicts a cached key that `kmsd allow-export`, another process, has changed.
+    ///
+    /// Only actions that show, attest or inherit EXPORT need this. An export uses `value`, which bypasses the cache.
+    private func evictIfStale(_ cached: Sobject) async throws -> Bool {
+        guard let kid = cached.kid, let account = cached.acctID else { return false }
+        let stored = try await pool.read { db in try KeyStore.find(kid: kid, account: account, in: db) }?.object
+        guard stored?.keyOps != cached.keyOps || stored?.neverExportable != cached.neverExportable else { return false }
+        keys.forget(kid)
+        return true
     }
 
     /// As `key` for what is in memory; nil when more is needed to know.

@@ -22,6 +22,8 @@ package enum SettingStore {
         case journal = "audit-journal"
         /// Host names and addresses of the server certificate, one a line.
         case hosts = "hosts"
+        /// The IDs of the keys that got EXPORT from `kmsd allow-export`, one a line.
+        case allowedExports = "allowed-exports"
         /// Written to see whether writing works.
         case writeProbe = "write-probe"
     }

@@ -88,6 +88,7 @@ def test_kmsd(binaries):
         "change-passphrase",
         "reset-password",
         "archive-log",
+        "allow-export",
     )
     help_text = "".join(run(binaries.kmsd, "help", command).stdout.decode() for command in commands)
     options = set(re.findall(r"--[a-z][a-z-]+", help_text)) - {"--help", "--version"}

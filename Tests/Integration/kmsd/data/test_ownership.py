@@ -78,6 +78,20 @@ def test_a_server_of_root_leaves_what_the_user_can_serve(new_kms, home):
     assert {"kmsd.lock", "audit.journal-0"} <= {path.name for path in kms.data.iterdir()}
 
 
+def test_allow_export_leaves_files_of_the_directorys_owner(new_kms, home):
+    kms = new_kms(home.name)
+    kms.start()
+    app = kms.connect(f"Basic {kms.make_app('web')}")
+    app.expect(201, "POST", "/crypto/v1/keys", {"name": "key", "obj_type": "AES", "key_size": 256})
+    app.close()
+    command = (kms.program, "allow-export", "--data", kms.data, "--group", "web")
+    assert "1 changed" in output_of(run(*command))
+    assert foreign(kms.data) == {}
+    kms.stop()
+    assert "1 changed" in output_of(run(*command, "--undo"))
+    assert foreign(kms.data) == {}
+
+
 def test_backup_names_the_full_disk(new_kms, small_disk, tmp_path):  # noqa: F811
     kms = new_kms()
     small_disk.fill()

@@ -1,0 +1,102 @@
+internal import GRDB
+package import KMSStore
+
+/// `kmsd allow-export`: adds EXPORT to keys, which the REST API refuses to do, or removes it again.
+///
+/// It is one transaction, and needs no message to a running server: the server reads a key from the database for each
+/// export, and continues the audit chain from any authentic head. It needs no approval, because the master key decrypts
+/// all keys anyway.
+package struct ExportChange: Sendable {
+    package var directory: DataDirectory
+    package var masterKey: MasterKeySource
+    /// Names or IDs of groups.
+    package var groups: [String] = []
+    /// Names or IDs of keys.
+    package var keys: [String] = []
+    /// Whether to remove EXPORT from the selected keys that got it from this command.
+    package var isUndo = false
+
+    package init(in directory: DataDirectory, masterKey: MasterKeySource) {
+        self.directory = directory
+        self.masterKey = masterKey
+    }
+
+    package struct Result: Sendable {
+        package var changed: [ExportStore.Key] = []
+        package var unchanged: [ExportStore.Key] = []
+        /// The apps with permission to export any selected key that now has EXPORT.
+        package var apps: [AppRecord] = []
+    }
+
+    package func run() throws -> Result {
+        try directory.checkModes()
+        let found = try DataStore.masterKey(of: directory, from: masterKey)
+        try directory.refuseOlderSchema()
+        let pool = try KMSDatabase.open(directory.databaseFile)
+        defer { try? pool.close() }
+        do {
+            return try pool.write { db in
+                // The directory is not locked, so the master key may have been rotated since the first check.
+                let chain = try StoreKeys.open(try DataStore.engine(directory, found, in: db), in: db).chain
+                return try apply(to: try selection(in: db), chain, in: db)
+            }
+        } catch let error as DatabaseError {
+            throw StartError(cannotWrite: "the database", error, at: directory.databaseFile)
+        } catch let error as KMSError {
+            throw StartError(error.message, .data)
+        }
+    }
+
+    private func apply(to selection: [ExportStore.Key], _ chain: AuditChain, in db: Database) throws -> Result {
+        var allowed = try ExportStore.allowed(in: db)
+        var result = Result()
+        for key in selection {
+            guard isUndo ? key.isExportable && allowed.contains(key.kid) : !key.isExportable else {
+                result.unchanged.append(key)
+                continue
+            }
+            try ExportStore.setExportable(!isUndo, key, in: db)
+            if isUndo { allowed.remove(key.kid) } else { allowed.insert(key.kid) }
+            result.changed.append(key)
+        }
+        if !result.changed.isEmpty {
+            try ExportStore.setAllowed(allowed, in: db)
+            try chain.append(result.changed.map(event), in: db)
+        }
+        let exportable = isUndo ? result.unchanged.filter(\.isExportable) : selection
+        result.apps = try ExportStore.exportingApps(groups: Set(exportable.map(\.group)), in: db)
+        return result
+    }
+
+    private func event(for key: ExportStore.Key) -> AuditEvent {
+        let action = isUndo ? "--undo removed EXPORT from" : "added EXPORT to"
+        var event = AuditEvent(system: "kmsd allow-export \(action) \(key.name.quoted)")
+        event.acctID = key.account
+        event.severity = isUndo ? .info : .warning
+        return event.about(key.kid, groups: [key.group])
+    }
+
+    /// The selected keys, each once.
+    private func selection(in db: Database) throws -> [ExportStore.Key] {
+        let ofGroups = try groups.flatMap { try find(.group, $0, in: db) }
+        let named = try keys.flatMap { try find(.key, $0, in: db) }
+        var seen: Set<String> = []
+        return (ofGroups + named).filter { seen.insert($0.kid).inserted }
+    }
+
+    private func find(_ scope: ExportStore.Scope, _ name: String, in db: Database) throws -> [ExportStore.Key] {
+        let ids = try ExportStore.ids(of: scope, named: name, in: db)
+        let subject = "\(scope.rawValue) \(name.quoted)"
+        guard let id = ids.first else { throw StartError("there is no \(subject); nothing was changed", .noInput) }
+        guard ids.count == 1 else {
+            throw StartError(
+                "several accounts have a \(subject); nothing was changed. Specify one by its ID: "
+                    + ids.joined(separator: ", "), .usage)
+        }
+        let found = try ExportStore.keys(of: scope, id: id, in: db)
+        guard scope == .group || !found.isEmpty else {
+            throw StartError("\(name.quoted) has no private or secret key material; nothing was changed", .usage)
+        }
+        return found
+    }
+}

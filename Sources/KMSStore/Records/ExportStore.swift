@@ -1,0 +1,84 @@
+internal import FortanixAPI
+package import GRDB
+internal import KMSModel
+
+/// The queries of `kmsd allow-export`. They do not decode whole objects, because a running server waits for their
+/// transaction.
+package enum ExportStore {
+    /// An object with a sealed value: a private key, a secret key, a secret or an opaque object.
+    package struct Key: Sendable {
+        package let kid: String
+        package let name: String
+        package let account: String
+        package let group: String
+        fileprivate let operations: KeyOperations
+
+        package var isExportable: Bool { operations.contains(.export) }
+    }
+
+    /// What a name on the command line refers to.
+    package enum Scope: String, Sendable {
+        case group, key
+
+        fileprivate var table: String { self == .group ? "\"group\"" : "sobject" }
+        fileprivate var column: String { self == .group ? "group_id" : "kid" }
+    }
+
+    /// The IDs of the groups or objects with this ID or, failing that, this name, in all accounts.
+    package static func ids(of scope: Scope, named name: String, in db: Database) throws -> [String] {
+        let select = "SELECT \(scope.column) FROM \(scope.table) WHERE "
+        let byID = try db.cachedStatement(sql: select + "\(scope.column) = ?")
+        if let id = try String.fetchOne(byID, arguments: [name.lowercased()]) { return [id] }
+        // The index of names begins with the account.
+        let byName = try db.cachedStatement(sql: select + "acct_id IN (SELECT acct_id FROM account) AND name = ?")
+        return try String.fetchAll(byName, arguments: [name]).sorted()
+    }
+
+    /// The keys of a group, or one key. Certificates, public keys and destroyed objects are omitted.
+    package static func keys(of scope: Scope, id: String, in db: Database) throws -> [Key] {
+        let statement = try db.cachedStatement(
+            sql: """
+                SELECT kid, name, acct_id, group_id, json_extract(attributes, '$.key_ops') FROM sobject
+                WHERE \(scope.column) = ? AND sealed_value IS NOT NULL ORDER BY name
+                """)
+        return try Row.fetchAll(statement, arguments: [id]).map { row in
+            let operations = try StoredJSON.value(KeyOperations.self, (row[4] as String?) ?? "[]")
+            return Key(kid: row[0], name: row[1], account: row[2], group: row[3], operations: operations)
+        }
+    }
+
+    /// Adds or removes EXPORT. Either way the key has been exportable, so `never_exportable` becomes false.
+    package static func setExportable(_ isExportable: Bool, _ key: Key, in db: Database) throws {
+        var operations = key.operations.values
+        if isExportable { operations.insert(.export) } else { operations.remove(.export) }
+        let statement = try db.cachedStatement(
+            sql: """
+                UPDATE sobject
+                SET attributes = json_set(attributes, '$.key_ops', json(?), '$.never_exportable', json('false'))
+                WHERE kid = ?
+                """)
+        try statement.execute(arguments: [try StoredJSON.text(KeyOperations(operations)), key.kid])
+    }
+
+    /// The IDs of the keys that got EXPORT from the command.
+    package static func allowed(in db: Database) throws -> Set<String> {
+        let lines = try SettingStore.value(.allowedExports, in: db) ?? []
+        return Set(lines.split(separator: UInt8(ascii: "\n")).map { String(decoding: $0, as: UTF8.self) })
+    }
+
+    package static func setAllowed(_ kids: Set<String>, in db: Database) throws {
+        guard !kids.isEmpty else { return try SettingStore.remove(.allowedExports, in: db) }
+        try SettingStore.set(.allowedExports, Array(kids.joined(separator: "\n").utf8), in: db)
+    }
+
+    /// The apps with the EXPORT permission in any of the groups, sorted by name.
+    package static func exportingApps(groups: Set<String>, in db: Database) throws -> [AppRecord] {
+        let members = try db.cachedStatement(sql: "SELECT app_id FROM app_group WHERE group_id = ?")
+        let ids = Set(try groups.flatMap { try String.fetchAll(members, arguments: [$0]) })
+        let apps = try ids.compactMap { try AppStore.find(id: $0, in: db) }.filter { app in
+            let shared = Shared(app)
+            return app.groups.keys.contains { groups.contains($0) && shared.may(.export, or: nil, in: $0) }
+        }
+        return apps.sorted { $0.name < $1.name }
+    }
+}

@@ -1,0 +1,47 @@
+import ArgumentParser
+import KMSMaintenance
+import KMSStore
+
+struct AllowExport: ParsableCommand {
+    static var configuration: CommandConfiguration {
+        CommandConfiguration(
+            abstract: "Make keys exportable, to move them to another KMS. The server can keep running.",
+            discussion: "Adds EXPORT to private keys, secret keys and opaque objects, with an audit record for each.")
+    }
+
+    @Option(help: "Data directory created by kmsd init.")
+    var data: String
+
+    @OptionGroup var masterKey: MasterKeyOptions
+
+    @Option(
+        help: ArgumentHelp("Select all keys of the group with this name or ID; may be repeated.", valueName: "name"))
+    var group: [String] = []
+
+    @Option(help: ArgumentHelp("Select the key with this name or ID; may be repeated.", valueName: "name"))
+    var key: [String] = []
+
+    @Flag(help: "Remove EXPORT from the selected keys that got it from this command.")
+    var undo = false
+
+    func validate() throws {
+        guard !group.isEmpty || !key.isEmpty else { throw ValidationError("select keys with --group or --key") }
+    }
+
+    func run() throws {
+        var change = ExportChange(in: DataDirectory(data), masterKey: masterKey.source())
+        change.groups = group
+        change.keys = key
+        change.isUndo = undo
+        let result = try change.run()
+        for key in result.changed { Output.line((undo ? "EXPORT removed: " : "EXPORT added:   ") + key.name.quoted) }
+        for key in result.unchanged where undo && key.isExportable {
+            Output.line("EXPORT kept:    \(key.name.quoted) (created exportable)")
+        }
+        Output.line("keys:           \(result.changed.count) changed, \(result.unchanged.count) unchanged")
+        for app in result.apps {
+            Output.line("can export:     app \(app.name.quoted)" + (app.enabled ? "" : " (disabled)"))
+        }
+        if result.apps.isEmpty { Output.line("can export:     no app") }
+    }
+}
