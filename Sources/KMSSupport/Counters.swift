@@ -29,6 +29,8 @@ package final class Counters: Sendable {
         case refusedLogins
         /// Requests that took longer than `slow_call_millis`.
         case slowCalls
+        /// Signing calls that failed and logged an error, whether or not they needed a request.
+        case signErrors
 
         /// As in the dump: snake case, without prefix.
         package var name: String {
@@ -45,6 +47,7 @@ package final class Counters: Sendable {
             case .logins: "logins"
             case .refusedLogins: "refused_logins"
             case .slowCalls: "slow_calls"
+            case .signErrors: "sign_errors"
             }
         }
     }
@@ -71,6 +74,7 @@ package final class Counters: Sendable {
     private struct State {
         var generation: UInt64
         var numbers = Snapshot()
+        var revision: UInt64 = 0
     }
 
     private let state = Locked(State(generation: Gate.generation))
@@ -98,9 +102,14 @@ package final class Counters: Sendable {
     }
 
     package var snapshot: Snapshot {
-        var copy = Snapshot()
-        change { copy = $0 }
-        return copy
+        let generation = Gate.generation
+        return state.withLock { $0.generation == generation ? $0.numbers : Snapshot() }
+    }
+
+    /// The number of changes in this process.
+    var revision: UInt64 {
+        let generation = Gate.generation
+        return state.withLock { $0.generation == generation ? $0.revision : 0 }
     }
 
     private func change(_ body: (inout Snapshot) -> Void) {
@@ -108,6 +117,7 @@ package final class Counters: Sendable {
         state.withLock { state in
             if state.generation != generation { state = State(generation: generation) }
             body(&state.numbers)
+            state.revision &+= 1
         }
     }
 }

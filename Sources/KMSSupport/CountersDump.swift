@@ -3,8 +3,8 @@ internal import Glibc
 /// The counters of all slots as a file of the process's own in a common directory, for `kmsctl doctor` and for
 /// Prometheus's node_exporter, whose text format it has.
 ///
-/// The thread that has just done a call writes it, at most every so many seconds; C_Finalize does, too. No thread and no
-/// signal is needed. Files of processes that ended more than an hour ago are removed when a process writes its first.
+/// A call that changed a counter updates the file before it returns, so the file is current without a thread or a timer.
+/// A process that creates its file also removes those of exited processes that have not changed for an hour.
 package final class CountersDump: Sendable {
     package struct Slot: Sendable {
         package var number: Int
@@ -20,7 +20,11 @@ package final class CountersDump: Sendable {
 
     private struct State {
         var generation: UInt64 = .max
+        /// When to check that the file is in place, or to retry creating it.
         var due: UInt64 = 0
+        /// The sum of the slots' revisions that the file includes.
+        var revision: UInt64 = 0
+        var file: CountersFile?
     }
 
     private let directory: String
@@ -37,34 +41,48 @@ package final class CountersDump: Sendable {
     package static var prefix: String { "kms-pkcs11-" }
     package static var suffix: String { ".prom" }
 
-    /// Writes when the last time is long enough ago.
-    package func writeIfDue(now: UInt64 = Deadline.now) {
-        let isFirst = state.withLock { state -> Bool? in
-            let generation = Gate.generation
-            let isFirst = state.generation != generation
-            guard isFirst || now >= state.due else { return nil }
-            state = State(generation: generation, due: now &+ interval)
-            return isFirst
+    /// Brings the file up to date. Makes no system call unless a counter has changed or the interval has passed.
+    package func update(now: UInt64 = Deadline.now) {
+        let generation = Gate.generation
+        let revision = slots.reduce(0) { $0 &+ $1.counters.revision }
+        let isNeeded = state.withLock {
+            $0.generation != generation || now >= $0.due || ($0.file != nil && revision > $0.revision)
         }
-        guard let isFirst else { return }
-        write(isFirst: isFirst)
+        guard isNeeded else { return }
+        let snapshots = slots.map(\.counters.snapshot)
+        let (isFirst, failure) = state.withLock { state -> (Bool, CInt?) in
+            let isFirst = state.generation != generation
+            if isFirst { state = State(generation: generation) }
+            return (isFirst, write(snapshots, revision: revision, now: now, &state))
+        }
+        guard isFirst else { return }
+        if let failure { complain(failure) } else { removeOld() }
     }
 
-    /// Writes in any case.
-    package func write() { write(isFirst: false) }
+    /// Updates and closes the file, for C_Finalize.
+    package func finish() {
+        state.withLock { $0.due = 0 }
+        update()
+        state.withLock { ($0.file, $0.due) = (nil, 0) }
+    }
 
-    private func write(isFirst: Bool) {
+    /// Returns errno if the file cannot be created.
+    private func write(_ snapshots: [Counters.Snapshot], revision: UInt64, now: UInt64, _ state: inout State) -> CInt? {
+        state.revision = max(state.revision, revision)
+        if state.file?.update(snapshots) == false { (state.file, state.due) = (nil, 0) }
+        guard now >= state.due else { return nil }
+        state.due = now &+ interval
         let path = "\(directory)/\(CountersDump.prefix)\(getpid())\(CountersDump.suffix)"
-        guard var file = AtomicFile(path, temporarySuffix: ".new", mode: 0o644),
-            writeAll(text().utf8, to: file.descriptor), file.commit(flushes: false)
-        else { return complain(isFirst) }
-        if isFirst { removeOld() }
+        guard state.file?.isAt(path) != true else { return nil }
+        // After a failure the open file stays in use: the host may have entered a chroot.
+        guard let file = CountersFile(path: path, slots: slots, snapshots: snapshots) else { return errno }
+        (state.file, state.revision) = (file, revision)
+        return nil
     }
 
     /// Once per process: a directory that is not there must not fill the log.
-    private func complain(_ isFirst: Bool) {
-        guard isFirst else { return }
-        let reason = strerror(errno).map { String(cString: $0) } ?? "error \(errno)"
+    private func complain(_ code: CInt) {
+        let reason = strerror(code).map { String(cString: $0) } ?? "error \(code)"
         Log.warning(
             "cannot write the counters to \(directory): \(reason); make it writable by this process's user, or"
                 + " remove counters_dir")
@@ -91,41 +109,6 @@ package final class CountersDump: Sendable {
     package static func process(_ name: String) -> Int32? {
         guard name.hasPrefix(prefix), name.hasSuffix(suffix) else { return nil }
         return Int32(name.dropFirst(prefix.utf8.count).dropLast(suffix.utf8.count)).flatMap { $0 > 0 ? $0 : nil }
-    }
-
-    // MARK: - Text
-
-    private func text() -> String {
-        let taken = slots.map { ($0, $0.counters.snapshot) }
-        var lines: [String] = []
-        for event in Counters.Event.allCases {
-            lines.append("# TYPE kms_pkcs11_\(event.name)_total counter")
-            for (slot, numbers) in taken {
-                lines.append("kms_pkcs11_\(event.name)_total\(labels(slot)) \(numbers[event])")
-            }
-        }
-        lines.append("# TYPE kms_pkcs11_request_seconds histogram")
-        for (slot, numbers) in taken { lines += histogram(slot, numbers) }
-        return lines.joined(separator: "\n") + "\n"
-    }
-
-    private func histogram(_ slot: Slot, _ numbers: Counters.Snapshot) -> [String] {
-        let name = "kms_pkcs11_request_seconds"
-        var total: UInt64 = 0
-        var lines: [String] = []
-        for (index, count) in numbers.buckets.enumerated() {
-            total &+= count
-            let bound = index < Counters.bounds.count ? CountersDump.seconds(Counters.bounds[index] * 1_000) : "+Inf"
-            lines.append("\(name)_bucket\(labels(slot, ",le=\"\(bound)\"")) \(total)")
-        }
-        lines.append("\(name)_sum\(labels(slot)) \(CountersDump.seconds(numbers.nanoseconds))")
-        lines.append("\(name)_count\(labels(slot)) \(total)")
-        return lines
-    }
-
-    private func labels(_ slot: Slot, _ more: String = "") -> String {
-        let label = slot.label.map { $0 == "\\" || $0 == "\"" ? "\\\($0)" : String($0) }.joined()
-        return "{slot=\"\(slot.number)\",label=\"\(label)\",pid=\"\(getpid())\"\(more)}"
     }
 
     /// With what decimals are needed.

@@ -50,26 +50,69 @@ import Testing
         #expect(!file.write(.error, []))
     }
 
-    @Test func countersAreWrittenWhenDue() throws {
+    private var countersName: String { "kms-pkcs11-\(ProcessInfo.processInfo.processIdentifier).prom" }
+
+    /// The value of the first series that begins with `name` and contains `label`.
+    private func counter(_ name: String, _ label: String = "slot") -> Substring? {
+        lines(countersName).first { $0.hasPrefix("kms_pkcs11_" + name) && $0.contains(label) }?.split(separator: " ")
+            .last
+    }
+
+    private func makeDump(_ counters: Counters...) -> CountersDump {
+        CountersDump(
+            directory: folder, seconds: 60,
+            slots: counters.enumerated().map { .init(number: $0.offset + 1, label: "a \"b\" \\", counters: $0.element) }
+        )
+    }
+
+    @Test func countersAreAlwaysCurrent() throws {
+        defer { try? FileManager.default.removeItem(atPath: folder) }
+        let (counters, other) = (Counters(), Counters())
+        let dump = makeDump(counters, other)
+        dump.update(now: 100)
+        #expect(counter("retries") == "0")
+        counters.count(.retries, 9)
+        counters.record(since: 0, now: 1_500_000)
+        dump.update(now: 100)
+        let labels = "slot=\"1\",label=\"a \\\"b\\\" \\\\\",pid=\"\(ProcessInfo.processInfo.processIdentifier)\""
+        #expect(counter("retries_total{\(labels)} ") == "9")
+        #expect(counter("request_seconds_bucket{\(labels),le=\"0.0025\"} ") == "1")
+        #expect(counter("request_seconds_bucket{\(labels),le=\"0.001\"} ") == "0")
+        #expect(counter("request_seconds_sum") == "0.001500000")
+        #expect(counter("request_seconds_count") == "1")
+        counters.count(.retries)
+        other.record(since: 0, now: .max)
+        dump.update(now: 100)
+        #expect(counter("retries") == "10")
+        #expect(counter("request_seconds_sum", "slot=\"2\"") == "18446744073.709551615")
+        #expect(try FileManager.default.contentsOfDirectory(atPath: folder) == [countersName])
+    }
+
+    @Test func concurrentUpdatesLoseNoCount() {
         defer { try? FileManager.default.removeItem(atPath: folder) }
         let counters = Counters()
-        let dump = CountersDump(
-            directory: folder, seconds: 60, slots: [.init(number: 1, label: "a \"b\" \\", counters: counters)])
-        let name = "kms-pkcs11-\(ProcessInfo.processInfo.processIdentifier).prom"
-        counters.count(.retries, 3)
-        counters.record(since: 0, now: 1_500_000)
-        dump.writeIfDue(now: 100)
-        let labels = "slot=\"1\",label=\"a \\\"b\\\" \\\\\",pid=\"\(ProcessInfo.processInfo.processIdentifier)\""
-        #expect(lines(name).contains("kms_pkcs11_retries_total{\(labels)} 3"))
-        #expect(lines(name).contains("kms_pkcs11_request_seconds_bucket{\(labels),le=\"0.0025\"} 1"))
-        #expect(lines(name).contains("kms_pkcs11_request_seconds_bucket{\(labels),le=\"0.001\"} 0"))
-        #expect(lines(name).contains("kms_pkcs11_request_seconds_sum{\(labels)} 0.0015"))
+        let dump = makeDump(counters)
+        DispatchQueue.concurrentPerform(iterations: 10_000) { _ in
+            counters.count(.retries)
+            dump.update()
+        }
+        #expect(counter("retries") == "10000")
+    }
+
+    @Test func aMissingCountersDirectoryIsRetriedAfterTheInterval() throws {
+        defer { try? FileManager.default.removeItem(atPath: folder) }
+        let counters = Counters()
+        let dump = makeDump(counters)
+        dump.update(now: 100)
+        try FileManager.default.removeItem(atPath: folder)
         counters.count(.retries)
-        dump.writeIfDue(now: 59_000_000_000)
-        #expect(lines(name).contains("kms_pkcs11_retries_total{\(labels)} 3"))
-        dump.writeIfDue(now: 61_000_000_000)
-        #expect(lines(name).contains("kms_pkcs11_retries_total{\(labels)} 4"))
-        #expect(try FileManager.default.contentsOfDirectory(atPath: folder) == [name])
+        dump.update(now: 100)
+        try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: false)
+        counters.count(.retries)
+        dump.update(now: 59_000_000_000)
+        #expect(try FileManager.default.contentsOfDirectory(atPath: folder).isEmpty)
+        dump.update(now: 61_000_000_000)
+        #expect(counter("retries") == "2")
     }
 
     @Test func onlyOldFilesOfEndedProcessesAreRemoved() throws {
@@ -81,7 +124,7 @@ import Testing
             let date = Date(timeIntervalSinceNow: name.contains("2.prom") ? -60 : -7_200)
             try FileManager.default.setAttributes([.modificationDate: date], ofItemAtPath: "\(folder)/\(name)")
         }
-        CountersDump(directory: folder, seconds: 1, slots: []).writeIfDue()
+        CountersDump(directory: folder, seconds: 1, slots: []).update()
         let left = try FileManager.default.contentsOfDirectory(atPath: folder)
         #expect(!left.contains(old) && left.count == 4)
     }

@@ -10,7 +10,8 @@ func entry(_ name: StaticString, frees: Bool = false, _ body: (Library) throws(C
     Gate.inside {
         guard let library = Library.current else { return CKR_CRYPTOKI_NOT_INITIALIZED }
         guard library.isInitialized else { return CKR_CRYPTOKI_NOT_INITIALIZED }
-        defer { library.dump?.writeIfDue() }
+        // C_Finalize has closed the file.
+        defer { if library.isInitialized { library.dump?.update() } }
         return report(name) { () throws(CKError) in
             guard frees || HostMemory.has(HostMemory.reserve) else { throw CKError(CKR_HOST_MEMORY) }
             try body(library)

@@ -14,6 +14,9 @@ func signingEntry(
         do throws(CKError) {
             try body(session)
         } catch {
+            if error.isLogged || error.causeOfRefusedSignature != nil {
+                (try? library.slot(session.slotID))?.counters.count(.signErrors)
+            }
             guard !error.isLogged, let cause = error.causeOfRefusedSignature else { throw error }
             let label = key.flatMap { try? session.token.object($0).label }
             Log.error("\(name)\(label.map { " with key \"\($0)\"" } ?? ""): \(cause) (\(error.name))")

@@ -99,7 +99,7 @@ final class Library: Sendable {
         }
         let deadline = Deadline(milliseconds: 1_000)
         for slot in slots { slot.token?.endSessions(by: deadline) }
-        dump?.write()
+        dump?.finish()
     }
 
     private func configure() throws(CKError) -> ([Slot], CountersDump?) {

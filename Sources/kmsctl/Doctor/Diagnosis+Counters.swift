@@ -5,7 +5,7 @@ import KMSSupport
 // What the processes that use the module have counted.
 
 extension Diagnosis {
-    mutating func counters(_ folder: String) {
+    mutating func counters(_ folder: String, nginx path: String? = nil) {
         let _: Void? = run(.counters, subject: folder) { () throws(Failure) in
             let reports: [CountersReport]
             do throws(GivenFile.Failure) {
@@ -18,6 +18,28 @@ extension Diagnosis {
             guard !reports.isEmpty else { return ((), "no process has written its counters into \(folder) yet") }
             return ((), CountersReport.summary(reports))
         }
+        guard steps.last?.state == .ok,
+            let nginx = try? NginxConfiguration(path: path ?? NginxConfiguration.defaultPath)
+        else { return }
+        let (loaders, keys) = (NginxKey.Loaders(nginx), nginx.values(of: "ssl_certificate_key"))
+        let user = nginx.values(of: "user").first ?? "nobody"
+        guard keys.contains(where: { NginxKey($0, in: nginx, loaders: loaders)?.needsKMS == true }),
+            Self.isDenied(folder, to: user, group: nginx.arguments(of: "user").first?.dropFirst().first ?? user)
+        else { return }
+        warn(
+            .counters, slot: nil, subject: folder, "NGINX's workers run as \(user), who cannot write to \(folder)",
+            remedy: "Grant write access and reload NGINX. For /run/kms-pkcs11, run `usermod -aG kms-metrics \(user)`.")
+    }
+
+    /// Asks the kernel with the user's IDs, so that ACLs and parent directories apply. Only root can; others get false.
+    private static func isDenied(_ folder: String, to user: String, group: String) -> Bool {
+        guard geteuid() == 0, let account = getpwnam(user)?.pointee else { return false }
+        var ownGroups = [gid_t](repeating: 0, count: 65_536)
+        let (count, ownGroup) = (getgroups(65_536, &ownGroups), getegid())
+        let gid = getgrnam(group)?.pointee.gr_gid ?? account.pw_gid
+        defer { _ = (seteuid(0), setegid(ownGroup), setgroups(Int(count), ownGroups)) }
+        return initgroups(user, gid) == 0 && setegid(gid) == 0 && seteuid(account.pw_uid) == 0
+            && faccessat(AT_FDCWD, folder, W_OK | X_OK, AT_EACCESS) != 0
     }
 }
 

@@ -36,7 +36,7 @@ def test_rotation_and_fork(binaries, kms, tmp_path):
     for process in (parent, child):
         text = (counters / f"kms-pkcs11-{process}.prom").read_text()
         numbers[process] = {
-            name: int(value) for name, value in re.findall(r"^kms_pkcs11_(\w+)_total\{.*\} (\d+)$", text, re.MULTILINE)
+            name: int(value) for name, value in re.findall(r"^kms_pkcs11_(\w+)_total\{.*\} +(\d+)$", text, re.MULTILINE)
         }
         assert f'{{slot="1",label="Fortanix Token",pid="{process}"}}' in text
     assert numbers[parent]["logins"] == 1 and numbers[parent]["refused_logins"] == 0
