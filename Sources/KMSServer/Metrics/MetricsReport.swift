@@ -3,13 +3,14 @@ internal import GRDB
 internal import Glibc
 internal import KMSStore
 
-/// Everything there is to measure of a running server, in the order of kmsd.md.
+/// Everything there is to measure of a running server, in the order of monitoring.md.
 struct MetricsReport {
     let core: KMSCore
 
     func text() async throws -> String {
         var out = Exposition()
         addServer(to: &out)
+        try await addStoredCertificates(to: &out)
         addRequests(to: &out)
         addConnections(to: &out)
         try await addCore(to: &out)
@@ -23,6 +24,14 @@ struct MetricsReport {
         out.add(
             "kmsd_tls_certificate_end_timestamp_seconds", .gauge, "Server certificate expiry, in Unix time.",
             core.metrics.certificateEnd.value)
+    }
+
+    private func addStoredCertificates(to out: inout Exposition) async throws {
+        let certificates = core.metrics.storedCertificates
+        guard let expiry = try await core.pool.read({ db in try certificates.earliest(in: db) }) else { return }
+        out.add(
+            "kmsd_stored_certificate_expiry_timestamp_seconds", .gauge,
+            "Earliest expiry of the stored certificates in use, in Unix time.", expiry)
     }
 
     private func addRequests(to out: inout Exposition) {

@@ -65,6 +65,21 @@ package enum KeyStore {
         ).map(record)
     }
 
+    /// The earliest expiry or deactivation date of the certificates in use, in Unix time.
+    ///
+    /// The join with the groups lets the index skip all other objects.
+    package static func earliestCertificateExpiry(in db: Database) throws -> Int64? {
+        try Int64.fetchOne(
+            db,
+            sql: """
+                SELECT min(ends) FROM "group" CROSS JOIN sobject INDEXED BY sobject_by_facts USING (acct_id, group_id)
+                WHERE obj_type = ? AND json_extract(attributes, '$.enabled') IS NOT 0
+                    AND coalesce(\(currentState), 'Active') IN ('Active', 'PreActive')
+                    AND json_extract(attributes, '$.links.replacement') IS NULL
+                """,
+            arguments: [ObjectType.certificate.rawValue])
+    }
+
     private static func checkName(_ record: KeyRecord, in db: Database) throws {
         let owner = try String.fetchOne(
             db, sql: "SELECT kid FROM sobject WHERE name = ? AND acct_id = ?",

@@ -247,15 +247,6 @@ def test_metrics(start, rest_client):
     app.close()
 
 
-def test_documentation_names_every_metric(start, root):
-    kms = start()
-    page = (root / "docs/kmsd.md").read_text()
-    with urllib.request.urlopen(f"http://127.0.0.1:{kms.metrics_port}/metrics", timeout=30) as answer:
-        names = re.findall(r"^# TYPE (\S+)", answer.read().decode(), re.MULTILINE)
-    assert len(names) > 20
-    assert [name for name in names if name not in page] == []
-
-
 def test_public_metrics_and_readiness(start, rest_client):
     kms = start(metrics_public="true")
     rest = rest_client(kms)

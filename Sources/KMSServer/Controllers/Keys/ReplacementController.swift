@@ -32,7 +32,8 @@ struct ReplacementController {
             replacement.object.name = replaced.object.name
             replaced.object.name = newName
             replaced.object.links = linked(replaced.object) { $0.replacement = new }
-            replacement.object.links = linked(replacement.object) { $0.replaced = old }
+            // An object that returns to its place is no longer replaced.
+            replacement.object.links = linked(replacement.object) { ($0.replaced, $0.replacement) = (old, nil) }
             // In this order: the name must be free before it is taken.
             try KeyStore.update(replaced, in: db)
             try KeyStore.update(replacement, in: db)

@@ -1,0 +1,112 @@
+# Prometheus alert rules for the module, kmsd and certificate renewal. See monitoring.md.
+groups:
+  # Each process has its own series. increase() misses what a process counted before its first scrape, so
+  # `unless ... offset` adds new series.
+  - name: kms-pkcs11
+    rules:
+      - alert: KMSSignaturesFailing
+        expr: >-
+          sum without (pid) (increase(kms_pkcs11_sign_errors_total[10m]) > 0
+            or (kms_pkcs11_sign_errors_total > 0 unless kms_pkcs11_sign_errors_total offset 10m))
+        labels:
+          severity: critical
+        annotations:
+          summary: Signatures of slot {{ $labels.label }} fail on {{ $labels.instance }}. Run kmsctl doctor.
+      - alert: KMSRequestsFailing
+        expr: >-
+          sum without (pid) (increase(kms_pkcs11_failures_total[10m]) > 0
+            or (kms_pkcs11_failures_total > 0 unless kms_pkcs11_failures_total offset 10m))
+        labels:
+          severity: warning
+        annotations:
+          summary: Requests of slot {{ $labels.label }} fail on {{ $labels.instance }}. Check the KMS.
+      - alert: KMSLoginRejected
+        expr: >-
+          sum without (pid) (increase(kms_pkcs11_refused_logins_total[10m]) > 0
+            or (kms_pkcs11_refused_logins_total > 0 unless kms_pkcs11_refused_logins_total offset 10m))
+        labels:
+          severity: warning
+        annotations:
+          summary: The KMS rejects the credential of slot {{ $labels.label }} on {{ $labels.instance }}.
+      - alert: KMSRequestsSlow
+        expr: histogram_quantile(0.99, sum without (pid) (rate(kms_pkcs11_request_seconds_bucket[5m]))) > 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: Over 1% of the requests of slot {{ $labels.label }} on {{ $labels.instance }} take over a second.
+
+  - name: kmsd
+    rules:
+      - alert: KmsdDown
+        expr: up{job="kmsd"} == 0 or kmsd_ready == 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: kmsd on {{ $labels.instance }} is unreachable or not ready.
+      - alert: KmsdOverloaded
+        expr: increase(kmsd_requests_refused_total[10m]) > 0 or increase(kmsd_connections_refused_total[10m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: kmsd on {{ $labels.instance }} rejects clients because of a limit.
+      - alert: KmsdDiskLow
+        expr: kmsd_disk_free_bytes / kmsd_disk_bytes < 0.1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The disk of kmsd on {{ $labels.instance }} is over 90% full. Archive the audit log.
+      - alert: KmsdServerCertificateExpiring
+        expr: (kmsd_tls_certificate_end_timestamp_seconds > 0) - time() < 10 * 86400
+        labels:
+          severity: warning
+        annotations:
+          summary: The server certificate of kmsd on {{ $labels.instance }} expires within 10 days.
+      - alert: KmsdStoredCertificateExpiring
+        expr: kmsd_stored_certificate_expiry_timestamp_seconds - time() < 10 * 86400
+        labels:
+          severity: warning
+        annotations:
+          summary: A certificate stored on {{ $labels.instance }} expires within 10 days. Renew or disable it.
+
+  - name: kms-renewal
+    rules:
+      - alert: KMSRenewalFailed
+        expr: kms_renewal_success == 0
+        labels:
+          severity: warning
+        annotations:
+          summary: The last renewal run for {{ $labels.key }} failed on {{ $labels.instance }}.
+      - alert: KMSRenewalNotRunning
+        expr: time() - kms_renewal_last_run_timestamp_seconds > 36 * 3600
+        labels:
+          severity: warning
+        annotations:
+          summary: Renewal of {{ $labels.key }} has not run on {{ $labels.instance }} for 36 hours. Check its timer.
+      - alert: KMSRenewalOverdue
+        expr: kms_renewal_certificate_expiry_timestamp_seconds - time() < 10 * 86400
+        labels:
+          severity: warning
+        annotations:
+          summary: The newest certificate of {{ $labels.key }} expires within 10 days.
+      - alert: KMSDeployFailed
+        expr: kms_deploy_success == 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Deployment of {{ $labels.key }} fails on {{ $labels.instance }}.
+      - alert: KMSDeployNotRunning
+        expr: time() - kms_deploy_last_run_timestamp_seconds > 30 * 60
+        labels:
+          severity: warning
+        annotations:
+          summary: Deployment of {{ $labels.key }} has not run on {{ $labels.instance }} for 30 minutes. Check its timer.
+      - alert: KMSDeployedCertificateExpiring
+        expr: kms_deploy_certificate_expiry_timestamp_seconds - time() < 5 * 86400
+        labels:
+          severity: critical
+        annotations:
+          summary: The certificate of {{ $labels.key }} on {{ $labels.instance }} expires within 5 days.
