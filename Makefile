@@ -431,6 +431,8 @@ install-kms-pkcs11:
 	$(INSTALL) -m 0755 -t $(DESTDIR)$(SAMPLES)/nginx/module Sources/NginxModule/build
 	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES)/haproxy pkcs11-conf/haproxy/*
 	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES)/p11-kit pkcs11-conf/p11-kit/kms-pkcs11.module
+	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES)/prometheus pkcs11-conf/prometheus/kms-alerts.yml
+	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES)/tmpfiles.d pkcs11-conf/tmpfiles.d/kms-pkcs11.conf
 	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES)/systemd/nginx.service.d \
 		pkcs11-conf/systemd/nginx.service.d/kms-pkcs11.conf
 	$(call install-text,$(SAMPLES)/doc,docs/*.md docs/kmsd-openapi.yaml)
@@ -443,7 +445,7 @@ install-kmsctl:
 	ln -sf kmsctl $(DESTDIR)$(PREFIX)/bin/sdkms_agent.sh
 	$(INSTALL) -D -m 0755 -t $(DESTDIR)$(PREFIX)/bin pkcs11-conf/agent/sdkms_get_ephemeral_tls_cert.py
 	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES)/agent pkcs11-conf/agent/agent-hosts.toml
-	$(call install-text,$(SAMPLES)/systemd,pkcs11-conf/systemd/kms-agent*)
+	$(call install-text,$(SAMPLES)/systemd,pkcs11-conf/systemd/kms-*)
 	$(call install-text,$(PREFIX)/share/man/man1,docs/man/*.1)
 	$(call install-completions,kmsctl)
 

@@ -73,6 +73,10 @@ def test_the_first_page_does_not_block(server, tmp_path):
     server.shell("systemctl restart nginx")
 
 
+def test_only_the_workers_can_write_counters(server):
+    server.shell("runuser -u www-data -- test -w /run/kms-pkcs11; runuser -u nobody -- test ! -w /run/kms-pkcs11")
+
+
 def test_units(server):
     units = server.shell("dpkg --listfiles kmsd | grep 'systemd/system/kmsd'").split("\n")
     assert len([unit for unit in units if unit.startswith("/")]) == 3

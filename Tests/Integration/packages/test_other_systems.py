@@ -26,6 +26,8 @@ test -e /var/lib/kmsd/data/kmsd.sqlite
 ENGINE = "/usr/lib/engines/engine_pkcs11.so"
 # The NGINX module comes as source only.
 CONTENT = f"""
+runuser -u www-data -- test -w /run/kms-pkcs11
+runuser -u nobody -- test ! -w /run/kms-pkcs11
 test {ENGINE} -ef /usr/lib/kms-pkcs11/kms_openssl.so
 find /usr -path '*/kms-pkcs11/nginx/module/config' | grep .
 (! find /usr -name 'ngx_kms*.so' | grep .)

@@ -18,6 +18,7 @@ Group: System/Libraries
 Packager: %{maintainer}
 # The module loads it when a program starts.
 Requires: libcurl.so.4()(64bit)
+Requires(post): grep shadow-utils
 Requires(post): /usr/sbin/update-alternatives
 Requires(postun): /usr/sbin/update-alternatives
 
@@ -71,6 +72,14 @@ cp -a %{staged}/tree/* %{buildroot}
 mkdir -p /opt/fortanix/pkcs11
 update-alternatives --install /opt/fortanix/pkcs11/fortanix_pkcs11.so fortanix_pkcs11.so \
     /usr/lib/kms-pkcs11/kms_pkcs11.so 10
+# The group that can write to /run/kms-pkcs11. NGINX's user joins only once, so an administrator can remove it.
+if ! getent group kms-metrics >/dev/null; then
+    groupadd --system kms-metrics
+    for user in www-data nginx; do
+        if grep -q "^$user:" /etc/passwd; then usermod --append --groups kms-metrics $user; fi
+    done
+fi
+if command -v systemd-tmpfiles >/dev/null; then systemd-tmpfiles --create /usr/lib/tmpfiles.d/kms-pkcs11.conf || :; fi
 
 %postun
 if [ "$1" = 0 ]; then
