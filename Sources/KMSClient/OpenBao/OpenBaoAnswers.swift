@@ -45,7 +45,8 @@ struct OpenBaoToken: Decodable {
     }
 }
 
-struct OpenBaoNames: Decodable { var keys: [String] }
+/// For an empty mount, Vault omits `keys`.
+struct OpenBaoNames: Decodable { var keys: [String]? }
 
 /// Of an operation with a key. One of the fields is there.
 struct OpenBaoResult: Decodable {

@@ -66,7 +66,7 @@ extension OpenBaoTransit {
                 as: OpenBaoNames.self, doing: "list keys", deadline: deadline
             ).keys
             // HashiCorp Vault has no pages, and always names all.
-            return Array(names.filter { $0 > name }.sorted().prefix(size))
+            return Array((names ?? []).filter { $0 > name }.sorted().prefix(size))
         } catch {
             // Of an empty list the status is the same as of a key that is not there, and there is no text. Without the
             // engine there is one.
