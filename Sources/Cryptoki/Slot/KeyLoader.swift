@@ -63,9 +63,12 @@ package final class KeyLoader: Sendable {
 
     /// Returns the key's public key if its search can be postponed.
     func postpone(_ load: Load, on token: Token) -> [UInt8]? {
+        var load = load
+        // A key that the cache lacks may be newer than the cache's "not found".
+        if let publicKey = load.publicKey, token.store.key(withPublicKey: publicKey) == nil { load.wantsLatest = true }
         // A reload must try the KMS again, however recent the outage at the last start was.
         if state.withLock({ $0.batch?.hasForked == true }) { token.login.forgetOutage() }
-        let (isNewBatch, needsLatest) = state.withLock { KeyLoader.note(load, in: &$0) }
+        let (isNewBatch, needsLatest) = state.withLock { [load] in KeyLoader.note(load, in: &$0) }
         // A program that reads its configuration again must get a replaced API key, although it is still logged in.
         let hasNewCredential = isNewBatch && token.login.credential.follow(token.deadline())
         if hasNewCredential || needsLatest { token.invalidateObjects() }
