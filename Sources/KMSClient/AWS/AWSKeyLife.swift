@@ -25,12 +25,7 @@ extension AWSKMS {
             throw BackendError(
                 .unsupported, "\(doing): AWS does not support session keys; set session_keys = \"local\"")
         }
-        guard let spec = AWSKeySpec(specification) else {
-            throw BackendError(
-                .unsupported,
-                "\(doing): AWS supports RSA keys of 2048, 3072 and 4096 bits, EC keys on P-256, P-384, P-521, secp256k1"
-                    + " and Ed25519, and HMAC keys of 224, 256, 384 and 512 bits")
-        }
+        let spec = try AWSKMS.spec(for: specification, doing: doing)
         var attributes = specification.attributes
         let alias = specification.name.flatMap { AWSKeyName.isAlias($0) ? $0 : nil }
         if alias == nil, attributes["label"] == nil { attributes["label"] = specification.name.map { Array($0.utf8) } }
@@ -61,6 +56,16 @@ extension AWSKMS {
         }
     }
 
+    static func spec(for specification: KeySpecification, doing: String) throws(BackendError) -> AWSKeySpec {
+        guard let spec = AWSKeySpec(specification) else {
+            throw BackendError(
+                .unsupported,
+                "\(doing): AWS supports RSA keys of 2048, 3072 and 4096 bits, EC keys on P-256, P-384, P-521, secp256k1"
+                    + " and Ed25519, and HMAC keys of 224, 256, 384 and 512 bits")
+        }
+        return spec
+    }
+
     /// Polls until a search finds the new key, by its alias if it has one.
     private func waitUntilEnabled(
         _ id: String, alias: String?, doing: String, deadline: Deadline
@@ -89,7 +94,7 @@ extension AWSKMS {
     /// Deletes a key whose creation has failed, and its alias. An unused key would cost money every month.
     private func discard(_ id: String, doing: String, deadline: Deadline) {
         do throws(BackendError) {
-            try scheduleDeletion(of: id, deadline: deadline)
+            try delete(wholeKey: id, deadline: deadline)
         } catch {
             Log.error(
                 "\(doing): the unfinished key \(id) remains in AWS (\(error.message)); delete it: aws kms"
@@ -180,7 +185,7 @@ extension AWSKMS {
         if let alias = alias(of: key), try !isMain(alias, of: key, deadline: deadline) {
             return try removeAlias(alias, of: name.reference, doing: "delete \(key)", deadline: deadline)
         }
-        try scheduleDeletion(of: name.reference, deadline: deadline)
+        try delete(wholeKey: name.reference, deadline: deadline)
     }
 
     /// Whether the object stands for the key itself. A key that was found by name may have an older alias.
@@ -190,14 +195,6 @@ extension AWSKMS {
         guard name.label == nil else { return false }
         let oldest = AWSAlias.names(try aliases(of: name.reference, deadline: deadline))[name.id]?.first
         return oldest == nil || oldest == alias
-    }
-
-    private func scheduleDeletion(of id: String, deadline: Deadline) throws(BackendError) {
-        let call = AWSCall("ScheduleKeyDeletion", doing: "delete \(id)", key: id, isRepeatable: false)
-        _ = try self.call(call, as: AWSNothing.self, deadline: deadline) { $0.add("PendingWindowInDays", deletionDays) }
-        recent.note(id) { $0.isDeleted = true }
-        Log.warning(
-            "AWS deletes key \(id) in \(deletionDays) days; to cancel: aws kms cancel-key-deletion --key-id \(id)")
     }
 }
 

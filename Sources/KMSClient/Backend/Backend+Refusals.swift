@@ -25,6 +25,8 @@ extension Backend {
 
     package var keyNames: (any KeyNameListing)? { nil }
 
+    package var administration: (any KeyAdministration)? { nil }
+
     package func lists(label: String) -> Bool { true }
 
     package func identity(of key: KeyID) -> KeyID { key }

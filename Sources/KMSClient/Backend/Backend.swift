@@ -52,6 +52,9 @@ package protocol Backend: AnyObject, Sendable {
     /// The names of the private keys, for a program that loads many; nil if the KMS has no such listing.
     var keyNames: (any KeyNameListing)? { get }
 
+    /// What `kmsctl` can do to keys through this backend; nil if it uses the KMS's API directly.
+    var administration: (any KeyAdministration)? { get }
+
     /// False if only a search finds a key with this label, such as a key of another account.
     func lists(label: String) -> Bool
 

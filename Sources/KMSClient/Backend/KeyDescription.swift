@@ -34,6 +34,8 @@ package struct KeyDescription: Sendable, Hashable {
     /// Activation and deactivation, when set, in seconds since the epoch.
     package var startSeconds: Int64?
     package var endSeconds: Int64?
+    /// The key whose name this one took in a rotation, if the KMS links them.
+    var predecessor: KeyID?
 
     package init(id: KeyID, name: String, type: ObjectType, operations: KeyOperations) {
         self.id = id

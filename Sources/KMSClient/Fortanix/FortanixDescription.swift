@@ -24,6 +24,7 @@ extension KeyDescription {
         attributes = FortanixMetadata.decode(sobject.customMetadata)
         startSeconds = sobject.activationDate?.seconds
         endSeconds = sobject.deactivationDate?.seconds
+        predecessor = sobject.links?.replaced.map { KeyID($0) }
     }
 }
 

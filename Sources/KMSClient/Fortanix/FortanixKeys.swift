@@ -32,6 +32,28 @@ extension FortanixDSM {
         return found
     }
 
+    /// Includes the usable keys that had the name before a rotation, because key references may still point to them.
+    package func keys(named name: String, deadline: Deadline) throws(BackendError) -> [KeyDescription] {
+        var found = try listKeys(matching: KeyQuery(label: name), page: nil, deadline: deadline).keys
+        var next = found.first { $0.name == name && $0.publicKey != nil && $0.type != .certificate }?.predecessor
+        for _ in 0..<FortanixDSM.maxPredecessors {
+            guard let id = next else { break }
+            do throws(BackendError) {
+                let key = try describe(id, deadline: deadline)
+                guard key.isUsable else { break }
+                if !found.contains(where: { $0.id == id }) { found.append(key) }
+                next = key.predecessor
+            } catch {
+                guard error.concernsOneKey else { throw error }
+                break
+            }
+        }
+        return found
+    }
+
+    /// How many rotations a lookup follows back. Each costs a request.
+    package static var maxPredecessors: Int { 8 }
+
     /// The objects of that name, and those that keep the label in their metadata, where they keep it percent-coded.
     private static func filters(of label: String) -> [String] {
         var filters: [String] = []
@@ -73,6 +95,10 @@ extension FortanixDSM {
             case .readable(let sobject):
                 // A transient key has no kid; it is nobody's to list.
                 guard let kid = sobject.kid else { continue }
+                // It has the CKA_ID of its replacement, so a program could pair it with the key.
+                if sobject.objType == .certificate, sobject.state == .deactivated, sobject.links?.replacement != nil {
+                    continue
+                }
                 let value = try certificate(sobject, kid: kid, deadline: deadline)
                 keys.append(KeyDescription(sobject, id: KeyID(kid), certificate: value))
             }

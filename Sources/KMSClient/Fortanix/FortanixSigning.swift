@@ -1,4 +1,4 @@
-internal import FortanixAPI
+package import FortanixAPI
 internal import FoundationEssentials
 package import KMSModel
 package import KMSSupport
@@ -43,7 +43,7 @@ extension FortanixDSM {
 
 extension SigningAlgorithm {
     /// EC keys have no mode.
-    fileprivate var mode: SignatureMode? {
+    package var mode: SignatureMode? {
         switch self {
         case .rsaPKCS1: .pkcs1V15
         case .rsaPSS(_, let mgf): .pss(mgf: mgf)

@@ -33,6 +33,8 @@ extension OpenBaoTransit {
             } else {
                 let wrapped = try OpenBaoTransit.wrap(value, type, for: answer.publicKey, in: context)
                 body.add("ciphertext", base64: wrapped)
+                // This cannot be allowed later.
+                body.add("allow_rotation", raw: Array("true".utf8))
             }
         } catch {
             throw BackendError(.invalid, "\(doing): \(error)")
@@ -46,7 +48,8 @@ extension OpenBaoTransit {
         _ value: Secret, _ type: OpenBaoKeyType, in context: LibraryContext
     ) throws(CryptoError) -> String? {
         guard type.type == .rsa || type.type == .ec else { return nil }
-        let der = value.withBytes { Array($0) }
+        var der = value.withBytes { Array($0) }
+        defer { der.withUnsafeMutableBytes { Secret.wipe($0) } }
         guard (try? PublicKey(subjectPublicKeyInfo: der, in: context)) != nil else { return nil }
         return try value.withBytes { bytes throws(CryptoError) in try PEM.text("PUBLIC KEY", bytes) }.text
     }
@@ -78,17 +81,8 @@ extension OpenBaoTransit {
             throw BackendError(
                 .invalid, "\(doing): the KMS stores a certificate with its key; use the key's label")
         }
-        let id = try OpenBaoKeyID(key.id, doing: doing)
-        var body = JSONText()
-        do throws(CryptoError) {
-            let pem = try certificate.withBytes { bytes throws(CryptoError) in try PEM.text("CERTIFICATE", bytes) }
-            body.add("certificate_chain", pem.text)
-        } catch {
-            throw BackendError(.invalid, "\(doing): \(error)")
-        }
-        body.add("version", id.version)
-        try order("keys/\(id.name)/set-certificate", body, doing: doing, deadline: deadline)
-        return try describe(KeyID("\(id.text)/0"), deadline: deadline)
+        try setCertificates([certificate.withBytes { Array($0) }], of: key.id, deadline: deadline)
+        return try describe(KeyID("\(key.id.text)/0"), deadline: deadline)
     }
 }
 

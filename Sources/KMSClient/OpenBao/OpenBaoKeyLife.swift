@@ -37,10 +37,7 @@ extension OpenBaoTransit {
                 "\(doing): the KMS deletes a key with all its \(known.latestVersion) versions; to do that, use"
                     + " the KMS's own tool")
         }
-        var body = JSONText()
-        body.add("deletion_allowed", raw: Array("true".utf8))
-        try order("keys/\(id.name)/config", body, doing: doing, deadline: deadline)
-        try order("keys/\(id.name)", method: .delete, doing: doing, deadline: deadline)
+        try delete(wholeKey: id.name, deadline: deadline)
     }
 
     // MARK: -

@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+package import KMSSupport
+
+/// The key operations of `kmsctl` that PKCS#11 has no function for.
+package protocol KeyAdministration: Sendable {
+    /// Whether the KMS stores a certificate chain with each key version.
+    var storesCertificates: Bool { get }
+
+    /// Whether the KMS stores `KeySpecification.attributes`, such as a CKA_ID.
+    var storesAttributes: Bool { get }
+
+    /// Fails if the KMS does not support the key's type or name. It sends no request.
+    func check(_ specification: KeySpecification) throws(BackendError)
+
+    /// The KMS's ID of a key with all its versions, even if it is disabled; nil if there is no such key.
+    func wholeKey(named name: String, deadline: Deadline) throws(BackendError) -> String?
+
+    func setEnabled(_ isEnabled: Bool, wholeKey: String, deadline: Deadline) throws(BackendError)
+
+    /// A clause that says what `delete` does to this key.
+    func deletionNotice(wholeKey: String) -> String
+
+    func delete(wholeKey: String, deadline: Deadline) throws(BackendError)
+
+    /// Generates a version that takes over the key's name. Older versions stay usable.
+    func rotate(wholeKey: String, deadline: Deadline) throws(BackendError) -> KeyDescription
+
+    /// Stops this version and all older ones from signing.
+    func retire(through version: KeyID, deadline: Deadline) throws(BackendError)
+
+    /// Replaces the chain of a key version in one step.
+    ///
+    /// - Parameter chain: DER certificates, the leaf first.
+    func setCertificates(_ chain: [[UInt8]], of version: KeyID, deadline: Deadline) throws(BackendError)
+}

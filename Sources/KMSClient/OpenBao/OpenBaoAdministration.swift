@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+internal import KMSModel
+package import KMSSupport
+internal import KMSTransport
+internal import OpenSSLCrypto
+
+extension OpenBaoTransit: KeyAdministration {
+    package var administration: (any KeyAdministration)? { self }
+
+    package var storesCertificates: Bool { true }
+
+    package var storesAttributes: Bool { false }
+
+    package func check(_ specification: KeySpecification) throws(BackendError) {
+        let type = try OpenBaoKeyType(specification, doing: "unsupported key type")
+        guard type.type != .hmac || (256...4_096).contains(specification.bits ?? 0) else {
+            throw BackendError(.unsupported, "the KMS supports HMAC keys of 256 to 4096 bits")
+        }
+        guard OpenBaoKeyID.isName(specification.name ?? "") else {
+            throw BackendError(
+                .invalid, "\"\(specification.name ?? "")\" is not a valid key name in this KMS",
+                remedy: "Choose a name of letters, digits and _, with - and . allowed in between.")
+        }
+    }
+
+    package func wholeKey(named name: String, deadline: Deadline) throws(BackendError) -> String? {
+        if let id = OpenBaoKeyID(name) {
+            throw BackendError(
+                .unsupported, "\(name) is one version of a key, but this operation applies to all versions",
+                remedy: "Specify \(id.name). To stop old versions from signing, set min_encryption_version.")
+        }
+        return try keys(named: name, deadline: deadline).isEmpty ? nil : name
+    }
+
+    /// OpenBao calls this soft deletion.
+    package func setEnabled(_ isEnabled: Bool, wholeKey name: String, deadline: Deadline) throws(BackendError) {
+        let doing = "\(isEnabled ? "enable" : "disable") \(name)"
+        let key = try call("keys/\(name)", method: .get, as: OpenBaoKey.self, doing: doing, deadline: deadline)
+        guard key.isDeleted != nil else {
+            throw BackendError(
+                .unsupported, "\(doing): Vault cannot disable keys",
+                remedy: "Deny the key's paths in the policies, or rotate it and set min_encryption_version.")
+        }
+        let path = "keys/\(name)/" + (isEnabled ? "soft-delete-restore" : "soft-delete")
+        try order(path, method: isEnabled ? .post : .delete, doing: doing, deadline: deadline)
+    }
+
+    package func deletionNotice(wholeKey name: String) -> String {
+        "deleting \"\(name)\" deletes all its versions and their certificates"
+    }
+
+    package func delete(wholeKey name: String, deadline: Deadline) throws(BackendError) {
+        var body = JSONText()
+        body.add("deletion_allowed", raw: Array("true".utf8))
+        try order("keys/\(name)/config", body, doing: "delete \(name)", deadline: deadline)
+        try order("keys/\(name)", method: .delete, doing: "delete \(name)", deadline: deadline)
+    }
+
+    package func rotate(wholeKey name: String, deadline: Deadline) throws(BackendError) -> KeyDescription {
+        let doing = "rotate \(name)"
+        let key = try call(
+            "keys/\(name)/rotate", JSONText(), as: OpenBaoKey.self, doing: doing, isRepeatable: false,
+            deadline: deadline)
+        let versions = descriptions(of: key, name: name, in: try libraryContext(doing: doing))
+        guard let latest = versions.last(where: { $0.type != .certificate }) else {
+            throw BackendError(.protocolViolation, "\(doing): the KMS response has no key")
+        }
+        return latest
+    }
+
+    package func retire(through version: KeyID, deadline: Deadline) throws(BackendError) {
+        let doing = "retire \(version)"
+        let id = try OpenBaoKeyID(version, doing: doing)
+        var body = JSONText()
+        body.add("min_encryption_version", min(id.version, .max - 1) + 1)
+        try order("keys/\(id.name)/config", body, doing: doing, deadline: deadline)
+    }
+
+    package func setCertificates(_ chain: [[UInt8]], of version: KeyID, deadline: Deadline) throws(BackendError) {
+        let doing = "import a certificate"
+        let id = try OpenBaoKeyID(version, doing: doing)
+        var body = JSONText()
+        do throws(CryptoError) {
+            body.add("certificate_chain", String(decoding: try KeyFile.text(of: chain), as: UTF8.self))
+        } catch {
+            throw BackendError(.invalid, "\(doing): \(error)")
+        }
+        body.add("version", id.version)
+        try order("keys/\(id.name)/set-certificate", body, doing: doing, deadline: deadline)
+    }
+}
