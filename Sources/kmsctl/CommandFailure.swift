@@ -7,6 +7,7 @@ struct CommandFailure: Error {
         case unreachable = 3
         case unauthenticated = 4
         case notFound = 5
+        case issuance = 6
 
         /// Stable, for --json.
         var name: String {
@@ -16,6 +17,7 @@ struct CommandFailure: Error {
             case .unreachable: "unreachable"
             case .unauthenticated: "unauthenticated"
             case .notFound: "not_found"
+            case .issuance: "issuance"
             }
         }
     }

@@ -30,6 +30,7 @@ struct KMSCtl: ParsableCommand {
                   3   the KMS is unreachable, untrusted or unavailable
                   4   you are not logged in, or the KMS rejected the credential
                   5   object not found
+                  6   the ACME client obtained no usable certificate
                   64  usage error
                 `kmsctl config check` and `kmsctl agent` use the codes of sysexits.h instead.
                 """,

@@ -41,9 +41,7 @@ final class Agent {
         _ options: AgentOptions, zone: String?, _ credential: () throws -> AgentCredential = { AgentCredential() },
         source: (CertificateRules) -> any EntrySource
     ) throws {
-        // A dump of the memory would have private keys in it.
-        var none = rlimit(rlim_cur: 0, rlim_max: 0)
-        setrlimit(__rlimit_resource_t(RLIMIT_CORE.rawValue), &none)
+        Environment.disableCoreDumps()
         // Renewing does not depend on somebody who reads what is said of it.
         signal(SIGPIPE, SIG_IGN)
         let agent: Agent

@@ -83,6 +83,7 @@ struct AgentFailure: Error {
             case .input: .configuration
             case .unreachable: .unavailable
             case .notFound: .notFound
+            case .issuance: .data
             }
         self.init(code, failure.message, remedy: failure.remedy)
     }

@@ -39,8 +39,9 @@ struct ServerCertificate {
 
     /// Whether NGINX would load it, and clients would accept it for `host` now.
     ///
+    /// - Parameter host: nil accepts any names.
     /// - Throws: `AgentFailure` that says why not.
-    func check(host: String) throws {
+    func check(host: String?) throws {
         for (index, certificate) in chain.enumerated() {
             let name = Self.name(index)
             let validity = try certificate.validity(in: rules.context)
@@ -55,7 +56,7 @@ struct ServerCertificate {
                     remedy: "Check the clock of this machine.")
             }
         }
-        guard try chain[0].covers(host: host, acceptsCommonName: rules.acceptsCommonName, in: rules.context) else {
+        if let host, try !chain[0].covers(host: host, acceptsCommonName: rules.acceptsCommonName, in: rules.context) {
             throw AgentFailure(
                 .data, "the certificate is not for this host: it has no such subject alternative name",
                 remedy: "Specify the host's own certificate, or have one issued with this name.")

@@ -4,18 +4,17 @@ import ArgumentParser
 struct AgentCommand: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
-            commandName: "agent", abstract: "Load TLS keys and certificates from the KMS into NGINX's memory.",
+            commandName: "agent", abstract: "Deliver certificates and keys from the KMS to NGINX.",
             discussion: """
-                The agent exports the private key from the KMS. To keep the key in the KMS, use the PKCS#11 module \
-                instead.
+                With deploy, the private key stays in the KMS. keyval and ephemeral export it into NGINX's memory.
 
-                The agent replaces an entry in NGINX only if the new certificate matches the key and the host name, is \
-                currently valid, allows TLS server authentication, and has a correctly ordered chain. Otherwise it \
-                keeps the old entry.
+                These two replace an entry in NGINX only if the new certificate matches the key and the host name, is \
+                currently valid, allows TLS server authentication, and has a correctly ordered chain. Otherwise they \
+                keep the old entry.
 
                 \(exitCodes)
                 """,
-            subcommands: [AgentKeyval.self, AgentEphemeral.self])
+            subcommands: [AgentDeploy.self, AgentKeyval.self, AgentEphemeral.self])
     }
 
     static var exitCodes: String {

@@ -1,41 +1,44 @@
 import ArgumentParser
 import FortanixAPI
-import FoundationEssentials
 import OpenSSLCrypto
 
 struct CertificateCommand: ParsableCommand {
     static var configuration: CommandConfiguration {
-        CommandConfiguration(commandName: "cert", abstract: "Import certificates.", subcommands: [Import.self])
+        CommandConfiguration(
+            commandName: "cert", abstract: "Request, import and renew certificates.",
+            subcommands: [Import.self, CertificateRequest.self, CertificateRenew.self])
     }
 
     struct Import: ParsableCommand {
         static var configuration: CommandConfiguration {
-            CommandConfiguration(abstract: "Import an X.509 certificate. From a chain, only the leaf is imported.")
+            CommandConfiguration(abstract: "Import an X.509 certificate. Its intermediates are stored with it.")
         }
 
         @OptionGroup var options: ConnectionOptions
-        @Argument(help: "Name of the new object.", transform: ObjectName.parse)
+        @Argument(
+            help: "Name of the new object. With OpenBao and Vault, the name of its key.", transform: ObjectName.parse)
         var name: String
         @Option(help: ArgumentHelp("Certificate file (- for standard input).", valueName: "file"))
         var file: String
         @Option(help: ArgumentHelp("File with the passphrase of a PFX file.", valueName: "file"))
         var passphraseFile: String?
+        @Flag(help: "Replace the certificate with this name, if there is one.")
+        var replace = false
         @OptionGroup var management: ManagementOption
         @OptionGroup var object: ObjectOptions
 
         func run() throws {
             let (content, chain) = try read()
             let certificate = chain[0]
-            let client = try AdminClient.connect(options)
-            defer { client.close() }
-            var request = try object.request(name: name, client: client)
-            request.objType = .certificate
-            request.keyOps = management.adding(to: [.verify])
-            request.value = Data(certificate.der)
-            if object.id == nil, let id = try client.storedID(ofKey: certificate.subjectPublicKeyInfo) {
-                request.customMetadata = [PKCS11Metadata.id: id]
+            var material = try CertificateChain(certificate, candidates: chain).material()
+            material.keyOps = management.adding(to: [.verify])
+            let view = try options.withKeyManager { kms -> KeyView in
+                // A replacement stays in its group.
+                let keepsGroup = try replace && object.group == nil && kms.existing(name)?.groupID != nil
+                let request =
+                    try keepsGroup ? object.request(material, name: name) : kms.request(material, name: name, object)
+                return kms.view(try kms.store(certificate: request, replacing: replace))
             }
-            let view = client.view(try client.create(request))
             let facts = CertificateFacts(der: certificate.der)
             if let objection = facts?.objection { Output.note("the certificate \(objection)") }
             KeyFileInput.noteOthers(than: certificate.der, in: content, file)

@@ -80,7 +80,7 @@ struct DoctorCommand: ParsableCommand {
             diagnosis.warn(.configuration, slot: nil, subject: warning.variable, warning.detail, remedy: warning.remedy)
         }
         for target in plan.targets { diagnosis.nodes(of: target, keys: keys) }
-        if let folder = plan.countersDirectory { diagnosis.counters(folder) }
+        if let folder = plan.countersDirectory { diagnosis.counters(folder, nginx: nginxConfiguration) }
     }
 }
 

@@ -6,7 +6,8 @@ struct KeyCommand: ParsableCommand {
         CommandConfiguration(
             commandName: "key", abstract: "Manage keys and other security objects.",
             subcommands: [
-                KeyImport.self, KeyGenerate.self, KeyList.self, Show.self, Reference.self, KeyDelete.self,
+                KeyImport.self, KeyGenerate.self, KeyList.self, Show.self, Reference.self, Disable.self, Enable.self,
+                Rotate.self, Revoke.self, KeyCopy.self, KeyDelete.self,
             ])
     }
 
@@ -21,9 +22,7 @@ struct KeyCommand: ParsableCommand {
         var name: String
 
         func run() throws {
-            let client = try options.keyReader()
-            defer { client.close() }
-            let key = client.view(try client.key(name))
+            let key = try options.withKeyManager { $0.view(try $0.key(name)) }
             try Output.show(key, asJSON: options.json) { key.text }
         }
     }

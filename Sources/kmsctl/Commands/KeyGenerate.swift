@@ -110,17 +110,12 @@ struct KeyGenerate: ParsableCommand {
     }
 
     func run() throws {
-        let client = try AdminClient.connect(options)
-        defer { client.close() }
-        var request = try object.request(name: name, client: client)
+        var request = SobjectRequest()
         request.objType = type.object
         request.keySize = size ?? type.standardSize
         request.ellipticCurve = type == .ec ? (curve ?? .p256).wire : type.curve
         request.keyOps = operations.ofKey(type.object, request.ellipticCurve, isPrivate: true)
-        request.rsa = OperationOptions.rules(for: request)
-        let key = client.view(
-            try client.send(
-                .post, "/crypto/v1/keys", body: request, doing: "generating \"\(name)\"", as: Sobject.self))
+        let key = try options.withKeyManager { $0.view(try $0.generate(try $0.request(request, name: name, object))) }
         try Output.show(key, asJSON: options.json) { key.text }
     }
 }

@@ -1,6 +1,5 @@
 import ArgumentParser
 import FortanixAPI
-import FoundationEssentials
 import OpenSSLCrypto
 
 struct KeyImport: ParsableCommand {
@@ -61,12 +60,13 @@ struct KeyImport: ParsableCommand {
         material.keyOps = operations.ofKey(
             material.objType ?? .rsa, material.ellipticCurve, isPrivate: key.isPrivate)
         let certificate = try certificate(key, of: content)
-        let client = try AdminClient.connect(options)
+        let client = try options.target(for: .keys).connect(options)
         defer { client.close() }
-        let request = try request(material, client)
+        let request = try client.request(material, name: name, object)
         for note in key.notes { Output.note(note) }
-        guard let certificate else {
-            if !content.certificates.isEmpty {
+        let defaultName = client.certificateName(ofKey: name)
+        guard let certificate, let certificateName = certName ?? defaultName else {
+            if !content.certificates.isEmpty, defaultName != nil {
                 Output.note(
                     "\(file) also holds \(content.certificates.count == 1 ? "a certificate" : "certificates"), which"
                         + " this command does not import. To import: kmsctl cert import NAME --file \(file)")
@@ -74,11 +74,9 @@ struct KeyImport: ParsableCommand {
             let hasMore = content.privateKeys.count > 1 || !content.certificates.isEmpty
             return try show(client.view(try client.create(request)), hasMore: hasMore)
         }
-        var second = try object.request(name: certificate.name, client: client)
-        second.objType = .certificate
+        var second = try CertificateChain(certificate, candidates: content.chain(in: ToolContext.get())).material()
         second.keyOps = operations.management.adding(to: [.verify])
-        second.value = Data(certificate.der)
-        let made = try client.create(request, with: second)
+        let made = try client.create(request, with: try client.request(second, name: certificateName, object))
         KeyFileInput.noteOthers(than: certificate.der, in: content, file)
         let hasMore = content.privateKeys.count > 1 || content.certificates.count > 1
         try show(client.view(made.key), with: client.view(made.certificate), hasMore: hasMore)
@@ -87,22 +85,13 @@ struct KeyImport: ParsableCommand {
     private func importSecretKey(_ type: SecretKeyFile.KeyType) throws {
         var material = try SecretKeyFile.read(file, type: type, isHex: hex)
         material.keyOps = operations.ofKey(type.object, isPrivate: true)
-        let client = try AdminClient.connect(options)
-        defer { client.close() }
-        try show(client.view(try client.create(try request(material, client))))
+        try show(try options.withKeyManager { $0.view(try $0.create(try $0.request(material, name: name, object))) })
     }
 
-    /// What the options say of every object, and what the file has.
-    private func request(_ material: SobjectRequest, _ client: AdminClient) throws -> SobjectRequest {
-        var request = try object.request(name: name, client: client, from: material)
-        request.rsa = OperationOptions.rules(for: material)
-        return request
-    }
-
-    /// Name and DER of the certificate that is imported with the key; nil: none is.
-    private func certificate(_ key: ImportedKey, of content: KeyFile) throws -> (name: String, der: [UInt8])? {
+    /// The certificate that is imported with the key; nil: none is.
+    private func certificate(_ key: ImportedKey, of content: KeyFile) throws -> Certificate? {
         guard certName != nil || content.isPKCS12 else { return nil }
-        if let certificate = key.certificate { return (certName ?? name + "-cert", certificate.der) }
+        if let certificate = key.certificate { return certificate }
         guard certName == nil else {
             throw CommandFailure(
                 .input, "\(file) has no certificate for this key", remedy: "Omit --cert-name, or use another file."

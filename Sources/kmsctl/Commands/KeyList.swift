@@ -1,5 +1,6 @@
 import ArgumentParser
 import FortanixAPI
+import KMSModel
 
 struct KeyList: ParsableCommand {
     static var configuration: CommandConfiguration {
@@ -15,7 +16,7 @@ struct KeyList: ParsableCommand {
         if !target.slot.hasFortanixAPI {
             let other = try OtherKMS(target, options)
             defer { other.close() }
-            let views = try other.objects().map(other.view)
+            let views = Self.views(try other.objects(), other)
             let remedy = other.slot.keys.isEmpty ? other.slot.remedies.noKey : other.slot.remedies.namedKey
             return try Output.show(views, asJSON: options.json) {
                 views.isEmpty ? "There is no key\(other.slot.inKeyLocation). \(remedy)" : text(views)
@@ -25,22 +26,38 @@ struct KeyList: ParsableCommand {
         defer { client.close() }
         let filter = try group.map { [("group_id", try client.groupID($0))] } ?? []
         let keys = try client.all(Sobject.self, where: filter)
-        let views = keys.sorted { ($0.name ?? "") < ($1.name ?? "") }.map { client.view($0) }
+        let views = Self.views(keys.sorted { ($0.name ?? "") < ($1.name ?? "") }, client)
         try Output.show(views, asJSON: options.json) { text(views) }
         for clash in Self.clashes(views) { Output.note(clash) }
+    }
+
+    /// Adds to each key the expiry of its certificate.
+    private static func views(_ objects: [Sobject], _ kms: any KeyReader) -> [KeyView] {
+        let chains = objects.filter(\.isUsable).compactMap(\.certificate).compactMap {
+            try? CertificateChain($0, candidates: [])
+        }
+        let expiries = Dictionary(chains.map { ($0.publicKeyInfo, $0.expiry) }, uniquingKeysWith: max)
+        return objects.map { object in
+            var view = kms.view(object)
+            let expiry = object.objType == .certificate ? nil : object.pubKey.flatMap { expiries[Array($0)] }
+            view.certificate_not_after = expiry.map { Timestamp(seconds: $0).rfc3339 }
+            return view
+        }
     }
 
     private func text(_ views: [KeyView]) -> String {
         // Only objects that PKCS#11 programs made have labels of their own, and then they matter.
         let hasLabels = views.contains { $0.label != nil }
         var table = Table(
-            ["NAME", "TYPE", "SIZE", "STATE", "ID (PKCS#11)", "KID", "GROUP", "EXPIRES"] + (hasLabels ? ["LABEL"] : []))
+            ["NAME", "TYPE", "SIZE", "STATE", "ID (PKCS#11)", "KID", "GROUP", "EXPIRES"] + (hasLabels ? ["LABEL"] : [])
+                + ["LAST USED", "CERT EXPIRES"])
         for view in views {
             let cells = [
                 view.name, view.kindName, view.sizeName, view.stateName, view.id, view.kid, view.group ?? view.group_id,
                 view.not_after ?? view.deactivation_date,
             ]
-            table.add(cells + (hasLabels ? [view.label ?? view.name] : []))
+            table.add(
+                cells + (hasLabels ? [view.label ?? view.name] : []) + [view.last_used, view.certificate_not_after])
         }
         return table.text(
             empty:

@@ -181,7 +181,9 @@ final class AdminClient {
                     + (request.body == nil ? "." : " --body FILE."))
         case (409, _) where refusal == .nameTaken:
             return CommandFailure(
-                .refused, message, remedy: "Choose another name. An object that you cannot see may be using this name.")
+                .refused, message,
+                remedy: "Choose another name. An object that you cannot see may be using this name."
+                    + (request.method == .put ? " To replace a certificate, use `kmsctl cert import --replace`." : ""))
         case (403, .app) where refusal != .voteSuspended:
             return CommandFailure(
                 .refused, message,

@@ -13,6 +13,13 @@ protocol KeyReader {
 
 extension AdminClient: KeyReader {}
 
-extension ConnectionOptions {
-    func keyReader() throws -> any KeyReader { try target(for: .keys).connect(self) }
+extension KeyReader {
+    /// Returns nil if there is no such object.
+    func existing(_ name: String?) throws -> Sobject? {
+        do {
+            return try name.map(key)
+        } catch let failure as CommandFailure where failure.code == .notFound {
+            return nil
+        }
+    }
 }

@@ -29,7 +29,9 @@ final class OtherKMS: KeyReader {
         }
     }
 
-    private var deadline: Deadline { Deadline(milliseconds: seconds * 1_000) }
+    var backend: any Backend { connection.backend }
+
+    var deadline: Deadline { Deadline(milliseconds: seconds * 1_000) }
 
     private var slotKeys: SlotKeys { SlotKeys(connection.backend, of: slot) { Output.note($0) } }
 
@@ -69,6 +71,18 @@ final class OtherKMS: KeyReader {
             return try connection.backend.export(KeyID(descriptor.kid ?? ""), deadline: deadline)
         } catch {
             throw CommandFailure(error, slot, remedy: \.export)
+        }
+    }
+
+    /// Runs requests that may change a key.
+    func perform<Result>(_ body: () throws -> Result) throws -> Result {
+        last = nil
+        do {
+            return try Progress.during("a request to the KMS", isShown: false, body)
+        } catch let error as BackendError {
+            var failure = CommandFailure(error, slot) { _ in "Allow this operation in the credential's policy." }
+            if error.kind != .forbidden, !error.isOutage { failure.remedy = error.remedy }
+            throw failure
         }
     }
 
@@ -119,13 +133,15 @@ extension CommandFailure.Code {
 
 extension Sobject {
     /// As Fortanix's API would show it.
-    fileprivate init(_ key: KeyDescription) {
+    init(_ key: KeyDescription) {
         self.init(
             kid: key.id.text, name: key.name, objType: key.type, keyOps: key.operations, enabled: key.isEnabled,
             publicOnly: key.isPublicOnly)
         keySize = key.bits
         ellipticCurve = key.curve
         state = key.state
+        // OpenBao disables a key by soft deletion.
+        if state == .deleted { enabled = false }
         neverExportable = key.isNeverExportable
         pubKey = key.publicKey.map { Data($0) }
         value = key.value.map { Data($0) }

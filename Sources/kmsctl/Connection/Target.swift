@@ -47,7 +47,7 @@ struct Target {
     }
 
     /// The client for commands that work with every backend.
-    func connect(_ options: ConnectionOptions) throws -> any AgentKMS {
+    func connect(_ options: ConnectionOptions) throws -> any KeyManager {
         slot.hasFortanixAPI ? try AdminClient.connect(to: self, options) : try OtherKMS(self, options)
     }
 

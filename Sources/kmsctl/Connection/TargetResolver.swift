@@ -21,6 +21,8 @@ struct TargetResolver {
         case apiKey(Secret)
         /// The command does what the module does, so it ignores the login.
         case diagnosis
+        /// The command works with every backend, and uses the module's credential instead of a login.
+        case module
     }
 
     private let options: ConnectionOptions
@@ -38,7 +40,7 @@ struct TargetResolver {
         self.purpose = purpose
         session =
             switch purpose {
-            case .diagnosis: .success(nil)
+            case .diagnosis, .module: .success(nil)
             case .session(let session): .success(session)
             default: Result { () throws(CommandFailure) in try UserSession.load() }
             }
@@ -103,6 +105,8 @@ struct TargetResolver {
 
     private var isDiagnosis: Bool { if case .diagnosis = purpose { true } else { false } }
 
+    private var isModule: Bool { if case .module = purpose { true } else { false } }
+
     /// The variables describe the KMS of the first slot, so --slot turns them off.
     private func variable(_ name: String) -> String? {
         named == nil || (named == 0 && isDiagnosis) ? Environment.value(name) : nil
@@ -151,7 +155,7 @@ struct TargetResolver {
                 remedy: "To add one, \(slot.endpointRemedy).")
         }
         switch purpose {
-        case .keys, .diagnosis: return
+        case .keys, .diagnosis, .module: return
         case .administration, .login, .session, .apiKey: if slot.hasFortanixAPI { return }
         }
         throw CommandFailure(
@@ -159,8 +163,8 @@ struct TargetResolver {
             "this command requires Fortanix DSM or kmsd, but the configured backend is \"\(slot.backend)\"",
             remedy:
                 "Use that KMS's own tool, or select a Fortanix DSM or kmsd with --slot or --endpoint. Other"
-                + " backends support doctor, config check, key list (without --group), key show, key"
-                + " reference and agent keyval.")
+                + " backends support doctor, config check, cert, agent deploy, agent keyval, and key"
+                + " (without revoke and --group, and only as the destination of copy).")
     }
 
     // MARK: Trust
@@ -190,7 +194,7 @@ struct TargetResolver {
     ) throws -> Target.Credential {
         let given = try givenCredential(for: choice, login)
         // With Fortanix's API an administrator's command never silently acts as the web server's app.
-        let actsAsSlot = named == choice.index || (named == nil && (isDiagnosis || !slot.hasFortanixAPI))
+        let actsAsSlot = named == choice.index || (named == nil && (isDiagnosis || isModule || !slot.hasFortanixAPI))
         if choice.isOwnKMS, given == nil, actsAsSlot {
             slot = try withSecrets(.all(ofSlot: choice.index), choice)
             if !isDiagnosis { slot.warnings.forEach(Output.noteOnce) }
@@ -217,7 +221,7 @@ struct TargetResolver {
         case .login: return .missing(.notLoggedIn("you are not logged in"))
         case .session: return try login.map { .user($0) } ?? .missing(noCredential(for: choice))
         case .apiKey(let key): return .app(key)
-        case .administration, .keys, .diagnosis: break
+        case .administration, .keys, .diagnosis, .module: break
         }
         if let path = options.apiKeyFile { return .app(try APIKey.file(path, for: choice.slot)) }
         guard choice.slot.hasFortanixAPI else { return nil }
@@ -260,7 +264,7 @@ struct TargetResolver {
 
     private func noCredential(for choice: SlotChoice) throws -> CommandFailure {
         let endpoints = choice.slot.endpoints.joined(separator: ", ")
-        if choice.slot.hasFortanixAPI, !isDiagnosis {
+        if choice.slot.hasFortanixAPI, !isDiagnosis, !isModule {
             guard let last = try session.get() else { return .notLoggedIn("you are not logged in") }
             return .notLoggedIn("the login is for \(last.endpoint), not for \(endpoints)")
         }

@@ -5,7 +5,7 @@ import KMSSupport
 // What the processes that use the module have counted.
 
 extension Diagnosis {
-    mutating func counters(_ folder: String, nginx path: String? = nil) {
+    mutating func counters(_ folder: String, nginx path: String?) {
         let _: Void? = run(.counters, subject: folder) { () throws(Failure) in
             let reports: [CountersReport]
             do throws(GivenFile.Failure) {

@@ -13,6 +13,12 @@ enum Environment {
         return String(cString: text)
     }
 
+    /// Keeps private keys in memory from reaching a disk after a crash.
+    static func disableCoreDumps() {
+        var none = rlimit(rlim_cur: 0, rlim_max: 0)
+        setrlimit(__rlimit_resource_t(RLIMIT_CORE.rawValue), &none)
+    }
+
     /// Whether the terminal shows more than ASCII.
     static var isUTF8: Bool {
         let locale = (value("LC_ALL") ?? value("LC_CTYPE") ?? value("LANG") ?? "").lowercased()

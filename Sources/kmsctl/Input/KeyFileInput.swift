@@ -65,8 +65,8 @@ enum KeyFileInput {
         let subject = CertificateFacts(der: certificate)?.subject ?? "the server"
         Output.note(
             "\(path) has \(count) more certificate\(count == 1 ? "" : "s"); only the one for \(subject) was imported."
-                + " With the PKCS#11 module NGINX reads the chain from its ssl_certificate file; for an agent, import"
-                + " each as a separate object and use `kmsctl agent keyval --chain NAME`.")
+                + " Its intermediates are stored with it for `kmsctl agent deploy`. With kmsd and DSM, `kmsctl agent"
+                + " keyval --chain NAME` needs each as a separate object.")
     }
 
     private static func askPassphrase(of path: String) throws -> Secret {

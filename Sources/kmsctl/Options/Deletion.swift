@@ -1,6 +1,5 @@
 import ArgumentParser
 import FortanixAPI
-import Glibc
 
 /// What a delete command deletes.
 struct Deletion {
@@ -28,35 +27,23 @@ struct DeletionOptions: ParsableArguments {
     @Flag(name: .shortAndLong, help: "Delete without confirmation. Required if standard input is not a terminal.")
     var yes = false
 
-    func validate() throws {
-        guard yes || isatty(STDIN_FILENO) == 1 else {
-            throw ValidationError(
-                "Nothing was deleted: kmsctl cannot ask, because standard input is not a"
-                    + " terminal. Use --yes to delete."
-            )
-        }
-    }
+    func validate() throws { if !yes { try Confirmation(verb: "delete").requireTerminal() } }
 
     /// - Throws: `.refused` when the answer is no.
-    func delete(_ things: [Deletion], _ client: AdminClient, _ options: ConnectionOptions) throws {
+    func delete(_ things: [Deletion], _ client: any KeyManager, _ options: ConnectionOptions) throws {
         if !options.json { for notice in things.compactMap(\.notice) { Output.note(notice) } }
         if !yes {
             let labels = things.map(\.label).joined(separator: ", ")
             let isForEver = things.contains(where: \.isForEver)
-            Output.write("\(Output.printable("Delete \(labels)\(isForEver ? " for ever" : "")?")) [y/N] ")
-            let answer = readLine()?.lowercased()
-            guard answer == "y" || answer == "yes" else { throw CommandFailure(.refused, "nothing was deleted") }
+            try Confirmation(verb: "delete").ask("Delete \(labels)\(isForEver ? " for ever" : "")?")
         }
         for thing in things { try delete(thing, isOnly: things.count == 1, client, options) }
     }
 
     private func delete(
-        _ thing: Deletion, isOnly: Bool, _ client: AdminClient, _ options: ConnectionOptions
+        _ thing: Deletion, isOnly: Bool, _ client: any KeyManager, _ options: ConnectionOptions
     ) throws {
-        try client.send(
-            .delete, "\(thing.path)/\(AdminClient.escaped(thing.id))\(thing.pathSuffix)",
-            doing: "deleting \(thing.kind) \"\(thing.name)\""
-        )
+        try client.delete(thing)
         let result: [String: JSONValue] = [
             thing.idKey: .text(thing.id), thing.nameKey: .text(thing.name), "deleted": .flag(true),
         ]

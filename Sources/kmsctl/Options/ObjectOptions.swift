@@ -18,15 +18,16 @@ struct ObjectOptions: ParsableArguments {
     @Option(help: "Description of the object.")
     var description: String?
 
-    func request(name: String, client: AdminClient, from material: SobjectRequest = SobjectRequest()) throws
-        -> SobjectRequest
-    {
+    /// Applies all options but the group.
+    func request(_ material: SobjectRequest, name: String) -> SobjectRequest {
         var request = material
         request.name = name
         request.description = description
-        request.groupID = try client.group(group)
         request.enabled = true
-        if let id { request.customMetadata = [PKCS11Metadata.id: PercentCoding.encode(id.bytes)] }
+        if let id {
+            request.customMetadata = request.customMetadata ?? [:]
+            request.customMetadata?[PKCS11Metadata.id] = PercentCoding.encode(id.bytes)
+        }
         return request
     }
 }

@@ -2,6 +2,7 @@ import FortanixAPI
 import KMSClient
 import KMSModel
 import KMSSupport
+import OpenSSLCrypto
 
 /// A security object as kmsctl shows it; the names of the JSON are the API's where it has one.
 struct KeyView: Encodable {
@@ -25,6 +26,10 @@ struct KeyView: Encodable {
     var subject: String?
     /// When a certificate ends.
     var not_after: String?
+    /// When the last of a key's active certificates expires. Only `key list` sets it.
+    var certificate_not_after: String?
+    /// The last use, or "never"; nil if the KMS does not track it.
+    var last_used: String?
     var group_id: String?
     /// The group's name.
     var group: String?
@@ -63,6 +68,7 @@ struct KeyView: Encodable {
         let facts = key.objType == .certificate ? key.value.flatMap { CertificateFacts(der: Array($0)) } : nil
         subject = facts?.subject
         not_after = facts.map { Timestamp(seconds: $0.validity.upperBound).rfc3339 }
+        last_used = key.lastusedAt.map { $0.seconds == 0 ? "never" : $0.rfc3339 }
         group_id = key.groupID
         self.group = group
         created_at = key.createdAt?.rfc3339
@@ -82,6 +88,13 @@ struct KeyView: Encodable {
     }
 
     var isPrivate: Bool { nginx != nil }
+
+    /// The key reference as PEM; nil if this is no private key.
+    func reference() throws -> String? {
+        guard let pkcs11_uri, isPrivate else { return nil }
+        // RFC 7512 allows vendor attributes in the query, and Base64 needs no escaping there.
+        return try KeyReference.pem(uri: pkcs11_uri + (pub_key.map { "?x-public-key=" + $0 } ?? ""))
+    }
 
     /// Whether the object is worth stealing.
     var isSecret: Bool { !public_only && obj_type != ObjectType.certificate.rawValue }
@@ -109,6 +122,7 @@ struct KeyView: Encodable {
             ("Valid until", not_after),
             ("Group", group.map { "\($0) (\(group_id ?? ""))" } ?? group_id),
             ("Created", created_at),
+            ("Last used", last_used),
             ("Active from", activation_date),
             ("Active until", deactivation_date),
             ("CKA_ID", id),

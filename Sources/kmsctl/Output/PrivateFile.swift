@@ -1,3 +1,4 @@
+import ArgumentParser
 import Glibc
 import KMSSupport
 
@@ -40,13 +41,45 @@ enum PrivateFile {
         guard access(Path.parent(of: file), W_OK | X_OK) == 0 else { throw failure(path) }
     }
 
-    static func write(_ bytes: [UInt8], to path: String) throws {
+    /// Rejects an option's value unless it can name a regular file.
+    static func validate(_ path: String?, option: String) throws {
+        guard let path else { return }
+        switch try? place(of: path) {
+        case .file?, nil: if !path.isEmpty, path != "-" { return }
+        case .stream?, .standard?: break
+        }
+        throw ValidationError("\(option) must be the path of a regular file.")
+    }
+
+    /// Protects a file from a mistyped path, unless it is empty or has only PEM blocks with these labels.
+    static func checkContent(of path: String, isOnly what: String, labels: [String]) throws {
+        guard exists(path), case .file(let file) = try place(of: path) else { return }
+        var old = try InputFile.read(file, what: "the existing file")
+        let isReplaceable = Secret(copying: &old.bytes).withBytes { bytes -> Bool in
+            let known = labels.map { bytes.ranges(of: "-----BEGIN \($0)-----".utf8).count }.reduce(0, +)
+            // The two border lines of each block have all the dashes.
+            return bytes.isEmpty
+                || (bytes.starts(with: "-----BEGIN ".utf8) && bytes.count { $0 == UInt8(ascii: "-") } == 20 * known)
+        }
+        guard !isReplaceable else { return }
+        throw CommandFailure(
+            .input, "\(path) is not \(what), and may contain a private key", remedy: "Move or delete it, and try again."
+        )
+    }
+
+    /// Creates or replaces a regular file in one step.
+    static func replace(_ file: String, with bytes: [UInt8], mode: mode_t) throws {
+        guard var new = AtomicFile(file), fchmod(new.descriptor, mode) == 0, writeAll(bytes, to: new.descriptor),
+            new.commit()
+        else { throw failure(file) }
+    }
+
+    /// - Parameter mode: wider only for public content.
+    static func write(_ bytes: [UInt8], to path: String, mode: mode_t = 0o600) throws {
         switch try place(of: path) {
         case .file(let file):
             try refuseKey(at: file)
-            guard var new = AtomicFile(file), fchmod(new.descriptor, 0o600) == 0, writeAll(bytes, to: new.descriptor),
-                new.commit()
-            else { throw failure(file) }
+            try replace(file, with: bytes, mode: mode)
         case .standard(let descriptor):
             guard writeAll(bytes, to: descriptor) else { throw failure(path) }
         case .stream:
@@ -100,7 +133,7 @@ enum PrivateFile {
         }
     }
 
-    private static func failure(_ path: String) -> CommandFailure {
+    static func failure(_ path: String) -> CommandFailure {
         CommandFailure(
             .input, "cannot write \(path): \(String(cString: strerror(errno)))",
             remedy: errno == ENOENT ? "Create the parent directory first." : nil)

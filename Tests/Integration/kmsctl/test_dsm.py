@@ -41,6 +41,12 @@ key import c --file {folder}/ca.pfx --passphrase-file {password} --cert-name c-c
 key import d --type aes --hex --file {folder}/hex --operations ENCRYPT --exportable --manageable --group shop
 key import e --type hmac --no-hex --file {folder}/hex --group shop
 cert import f --file {folder}/ca.pfx --passphrase-file {password} --manageable --group shop --id 02 --description d
+cert import f --file {folder}/ca.pem --replace
+cert request b --domain a.example --output {folder}/csr
+key disable a
+key enable a
+key rotate a
+key revoke d --compromised --yes
 key list --group shop
 key show a
 key reference a --output {folder}/reference
@@ -67,6 +73,8 @@ logout
 """
 # The agents and `audit --follow` run until they are stopped; `make dsm-tests` has their tests. The others send nothing.
 ELSEWHERE = ("agent", "audit --follow", "config", "help", "doctor --nginx-conf", "doctor --key-file")
+# These need a CA or a second KMS. The tests in backends run them through the proxy.
+ELSEWHERE += ("cert renew", "key copy")
 COMMON = {"--endpoint", "--ca-file", "--api-key-file", "--slot", "--timeout", "--json", "--version", "--help"}
 REFUSAL = "only kmsd supports"
 

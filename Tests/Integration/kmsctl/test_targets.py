@@ -51,6 +51,14 @@ COMMANDS = {
     "key show": "k",
     "key reference": "k",
     "key delete": "k --yes",
+    "key disable": "k",
+    "key enable": "k",
+    "key rotate": "k",
+    "key revoke": "k --yes",
+    "key copy": "k --to B",
+    "cert request": "k --domain a.example",
+    "cert renew": "k --domain a.example --state {folder}/acme -- --version",
+    "agent deploy": "k --output {folder}/site.pem --test-command false --reload-command false",
     "cert import": "c --file {folder}/ca.pem",
     "plugin install": "x509-ca --group g",
     "plugin list": "",
@@ -70,7 +78,8 @@ COMMANDS = {
     "sdkms_get_ephemeral_tls_cert.py": "zone {url} file:{folder}/named p a.example k c --nginx {nginx}",
 }
 OFFLINE_COMMANDS = {"config check", "help"}
-FOR_EVERY_BACKEND = {"key list", "key show", "key reference", "doctor", "agent keyval", "agent ephemeral"}
+FOR_EVERY_BACKEND = {name for name in COMMANDS if name.startswith(("key", "cert", "agent", "doctor"))}
+FOR_EVERY_BACKEND -= {"key revoke", "key copy"}
 NEED_A_LOGIN = {"logout", "password"}
 BACKENDS = {"fortanix": {}, "openbao": {}, "aws": {"region": "eu-central-1"}}
 QUICK = {("login", "fortanix"), ("doctor", "fortanix"), ("agent keyval", "openbao"), ("key list", "aws")}
@@ -142,7 +151,8 @@ class World:
         program = [self.folder / command] if command.startswith("sdkms") else [self.kmsctl, *command.split()]
         arguments = COMMANDS[command].format(folder=self.folder, url=url, nginx=self.servers["nginx"].url).split()
         env = clean_environment(KMS_PKCS11_CONF=str(self.folder / "slots.conf"), KMSCTL_SESSION=str(session))
-        result = run(*program, *arguments, *options, env=env | variables, check=False)
+        end = [*arguments, "--"].index("--")
+        result = run(*program, *arguments[:end], *options, *arguments[end:], env=env | variables, check=False)
         assert result.returncode not in (0, 64) or command == "logout", output_of(result)
         return output_of(result)
 

@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+import ArgumentParser
+
+struct AgentDeploy: ParsableCommand {
+    static var configuration: CommandConfiguration {
+        CommandConfiguration(
+            commandName: "deploy", abstract: "Install a key's current chain and key reference, and reload NGINX.",
+            discussion: """
+                The private key stays in the KMS. Use the --output file for both ssl_certificate and \
+                ssl_certificate_key. If the configuration test fails, the agent restores the previous file. It uses \
+                the module's credential, and needs only permission to read the key and to sign.
+
+                \(AgentCommand.exitCodes)
+                """)
+    }
+
+    @OptionGroup var options: ConnectionOptions
+    @Argument(help: "Name of the private key.")
+    var key: String
+    @Option(help: ArgumentHelp("File for the key reference and the chain.", valueName: "file"))
+    var output: String
+    @Option(help: ArgumentHelp("Shell command that tests the server's configuration.", valueName: "command"))
+    var testCommand: String = "nginx -t -q"
+    @Option(help: ArgumentHelp("Shell command that reloads the server.", valueName: "command"))
+    var reloadCommand: String = "nginx -s reload"
+    @OptionGroup var store: ChainStore
+    @OptionGroup var report: RunReport
+
+    func validate() throws { try PrivateFile.validate(output, option: "--output") }
+
+    func run() throws {
+        let deployment = Deployment(self)
+        do {
+            try report.run(
+                metrics: "kms_deploy", key: key, asJSON: options.json, expiry: { deployment.served?.expiry }
+            ) { try deployment.run() ? "deployed" : "unchanged" }
+        } catch {
+            let failure = AgentFailure(error)
+            try AgentEvent(failure, nil, output).show(asJSON: options.json)
+            throw ExitCode(failure.code.rawValue)
+        }
+    }
+}

@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+import ArgumentParser
+
+struct CertificateRenew: ParsableCommand {
+    static var configuration: CommandConfiguration {
+        CommandConfiguration(
+            commandName: "renew", abstract: "Obtain a certificate by ACME when one is due, and store it in the KMS.",
+            discussion: """
+                kmsctl creates the CSR and runs the ACME client lego with the options after "--". A certificate is due \
+                after two thirds of its lifetime, if it lacks a --domain, or if the key has none. For example:
+
+                  kmsctl cert renew www --domain example.com -- --email me@example.com --accept-tos --http
+                """)
+    }
+
+    @OptionGroup var options: ConnectionOptions
+    @Argument(help: "Name of the private key.")
+    var key: String
+    @OptionGroup var domains: DomainOptions
+    @Flag(help: "Rotate the key for each renewal. The old key is retired 30 days after its certificate expires.")
+    var newKey: Bool = false
+    @Flag(help: "Renew even if the certificate is not due.")
+    var force: Bool = false
+    @Option(help: ArgumentHelp("Directory for lego's ACME account.", valueName: "directory"))
+    var state: String = "/var/lib/kms-renew"
+    @OptionGroup var store: ChainStore
+    @OptionGroup var report: RunReport
+    @Argument(parsing: .postTerminator, help: "Options for lego.")
+    var legoOptions: [String] = []
+
+    func validate() throws {
+        guard !state.isEmpty else { throw ValidationError("The --state path is empty.") }
+        guard !newKey || store.chainFile == nil else {
+            throw ValidationError("--new-key needs the certificates in the KMS. Omit it or --chain-file.")
+        }
+        try Lego.validate(legoOptions)
+    }
+
+    func run() throws {
+        let renewal = Renewal(self)
+        try report.run(metrics: "kms_renewal", key: key, asJSON: options.json, expiry: { renewal.current?.expiry }) {
+            try renewal.run() ? "renewed" : "unchanged"
+        }
+    }
+}

@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: Apache-2.0
+import ArgumentParser
+
+struct CertificateRequest: ParsableCommand {
+    static var configuration: CommandConfiguration {
+        CommandConfiguration(commandName: "request", abstract: "Create a CSR that a key in the KMS signs.")
+    }
+
+    @OptionGroup var options: ConnectionOptions
+    @Argument(help: "Name or key ID (kid) of the private key.")
+    var key: String
+    @OptionGroup var domains: DomainOptions
+    @OptionGroup var place: OutputOption
+
+    func run() throws {
+        try place.check()
+        let file = try place.file()
+        if let file { try PrivateFile.checkContent(of: file, isOnly: "a CSR", labels: ["CERTIFICATE REQUEST"]) }
+        let pem = try options.withKeyManager { try $0.signingRequest(for: domains.names, key: try $0.signingKey(key)) }
+        guard let file else { return try Output.show(["pem": pem], asJSON: options.json) { String(pem.dropLast()) } }
+        try PrivateFile.write(Array(pem.utf8), to: file)
+        try Output.show(["output": file], asJSON: options.json) { "Wrote the CSR to \(file)." }
+    }
+}

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+import ArgumentParser
+import FortanixAPI
+
+struct KeyCopy: ParsableCommand {
+    static var configuration: CommandConfiguration {
+        CommandConfiguration(
+            commandName: "copy",
+            abstract: "Copy keys and their certificates from kmsd or Fortanix DSM to another slot.",
+            discussion: """
+                The global options select the source. Each key is exported into memory, wrapped for the destination, \
+                and verified there. Nothing is deleted or overwritten, so you can repeat the command. For a key \
+                without EXPORT, first run `kmsd allow-export` on kmsd's machine.
+                """)
+    }
+
+    @OptionGroup var options: ConnectionOptions
+    @Argument(help: ArgumentHelp("Names or key IDs (kid) of the objects.", valueName: "name"))
+    var names: [String] = []
+    @Option(help: "Copy all active objects of this group instead.")
+    var group: String?
+    @Option(help: ArgumentHelp("Token label of the destination slot.", valueName: "label"))
+    var to: String
+    @Option(help: ArgumentHelp("Destination group in kmsd or DSM. Default: the app's default.", valueName: "group"))
+    var toGroup: String?
+    @Option(help: ArgumentHelp("Destination name of a single key.", valueName: "name"), transform: ObjectName.parse)
+    var toName: String?
+    @Flag(help: "Keep the copies exportable.")
+    var exportable: Bool = false
+    @Flag(help: "Report what would be copied, without exporting or creating anything.")
+    var dryRun: Bool = false
+
+    func validate() throws {
+        guard names.isEmpty != (group == nil) else { throw ValidationError("Specify either key names or --group.") }
+        guard toName == nil || names.count == 1 else { throw ValidationError("--to-name requires exactly one key.") }
+    }
+
+    func run() throws {
+        Environment.disableCoreDumps()
+        var other = options
+        (other.slot, other.endpoint, other.caFile, other.apiKeyFile) = (to, nil, nil, nil)
+        let source = try AdminClient.connect(options)
+        defer { source.close() }
+        let target = try other.target(for: .keys)
+        guard !target.slot.endpoints.contains(source.node) || target.slot.label != source.target.slot.label else {
+            throw CommandFailure(.input, "\"\(to)\" is also the source", remedy: "Select the source with --slot.")
+        }
+        let destination: any CopyDestination =
+            target.slot.hasFortanixAPI
+            ? try FortanixDestination(target, other, group: toGroup)
+            : try BackendDestination(target, other, group: toGroup)
+        defer { destination.kms.close() }
+        try KeyTransfer(self, from: source, to: destination).run()
+    }
+}

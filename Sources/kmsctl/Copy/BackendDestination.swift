@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+import FortanixAPI
+import KMSClient
+import KMSModel
+import KMSSupport
+import OpenSSLCrypto
+
+/// A KMS without Fortanix's API as the destination of a copy. Its backend wraps every import.
+final class BackendDestination: CopyDestination {
+    private let other: OtherKMS
+    /// The keys by label. One listing replaces a search per key, which AWS KMS would answer with a listing each.
+    private var keys: [String: Sobject] = [:]
+
+    init(_ target: Target, _ options: ConnectionOptions, group: String?) throws {
+        guard group == nil else {
+            throw CommandFailure(.input, "the destination has no groups", remedy: "Omit --to-group.")
+        }
+        guard target.slot.keys.isEmpty else {
+            throw CommandFailure(
+                .input, "the keys setting hides what the destination already has", remedy: "Use a slot without it.")
+        }
+        other = try OtherKMS(target, options)
+        for key in try other.objects() where key.objType != .certificate {
+            let view = other.view(key)
+            keys[view.label ?? view.name ?? ""] = key
+        }
+    }
+
+    var kms: any KeyManager { other }
+
+    var hasCertificateObjects: Bool { false }
+
+    func object(named name: String) -> Sobject? { keys[name] }
+
+    func check(_ request: SobjectRequest) throws { try other.administer { try $0.check(KeySpecification(request)) } }
+
+    func create(_ request: SobjectRequest, value: Secret, isSecret: Bool) throws -> Sobject {
+        var request = request
+        if other.backend.administration?.storesAttributes != true { request.customMetadata = nil }
+        return Sobject(try other.importKey(request, value: value))
+    }
+
+    func matches(_ key: Sobject, value: Secret) throws -> Bool? {
+        let (backend, deadline) = (other.backend, other.deadline)
+        return try other.perform { () -> Bool? in
+            if key.objType == .hmac {
+                return try matchesHMAC(value) {
+                    try backend.mac($0, with: .hmac($1), key: key.keyID, deadline: deadline)
+                }
+            }
+            guard key.objType == .aes, backend.capabilities.contains(.openAESGCM) else { return nil }
+            let context = try ToolContext.get()
+            let iv = try Random.bytes(12, in: context)
+            let sealed = try SymmetricCipher.encrypt(Secret(iv), .aes, .gcm, key: value, iv: iv, in: context)
+            do {
+                return try backend.decrypt(
+                    Ciphertext(sealed.ciphertext, tag: sealed.tag),
+                    with: .symmetric(.aes, .gcm, iv: iv, associatedData: [], tagLength: 16), key: key.keyID,
+                    deadline: deadline) == Secret(iv)
+            } catch let error as BackendError where error.kind == .invalid {
+                return false
+            }
+        }
+    }
+}

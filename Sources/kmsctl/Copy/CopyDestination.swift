@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+import FortanixAPI
+import KMSModel
+import KMSSupport
+import OpenSSLCrypto
+
+/// The KMS into which `kmsctl key copy` writes.
+protocol CopyDestination: AnyObject {
+    var kms: any KeyManager { get }
+
+    /// Whether certificates are independent objects, and not parts of their keys.
+    var hasCertificateObjects: Bool { get }
+
+    /// The object that already has this name.
+    func object(named name: String) throws -> Sobject?
+
+    /// Fails if the KMS cannot store such an object. It sends no request.
+    func check(_ request: SobjectRequest) throws
+
+    /// - Parameter isSecret: the value must travel wrapped.
+    func create(_ request: SobjectRequest, value: Secret, isSecret: Bool) throws -> Sobject
+
+    /// Whether a symmetric key has this value; nil if the KMS cannot prove it.
+    func matches(_ key: Sobject, value: Secret) throws -> Bool?
+}
+
+extension CopyDestination {
+    /// Compares an HMAC of the KMS with a local one. AWS KMS ties the hash to the key's size.
+    func matchesHMAC(_ value: Secret, compute: ([UInt8], HashAlgorithm) throws -> [UInt8]) throws -> Bool {
+        let hash = [HashAlgorithm.sha224, .sha384, .sha512].first { $0.length == value.count } ?? .sha256
+        let context = try ToolContext.get()
+        let message = try Random.bytes(32, in: context)
+        return try compute(message, hash)
+            == MessageAuthentication.code(message, .hmac(hash), keyType: .hmac, key: value, in: context)
+    }
+}

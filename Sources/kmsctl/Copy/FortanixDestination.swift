@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: Apache-2.0
+import FortanixAPI
+import FoundationEssentials
+import KMSModel
+import KMSSupport
+import OpenSSLCrypto
+
+/// Fortanix DSM or kmsd as the destination of a copy.
+final class FortanixDestination: CopyDestination {
+    private let client: AdminClient
+    private let group: String?
+    /// The AES key that wraps the copies, and its transient twin in the KMS.
+    private var transport: (value: Secret, key: Sobject)?
+
+    init(_ target: Target, _ options: ConnectionOptions, group: String?) throws {
+        client = try AdminClient.connect(to: target, options)
+        self.group = try client.group(group)
+    }
+
+    var kms: any KeyManager { client }
+
+    var hasCertificateObjects: Bool { true }
+
+    func object(named name: String) throws -> Sobject? { try client.existing(name).map(client.withValue) }
+
+    func check(_ request: SobjectRequest) {}
+
+    func create(_ request: SobjectRequest, value: Secret, isSecret: Bool) throws -> Sobject {
+        var request = request
+        request.groupID = group
+        // The KMS reads both from the value.
+        (request.keySize, request.ellipticCurve) = (nil, nil)
+        guard isSecret else {
+            request.value = value.withBytes { Data($0) }
+            return try client.withValue(try client.create(request))
+        }
+        let context = try ToolContext.get()
+        let transport = try self.transport ?? newTransportKey(context)
+        self.transport = transport
+        let wrapped = try SymmetricCipher.encrypt(value, .aes, .kwp, key: transport.value, iv: [], in: context)
+        return try unwrap(wrapped.ciphertext, with: transport.key, .symmetric(.kwp), as: request)
+    }
+
+    /// A transient RSA key of the KMS wraps the AES key. Both end with the session.
+    private func newTransportKey(_ context: LibraryContext) throws -> (value: Secret, key: Sobject) {
+        var request = SobjectRequest()
+        (request.groupID, request.transient, request.keyOps) = (group, true, [.wrapKey, .unwrapKey])
+        (request.objType, request.keySize) = (.rsa, 4_096)
+        let rsa = try client.generate(request)
+        var random = try Random.bytes(32, in: context)
+        let value = Secret(copying: &random)
+        let wrapped = try PublicKey(subjectPublicKeyInfo: rsa.publicKeyInfo ?? [], in: context)
+            .encrypt(value, padding: .oaep(hash: .sha256, mgf: .sha256))
+        (request.objType, request.keySize) = (.aes, nil)
+        return (value, try unwrap(wrapped, with: rsa, .oaep(.sha256), as: request))
+    }
+
+    private func unwrap(
+        _ wrapped: [UInt8], with key: Sobject, _ mode: EncryptionMode, as object: SobjectRequest
+    ) throws -> Sobject {
+        let request = UnwrapKeyRequest(
+            key: SobjectDescriptor(transientKey: key.transientKey ?? Data()), alg: key.objType, mode: mode,
+            wrappedKey: Data(wrapped), object: object)
+        return try client.send(.post, "/crypto/v1/unwrapkey", body: request, doing: "unwrapping", as: Sobject.self)
+    }
+
+    func matches(_ key: Sobject, value: Secret) throws -> Bool? {
+        guard key.objType == .hmac, key.keyOps.contains(.macGenerate) else { return nil }
+        return try matchesHMAC(value) { message, hash in
+            let request = MACRequest(key: key.descriptor(""), alg: hash, data: Data(message))
+            let response = try client.send(
+                .post, "/crypto/v1/mac", body: request, doing: "computing a MAC", as: MACResponse.self)
+            return Array(response.mac ?? response.digest ?? Data())
+        }
+    }
+}

@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+import FortanixAPI
+import KMSClient
+import KMSModel
+
+/// In kmsd and Fortanix DSM, a certificate is an object of its own, and a rotation links the new object to the old one.
+extension AdminClient {
+    func certificateName(ofKey name: String) -> String? { name + "-cert" }
+
+    func store(certificate: SobjectRequest, replacing: Bool) throws -> Sobject {
+        var request = certificate
+        let name = request.name ?? ""
+        var metadata = request.customMetadata ?? [:]
+        if metadata[PKCS11Metadata.id] == nil {
+            let chain = try CertificateChain(value: request.value, metadata: nil)
+            metadata[PKCS11Metadata.id] = try storedID(ofKey: chain.publicKeyInfo)
+        }
+        guard replacing, let old = try existing(name) else {
+            request.customMetadata = metadata.isEmpty ? nil : metadata
+            return try create(request)
+        }
+        guard old.objType == .certificate else {
+            throw CommandFailure(
+                .refused, "\"\(name)\" is not a certificate, and was not replaced", remedy: "Choose another name.")
+        }
+        let kept = old.customMetadata?.filter { entry in
+            entry.key != PKCS11Metadata.id && !entry.key.hasPrefix(CertificateChain.metadataPrefix)
+        }
+        request.customMetadata = metadata.merging(kept ?? [:]) { new, _ in new }
+        request.keyOps = nil
+        return try rekey(old, RekeyRequest(deactivateRotatedKey: true, object: request), doing: "replacing \"\(name)\"")
+    }
+
+    func chain(ofKey name: String) throws -> CertificateChain? {
+        guard let object = try existing(certificateName(ofKey: name)), object.isUsable else { return nil }
+        return try chain(in: object)
+    }
+
+    /// Returns nil if the object is no certificate.
+    func chain(in object: Sobject) throws -> CertificateChain? {
+        guard object.objType == .certificate, object.state != .destroyed else { return nil }
+        return try CertificateChain(value: try withValue(object).value, metadata: object.customMetadata)
+    }
+
+    /// Some versions of DSM return a certificate's value only on request.
+    func withValue(_ object: Sobject) throws -> Sobject {
+        guard object.objType == .certificate, object.value == nil else { return object }
+        return try send(
+            .post, "/crypto/v1/keys/info?show_value=true", body: object.descriptor(""), doing: "reading a certificate",
+            as: Sobject.self)
+    }
+
+    func version(ofKey name: String, for chain: CertificateChain) throws -> Sobject? {
+        var key = try key(name)
+        for _ in 0..<FortanixDSM.maxPredecessors {
+            guard !chain.isFor(key), let older = try existing(key.links?.replaced) else { break }
+            key = older
+        }
+        return chain.isFor(key) ? key : nil
+    }
+
+    /// Sets a deactivation date on the key of the previous certificate.
+    func retireVersions(ofKey name: String, grace: Int64) throws {
+        guard let current = try existing(certificateName(ofKey: name)),
+            let previous = try existing(current.links?.replaced).flatMap(chain(in:)),
+            let key = try version(ofKey: name, for: previous), key.name != name, key.deactivationDate == nil,
+            try chain(in: current)?.isFor(key) == false
+        else { return }
+        var change = SobjectRequest()
+        change.deactivationDate = Timestamp(seconds: max(previous.expiry, Timestamp.now.seconds) + grace)
+        try send(.patch, path(of: key), body: change, doing: "scheduling the deactivation of \"\(key.name ?? "")\"")
+    }
+}

@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+import FortanixAPI
+import FoundationEssentials
+import KMSClient
+import KMSModel
+
+extension AdminClient: KeyManager {
+    func request(_ material: SobjectRequest, name: String, _ options: ObjectOptions) throws -> SobjectRequest {
+        var request = options.request(material, name: name)
+        request.groupID = try group(options.group)
+        request.rsa = OperationOptions.rules(for: material)
+        return request
+    }
+
+    func generate(_ request: SobjectRequest) throws -> Sobject {
+        let doing = "generating " + (request.name.map { "\"\($0)\"" } ?? "a transient key")
+        return try send(.post, "/crypto/v1/keys", body: request, doing: doing, as: Sobject.self)
+    }
+
+    func setEnabled(_ isEnabled: Bool, key name: String) throws -> String {
+        let key = try key(name)
+        var change = SobjectRequest()
+        change.enabled = isEnabled
+        try send(.patch, path(of: key), body: change, doing: "\(isEnabled ? "enabling" : "disabling") \"\(name)\"")
+        if isEnabled, let state = key.state, state != .active {
+            Output.note("\"\(name)\" still cannot sign or encrypt, because its state is \(state.rawValue)")
+        }
+        return key.kid ?? name
+    }
+
+    func rotate(key name: String) throws -> Sobject {
+        try rekey(try key(name), RekeyRequest(object: SobjectRequest()), doing: "rotating \"\(name)\"")
+    }
+
+    /// Creates an object under the name of `old`, which the KMS renames.
+    func rekey(_ old: Sobject, _ request: RekeyRequest, doing: String) throws -> Sobject {
+        if case .app = identity, !old.keyOps.contains(.appManageable) {
+            throw CommandFailure(
+                .refused, "\(doing): apps cannot change this object, because it lacks APPMANAGEABLE",
+                remedy: "Run the command as a user, or use an object that was created with --manageable.")
+        }
+        var request = request
+        (request.object.name, request.object.objType) = (old.name, old.objType)
+        return try send(.post, "/crypto/v1/keys/rekey", body: request, doing: doing, as: Sobject.self)
+    }
+
+    func sign(_ input: [UInt8], with algorithm: SigningAlgorithm, key: Sobject) throws -> [UInt8] {
+        let isDigest = algorithm.hash != nil
+        let request = SignRequest(
+            key: key.descriptor(""), hashAlg: algorithm.hash ?? .sha512, hash: isDigest ? Data(input) : nil,
+            data: isDigest ? nil : Data(input), mode: algorithm.mode)
+        let doing = "signing with \"\(key.name ?? "")\""
+        return Array(try send(.post, "/crypto/v1/sign", body: request, doing: doing, as: SignResponse.self).signature)
+    }
+
+    func path(of key: Sobject) -> String { "/crypto/v1/keys/\(Self.escaped(key.kid ?? ""))" }
+
+    // MARK: Deletion
+
+    func delete(_ thing: Deletion) throws {
+        let path = "\(thing.path)/\(Self.escaped(thing.id))\(thing.pathSuffix)"
+        try send(.delete, path, doing: "deleting \(thing.kind) \"\(thing.name)\"")
+    }
+
+    func deletion(ofKey name: String) throws -> Deletion {
+        let key = try key(name)
+        guard let kid = key.kid else { throw CommandFailure(.refused, "\"\(name)\" has no kid") }
+        var thing = Deletion(kind: "key", id: kid, name: key.name ?? kid, path: "/crypto/v1/keys", idKey: "kid")
+        // The audit log also has the import, which is no use. Once it is read, the KMS has counted all uses.
+        let recorded = lastUse(of: kid)
+        let counted = try self.key(kid).lastusedAt
+        // The count outlives records that have left for archives.
+        if counted?.seconds != 0, let use = recorded ?? counted.map(Self.ago) {
+            thing.notice = "\"\(thing.name)\" was last used \(use)"
+        }
+        return thing
+    }
+
+    /// nil: never, or the audit log is not for this user.
+    private func lastUse(of kid: String) -> String? {
+        var filter = AuditFilter()
+        filter.add("object_id", kid)
+        filter.add("action_type", AuditAction.cryptoOperation.rawValue)
+        filter.add("severity", AuditSeverity.info.rawValue)
+        guard let record = (try? AuditPages(client: self, filter: filter).page(size: 1))?.first?.source else {
+            return nil
+        }
+        let time = Timestamp(record.time.filter { $0 != "-" && $0 != ":" }).map(Self.ago) ?? "at \(record.time)"
+        return "\(time): \(record.message)"
+    }
+
+    private static func ago(_ time: Timestamp) -> String {
+        DurationOption.text(seconds: max(0, Timestamp.now.seconds - time.seconds)) + " ago"
+    }
+}

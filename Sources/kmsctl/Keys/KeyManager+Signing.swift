@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+import FortanixAPI
+import KMSModel
+import OpenSSLCrypto
+
+extension KeyManager {
+    /// Looks up a private key that can sign now.
+    func signingKey(_ name: String) throws -> Sobject {
+        let key = try key(name)
+        guard key.isPrivateKey, key.keyOps.contains(.sign) else {
+            throw CommandFailure(
+                .refused, "\"\(name)\" is not a private key that permits signing", remedy: remedies.notForSigning)
+        }
+        guard key.isUsable else {
+            throw CommandFailure(
+                .refused, "\"\(name)\" is disabled or not active",
+                remedy: "Enable it with `kmsctl key enable`, or replace it with `kmsctl key rotate`.")
+        }
+        return key
+    }
+
+    /// Returns a CSR as PEM.
+    func signingRequest(for names: [AlternativeName], key: Sobject) throws -> String {
+        try withPublicKey(of: key) { publicKey, context in
+            try SigningRequest.pem(names: names, key: publicKey, in: context) { try sign($0, with: $1, key: key) }
+        }
+    }
+
+    /// Signs random data as a TLS 1.3 server would, and verifies the signature with the key's public key.
+    func testSignature(with key: Sobject) throws {
+        let paddings = key.rsa?.signaturePolicy?.map { $0.padding?.name ?? "PSS" } ?? ["PSS"]
+        let rsa: SigningAlgorithm = paddings.contains("PSS") ? .rsaPSS(.sha256, mgf: .sha256) : .rsaPKCS1(.sha256)
+        let algorithm = key.objType == .rsa ? rsa : key.ellipticCurve?.family == .edwards ? .eddsa : .ecdsa(.sha256)
+        try withPublicKey(of: key) { publicKey, context in
+            let input = try Random.bytes(32, in: context)
+            let signature = try sign(input, with: algorithm, key: key)
+            guard try publicKey.verify(input, signature: signature, algorithm: algorithm) else {
+                throw CryptoError("the signature does not verify with the public key")
+            }
+        }
+    }
+
+    private func withPublicKey<Result>(
+        of key: Sobject, _ body: (PublicKey, LibraryContext) throws -> Result
+    ) throws -> Result {
+        do {
+            let context = try ToolContext.get()
+            return try body(try PublicKey(subjectPublicKeyInfo: key.publicKeyInfo ?? [], in: context), context)
+        } catch let error as CryptoError {
+            throw CommandFailure(.refused, "signing with \"\(key.name ?? "")\": \(error)")
+        }
+    }
+}

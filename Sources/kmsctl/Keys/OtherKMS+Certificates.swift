@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+import FortanixAPI
+import KMSClient
+import KMSModel
+
+/// These KMSs store a chain with each key version, or no certificates at all.
+extension OtherKMS {
+    func certificateName(ofKey name: String) -> String? {
+        backend.administration?.storesCertificates == true ? name : nil
+    }
+
+    func create(_ key: SobjectRequest, with certificate: SobjectRequest) throws -> (key: Sobject, certificate: Sobject)
+    {
+        guard certificate.name == certificateName(ofKey: key.name ?? "") else {
+            throw CommandFailure(
+                .input, "this KMS stores a certificate under its key's name, or not at all",
+                remedy: "Use the key's name for --cert-name, or omit the option.")
+        }
+        let created = try create(key)
+        do {
+            return (created, try store(certificate: certificate, replacing: false))
+        } catch var failure as CommandFailure {
+            failure.message += "; the key was imported, so add the certificate with `kmsctl cert import`"
+            throw failure
+        }
+    }
+
+    func store(certificate request: SobjectRequest, replacing: Bool) throws -> Sobject {
+        guard let name = certificateName(ofKey: request.name ?? "") else {
+            throw CommandFailure(.refused, "this KMS stores no certificates", remedy: "Keep the certificate in a file.")
+        }
+        let chain = try CertificateChain(value: request.value, metadata: request.customMetadata)
+        guard let key = try version(ofKey: name, for: chain) else {
+            throw CommandFailure(
+                .notFound, "there is no key \"\(name)\" that matches the certificate",
+                remedy: "This KMS stores a certificate with its key. Specify the name of that key.")
+        }
+        guard try replacing || self.chain(of: key, near: name) == nil else {
+            throw CommandFailure(.refused, "\"\(name)\" already has a certificate", remedy: "Use --replace.")
+        }
+        try administer { try $0.setCertificates(chain.der, of: key.keyID, deadline: deadline) }
+        // A standby node may still return the old certificate.
+        var stored = Sobject(
+            kid: nil, name: key.name, objType: .certificate, keyOps: [], enabled: true, publicOnly: false)
+        (stored.value, stored.customMetadata) = (request.value, key.customMetadata)
+        return stored
+    }
+
+    func chain(ofKey name: String) throws -> CertificateChain? {
+        for key in try versions(name).reversed() {
+            if let chain = try chain(of: key, near: name) { return chain }
+        }
+        return nil
+    }
+
+    func version(ofKey name: String, for chain: CertificateChain) throws -> Sobject? {
+        try versions(name).last(where: chain.isFor) ?? existing(name).flatMap { chain.isFor($0) ? $0 : nil }
+    }
+
+    /// A version without a certificate may serve one that the KMS does not know. It is retired only with a newer one.
+    func retireVersions(ofKey name: String, grace: Int64) throws {
+        let certified = try versions(name).filter { $0.keyOps.contains(.sign) }.compactMap { key in
+            try chain(of: key, near: name).map { (key: key, expiry: $0.expiry) }
+        }
+        let expired = certified.dropLast().prefix { $0.expiry + grace < Timestamp.now.seconds }
+        guard let newest = expired.last?.key else { return }
+        try administer { try $0.retire(through: newest.keyID, deadline: deadline) }
+    }
+
+    /// The versions of a key, the oldest first.
+    private func versions(_ name: String) throws -> [Sobject] {
+        try objects(near: name).filter { $0.isPrivateKey && $0.kid?.hasPrefix(name + "/") == true }
+    }
+
+    private func chain(of key: Sobject, near name: String) throws -> CertificateChain? {
+        let all = try objects(near: name).filter { $0.kid?.hasPrefix("\(key.keyID.text)/") == true }
+            .compactMap(\.certificate)
+        return try all.first.map { try CertificateChain($0, candidates: all) }
+    }
+}

@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: Apache-2.0
+import FortanixAPI
+import FoundationEssentials
+import KMSClient
+import KMSModel
+import KMSSupport
+
+extension OtherKMS: KeyManager {
+    func request(_ material: SobjectRequest, name: String, _ options: ObjectOptions) throws -> SobjectRequest {
+        let features = [
+            ("--group", options.group != nil), ("--description", options.description != nil),
+            ("--id", options.id != nil && backend.administration?.storesAttributes != true),
+            ("--manageable", material.keyOps?.contains(.appManageable) == true),
+            ("a key for RSA-PSS only", material.rsa?.signaturePolicy != nil),
+        ]
+        if let (feature, _) = features.first(where: \.1) {
+            throw CommandFailure(
+                .input, "\(feature) requires Fortanix DSM or kmsd, but the configured backend is \"\(slot.backend)\"",
+                remedy: "Omit it, or select another KMS with --slot.")
+        }
+        let request = options.request(material, name: name)
+        guard material.objType != .certificate else { return request }
+        try administer { try $0.check(KeySpecification(request)) }
+        guard try administer({ try $0.wholeKey(named: name, deadline: deadline) }) == nil else {
+            throw CommandFailure(.refused, "the key \"\(name)\" already exists", remedy: "Choose another name.")
+        }
+        return request
+    }
+
+    func generate(_ request: SobjectRequest) throws -> Sobject {
+        created(try perform { try backend.generate(KeySpecification(request), deadline: deadline) }, request)
+    }
+
+    func create(_ request: SobjectRequest) throws -> Sobject {
+        created(try importKey(request, value: (request.value ?? Data()).withUnsafeBytes { Secret($0) }), request)
+    }
+
+    func importKey(_ request: SobjectRequest, value: Secret) throws -> KeyDescription {
+        try perform { try backend.importKey(KeySpecification(request), value: value, deadline: deadline) }
+    }
+
+    /// These KMSs derive a key's operations from its type.
+    private func created(_ key: KeyDescription, _ request: SobjectRequest) -> Sobject {
+        let missing = (request.keyOps?.values ?? []).subtracting(key.operations.values).map(\.rawValue).sorted()
+        if !missing.isEmpty { Output.note("with this KMS, the key lacks \(missing.joined(separator: ", "))") }
+        return Sobject(key)
+    }
+
+    func setEnabled(_ isEnabled: Bool, key name: String) throws -> String {
+        let id = try wholeKey(name)
+        try administer { try $0.setEnabled(isEnabled, wholeKey: id, deadline: deadline) }
+        return id
+    }
+
+    func rotate(key name: String) throws -> Sobject {
+        Sobject(try administer { try $0.rotate(wholeKey: try wholeKey(name), deadline: deadline) })
+    }
+
+    func deletion(ofKey name: String) throws -> Deletion {
+        let id = try wholeKey(name)
+        let notice = backend.administration?.deletionNotice(wholeKey: id)
+        return Deletion(kind: "key", id: id, name: name, path: "", idKey: "kid", notice: notice)
+    }
+
+    func delete(_ thing: Deletion) throws { try administer { try $0.delete(wholeKey: thing.id, deadline: deadline) } }
+
+    func sign(_ input: [UInt8], with algorithm: SigningAlgorithm, key: Sobject) throws -> [UInt8] {
+        try perform { try backend.sign(input, with: algorithm, key: key.keyID, deadline: deadline) }
+    }
+
+    private func wholeKey(_ name: String) throws -> String {
+        guard let id = try administer({ try $0.wholeKey(named: name, deadline: deadline) }) else {
+            throw CommandFailure(
+                .notFound, "there is no key \"\(name)\"\(slot.inKeyLocation)", remedy: slot.remedies.unseenKey)
+        }
+        return id
+    }
+
+    func administer<Result>(_ body: (any KeyAdministration) throws -> Result) throws -> Result {
+        guard let administration = backend.administration else {
+            throw CommandFailure(.refused, "kmsctl cannot manage keys in this KMS", remedy: "Use the KMS's own tool.")
+        }
+        return try perform { try body(administration) }
+    }
+}
+
+extension Sobject {
+    var keyID: KeyID { KeyID(kid ?? "") }
+}
+
+extension KeySpecification {
+    init(_ request: SobjectRequest) {
+        self.init(name: request.name, type: request.objType ?? .other, operations: request.keyOps ?? [])
+        curve = request.ellipticCurve
+        bits = request.keySize ?? curve?.bits ?? request.value.map { $0.count * 8 }
+        attributes["id"] = request.customMetadata?[PKCS11Metadata.id].flatMap(PercentCoding.decode)
+    }
+}

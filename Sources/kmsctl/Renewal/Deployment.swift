@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+import FortanixAPI
+import Glibc
+import KMSModel
+import KMSSupport
+
+/// One run of `kmsctl agent deploy`.
+///
+/// Key reference and chain share one file, so one rename replaces both. FILE.previous holds the old content until the
+/// server has reloaded. If it exists at the start, an earlier run was interrupted, and this one completes it.
+struct Deployment {
+    private let command: AgentDeploy
+    private let file: String
+    private var previous: String { file + ".previous" }
+
+    private static var timeoutSeconds: Int { 300 }
+
+    init(_ command: AgentDeploy) {
+        self.command = command
+        file = Path.target(of: command.output)
+    }
+
+    /// The chain that the server was last told to load.
+    var served: CertificateChain? { try? CertificateChain(file: PrivateFile.exists(previous) ? previous : file) }
+
+    /// Returns whether the server was reloaded.
+    func run() throws -> Bool {
+        try writing {
+            for path in [file, previous] {
+                try PrivateFile.checkPlace(path)
+                try PrivateFile.checkContent(
+                    of: path, isOnly: "a key reference and its chain", labels: ["PKCS#11 PROVIDER URI", "CERTIFICATE"])
+            }
+        }
+        // The agents of other sites wait, so that their tests and reloads never see an untested file.
+        return try DirectoryLock.holding(Path.parent(of: file), isInherited: false) {
+            if let content = try command.options.withKeyManager(for: .module, newContent) {
+                try writing {
+                    if !PrivateFile.exists(previous) {
+                        try PrivateFile.write((try? GivenFile(path: file).bytes) ?? [], to: previous, mode: 0o644)
+                    }
+                    try PrivateFile.write(content, to: file, mode: 0o644)
+                }
+            }
+            guard PrivateFile.exists(previous) else { return false }
+            try test()
+            try reload()
+            try writing { _ = try PrivateFile.remove(previous) }
+            return true
+        }
+    }
+
+    /// Returns nil if the file is up to date.
+    private func newContent(_ kms: any KeyManager) throws -> [UInt8]? {
+        let name = command.key
+        guard let chain = try command.store.read(name, kms) else {
+            _ = try kms.key(name)
+            let place = command.store.chainFile ?? "\"\(kms.certificateName(ofKey: name) ?? name)\""
+            throw AgentFailure(
+                .notFound, "the key \"\(name)\" has no active certificate in \(place)",
+                remedy: "Store one with `kmsctl cert renew` or `kmsctl cert import`.")
+        }
+        if kms.isAtFallbackNode, let installed = try? CertificateChain(file: file), installed.expiry > chain.expiry {
+            Output.note("the standby KMS has an older certificate, which is ignored")
+            return nil
+        }
+        guard let key = try kms.version(ofKey: name, for: chain), let reference = try kms.view(key).reference() else {
+            throw TLSEntry.mismatch
+        }
+        guard key.isUsable else {
+            throw AgentFailure(
+                .data, "the certificate's key is disabled or not active", remedy: "Enable it, or rotate it and renew.")
+        }
+        try chain.serverCertificate().check(host: nil)
+        let content = Array(reference.utf8) + (try chain.pem())
+        guard (try? GivenFile(path: file).bytes) != content else { return nil }
+        // The configuration test does not sign, so it would miss a lacking permission.
+        try kms.testSignature(with: key)
+        return content
+    }
+
+    private func test() throws {
+        do {
+            try Subprocess.run(["/bin/sh", "-c", command.testCommand], seconds: Self.timeoutSeconds)
+        } catch {
+            // Otherwise two sites without a usable file would undo each other's repair forever.
+            let canRestore = served.map { $0.expiry > Timestamp.now.seconds } ?? false
+            if canRestore, rename(previous, file) != 0 { throw OutputFolder.failure(file) }
+            throw AgentFailure(
+                .configuration,
+                "the configuration test \(error.reason); "
+                    + (canRestore
+                        ? "\(file) was rolled back" : "\(file) was kept, because it has no valid predecessor"),
+                remedy: "Fix the error above. The next run tries again.")
+        }
+    }
+
+    private func reload() throws {
+        do {
+            try Subprocess.run(["/bin/sh", "-c", command.reloadCommand], seconds: Self.timeoutSeconds)
+        } catch {
+            throw AgentFailure(
+                .unavailable, "\(file) is installed, but the reload command \(error.reason)",
+                remedy: "Start the server if it is stopped. The next run reloads it.")
+        }
+    }
+
+    /// Gives file errors the agents' exit code for them.
+    private func writing(_ body: () throws -> Void) throws {
+        do {
+            try body()
+        } catch let failure as CommandFailure {
+            throw AgentFailure(.cannotCreate, failure.message, remedy: failure.remedy)
+        }
+    }
+}

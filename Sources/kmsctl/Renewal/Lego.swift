@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+import ArgumentParser
+import FortanixAPI
+import Glibc
+import KMSSupport
+
+/// The ACME client lego, version 4. It sees only the CSR.
+struct Lego {
+    typealias Issued = (path: String, chain: CertificateChain)
+
+    private let directory: String
+    private let options: [String]
+
+    /// DNS changes can take many minutes to propagate.
+    private static var timeoutSeconds: Int { 3_600 }
+
+    static func validate(_ options: [String]) throws {
+        guard !options.isEmpty else {
+            throw ValidationError("Specify lego's options after --, such as: -- --email ADDRESS --accept-tos --http")
+        }
+        for option in options where option.hasPrefix("-") {
+            guard ["path", "csr", "c", "domains", "d"].contains(option.drop { $0 == "-" }.prefix { $0 != "=" }) else {
+                continue
+            }
+            throw ValidationError("Omit lego's option \(option). Use --domain and --state before the -- instead.")
+        }
+    }
+
+    /// Creates the directory.
+    init(directory: String, options: [String]) throws {
+        self.directory = directory
+        self.options = options
+        try PrivateFile.makeFolder(of: requestFile)
+    }
+
+    private var requestFile: String { directory + "/request.csr" }
+
+    /// Registers an account if there is none, and orders a certificate.
+    func run(_ request: String) throws {
+        removeEmptyAccountFiles()
+        try PrivateFile.write(Array(request.utf8), to: requestFile)
+        let arguments = ["lego", "--path", directory, "--csr", requestFile] + options
+        do {
+            try Subprocess.run(arguments + (options.contains("run") ? [] : ["run"]), seconds: Self.timeoutSeconds)
+        } catch {
+            throw CommandFailure(
+                .issuance, "lego \(error.reason); the stored certificate is unchanged",
+                remedy: error.hasStarted ? "See lego's messages above." : "Install it: apt install lego.")
+        }
+    }
+
+    /// lego names the files after a domain, so they are recognized by their public key.
+    func certificates(for key: Sobject) -> [Issued] {
+        Self.paths(in: directory + "/certificates").filter { $0.hasSuffix(".crt") }.compactMap { path in
+            (try? CertificateChain(file: path)).flatMap { $0.isFor(key) ? (path, $0) : nil }
+        }
+    }
+
+    /// lego writes accounts/SERVER/EMAIL/account.json and keys/EMAIL.key in place. If it is killed or the disk is
+    /// full, they stay empty, and every later run fails.
+    private func removeEmptyAccountFiles() {
+        for account in Self.paths(in: directory + "/accounts").flatMap(Self.paths) {
+            for path in Self.paths(in: account + "/keys") + [account + "/account.json"] {
+                var status = stat()
+                if lstat(path, &status) == 0, status.st_size == 0 { unlink(path) }
+            }
+        }
+    }
+
+    private static func paths(in folder: String) -> [String] {
+        ((try? GivenFile.names(inFolder: folder)) ?? []).map { "\(folder)/\($0)" }
+    }
+}

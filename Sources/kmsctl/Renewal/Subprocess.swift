@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+import Glibc
+import KMSSupport
+
+/// Runs another program without input. All its output goes to standard error.
+enum Subprocess {
+    struct Failure: Error {
+        /// The predicate of a sentence, such as "exited with status 1".
+        let reason: String
+        var hasStarted: Bool = true
+    }
+
+    /// - Parameter arguments: the first is looked up in PATH.
+    static func run(_ arguments: [String], seconds: Int) throws(Failure) {
+        var actions = posix_spawn_file_actions_t()
+        posix_spawn_file_actions_init(&actions)
+        defer { posix_spawn_file_actions_destroy(&actions) }
+        posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0)
+        posix_spawn_file_actions_adddup2(&actions, STDERR_FILENO, STDOUT_FILENO)
+        let words: [UnsafeMutablePointer<CChar>?] = arguments.map { strdup($0) }
+        defer { for word in words { free(word) } }
+        // If the caller ignores SIGCHLD, the kernel discards the exit status.
+        signal(SIGCHLD, SIG_DFL)
+        var child: pid_t = 0
+        let code = posix_spawnp(&child, arguments.first ?? "", &actions, nil, words + [nil], environ)
+        guard code == 0 else {
+            throw Failure(reason: "cannot be started (\(String(cString: strerror(code))))", hasStarted: false)
+        }
+        let deadline = Deadline(milliseconds: seconds * 1_000)
+        var status: CInt = -1
+        while waitpid(child, &status, WNOHANG) == 0 {
+            if deadline.isOver { kill(child, SIGKILL) }
+            Gate.pause(milliseconds: 10)
+        }
+        guard status != 0 else { return }
+        guard !deadline.isOver else { throw Failure(reason: "timed out after \(seconds) s") }
+        let number = status & 0x7F
+        throw Failure(reason: number == 0 ? "exited with status \(status >> 8)" : "was killed by signal \(number)")
+    }
+}

@@ -1,0 +1,178 @@
+"""A site with automatic renewal: a renewal machine and web servers, with the permissions of docs/renewal.md."""
+
+import os
+import re
+import shlex
+import shutil
+import signal
+import subprocess
+from contextlib import ExitStack, contextmanager, suppress
+from pathlib import Path
+
+from cryptography import x509
+from managed import Manager, kind
+
+from certificates import HOST
+from clients.tls_client import Traffic, both_versions, connect
+from pages import FOLDER, blocks
+from processes import PATIENCE, output_of, run, wait_until
+from services.custom_nginx import CustomNginx, http, server
+from services.distant_kms import DistantKMS
+
+PAGE = FOLDER / "renewal.md"
+
+
+def metrics(path: Path) -> dict[str, int]:
+    return {name: int(value) for name, value in re.findall(r"(?m)^(\w+)\{key=.*\} (\d+)$", path.read_text())}
+
+
+def credentials(backend, key: str) -> tuple[str, str]:
+    """Those of the renewal machine and of the web servers."""
+    kms = backend.server
+    if kind(backend) == "aws":
+        return backend.pin, backend.pin
+    if kind(backend) == "fortanix":
+        grants = {f"{key}-renewal": re.search(r"renewal --group (\S+)", PAGE.read_text())[1], f"{key}-web": "web=SIGN"}
+        for app, grant in grants.items():
+            kms.run_kmsctl("app", "create", app, "--group", grant)
+        return tuple(kms.run_kmsctl("app", "show-key", app).stdout.decode().strip() for app in grants)
+    (policy,) = (block.text for block in blocks(PAGE) if block.section == "OpenBao and Vault")
+    kms.ask("POST", f"sys/policies/acl/{key}", {"policy": policy.replace("www", key)})
+    role = f"auth/approle/role/{key}"
+    kms.ask("POST", role, {"token_policies": key, "token_no_default_policy": True})
+    secret = kms.ask("POST", f"{role}/secret-id")["data"]["secret_id"]
+    return f"{kms.ask('GET', f'{role}/role-id')['data']['role_id']}:{secret}", backend.pin
+
+
+class Link(DistantKMS):
+    """A relay that can be cut, and that reports each response before the client gets it."""
+
+    is_cut = False
+    on_response = None
+
+    def __init__(self, port: int):
+        super().__init__(port)
+        self._is_waiting = False
+
+    def serve(self, peer):
+        if not self.is_cut:
+            super().serve(peer)
+
+    def passed(self, source, chunk: bytes):
+        was_waiting, self._is_waiting = self._is_waiting, source in self._requests
+        if was_waiting and not self._is_waiting and self.on_response:
+            self.on_response()
+
+
+class WebServer(CustomNginx):
+    def __init__(self, site: "Site", folder: Path, **settings):
+        self.site = site
+        self.tool = Manager(site.binaries, site.backend, folder, api_key=site.web_credential, **settings)
+        shutil.copy(site.binaries.module.with_name("libkms_openssl.so"), folder / "kms.so")
+        self.tool.env |= {"OPENSSL_ENGINES": str(folder), "KMS_PKCS11_MODULE": str(site.binaries.module)}
+        super().__init__(folder / "nginx", self.tool.env, site.nginx_module)
+        self.file, self.metrics = folder / "site.pem", folder / "deploy.prom"
+        self.configure(f"ssl_engine kms;\n{http(server(self.port, self.file, self.file))}")
+
+    def deploy(self, *options, code: int = 0) -> str:
+        """Like the unit, it does not reload a stopped server, and names no slot."""
+        nginx = shlex.join(["nginx", "-c", str(self.configuration)])
+        result = run(
+            self.tool.program, "agent", "deploy", self.site.key, "--output", self.file, "--metrics-file", self.metrics,
+            "--test-command", f"{nginx} -t -q", "--reload-command", f"{nginx} -s reload" if self.master() else "true",
+            *self.site.chain_options, *options, env=self.tool.env, check=False,
+        )  # fmt: skip
+        assert result.returncode == code, output_of(result)
+        return output_of(result)
+
+    def installed(self) -> x509.Certificate:
+        return x509.load_pem_x509_certificate(self.file.read_bytes())
+
+    def served(self) -> x509.Certificate:
+        """The handshake verifies the chain, the name and the key."""
+        with connect(self.port, self.site.clients[1]) as connection:
+            return x509.load_der_x509_certificate(connection.getpeercert(binary_form=True))
+
+    def follow(self) -> x509.Certificate:
+        self.deploy()
+        try:
+            wait_until(lambda: self.served() == self.installed(), "the reload")
+        except AssertionError as error:
+            raise AssertionError(re.findall(r"\[emerg\].*", self.error_log())) from error
+        self._wait_for_old_workers()
+        return self.installed()
+
+
+class Site(ExitStack):
+    """One key. The renewal machine reaches the CA, and a KMS other than AWS, through a `Link`."""
+
+    def __init__(self, binaries, nginx_module, backend, pebble, folder: Path, key: str):
+        super().__init__()
+        self.binaries, self.nginx_module, self.backend, self.pebble = binaries, nginx_module, backend, pebble
+        self.folder, self.key, self.metrics = folder, key, folder / "renew.prom"
+        self.clients = both_versions(pebble.root)
+        self.admin = Manager(binaries, backend, folder / "admin")
+        self.admin.generate(key)
+        credential, self.web_credential = credentials(backend, key)
+        self.to_ca = self.enter_context(Link(pebble.port))
+        self.chain_options, settings = ["--chain-file", folder / "chain.crt"], {}
+        if kind(backend) != "aws":
+            self.to_kms = self.enter_context(Link(backend.server.port))
+            self.chain_options, settings = [], {"api_endpoint": self.to_kms.url}
+        self.renewer = Manager(binaries, backend, folder / "renewer", api_key=credential, **settings)
+        self.renewer.env["LEGO_CA_CERTIFICATES"] = str(pebble.ca_file)
+        self.challenge = ["--http", "--http.port", f"127.0.0.1:{pebble.challenge_port}"]
+        self.servers: list[WebServer] = []
+
+    def arguments(self, *options) -> list:
+        return [
+            "cert", "renew", self.key, "--domain", HOST, "--state", self.folder / "acme", "--metrics-file", self.metrics,
+            *self.chain_options, *options,
+            "--", "--server", f"{self.to_ca.url}/dir", "--email", "admin@example.com", "--accept-tos", *self.challenge,
+        ]  # fmt: skip
+
+    def renew(self, *options, code: int = 0) -> str:
+        return self.renewer(*self.arguments(*options), code=code)
+
+    def renew_until_killed(self, step: int, *options) -> bool:
+        """Kills kmsctl and lego when the KMS or the CA sends response number `step`. False if there are fewer."""
+        responses = []
+
+        def count():
+            responses.append(1)
+            if len(responses) == step:
+                with suppress(ProcessLookupError):
+                    os.killpg(wait_until(lambda: started, "the start")[0].pid, signal.SIGKILL)
+
+        started: list[subprocess.Popen] = []
+        self.to_ca.on_response = self.to_kms.on_response = count
+        command = self.renewer.command(*self.arguments(*options))
+        started.append(subprocess.Popen(command, env=self.renewer.env, start_new_session=True))
+        code = started[0].wait(PATIENCE)
+        self.to_ca.on_response = self.to_kms.on_response = None
+        assert code in (0, -signal.SIGKILL)
+        return code != 0
+
+    def add_server(self, **settings) -> WebServer:
+        nginx = WebServer(self, self.folder / f"web-{len(self.servers)}", **settings)
+        nginx.deploy()
+        self.servers.append(self.enter_context(nginx))
+        return nginx
+
+    def follow(self) -> x509.Certificate:
+        """Runs the agent of each running server, and returns the certificate that all then serve."""
+        (certificate,) = {nginx.follow() for nginx in self.servers if nginx.master()}
+        return certificate
+
+    @contextmanager
+    def traffic(self, servers: list[WebServer] | None = None):
+        """Constant handshakes, of which none may fail."""
+        with ExitStack() as stack:
+            clients = [Traffic(one.port, self.clients, threads=2, pause=0.02) for one in servers or self.servers]
+            for client in clients:
+                stack.enter_context(client)
+            yield
+        visits = [visit for client in clients for visit in client.visits]
+        print(f"{len(visits)} handshakes")
+        assert all(client.visits for client in clients)
+        assert [visit for visit in visits if visit.error] == []

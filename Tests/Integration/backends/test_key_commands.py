@@ -1,0 +1,195 @@
+"""The life of keys and certificates in kmsctl, with every backend."""
+
+import ipaddress
+import uuid
+from datetime import datetime
+
+import pytest
+from cryptography import x509
+from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, pkcs12
+from managed import Manager, pem
+
+from certificates import HOST
+from processes import output_of, run, wait_until
+from tls_material import DAY, NOW, key_der, make_ca, make_key, written
+
+kmsd = pytest.mark.parametrize("backend", ["fortanix"], indirect=True)
+
+
+@pytest.fixture
+def kmsctl(binaries, backend, tmp_path):
+    return Manager(binaries, backend, tmp_path / "kmsctl")
+
+
+@pytest.fixture
+def name():
+    return f"key-{uuid.uuid4().hex[:8]}"
+
+
+def request(kmsctl, key: str, *domains: str) -> x509.CertificateSigningRequest:
+    text = kmsctl("cert", "request", key, *(f"--domain={domain}" for domain in domains or [HOST]))
+    csr = x509.load_pem_x509_csr(text.encode())
+    assert csr.is_signature_valid
+    return csr
+
+
+def deploy(kmsctl, key: str, file, *options, code: int = 0) -> str:
+    commands = ["--test-command", "true", "--reload-command", "true"]
+    return kmsctl("agent", "deploy", key, "--output", file, *commands, *options, code=code)
+
+
+def test_generate_request_and_delete(kmsctl, name):
+    for kind in ("rsa", "ec", "ec --curve P-384", "ec --curve P-521", "ed25519"):
+        kmsctl.generate(name, "--type", *kind.split())
+        assert "Choose another name" in kmsctl("key", "generate", name, "--type", "ec", code=1)
+        kmsctl("key", "delete", name, "mistyped", "--yes", code=5)
+        assert request(kmsctl, name).public_key() == kmsctl.public_key(name)
+        kmsctl("key", "delete", name, "--yes")
+        kmsctl("key", "show", name, code=5)
+
+
+def test_import_and_rotate(kmsctl, name, tmp_path):
+    """With a dot, the name is no AWS alias."""
+    key, name = make_key(), f"{name}.example"
+    certificate = make_ca().issue(HOST, key)
+    file = written(
+        tmp_path / "a.pfx", pkcs12.serialize_key_and_certificates(None, key, certificate, [], NoEncryption())
+    )
+    imported = kmsctl.json("key", "import", name, "--file", file, *kmsctl.manageable)
+    assert ("certificate_object" in imported) == (kmsctl.kind != "aws")
+    assert "Choose another name" in kmsctl("key", "import", name, "--file", file, code=1)
+    if kmsctl.kind == "aws":
+        assert "Generate a key under a new name" in kmsctl("key", "rotate", name, code=1)
+    else:
+        kmsctl("key", "rotate", name)
+        assert request(kmsctl, name).public_key() != key.public_key()
+    assert request(kmsctl, imported["kid"]).public_key() == key.public_key()
+    if kmsctl.kind in ("openbao", "vault"):
+        assert "applies to all versions" in kmsctl("key", "delete", imported["kid"], "--yes", code=1)
+    kmsctl("key", "delete", name, "--yes")
+    kmsctl("key", "import", f"{name}-hmac", "--type", "hmac", "--file", written(tmp_path / "h", bytes(range(32))))
+
+
+def test_disable_and_enable(kmsctl, name):
+    kmsctl.generate(name)
+    kmsctl("key", "disable", "mistyped", code=5)
+    if kmsctl.kind == "vault":
+        assert "Vault cannot disable keys" in kmsctl("key", "disable", name, code=1)
+        return
+    for _ in range(2):
+        assert kmsctl.json("key", "disable", name)["enabled"] is False
+    refused = run(*kmsctl.command("cert", "request", name, "--domain", HOST), env=kmsctl.env, check=False)
+    assert refused.returncode != 0 and "disabled" in output_of(refused)
+    for _ in range(2):
+        kmsctl("key", "enable", name)
+    request(kmsctl, name)
+    kmsctl("key", "disable", name)
+    kmsctl("key", "delete", name, "--yes")
+
+
+def test_revoke(kmsctl, name):
+    kmsctl.generate(name)
+    assert "Use --yes" in kmsctl("key", "revoke", name, code=64)
+    if kmsctl.kind != "fortanix":
+        for command in (["revoke", name, "--yes"], ["generate", "other", "--type", "ec", "--group", "web"]):
+            assert "requires Fortanix DSM or kmsd" in kmsctl("key", *command, code=2)
+        return
+    assert kmsctl.json("key", "revoke", name, "--yes")["state"] == "Deactivated"
+    assert kmsctl.json("key", "revoke", name, "--yes", "--compromised")["state"] == "Compromised"
+    assert "still cannot sign" in kmsctl("key", "enable", name)
+
+
+def test_replace_a_certificate(kmsctl, binaries, backend, name, tmp_path):
+    kmsctl.generate(name)
+    ca, stored = make_ca().intermediate("Issuer"), kmsctl.certificate_name(name)
+    chain = kmsctl.issue(name, ca, HOST)
+    if kmsctl.kind == "aws":
+        assert "stores no certificates" in kmsctl("cert", "import", stored, "--file", chain, code=1)
+        return
+    kmsctl.store(name, chain)
+    chain = kmsctl.issue(name, ca, HOST, end=NOW + 20 * DAY)
+    assert "--replace" in kmsctl("cert", "import", stored, "--file", chain, code=1)
+    kmsctl.store(name, chain)
+    deploy(kmsctl, name, tmp_path / "site.pem")
+    assert (tmp_path / "site.pem").read_bytes().endswith(chain.read_bytes())
+    (key,) = (one for one in kmsctl.json("key", "list") if one["name"] == name and one["obj_type"] == "EC")
+    assert datetime.fromisoformat(key["certificate_not_after"]) == (NOW + 20 * DAY).replace(microsecond=0)
+    listing = ["--module", binaries.module, "--list-objects", "--type", "cert"]
+    labels = output_of(run("pkcs11-tool", *listing, env=kmsctl.env)).splitlines()
+    assert len([line for line in labels if "label:" in line and name in line and "issuer" not in line]) == 1
+
+
+@kmsd
+def test_a_long_chain_is_stored_in_order_without_its_root(kmsctl, name, tmp_path):
+    kmsctl.generate(name)
+    authorities = [make_ca()]
+    for number in range(8):
+        authorities.append(authorities[-1].intermediate(f"{'Issuer ' * 8}{number}"))
+    leaf = x509.load_pem_x509_certificate(kmsctl.issue(name, authorities[-1], HOST).read_bytes())
+    certificates = [*(ca.certificate for ca in authorities), leaf]
+    assert len(pem(*certificates[1:-1])) > 4200
+    kmsctl.store(name, written(tmp_path / "reversed.pem", pem(*certificates)))
+    deploy(kmsctl, name, tmp_path / "site.pem")
+    assert x509.load_pem_x509_certificates((tmp_path / "site.pem").read_bytes()) == certificates[:0:-1]
+    assert "not a certificate" in kmsctl(
+        "cert", "import", name, "--file", tmp_path / "reversed.pem", "--replace", code=1
+    )
+
+
+@kmsd
+def test_the_list_shows_the_last_use(kmsctl, name):
+    def row() -> str:
+        return next(line for line in kmsctl("key", "list").splitlines() if line.startswith(name))
+
+    kmsctl.generate(name)
+    assert row().split()[-2:] == ["never", "-"]
+    request(kmsctl, name)
+    wait_until(lambda: "never" not in row(), "the record of the use")
+    assert datetime.fromisoformat(row().split()[-2]) >= NOW.replace(microsecond=0)
+
+
+@kmsd
+def test_the_names_of_a_csr(kmsctl, name):
+    kmsctl.generate(name)
+    long = f"{'a' * 63}.example"
+    csr = request(kmsctl, name, "192.0.2.1", long, "*.Bücher.example", "faß.example.", "2001:db8::1", long.upper())
+    names = csr.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+    assert [one.value for one in names] == [
+        ipaddress.ip_address("192.0.2.1"), long, "*.xn--bcher-kva.example", "xn--fa-hia.example",
+        ipaddress.ip_address("2001:db8::1"),
+    ]  # fmt: skip
+    assert csr.subject.rfc4514_string() == "CN=*.xn--bcher-kva.example"
+    assert request(kmsctl, name, "192.0.2.1").extensions[0].critical
+    for bad in ("", "*", "a.*.b", "a,DNS:b", "https://a.b", "a..b", "192.0.2.256", "a\nb", "a" * 64, "ü/b", "a\u202eb"):
+        kmsctl("cert", "request", name, "--domain", bad, code=64)
+
+
+@kmsd
+def test_a_mistyped_path_destroys_nothing(kmsctl, name, tmp_path):
+    kmsctl.generate(name)
+    chain = kmsctl.issue(name, make_ca(), HOST)
+    kmsctl.store(name, chain)
+    for content in (chain.read_bytes() + key_der(make_key(), Encoding.PEM), b"events {}\n"):
+        file = written(tmp_path / "precious", content)
+        kmsctl("cert", "request", name, "--domain", HOST, "--output", file, code=2)
+        deploy(kmsctl, name, file, code=73)
+        deploy(kmsctl, name, tmp_path / "site.pem", "--metrics-file", file, code=64)
+        assert file.read_bytes() == content
+    for _ in range(2):
+        kmsctl("cert", "request", name, "--domain", HOST, "--output", tmp_path / "www.csr")
+
+
+@kmsd
+def test_the_agent_keeps_the_file_if_the_new_chain_is_unusable(kmsctl, name, tmp_path):
+    ca, file = make_ca(), tmp_path / "site.pem"
+    kmsctl.generate(name)
+    assert "no active certificate" in deploy(kmsctl, name, file, code=66)
+    kmsctl.store(name, kmsctl.issue(name, ca, HOST))
+    assert "was kept" in deploy(kmsctl, name, file, "--test-command", "false", code=78)
+    assert "certificate deployed" in deploy(kmsctl, name, file)
+    good = file.read_bytes()
+    kmsctl.store(name, kmsctl.issue(name, ca, HOST, begin=NOW - 3 * DAY, end=NOW - DAY))
+    assert "expired on" in deploy(kmsctl, name, file, code=65)
+    kmsctl.store(name, written(tmp_path / "other.pem", pem(ca.issue(HOST, make_key()))))
+    assert "do not match" in deploy(kmsctl, name, file, code=65)
+    assert file.read_bytes() == good

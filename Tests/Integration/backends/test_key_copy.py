@@ -1,0 +1,155 @@
+"""`kmsctl key copy` from kmsd to every backend."""
+
+import base64
+import json
+import subprocess
+import uuid
+
+import pytest
+from cryptography.hazmat.primitives.serialization import Encoding
+from managed import Manager, full_access, kind, pem
+
+from certificates import HOST
+from kms import toml
+from kmsd_api import sum_metric
+from processes import clean_environment, output_of, run
+from tls_material import key_der, make_ca, make_key, written
+
+
+class Move:
+    """A new group in kmsd, whose name is also the prefix of its objects."""
+
+    def __init__(self, kms, backend, folder):
+        self.kms, self.backend, self.folder = kms, backend, folder
+        self.group = f"g{uuid.uuid4().hex[:8]}"
+        self.group_id = kms.json("group", "create", self.group)["group_id"]
+        self.destination = Manager(kms.binaries, backend, folder / "destination")
+        self.env = clean_environment(
+            KMS_PKCS11_CONF=str(folder / "slots.conf"), KMSCTL_SESSION=str(kms.directory / "session.json")
+        )
+        self.env |= backend.environment
+        self.configure()
+
+    def configure(self, **settings):
+        source = {"label": "old", "api_endpoint": self.kms.url, "ca_certs_file": str(self.kms.ca_file)}
+        target = {"label": "new"} | self.backend.settings | full_access(self.backend) | settings
+        written(self.folder / "slots.conf", "".join(f"[[slot]]\n{toml(slot)}" for slot in (source, target)).encode())
+
+    def name(self, suffix: str) -> str:
+        return f"{self.group}-{suffix}"
+
+    def add(self, command: str, suffix: str, *options):
+        self.kms.run_kmsctl(*command.split(), self.name(suffix), "--group", self.group, *options)
+
+    def command(self, *options) -> list:
+        return [self.kms.binaries.kmsctl, "key", "copy", "--to", "new", "--json", *options]
+
+    def copy(self, *options, code: int = 0) -> dict[str, tuple]:
+        result = run(*self.command(*options), env=self.env, check=False, timeout=300)
+        assert result.returncode == code and result.stdout, output_of(result)
+        rows = map(json.loads, result.stdout.splitlines())
+        return {row["name"].removeprefix(self.name("")): (row["status"], row["detail"]) for row in rows}
+
+    def copy_group(self, *options, code: int = 0) -> dict[str, tuple]:
+        return self.copy("--group", self.group, *options, code=code)
+
+
+@pytest.fixture
+def move(kms, backend, tmp_path):
+    return Move(kms, backend, tmp_path)
+
+
+def test_a_group_moves_only_after_allow_export(move, kms, backend, tmp_path):
+    key, ca = make_key(), make_ca().intermediate("Issuer")
+    chain = written(tmp_path / "chain.pem", pem(ca.issue(HOST, key), ca.certificate))
+    move.add("key import", "www", "--file", written(tmp_path / "k.pem", key_der(key, Encoding.PEM)), "--id", "0102")
+    move.add("cert import", "www-cert", "--file", chain)
+    keys = ["rsa", "ed25519", "hmac"] + ([] if kind(backend) == "aws" else ["aes"])
+    for name in keys:
+        move.add("key generate", name, "--type", name)
+    move.add("key generate", "off", "--type", "ec")
+    kms.run_kmsctl("key", "disable", move.name("off"))
+    assert "kmsd allow-export" in move.copy(move.name("rsa"), code=1)["rsa"][1]
+    run(kms.binaries.kmsd, "allow-export", "--data", kms.data, "--group", move.group)
+
+    for options, status in ((["--dry-run"], "would_copy"), ([], "copied"), ([], "present")):
+        rows = move.copy_group(*options)
+        expected = dict.fromkeys([*keys, "www", "www-cert"], status) | {"off": "skipped"}
+        expected |= {"www-cert": "skipped"} if kind(backend) == "aws" else {}
+        assert {name: row[0] for name, row in rows.items()} == expected
+        if not options:
+            assert {rows[name][1] for name in ("www", "rsa", "ed25519")} == {"verified by a signature"}
+            assert "not verified" not in str(rows)
+    copy = move.destination.json("key", "show", move.name("www"))
+    assert move.destination.public_key(move.name("www")) == key.public_key()
+    assert "EXPORT" not in copy["key_ops"]
+    assert (copy["id"] == "0102") == (kind(backend) in ("fortanix", "aws"))
+    if kind(backend) != "aws":
+        commands = ["--test-command", "true", "--reload-command", "true"]
+        move.destination("agent", "deploy", move.name("www"), "--output", tmp_path / "site.pem", *commands)
+        assert (tmp_path / "site.pem").read_bytes().endswith(chain.read_bytes())
+
+
+def test_another_key_with_the_name_stays(move, backend):
+    types = ["ec", "hmac"] + ([] if kind(backend) == "aws" else ["aes"])
+    for name in types:
+        move.add("key generate", name, "--type", name, "--exportable")
+        move.destination.generate(move.name(name), "--type", name)
+    move.add("key generate", "x448", "--type", "x448", "--exportable")
+    before = move.destination.public_key(move.name("ec"))
+    planned = move.copy_group("--dry-run", code=1)["x448"]
+    assert planned == ("would_copy", None) if kind(backend) == "fortanix" else "Unsupported key type" in planned[1]
+    rows = move.copy_group(code=1)
+    assert all("different object" in rows[name][1] for name in types), rows
+    assert move.destination.public_key(move.name("ec")) == before
+    assert move.copy(move.name("ec"), "--to-name", move.name("other")) == {"ec": ("copied", "verified by a signature")}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("backend", ["fortanix"], indirect=True)
+def test_dsm_gets_every_type_wrapped(move, kms, backend):
+    # The quick tier lacks the packages of the proxy.
+    from services.dsm_proxy import DSMProxy
+
+    types = ["rsa", "ec", "ed448", "x25519", "aes", "des3", "hmac"]
+    for name in types:
+        move.add("key generate", name, "--type", name, "--exportable")
+    for name in ("SECRET", "OPAQUE"):
+        fields = {"name": move.name(name), "obj_type": name, "value": base64.b64encode(b"text").decode()}
+        kms.ask("PUT", "/crypto/v1/keys", fields | {"group_id": move.group_id, "key_ops": ["EXPORT"]})
+    dsm = backend.server
+    dsm.run_kmsctl("app", "create", "copy", "--group", "web=CREATE_SOBJECTS,UNWRAPKEY,SIGN,MACGENERATE")
+    imports = backend._count("PUT", "/crypto/v1/keys")
+    with DSMProxy(dsm) as proxy:
+        move.configure(
+            api_endpoint=proxy.url, api_key=dsm.run_kmsctl("app", "show-key", "copy").stdout.decode().strip()
+        )
+        rows = move.copy_group("--to-group", "web", "--exportable")
+    assert [status for status, _ in rows.values()] == ["copied"] * (len(types) + 2)
+    assert proxy.violations == [] and backend._count("PUT", "/crypto/v1/keys") == imports
+    for name in rows:
+        old, new = (one.ask("POST", "/crypto/v1/keys/export", {"name": move.name(name)}) for one in (kms, dsm))
+        assert (old["value"], old["key_ops"]) == (new["value"], new["key_ops"])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("backend", ["openbao"], indirect=True)
+def test_1000_keys_move_with_a_fixed_number_of_requests_each_and_survive_a_kill(move, kms, backend):
+    fields = {"obj_type": "EC", "elliptic_curve": "NistP256", "key_ops": ["SIGN", "EXPORT"], "group_id": move.group_id}
+    for number in range(1000):
+        kms.ask("POST", "/crypto/v1/keys", fields | {"name": move.name(f"{number:04}")})
+
+    def requests() -> int:
+        at_source = sum_metric(kms.read("GET", "/metrics").decode(), "kmsd_requests_total{")
+        return at_source + backend.server.requests("transit/")
+
+    before = requests()
+    # The limit makes any write to a file fatal.
+    command = ["prlimit", "--fsize=0", *move.command("--group", move.group)]
+    with subprocess.Popen(command, env=move.env, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as process:
+        assert all(json.loads(process.stdout.readline())["status"] == "copied" for _ in range(100))
+        process.kill()
+    rows = move.copy_group()
+    assert len(rows) == 1000 and {detail for _, detail in rows.values()} == {"verified by a signature"}
+    assert (rows["0000"][0], rows["0999"][0]) == ("present", "copied")
+    assert requests() - before < 7 * 1000

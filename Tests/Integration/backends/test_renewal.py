@@ -1,0 +1,297 @@
+"""`cert renew` and `agent deploy` with lego, Pebble and NGINX."""
+
+import itertools
+import re
+import shutil
+import signal
+import uuid
+from concurrent.futures import ThreadPoolExecutor
+from datetime import datetime
+
+import pytest
+from cryptography import x509
+from fleet import Site, metrics
+
+from certificates import HOST
+from pages import FOLDER
+from processes import output_of, run
+from services.pebble import Pebble
+from tls_material import DAY, NOW, make_ca
+
+slow = pytest.mark.slow
+
+
+def backends(*names):
+    """Only kmsd is in the quick tier."""
+    cases = [pytest.param(name, marks=() if name == "fortanix" else slow) for name in names]
+    return pytest.mark.parametrize("backend", cases, indirect=True)
+
+
+both, kmsd = backends("fortanix", "openbao"), backends("fortanix")
+
+
+@pytest.fixture(scope="module")
+def pebble(tmp_path_factory):
+    with Pebble(tmp_path_factory.mktemp("acme") / "pebble") as ca:
+        yield ca
+
+
+@pytest.fixture
+def site(binaries, nginx_module, backend, pebble, tmp_path):
+    with Site(binaries, nginx_module, backend, pebble, tmp_path, f"www-{uuid.uuid4().hex[:8]}") as site:
+        yield site
+
+
+@pytest.fixture
+def fleet(site):
+    """Three servers: with the defaults, with the setting `keys`, and without a key cache."""
+    assert "certificate renewed" in site.renew()
+    for settings in ({}, {"keys": [site.key]}, {"cache_ttl": 0}):
+        site.add_server(**settings)
+    return site
+
+
+def wrap_lego(site, script: str):
+    """Runs a script in the state directory after the real lego."""
+    program = site.renewer.folder / "lego"
+    program.write_text(f'#!/bin/sh -e\n{shutil.which("lego")} "$@"\ncd {site.folder}/acme\n{script}\n')
+    program.chmod(0o755)
+    site.renewer.env["PATH"] = f"{program.parent}:{site.renewer.env['PATH']}"
+
+
+@backends("fortanix", "openbao", "vault")
+def test_five_renewals_fail_no_handshake(fleet):
+    with fleet.traffic():
+        old = fleet.follow()
+        for options in ([], ["--new-key"], ["--new-key"], [], []):
+            fleet.renew("--force", *options)
+            new = fleet.follow()
+            assert new != old and (new.public_key() != old.public_key()) == bool(options)
+            old = new
+        issued, workers = fleet.pebble.issued(), fleet.servers[0].workers()
+        assert "certificate unchanged" in fleet.renew("--new-key")
+        assert "certificate unchanged" in fleet.servers[0].deploy()
+        assert (fleet.pebble.issued(), fleet.servers[0].workers()) == (issued, workers)
+    values = metrics(fleet.metrics) | metrics(fleet.servers[0].metrics)
+    documented = re.findall(r"`(kms_(?:renewal|deploy)_\w+)", (FOLDER / "monitoring.md").read_text())
+    assert set(values) == set(documented)
+    for prefix in ("kms_renewal", "kms_deploy"):
+        assert values[f"{prefix}_success"] == 1
+        assert values[f"{prefix}_certificate_expiry_timestamp_seconds"] == old.not_valid_after_utc.timestamp()
+    with_keys = [file for file in fleet.folder.rglob("*.*") if file.is_file() and file.suffix != ".so"]
+    assert [file.name for file in with_keys if b"PRIVATE KEY" in file.read_bytes()] == ["admin@example.com.key"]
+
+
+@slow
+@both
+def test_the_site_survives_outages_of_the_ca_and_the_kms(fleet):
+    old = fleet.follow()
+    with fleet.traffic():
+        fleet.to_ca.is_cut = True
+        assert "lego exited with status 1" in fleet.renew("--force", "--new-key", code=6)
+        pending = fleet.admin.public_key(fleet.key)
+        fleet.renew("--new-key", code=6)
+        assert metrics(fleet.metrics)["kms_renewal_success"] == 0
+        assert fleet.follow() == old
+        for nginx in fleet.servers:
+            nginx.reload()
+        # The KMS fails while the CA issues.
+        fleet.to_ca.is_cut = False
+        fleet.to_ca.on_response = lambda: setattr(fleet.to_kms, "is_cut", True)
+        fleet.renew("--new-key", code=3)
+    issued, fleet.to_kms.is_cut = fleet.pebble.issued(), False
+    fleet.backend.stop()
+    try:
+        fleet.renew("--new-key", code=3)
+        for nginx in fleet.servers:
+            nginx.deploy(code=69)
+            assert metrics(nginx.metrics)["kms_deploy_success"] == 0 and nginx.installed() == old
+    finally:
+        fleet.backend.start()
+    expiry = metrics(fleet.metrics)["kms_renewal_certificate_expiry_timestamp_seconds"]
+    assert expiry == old.not_valid_after_utc.timestamp()
+    fleet.renew("--new-key")
+    assert fleet.follow().public_key() == pending != old.public_key()
+    assert fleet.pebble.issued() == issued
+
+
+@slow
+@both
+def test_a_renewal_that_is_killed_at_any_step(fleet):
+    with fleet.traffic():
+        for step in itertools.count(1):
+            was_killed = fleet.renew_until_killed(step, "--force", "--new-key")
+            key = fleet.admin.public_key(fleet.key)
+            fleet.servers[step % 3].follow()
+            fleet.renew("--new-key")
+            assert fleet.follow().public_key() == key
+            if not was_killed:
+                break
+    print(f"{step - 1} kills")
+    assert step > 15
+
+
+@slow
+@both
+def test_a_server_that_is_down_during_rotations_catches_up(fleet):
+    for absent in fleet.servers:
+        old = fleet.follow()
+        absent.stop()
+        with fleet.traffic([nginx for nginx in fleet.servers if nginx is not absent]):
+            for _ in range(2):
+                fleet.renew("--force", "--new-key")
+                new = fleet.follow()
+        absent.start()
+        with fleet.traffic():
+            assert absent.served() == old
+            assert absent.follow() == new
+
+
+@slow
+@both
+def test_a_reload_finds_a_key_that_is_newer_than_the_cache(site):
+    """Without ACME, each rotation follows the last reload within the lifetime of a cached "not found"."""
+    ca = make_ca()
+    site.clients[1].load_verify_locations(cadata=ca.pem.decode())
+    site.admin.store(site.key, site.admin.issue(site.key, ca, HOST))
+    site.add_server(keys=[site.key])
+    for _ in range(3):
+        site.admin("key", "rotate", site.key)
+        site.admin.store(site.key, site.admin.issue(site.key, ca, HOST))
+        assert site.follow().public_key() == site.admin.public_key(site.key)
+
+
+@slow
+@both
+def test_when_a_certificate_is_due(site):
+    ca = make_ca()
+    for age, options, event in (
+        (50, [], "unchanged"),
+        (61, [], "renewed"),
+        (1, ["--domain", "bücher.test"], "renewed"),
+    ):
+        begin = NOW - age * DAY
+        site.admin.store(site.key, site.admin.issue(site.key, ca, HOST, begin=begin, end=begin + 90 * DAY))
+        assert f"certificate {event}" in site.renew(*options)
+    assert "certificate unchanged" in site.renew("--domain", "BÜCHER.test")
+    site.admin("key", "rotate", site.key)
+    assert "certificate renewed" in site.renew()
+    site.admin("key", "disable", site.key)
+    assert "is disabled" in site.renew("--force", "--new-key", code=1)
+
+
+@slow
+@kmsd
+def test_kmsd_deactivates_the_old_key_30_days_after_its_certificate(site):
+    site.renew()
+    old = site.admin.json("key", "show", site.key)["kid"]
+    expiry = datetime.fromisoformat(site.admin.json("key", "show", f"{site.key}-cert")["not_after"])
+    site.renew("--force", "--new-key")
+    assert datetime.fromisoformat(site.admin.json("key", "show", old)["deactivation_date"]) == expiry + 30 * DAY
+    assert "deactivation_date" not in site.admin.json("key", "show", site.key)
+
+
+@backends("openbao", "vault")
+def test_transit_retires_a_version_30_days_after_its_certificate(site):
+    for days in (31, 29):
+        chain = site.admin.issue(site.key, make_ca(), HOST, begin=NOW - 90 * DAY, end=NOW - days * DAY)
+        site.admin.store(site.key, chain)
+        site.renew("--new-key")
+    key = site.backend.server.ask("GET", f"transit/keys/{site.key}")["data"]
+    assert (key["min_encryption_version"], key["latest_version"]) == (2, 3)
+
+
+@slow
+@kmsd
+def test_only_the_published_api_of_dsm_is_used(site):
+    # The quick tier lacks the packages of the proxy.
+    from services.dsm_proxy import DSMProxy
+
+    with DSMProxy(site.backend.server) as dsm:
+        site.to_kms.kms_port = dsm.port
+        site.renew()
+        site.add_server(api_endpoint=dsm.url, keys=[site.key])
+        site.renew("--force", "--new-key")
+        assert site.follow().public_key() == site.admin.public_key(site.key)
+    assert dsm.violations == []
+
+
+@backends("aws")
+def test_a_chain_file_replaces_the_kms(fleet):
+    with fleet.traffic():
+        old = fleet.follow()
+        fleet.renew("--force")
+        assert fleet.follow() != old
+    assert "certificate unchanged" in fleet.renew()
+    assert "--chain-file" in fleet.renew("--new-key", code=64)
+    fleet.chain_options = []
+    assert "Specify --chain-file" in fleet.renew(code=2)
+
+
+@slow
+@kmsd
+def test_a_wildcard_by_dns_challenge(site):
+    provider = site.folder / "dns-provider"
+    record = '{\\"host\\": \\"$2\\", \\"value\\": \\"$3\\"}'
+    provider.write_text(f'#!/bin/sh\ncurl -sS -d "{record}" http://{site.pebble.dns_management}/set-txt\n')
+    provider.chmod(0o755)
+    site.renewer.env |= {"EXEC_PATH": str(provider), "EXEC_SEQUENCE_INTERVAL": "0", "EXEC_POLLING_INTERVAL": "1"}
+    site.challenge = ["--dns", "exec", "--dns.disable-cp", "--dns.resolvers", site.pebble.dns]
+    site.challenge += ["run", "--preferred-chain", "any"]
+    site.renew("--domain", "*.example.test")
+    names = site.add_server().served().extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+    assert set(names.get_values_for_type(x509.DNSName)) == {HOST, "*.example.test"}
+
+
+@slow
+@kmsd
+def test_an_unusable_certificate_is_not_stored(site):
+    site.renew()
+    stored, ca = site.admin.json("key", "show", f"{site.key}-cert")["kid"], make_ca()
+    site.admin.generate(other := f"{site.key}-other")
+    for key, host, dates, cause in (
+        (other, HOST, {}, "no certificate that matches the key"),
+        (site.key, "other.test", {}, "lacks a requested name"),
+        (site.key, HOST, {"begin": NOW - 3 * DAY, "end": NOW - DAY}, "expired on"),
+    ):
+        wrap_lego(site, f"cp {site.admin.issue(key, ca, host, **dates)} certificates/{HOST}.crt")
+        assert cause in site.renew("--force", code=6)
+    site.renewer.env["PATH"] = "/nowhere"
+    assert "apt install lego" in site.renew("--force", code=6)
+    assert site.admin.json("key", "show", f"{site.key}-cert")["kid"] == stored
+
+
+@slow
+@kmsd
+def test_concurrent_runs_order_once_and_an_empty_account_is_replaced(site):
+    before = site.pebble.issued()
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(site.renew, ["--new-key"] * 3))
+    assert site.pebble.issued() == before + 1
+    (account,) = (site.folder / "acme").rglob("account.json")
+    account.write_text("")
+    assert "certificate renewed" in site.renew("--force")
+
+
+@slow
+@kmsd
+def test_the_agent_rolls_back_and_completes_an_interrupted_run(site):
+    site.renew()
+    nginx = site.add_server()
+    configuration, old = nginx.configuration.read_text(), nginx.file.read_bytes()
+    with site.traffic():
+        site.renew("--force", "--new-key")
+        nginx.deploy("--test-command", "kill -KILL $PPID", code=-signal.SIGKILL)
+        nginx.configuration.write_text(configuration + "mistake;")
+        text = nginx.deploy(code=78)
+        assert 'unknown directive "mistake"' in text and "was rolled back" in text
+        assert nginx.file.read_bytes() == old and metrics(nginx.metrics)["kms_deploy_success"] == 0
+        nginx.configuration.write_text(configuration)
+        nginx.deploy("--reload-command", "kill -KILL $PPID", code=-signal.SIGKILL)
+        assert "exited with status 1" in nginx.deploy("--reload-command", "false", code=69)
+        assert nginx.follow().public_key() == site.admin.public_key(site.key)
+    assert list(nginx.file.parent.glob("site.pem*")) == [nginx.file]
+    doctor = run(site.binaries.kmsctl, "doctor", "--key", site.key, "--key-file", nginx.file, env=nginx.environment)
+    assert "reference" in output_of(doctor)
+    for file in (site.metrics, nginx.metrics):
+        run("promtool", "check", "metrics", input=file.read_bytes())
