@@ -59,6 +59,28 @@ def test_nginx(reader):
     assert_upgrade_works(reader)
 
 
+def test_monitoring(reader):
+    settings = "/etc/kms-pkcs11/kms-pkcs11.conf"
+    original = reader.machine.read(settings)
+    reader.do([block for block in examples(FOLDER / "kmsd.md") if "[metrics]" in block.text])
+    reader.shell("systemctl restart kmsd; kmsctl login --user admin@localhost")
+    assert "All steps pass." in reader.follow("monitoring")
+    reader.shell("for _ in $(seq 20); do curl --silent --cacert ca.crt https://www.example.com/; done", "/root/nginx")
+
+    def holds(query):
+        return (
+            b"=>" in reader.machine("promtool", "query", "instant", "http://127.0.0.1:9090", query, check=False).stdout
+        )
+
+    for query in ("sum(kms_pkcs11_requests_total) >= 20", "node_textfile_scrape_error == 0", 'kmsd_ready{job="kmsd"}'):
+        wait_until(lambda query=query: holds(query), query, interval=0.5)
+    reader.shell("! runuser -u nobody -- touch /run/kms-pkcs11/other.prom")
+    text = reader.shell("gpasswd --delete www-data kms-metrics; kmsctl doctor --key www-key")
+    assert "workers run as www-data, who cannot write to /run/kms-pkcs11" in text
+    reader.machine.write(settings, original)
+    reader.shell("usermod -aG kms-metrics www-data; systemctl stop prometheus prometheus-node-exporter")
+
+
 def test_fortanix(reader):
     assert "The private key of this page is in the KMS." in reader.follow("fortanix")
     assert_upgrade_works(reader)
@@ -184,7 +206,7 @@ def test_console(reader):
 def test_every_page_is_followed():
     tests = "".join(file.read_text() for file in Path(__file__).parents[1].glob("*/test_*.py"))
     # Tests/Integration/packages installs.
-    followed = set(re.findall(r'follow\("([\w-]+)"\)', tests)) | {"approvals", "install"}
+    followed = set(re.findall(r'follow\("([\w-]+)"\)', tests)) | {"approvals", "install", "migration"}
     assert followed == {page.stem for page in FOLDER.glob("*.md") if examples(page)}
 
 

@@ -1,0 +1,131 @@
+"""A site follows nginx.md, renewal.md and migration.md on one machine with systemd. The tests build on each other."""
+
+import dataclasses
+import ssl
+from contextlib import ExitStack, contextmanager
+
+import pytest
+
+from clients.tls_client import Traffic, both_versions, connect
+from isolated_host import IsolatedHost
+from pages import FOLDER, examples
+from processes import wait_until
+from services.openbao import PROGRAM
+from services.pebble import Pebble
+
+pytestmark = pytest.mark.slow
+
+NODES = {f"bao{number}": f"127.0.0.1{number}" for number in (1, 2, 3)}
+FILE = "/etc/nginx/kms-www.pem"
+
+
+def network(reader):
+    return IsolatedHost(reader.machine)._network()
+
+
+@pytest.fixture(scope="module")
+def pebble(reader, tmp_path_factory):
+    """In the machine's network, where lego uses it instead of Let's Encrypt."""
+    with ExitStack() as stack:
+        with network(reader):
+            ca = stack.enter_context(Pebble(tmp_path_factory.mktemp("acme") / "pebble", challenge_port=80))
+        reader.machine.write("/etc/pebble.pem", ca.ca_file.read_text())
+        lego = f'LEGO_CA_CERTIFICATES=/etc/pebble.pem exec /usr/bin/lego --server https://127.0.0.1:{ca.port}/dir "$@"'
+        reader.machine.write("/usr/local/bin/lego", f"#!/bin/sh\n{lego}\n", "755")
+        yield ca
+
+
+def wait_until_served(reader, pebble) -> str:
+    """Returns the certificate in the agent's file, once NGINX serves only that."""
+
+    def is_served():
+        try:
+            with network(reader), connect(443, both_versions(pebble.root)[1], "www.example.com") as connection:
+                text = ssl.DER_cert_to_PEM_cert(connection.getpeercert(binary_form=True))
+        except ssl.SSLCertVerificationError:
+            return None
+        return text if text in reader.machine.read(FILE) else None
+
+    return wait_until(is_served, "the reload")
+
+
+@contextmanager
+def constant_handshakes(reader, pebble):
+    contexts = both_versions(pebble.root)
+    for context in contexts:
+        # The client always asks for another host.
+        context.check_hostname = False
+    with ExitStack() as stack:
+        with network(reader):
+            traffic = stack.enter_context(Traffic(443, contexts, pause=0.02))
+        yield
+        enough = len(traffic.visits) + 100
+        wait_until(lambda: len(traffic.visits) > enough, "more handshakes")
+    print(f"{len(traffic.visits)} handshakes")
+    assert [visit for visit in traffic.visits if visit.error] == []
+
+
+def test_renewal(reader, pebble):
+    reader.install_for_nginx()
+    reader.follow("kmsd")
+    reader.follow("nginx")
+    reader.shell("echo 127.0.0.1 renew.example.com >>/etc/hosts")
+    reader.follow("renewal")
+    first = wait_until_served(reader, pebble)
+    folder = "/var/lib/prometheus/node-exporter"
+    reader.shell(f"""
+        install -d -o nobody {folder}
+        sed -i '/^KMSCTL/s|$| --force --metrics-file {folder}/renew-www.prom|' /etc/kms-pkcs11/renew/www.conf
+        systemctl is-active kms-renew@www.timer && systemctl is-active kms-deploy@www.timer
+    """)
+    reader.machine.write("/etc/kms-pkcs11/deploy/www.conf", f"KMSCTL_OPTIONS=--metrics-file {folder}/deploy-www.prom\n")
+    # The timers, not the test, start the next renewal and the agent.
+    for timer, schedule in (("renew", "OnActiveSec=1s"), ("deploy", "OnUnitInactiveSec=1s")):
+        text = f"[Timer]\n{schedule}\nRandomizedDelaySec=0\nAccuracySec=1ms\n"
+        reader.machine.write(f"/etc/systemd/system/kms-{timer}@.timer.d/test.conf", text)
+    reader.machine.write("/etc/systemd/system/kms-deploy@.service.d/test.conf", "[Unit]\nStartLimitIntervalSec=0\n")
+    with constant_handshakes(reader, pebble):
+        reader.shell("systemctl stop kms-{renew,deploy}@www.timer; systemctl daemon-reload")
+        reader.shell("systemctl start kms-{renew,deploy}@www.timer")
+        wait_until(lambda: wait_until_served(reader, pebble) != first, "the second certificate")
+    reader.shell("systemctl stop kms-renew@www.timer")
+    values = reader.shell(f"cat {folder}/*-www.prom")
+    assert 'kms_renewal_success{key="www"} 1' in values and 'kms_deploy_success{key="www"} 1' in values
+
+
+def start_nodes(reader, steps):
+    """Provides what OpenBao's package and the reader do, and gives each node its own file, data and unit."""
+    reader.machine.write("/usr/local/bin/bao", PROGRAM.read_bytes(), "755")
+    reader.shell("""
+        mkdir /etc/openbao && cd /etc/openbao
+        openssl req -x509 -newkey rsa:2048 -noenc -subj /CN=bao -addext 'subjectAltName=DNS:*.example.com' \
+            -keyout tls.key -out tls.crt
+        cp tls.crt ca.pem && cp ca.pem /etc/kms-pkcs11/bao-ca.pem
+        openssl rand -out unseal.key 32
+    """)
+    for node, address in NODES.items():
+        unit = f"[Service]\nType=notify\nExecStart=/usr/local/bin/bao server -config=/etc/openbao/{node}.hcl\n"
+        reader.machine.write(f"/etc/systemd/system/{node}.service", unit)
+        reader.shell(f"echo {address} {node}.example.com >>/etc/hosts; mkdir -p /opt/openbao/{node}")
+        changes = {"NODE": node, "openbao.hcl": f"{node}.hcl", "/data": f"/{node}", "now openbao": f"now {node}"}
+        for step in steps:
+            text = step.text
+            for old, new in changes.items():
+                text = text.replace(old, new)
+            reader.do([dataclasses.replace(step, text=text)])
+
+
+def test_migration(reader, pebble):
+    """The agent keeps polling every second."""
+    page = FOLDER / "migration.md"
+    for_each_node = examples(page, "Start the nodes")
+    start_nodes(reader, for_each_node)
+    certificate = wait_until_served(reader, pebble)
+    with constant_handshakes(reader, pebble):
+        text = reader.do([step for step in examples(page) if step not in for_each_node])
+        assert "www: copied: verified by a signature" in text and "www-cert: copied" in text
+        assert reader.machine.property("kmsd", "ActiveState") == "inactive"
+        reader.shell("systemctl start kms-deploy@www; systemctl stop kms-deploy@www.timer")
+    assert wait_until_served(reader, pebble) == certificate
+    reader.shell("systemctl restart nginx")
+    assert wait_until_served(reader, pebble) == certificate
