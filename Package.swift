@@ -180,10 +180,17 @@ let package = Package(
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ],
             swiftSettings: strict, linkerSettings: programLinkerSettings),
+        .target(
+            name: "CommandSupport",
+            dependencies: [
+                "CProcess", "KMSModel", "KMSSupport", "OpenSSLCrypto",
+                .product(name: "ArgumentParser", package: "swift-argument-parser"),
+            ],
+            swiftSettings: strict),
         .executableTarget(
             name: "kmsctl",
             dependencies: [
-                "CProcess", "FortanixAPI", "KMSClient", "KMSConfiguration", "KMSModel", "KMSSupport",
+                "CommandSupport", "CProcess", "FortanixAPI", "KMSClient", "KMSConfiguration", "KMSModel", "KMSSupport",
                 "KMSTransport", "OpenSSLCrypto",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ],

@@ -1,3 +1,4 @@
+import CommandSupport
 import KMSModel
 import KMSSupport
 import OpenSSLCrypto

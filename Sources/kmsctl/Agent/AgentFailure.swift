@@ -1,3 +1,5 @@
+import CommandSupport
+
 /// Why an entry could not be loaded: a sentence, a remedy, and the exit code.
 struct AgentFailure: Error {
     /// Those of sysexits.h; `kmsctl agent --help` and kmsctl-agent(1) list them.

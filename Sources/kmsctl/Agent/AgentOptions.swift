@@ -1,4 +1,5 @@
 import ArgumentParser
+import CommandSupport
 
 /// What all agents take: where entries go, and how often.
 struct AgentOptions: ParsableArguments {

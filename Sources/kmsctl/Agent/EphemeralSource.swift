@@ -1,3 +1,4 @@
+import CommandSupport
 import FortanixAPI
 import FoundationEssentials
 import KMSSupport

@@ -1,3 +1,4 @@
+import CommandSupport
 import KMSConfiguration
 
 /// A host and the names of its objects in the KMS.

@@ -1,3 +1,4 @@
+import CommandSupport
 import KMSModel
 
 /// Who did something from where: `kmsctl audit --summary`.

@@ -1,3 +1,4 @@
+import CommandSupport
 import FortanixAPI
 
 /// An entry of the audit log as kmsctl shows it; its names are those of the JSON.

@@ -1,4 +1,5 @@
 import ArgumentParser
+import CommandSupport
 import FortanixAPI
 
 /// What an app may do, where it is used, and whether at all.

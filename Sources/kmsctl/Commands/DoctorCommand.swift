@@ -1,4 +1,5 @@
 import ArgumentParser
+import CommandSupport
 
 struct DoctorCommand: ParsableCommand {
     static var configuration: CommandConfiguration {

@@ -1,4 +1,5 @@
 import ArgumentParser
+import CommandSupport
 import FortanixAPI
 
 /// What a group is for, and whose approval it asks for.

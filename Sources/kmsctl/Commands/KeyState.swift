@@ -1,5 +1,6 @@
-// SPDX-License-Identifier: Apache-2.0
 import ArgumentParser
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
 import FortanixAPI
 
 /// The commands that change whether and as what a key is used.

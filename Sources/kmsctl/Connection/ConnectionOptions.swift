@@ -1,4 +1,5 @@
 import ArgumentParser
+import CommandSupport
 import KMSClient
 
 /// What every command takes: where the KMS is, whom to trust, as whom to act, how to print.

@@ -1,3 +1,4 @@
+import CommandSupport
 import FortanixAPI
 
 /// A KMS of any kind, for commands that only look at a key.

@@ -1,3 +1,4 @@
+import CommandSupport
 import FortanixAPI
 
 /// Names of what has an id in the KMS. They are asked for as they are needed, and after every hundredth question a page of

@@ -1,3 +1,4 @@
+import CommandSupport
 import KMSClient
 import KMSModel
 import KMSSupport

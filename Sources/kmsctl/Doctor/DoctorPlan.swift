@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import CommandSupport
 import KMSClient
 
 /// The slots that doctor tests, and how kmsctl's options and variables make them differ from what programs use.

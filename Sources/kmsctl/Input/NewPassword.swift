@@ -1,4 +1,5 @@
 import ArgumentParser
+import CommandSupport
 import KMSSupport
 
 /// A password that is about to be set, by everything that sets one.

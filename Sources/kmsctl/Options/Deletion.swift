@@ -1,4 +1,5 @@
 import ArgumentParser
+import CommandSupport
 import FortanixAPI
 
 /// What a delete command deletes.

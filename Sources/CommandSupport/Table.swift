@@ -1,17 +1,17 @@
 /// Aligned columns for people; on a terminal that is too narrow for them, a block for each row.
-struct Table {
+package struct Table {
     private var rows: [[String]]
 
-    init(_ header: String...) { self.init(header) }
+    package init(_ header: String...) { self.init(header) }
 
-    init(_ header: [String]) { rows = [header] }
+    package init(_ header: [String]) { rows = [header] }
 
-    mutating func add(_ cells: String?...) { add(cells) }
+    package mutating func add(_ cells: String?...) { add(cells) }
 
-    mutating func add(_ cells: [String?]) { rows.append(cells.map { Output.printable($0 ?? "-") }) }
+    package mutating func add(_ cells: [String?]) { rows.append(cells.map { Output.printable($0 ?? "-") }) }
 
     /// - Parameter empty: what to say instead of a table without rows.
-    func text(empty: @autoclosure () -> String) -> String {
+    package func text(empty: @autoclosure () -> String) -> String {
         guard rows.count > 1 else { return empty() }
         let widths = rows[0].indices.map { column in rows.map { $0[column].count }.max() ?? 0 }
         if let room = Output.terminalWidth, widths.reduce(0, { $0 + $1 + 2 }) - 2 > room { return blocks }
@@ -31,7 +31,7 @@ struct Table {
     }
 
     /// `name  value` lines; nil values are left out.
-    static func list(_ rows: [(String, String?)]) -> String {
+    package static func list(_ rows: [(String, String?)]) -> String {
         let width = rows.map(\.0.count).max() ?? 0
         return rows.compactMap { name, value in
             value.map { name + String(repeating: " ", count: width - name.count + 2) + Output.printable($0) }

@@ -2,14 +2,14 @@ import KMSSupport
 import OpenSSLCrypto
 
 /// Files of keys and certificates that the user named.
-enum KeyFileInput {
+package enum KeyFileInput {
     /// - Parameter remedy: where the file's form has none of its own.
-    static func read(_ path: String, what: String, remedy: String) throws -> KeyFile {
+    package static func read(_ path: String, what: String, remedy: String) throws -> KeyFile {
         try open(path, what: what, remedy: remedy) { try KeyFile($0, in: $1) }
     }
 
     /// Certificates to trust, as PEM.
-    static func authorities(_ path: String) throws -> [UInt8] {
+    package static func authorities(_ path: String) throws -> [UInt8] {
         try open(path, what: "the CA file", limit: 16 << 20, remedy: "Specify a CA certificate file.") {
             try KeyFile.withCertificates($0, in: $1).certificateText()
         }
@@ -29,12 +29,12 @@ enum KeyFileInput {
         }
     }
 
-    static func failure(_ error: KeyFileError, _ path: String, remedy: String? = nil) -> CommandFailure {
+    package static func failure(_ error: KeyFileError, _ path: String, remedy: String? = nil) -> CommandFailure {
         CommandFailure(.input, "\(path) \(error.reason)", remedy: error.remedy(for: path) ?? remedy)
     }
 
     /// Opens what is encrypted, and asks for the passphrase only when there is one.
-    static func unlock(_ file: inout KeyFile, _ path: String, passphraseFile: String?) throws {
+    package static func unlock(_ file: inout KeyFile, _ path: String, passphraseFile: String?) throws {
         let context = try ToolContext.get()
         var passphrases = KeyFile.noPassphrase
         if let passphraseFile {
@@ -59,7 +59,7 @@ enum KeyFileInput {
     }
 
     /// Says what stays behind when one certificate of several is imported.
-    static func noteOthers(than certificate: [UInt8], in file: KeyFile, _ path: String) {
+    package static func noteOthers(than certificate: [UInt8], in file: KeyFile, _ path: String) {
         let count = file.certificates.count - 1
         guard count > 0 else { return }
         let subject = CertificateFacts(der: certificate)?.subject ?? "the server"

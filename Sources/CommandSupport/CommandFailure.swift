@@ -1,7 +1,7 @@
 /// Why a command ends: a sentence, a remedy, and the exit code.
-struct CommandFailure: Error {
+package struct CommandFailure: Error {
     /// The exit codes of `kmsctl --help` and kmsctl(1).
-    enum Code: Int32 {
+    package enum Code: Int32 {
         case refused = 1
         case input = 2
         case unreachable = 3
@@ -10,7 +10,7 @@ struct CommandFailure: Error {
         case issuance = 6
 
         /// Stable, for --json.
-        var name: String {
+        package var name: String {
             switch self {
             case .refused: "refused"
             case .input: "input"
@@ -22,20 +22,20 @@ struct CommandFailure: Error {
         }
     }
 
-    var code: Code
-    var message: String
-    var remedy: String?
+    package var code: Code
+    package var message: String
+    package var remedy: String?
     /// The KMS answered, but not in a way that can be understood.
-    var isUnintelligible = false
+    package var isUnintelligible = false
 
-    init(_ code: Code, _ message: String, remedy: String? = nil) {
+    package init(_ code: Code, _ message: String, remedy: String? = nil) {
         self.code = code
         self.message = message
         self.remedy = remedy
     }
 
     /// Both, where they are no error.
-    var sentence: String {
+    package var sentence: String {
         message.prefix(1).uppercased() + message.dropFirst() + "." + (remedy.map { " " + $0 } ?? "")
     }
 }

@@ -1,8 +1,8 @@
 import KMSSupport
 
 /// A file that the user named; `-` is standard input.
-enum InputFile {
-    static func read(_ path: String, what: String, limit: Int = 1 << 20) throws -> GivenFile {
+package enum InputFile {
+    package static func read(_ path: String, what: String, limit: Int = 1 << 20) throws -> GivenFile {
         do {
             return path == "-"
                 ? try GivenFile.standardInput(limit: limit) : try GivenFile(path: path, limit: limit, pipes: .patient)
@@ -14,7 +14,7 @@ enum InputFile {
     }
 
     /// A file of text, such as JSON, in plain UTF-8.
-    static func text(_ path: String, what: String) throws -> [UInt8] {
+    package static func text(_ path: String, what: String) throws -> [UInt8] {
         let bytes = try read(path, what: what).bytes
         do {
             return try GivenText.utf8(bytes)

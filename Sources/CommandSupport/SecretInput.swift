@@ -1,9 +1,9 @@
 import KMSSupport
 
 /// Secrets come from a file, a variable or the terminal, never from the command line, where `ps` shows them.
-enum SecretInput {
+package enum SecretInput {
     /// The one line of text in a file: a secret that is being set. `-` is standard input.
-    static func file(_ path: String, what: String) throws -> Secret {
+    package static func file(_ path: String, what: String) throws -> Secret {
         let content = try content(path, what: what)
         do throws(SecretTextError) {
             let text = try SecretText(content)
@@ -19,7 +19,7 @@ enum SecretInput {
     }
 
     /// The same for a secret that was set before, perhaps by an earlier version: what it may be, the likeliest first.
-    static func readings(_ path: String, what: String) throws -> [Secret] {
+    package static func readings(_ path: String, what: String) throws -> [Secret] {
         let content = try content(path, what: what)
         let readings = SecretText.readings(of: content)
         guard !readings.isEmpty else { throw CommandFailure(.input, "\(what) in \(path) is empty") }
@@ -27,12 +27,12 @@ enum SecretInput {
         return readings
     }
 
-    static func warnAboutMode(_ path: String) {
+    package static func warnAboutMode(_ path: String) {
         Output.noteOnce("\(path) can be read by every user of this machine; chmod 600 it")
     }
 
     /// A file as it is.
-    static func content(_ path: String, what: String) throws -> Secret {
+    package static func content(_ path: String, what: String) throws -> Secret {
         var file = try InputFile.read(path, what: what, limit: 1 << 16)
         if file.isWorldReadable { warnAboutMode(path) }
         return Secret(copying: &file.bytes)

@@ -4,7 +4,7 @@ import KMSSupport
 import OpenSSLCrypto
 
 /// What a server's key file holds.
-enum KeyFileKind {
+package enum KeyFileKind {
     /// The file of `kmsctl key reference`. Its URI can contain a PIN.
     case reference(uri: String)
     /// A file in the format of a private key, with a real public key and a placeholder as its private part.
@@ -12,7 +12,7 @@ enum KeyFileKind {
     case privateKey
     case encrypted
 
-    static var privateKeyRemedy: String {
+    package static var privateKeyRemedy: String {
         "To keep a key in the KMS, run `kmsctl key import`, and replace the file with the output of"
             + " `kmsctl key reference`."
     }
@@ -20,7 +20,7 @@ enum KeyFileKind {
     /// A real private key takes precedence over a reference in the same file.
     ///
     /// - Throws: `CommandFailure` if the file is unreadable or has no key.
-    init(path: String) throws(CommandFailure) {
+    package init(path: String) throws(CommandFailure) {
         let remedy = "Specify a private key or a key reference that this user can read."
         let content: Secret
         do {
@@ -50,7 +50,7 @@ enum KeyFileKind {
     }
 
     /// Whether the file holds a private key, or a master key of kmsd: 64 hexadecimal digits, or a line with `scrypt$`.
-    static func isIrreplaceable(_ path: String) -> Bool {
+    package static func isIrreplaceable(_ path: String) -> Bool {
         switch try? KeyFileKind(path: path) {
         case .privateKey?, .encrypted?: return true
         case .reference?, .hsmReference?: return false

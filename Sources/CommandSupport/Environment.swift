@@ -1,26 +1,26 @@
 import CProcess
 import Glibc
 
-enum Environment {
+package enum Environment {
     /// What the program was started with, its name first. `CommandLine` knows nothing where there is no /proc.
-    static var arguments: [String] {
+    package static var arguments: [String] {
         (0..<program_argument_count()).map { String(cString: program_argument($0)) }
     }
 
     /// nil when unset or empty.
-    static func value(_ name: String) -> String? {
+    package static func value(_ name: String) -> String? {
         guard let text = getenv(name), text.pointee != 0 else { return nil }
         return String(cString: text)
     }
 
     /// Keeps private keys in memory from reaching a disk after a crash.
-    static func disableCoreDumps() {
+    package static func disableCoreDumps() {
         var none = rlimit(rlim_cur: 0, rlim_max: 0)
         setrlimit(__rlimit_resource_t(RLIMIT_CORE.rawValue), &none)
     }
 
     /// Whether the terminal shows more than ASCII.
-    static var isUTF8: Bool {
+    package static var isUTF8: Bool {
         let locale = (value("LC_ALL") ?? value("LC_CTYPE") ?? value("LANG") ?? "").lowercased()
         return locale.hasSuffix("utf-8") || locale.hasSuffix("utf8")
     }

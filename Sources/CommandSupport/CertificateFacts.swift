@@ -2,13 +2,13 @@ import KMSModel
 import OpenSSLCrypto
 
 /// What people ask of a certificate first.
-struct CertificateFacts {
-    var subject: String
+package struct CertificateFacts {
+    package var subject: String
     /// From notBefore to notAfter, in seconds since 1970.
-    var validity: ClosedRange<Int64>
+    package var validity: ClosedRange<Int64>
 
     /// nil: this is no certificate.
-    init?(der: [UInt8]) {
+    package init?(der: [UInt8]) {
         guard let context = try? ToolContext.get(), let certificate = try? Certificate(der: der, in: context),
             let subject = try? certificate.subjectText(in: context),
             let validity = try? certificate.validity(in: context)
@@ -18,7 +18,7 @@ struct CertificateFacts {
     }
 
     /// Why clients refuse it now; nil: for its dates they would not.
-    var objection: String? {
+    package var objection: String? {
         let now = Timestamp.now.seconds
         if now > validity.upperBound { return "expired on \(Timestamp(seconds: validity.upperBound).rfc3339)" }
         if now < validity.lowerBound {

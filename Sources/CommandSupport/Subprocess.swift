@@ -3,15 +3,15 @@ import Glibc
 import KMSSupport
 
 /// Runs another program without input. All its output goes to standard error.
-enum Subprocess {
-    struct Failure: Error {
+package enum Subprocess {
+    package struct Failure: Error {
         /// The predicate of a sentence, such as "exited with status 1".
-        let reason: String
-        var hasStarted: Bool = true
+        package let reason: String
+        package var hasStarted: Bool = true
     }
 
     /// - Parameter arguments: the first is looked up in PATH.
-    static func run(_ arguments: [String], seconds: Int) throws(Failure) {
+    package static func run(_ arguments: [String], seconds: Int) throws(Failure) {
         var actions = posix_spawn_file_actions_t()
         posix_spawn_file_actions_init(&actions)
         defer { posix_spawn_file_actions_destroy(&actions) }

@@ -4,9 +4,9 @@ import KMSSupport
 
 /// A secret goes to a file for its owner only (0600), complete or not there at all: written beside its place and
 /// renamed. Into what is there and no regular file, a device or a pipe, it is written as it is.
-enum PrivateFile {
+package enum PrivateFile {
     /// What a path leads to.
-    enum Place: Equatable {
+    package enum Place: Equatable {
         /// A regular file, or nothing yet; the path without symbolic links at its end.
         case file(String)
         case stream
@@ -16,7 +16,7 @@ enum PrivateFile {
     }
 
     /// - Throws: `.input` for a folder, and for what is no place for a secret.
-    static func place(of path: String) throws -> Place {
+    package static func place(of path: String) throws -> Place {
         var status = stat()
         guard stat(path, &status) == 0 else {
             guard errno == ENOENT else { throw failure(path) }
@@ -35,14 +35,14 @@ enum PrivateFile {
     }
 
     /// Before something is done that cannot be taken back: whether `write` has a chance.
-    static func checkPlace(_ path: String) throws {
+    package static func checkPlace(_ path: String) throws {
         guard case .file(let file) = try place(of: path) else { return }
         try refuseKey(at: file)
         guard access(Path.parent(of: file), W_OK | X_OK) == 0 else { throw failure(path) }
     }
 
     /// Rejects an option's value unless it can name a regular file.
-    static func validate(_ path: String?, option: String) throws {
+    package static func validate(_ path: String?, option: String) throws {
         guard let path else { return }
         switch try? place(of: path) {
         case .file?, nil: if !path.isEmpty, path != "-" { return }
@@ -52,7 +52,7 @@ enum PrivateFile {
     }
 
     /// Protects a file from a mistyped path, unless it is empty or has only PEM blocks with these labels.
-    static func checkContent(of path: String, isOnly what: String, labels: [String]) throws {
+    package static func checkContent(of path: String, isOnly what: String, labels: [String]) throws {
         guard exists(path), case .file(let file) = try place(of: path) else { return }
         var old = try InputFile.read(file, what: "the existing file")
         let isReplaceable = Secret(copying: &old.bytes).withBytes { bytes -> Bool in
@@ -68,14 +68,14 @@ enum PrivateFile {
     }
 
     /// Creates or replaces a regular file in one step.
-    static func replace(_ file: String, with bytes: [UInt8], mode: mode_t) throws {
+    package static func replace(_ file: String, with bytes: [UInt8], mode: mode_t) throws {
         guard var new = AtomicFile(file), fchmod(new.descriptor, mode) == 0, writeAll(bytes, to: new.descriptor),
             new.commit()
         else { throw failure(file) }
     }
 
     /// - Parameter mode: wider only for public content.
-    static func write(_ bytes: [UInt8], to path: String, mode: mode_t = 0o600) throws {
+    package static func write(_ bytes: [UInt8], to path: String, mode: mode_t = 0o600) throws {
         switch try place(of: path) {
         case .file(let file):
             try refuseKey(at: file)
@@ -93,7 +93,7 @@ enum PrivateFile {
     /// Removes a file of ours; what is no regular file stays.
     ///
     /// - Returns: whether there was one.
-    static func remove(_ path: String) throws -> Bool {
+    package static func remove(_ path: String) throws -> Bool {
         guard exists(path), case .file(let file) = try place(of: path) else { return false }
         try refuseKey(at: file)
         guard unlink(file) == 0 else {
@@ -102,13 +102,13 @@ enum PrivateFile {
         return true
     }
 
-    static func exists(_ path: String) -> Bool {
+    package static func exists(_ path: String) -> Bool {
         var status = stat()
         return stat(path, &status) == 0 || errno != ENOENT
     }
 
     /// Makes the missing folders on the way, each for its owner only.
-    static func makeFolder(of path: String) throws {
+    package static func makeFolder(of path: String) throws {
         let parts = path.split(separator: "/", omittingEmptySubsequences: true).dropLast()
         var folder = path.hasPrefix("/") ? "" : "."
         for part in parts {
@@ -133,7 +133,7 @@ enum PrivateFile {
         }
     }
 
-    static func failure(_ path: String) -> CommandFailure {
+    package static func failure(_ path: String) -> CommandFailure {
         CommandFailure(
             .input, "cannot write \(path): \(String(cString: strerror(errno)))",
             remedy: errno == ENOENT ? "Create the parent directory first." : nil)

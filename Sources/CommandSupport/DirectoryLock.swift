@@ -2,9 +2,11 @@
 import Glibc
 
 /// Lets one kmsctl at a time work in a directory. The kernel releases the lock of a process that is killed.
-enum DirectoryLock {
+package enum DirectoryLock {
     /// - Parameter isInherited: child processes keep the lock if kmsctl is killed.
-    static func holding<Result>(_ directory: String, isInherited: Bool, _ body: () throws -> Result) throws -> Result {
+    package static func holding<Result>(_ directory: String, isInherited: Bool, _ body: () throws -> Result) throws
+        -> Result
+    {
         // Other users cannot open this file, so they cannot block a renewal.
         let path = directory + "/.kmsctl.lock"
         let descriptor = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | (isInherited ? 0 : O_CLOEXEC), 0o600)

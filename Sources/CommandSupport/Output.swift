@@ -3,18 +3,18 @@ import Glibc
 import KMSSupport
 
 /// Results on standard output, everything else on standard error. Keys of the JSON are snake case and stable.
-enum Output {
-    static func json(_ value: some Encodable) throws {
+package enum Output {
+    package static func json(_ value: some Encodable) throws {
         print(try encode(value))
     }
 
     /// One of many values, on a line of its own (JSON lines).
-    static func line(_ value: some Encodable) throws {
+    package static func line(_ value: some Encodable) throws {
         print(try compact(value))
     }
 
     /// JSON without line breaks.
-    static func compact(_ value: some Encodable) throws -> String {
+    package static func compact(_ value: some Encodable) throws -> String {
         try encode(value, formatting: [.sortedKeys, .withoutEscapingSlashes])
     }
 
@@ -22,14 +22,14 @@ enum Output {
     private static let lost = Locked<CInt>(0)
 
     /// The one place that writes to standard output. What is lost shows in `check`.
-    static func print(_ line: String) {
+    package static func print(_ line: String) {
         guard !writeAll(line + "\n", to: STDOUT_FILENO) else { return }
         let code = errno
         lost.withLock { if $0 == 0 { $0 = code } }
     }
 
     /// - Throws: `.input` when something that was to be printed is lost, as on a full disk.
-    static func check() throws(CommandFailure) {
+    package static func check() throws(CommandFailure) {
         let code = lost.withLock { $0 }
         guard code != 0 else { return }
         let reason = code == EAGAIN ? "the reader is blocked" : String(cString: strerror(code))
@@ -39,7 +39,7 @@ enum Output {
     /// For a command that has a way of its own with lost output.
     ///
     /// - Returns: what `check` would throw; from now on it does not.
-    static func takeLoss() -> CommandFailure? {
+    package static func takeLoss() -> CommandFailure? {
         defer { lost.withLock { $0 = 0 } }
         do throws(CommandFailure) {
             try check()
@@ -51,21 +51,21 @@ enum Output {
 
     /// Takes the places of standard streams that the caller has closed, so that no connection gets their numbers and
     /// our output. Writing to the substitute fails, as it should.
-    static func occupyStandardStreams() {
+    package static func occupyStandardStreams() {
         for descriptor in STDIN_FILENO...STDERR_FILENO where fcntl(descriptor, F_GETFD) < 0 {
             _ = open("/dev/null", descriptor == STDOUT_FILENO ? O_RDONLY : O_RDWR)
         }
     }
 
     /// In columns; nil when standard output is no terminal, or one that does not know.
-    static var terminalWidth: Int? {
+    package static var terminalWidth: Int? {
         var size = winsize()
         guard ioctl(STDOUT_FILENO, UInt(TIOCGWINSZ), &size) == 0, size.ws_col > 0 else { return nil }
         return Int(size.ws_col)
     }
 
     /// A result in the form that the user wants.
-    static func show(_ value: some Encodable, asJSON: Bool, text: () -> String) throws {
+    package static func show(_ value: some Encodable, asJSON: Bool, text: () -> String) throws {
         if asJSON {
             try json(value)
         } else {
@@ -73,17 +73,17 @@ enum Output {
         }
     }
 
-    static func note(_ message: String) { write("kmsctl: \(printable(message))\n") }
+    package static func note(_ message: String) { write("kmsctl: \(printable(message))\n") }
 
     /// For what a program that goes on would say again and again.
-    static func noteOnce(_ message: String) {
+    package static func noteOnce(_ message: String) {
         guard noted.withLock({ $0.insert(message).inserted }) else { return }
         note(message)
     }
 
     private static let noted = Locked<Set<String>>([])
 
-    static func report(_ failure: CommandFailure, asJSON: Bool) {
+    package static func report(_ failure: CommandFailure, asJSON: Bool) {
         if asJSON {
             return report(
                 failure: failure.message, name: failure.code.name, code: failure.code.rawValue, remedy: failure.remedy)
@@ -93,10 +93,10 @@ enum Output {
     }
 
     /// Wrong usage under --json; the text is ArgumentParser's.
-    static func report(usage message: String) { report(failure: message, name: "usage", code: 64) }
+    package static func report(usage message: String) { report(failure: message, name: "usage", code: 64) }
 
     /// An error under --json.
-    static func report(failure message: String, name: String, code: Int32, remedy: String? = nil) {
+    package static func report(failure message: String, name: String, code: Int32, remedy: String? = nil) {
         struct Report: Encodable {
             struct Body: Encodable {
                 var code: String
@@ -111,13 +111,13 @@ enum Output {
     }
 
     /// What a server says must not move the cursor or change the colour of a terminal.
-    static func printable(_ text: String) -> String {
+    package static func printable(_ text: String) -> String {
         guard text.unicodeScalars.contains(where: isControl) else { return text }
         return String(String.UnicodeScalarView(text.unicodeScalars.map { isControl($0) ? " " : $0 }))
     }
 
     /// The same JSON value, with escapes for the control characters that JSON allows in strings.
-    static func printable(json: String) -> String {
+    package static func printable(json: String) -> String {
         let needsEscape = { (scalar: Unicode.Scalar) in scalar.value >= 0x7F && isControl(scalar) }
         guard json.unicodeScalars.contains(where: needsEscape) else { return json }
         return json.unicodeScalars.map { scalar in
@@ -131,7 +131,7 @@ enum Output {
     }
 
     /// To standard error.
-    static func write(_ text: String) {
+    package static func write(_ text: String) {
         _ = writeAll(text, to: STDERR_FILENO)
     }
 
@@ -148,10 +148,10 @@ enum Output {
 
     /// From now on a line that nobody makes room for within a second is dropped, and after it all others for which there
     /// is no room at once. For a program whose work is more than what it says.
-    static func dropWhatNobodyReads() { patience.withLock { $0.limit = 1_000 } }
+    package static func dropWhatNobodyReads() { patience.withLock { $0.limit = 1_000 } }
 
     /// - Returns: how many lines were dropped since the last time; 0 as long as there is no room on standard output.
-    static func takeDropped() -> Int {
+    package static func takeDropped() -> Int {
         patience.withLock { patience in
             guard patience.dropped > 0, hasRoom(STDOUT_FILENO, within: 0) else { return 0 }
             defer { patience.dropped = 0 }

@@ -1,8 +1,8 @@
 import OpenSSLCrypto
 
 /// The one library context of kmsctl: a process can have some hundred, and they are never freed.
-enum ToolContext {
+package enum ToolContext {
     private static let context = Result { () throws(CryptoError) in try LibraryContext() }
 
-    static func get() throws(CryptoError) -> LibraryContext { try context.get() }
+    package static func get() throws(CryptoError) -> LibraryContext { try context.get() }
 }

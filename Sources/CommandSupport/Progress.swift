@@ -2,10 +2,10 @@ import Glibc
 import KMSSupport
 
 /// Says what takes so long, from the first second on: a counting line on a terminal, one line elsewhere.
-enum Progress {
+package enum Progress {
     private enum State { case waiting, shown, over }
 
-    static func during<Result, Failure: Error>(
+    package static func during<Result, Failure: Error>(
         _ what: String, isShown: Bool, _ body: () throws(Failure) -> Result
     ) throws(Failure) -> Result {
         let isTerminal = isatty(STDERR_FILENO) == 1
