@@ -63,7 +63,8 @@ package enum PrivateFile {
         }
         guard !isReplaceable else { return }
         throw CommandFailure(
-            .input, "\(path) is not \(what), and may contain a private key", remedy: "Move or delete it, and try again."
+            .input, "\(path) is not \(what), and may contain a private key",
+            remedy: "Specify another file. Move or delete it only if nothing uses it."
         )
     }
 

@@ -11,7 +11,16 @@ struct AgentDeploy: ParsableCommand {
                 ssl_certificate_key. If the configuration test fails, the agent restores the previous file. It uses \
                 the module's credential, and needs only permission to read the key and to sign.
 
-                \(AgentCommand.exitCodes)
+                Exit codes (from sysexits.h):
+                  0   success
+                  64  usage error
+                  65  unusable key or chain
+                  66  key or certificate not found
+                  69  the KMS is unavailable, or the reload failed
+                  73  the --output file cannot be written
+                  76  invalid response from the KMS
+                  77  permission denied
+                  78  invalid setting, or the configuration test failed
                 """)
     }
 

@@ -31,9 +31,11 @@ struct CertificateCommand: ParsableCommand {
         func run() throws {
             let (content, chain) = try read()
             let certificate = chain[0]
-            var material = try CertificateChain(certificate, candidates: chain).material()
+            let new = try CertificateChain(certificate, candidates: chain)
+            var material = try new.material()
             material.keyOps = management.adding(to: [.verify])
             let view = try options.withKeyManager { kms -> KeyView in
+                if replace { try checkReplacement(by: new, kms) }
                 // A replacement stays in its group.
                 let keepsGroup = try replace && object.group == nil && kms.existing(name)?.groupID != nil
                 let request =
@@ -49,6 +51,25 @@ struct CertificateCommand: ParsableCommand {
                         + " --file \(file). Then delete the file if nothing else needs it")
             }
             try Output.show(view, asJSON: options.json) { view.text }
+        }
+
+        /// The agents install a replacement on every server, so likely mistakes are reported first.
+        private func checkReplacement(by new: CertificateChain, _ kms: any KeyManager) throws {
+            guard let old = try kms.existing(name) else { return Output.note("there is no \"\(name)\" to replace") }
+            if old.objType == .certificate, management.manageable, !old.keyOps.contains(.appManageable) {
+                throw CommandFailure(
+                    .refused, "a replacement cannot add APPMANAGEABLE to \"\(name)\"",
+                    remedy: "Delete it with `kmsctl key delete`, and import it again.")
+            }
+            let owners = [name, String(name.dropLast("-cert".count))].filter { kms.certificateName(ofKey: $0) == name }
+            guard let key = owners.first, try kms.existing(key)?.isPrivateKey == true else { return }
+            guard try kms.version(ofKey: key, for: new) != nil else {
+                throw CommandFailure(
+                    .refused, "\(file) is not a certificate for the key \"\(key)\"", remedy: "Check the file.")
+            }
+            if new.issuers.isEmpty, (try? kms.chain(ofKey: key))?.issuers.isEmpty == false {
+                Output.note("\(file) has no intermediates, unlike the old chain; clients may reject it")
+            }
         }
 
         /// What the file holds, and its certificates: never empty, the one to import first.

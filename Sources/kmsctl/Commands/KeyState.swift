@@ -80,7 +80,9 @@ extension KeyCommand {
                 body: ["code": compromised ? "KeyCompromise" : "CessationOfOperation"],
                 doing: "revoking \"\(key.name)\"")
             let view = client.view(try client.key(object.kid ?? key.name))
-            try Output.show(view, asJSON: key.options.json) { view.text }
+            try Output.show(view, asJSON: key.options.json) {
+                Output.printable("Revoked key \(key.name). To replace it, run `kmsctl key rotate`.")
+            }
         }
     }
 }

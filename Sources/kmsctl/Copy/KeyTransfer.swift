@@ -90,10 +90,17 @@ final class KeyTransfer {
         }
         let isCertificate = object.objType == .certificate
         if isCertificate, !destination.hasCertificateObjects { return try attach(object) }
-        let name = (isCertificate ? nil : command.toName) ?? object.name ?? ""
+        let name = newName(of: object) ?? object.name ?? ""
         let outcome = try copy(try source.withValue(object), as: name)
         if object.isPrivateKey, let info = object.publicKeyInfo { keyNames[info, default: []].append(name) }
         return outcome
+    }
+
+    /// With --to-name, KEY-cert follows its key, because renewal finds it by that name.
+    private func newName(of object: Sobject) -> String? {
+        guard let new = command.toName, let old = command.names.first else { return nil }
+        if object.objType != .certificate || object.name == old || object.kid == old { return new }
+        return object.name == source.certificateName(ofKey: old) ? source.certificateName(ofKey: new) : nil
     }
 
     private func copy(_ object: Sobject, as name: String) throws -> Outcome {
@@ -129,7 +136,7 @@ final class KeyTransfer {
     private func verify(_ copy: Sobject, is original: Sobject, value: Secret?) throws -> String {
         let conflict = CommandFailure(
             .refused, "the destination has a different object with this name",
-            remedy: "Delete it there, or copy this key alone with --to-name.")
+            remedy: "Copy it alone, under another name, with --to-name.")
         guard copy.objType == original.objType else { throw conflict }
         if original.objType == .certificate {
             guard copy.value == original.value else { throw conflict }

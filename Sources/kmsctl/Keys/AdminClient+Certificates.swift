@@ -29,7 +29,21 @@ extension AdminClient {
         }
         request.customMetadata = metadata.merging(kept ?? [:]) { new, _ in new }
         request.keyOps = nil
-        return try rekey(old, RekeyRequest(deactivateRotatedKey: true, object: request), doing: "replacing \"\(name)\"")
+        // Not every version of DSM can deactivate the old object in the same request.
+        let isAtomic = try isKmsd()
+        let new = try rekey(
+            old, RekeyRequest(deactivateRotatedKey: isAtomic ? true : nil, object: request),
+            doing: "replacing \"\(name)\"")
+        if !isAtomic, old.isUsable {
+            let doing = "\"\(name)\" was replaced; deactivating the old certificate"
+            try send(.post, path(of: old) + "/revoke", body: ["code": "Superseded"], doing: doing)
+        }
+        return new
+    }
+
+    func checkRenewable(key name: String, rotates: Bool) throws {
+        if rotates { try requireManageable(try key(name)) }
+        if let certificate = try existing(certificateName(ofKey: name)) { try requireManageable(certificate) }
     }
 
     func chain(ofKey name: String) throws -> CertificateChain? {

@@ -35,14 +35,19 @@ extension AdminClient: KeyManager {
 
     /// Creates an object under the name of `old`, which the KMS renames.
     func rekey(_ old: Sobject, _ request: RekeyRequest, doing: String) throws -> Sobject {
-        if case .app = identity, !old.keyOps.contains(.appManageable) {
-            throw CommandFailure(
-                .refused, "\(doing): apps cannot change this object, because it lacks APPMANAGEABLE",
-                remedy: "Run the command as a user, or use an object that was created with --manageable.")
-        }
+        try requireManageable(old)
         var request = request
         (request.object.name, request.object.objType) = (old.name, old.objType)
         return try send(.post, "/crypto/v1/keys/rekey", body: request, doing: doing, as: Sobject.self)
+    }
+
+    func requireManageable(_ object: Sobject) throws {
+        guard case .app = identity, !object.keyOps.contains(.appManageable) else { return }
+        throw CommandFailure(
+            .refused, "apps cannot replace \"\(object.name ?? "")\", because it lacks APPMANAGEABLE",
+            remedy: object.objType == .certificate
+                ? "As a user, delete it with `kmsctl key delete`, and import it again with --manageable."
+                : "Rotate it as a user, or use a key that was created with --manageable.")
     }
 
     func sign(_ input: [UInt8], with algorithm: SigningAlgorithm, key: Sobject) throws -> [UInt8] {

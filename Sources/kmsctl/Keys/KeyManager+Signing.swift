@@ -15,7 +15,7 @@ extension KeyManager {
         guard key.isUsable else {
             throw CommandFailure(
                 .refused, "\"\(name)\" is disabled or not active",
-                remedy: "Enable it with `kmsctl key enable`, or replace it with `kmsctl key rotate`.")
+                remedy: key.enabled ? "Replace it with `kmsctl key rotate`." : "Enable it with `kmsctl key enable`.")
         }
         return key
     }

@@ -40,6 +40,9 @@ protocol KeyManager: AgentKMS {
     /// Stores a certificate and its issuers in one step.
     func store(certificate: SobjectRequest, replacing: Bool) throws -> Sobject
 
+    /// Fails if the objects themselves would prevent a later renewal.
+    func checkRenewable(key name: String, rotates: Bool) throws
+
     /// The current chain of a key or of an earlier version of it; nil if there is none.
     func chain(ofKey name: String) throws -> CertificateChain?
 

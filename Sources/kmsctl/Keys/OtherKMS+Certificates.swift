@@ -34,7 +34,7 @@ extension OtherKMS {
         guard let key = try version(ofKey: name, for: chain) else {
             throw CommandFailure(
                 .notFound, "there is no key \"\(name)\" that matches the certificate",
-                remedy: "This KMS stores a certificate with its key. Specify the name of that key.")
+                remedy: "This KMS stores a certificate with its key. Check the file and the key's name.")
         }
         guard try replacing || self.chain(of: key, near: name) == nil else {
             throw CommandFailure(.refused, "\"\(name)\" already has a certificate", remedy: "Use --replace.")
@@ -46,6 +46,9 @@ extension OtherKMS {
         (stored.value, stored.customMetadata) = (request.value, key.customMetadata)
         return stored
     }
+
+    /// Only policies restrict a renewal here.
+    func checkRenewable(key name: String, rotates: Bool) {}
 
     func chain(ofKey name: String) throws -> CertificateChain? {
         for key in try versions(name).reversed() {

@@ -54,7 +54,10 @@ extension OtherKMS: KeyManager {
     }
 
     func rotate(key name: String) throws -> Sobject {
-        Sobject(try administer { try $0.rotate(wholeKey: try wholeKey(name), deadline: deadline) })
+        guard try existing(name)?.enabled != false else {
+            throw CommandFailure(.refused, "this KMS cannot rotate a disabled key", remedy: "Enable it first.")
+        }
+        return Sobject(try administer { try $0.rotate(wholeKey: try wholeKey(name), deadline: deadline) })
     }
 
     func deletion(ofKey name: String) throws -> Deletion {

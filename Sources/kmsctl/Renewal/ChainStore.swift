@@ -7,7 +7,7 @@ import OpenSSLCrypto
 
 /// Where a key's current chain is: in the KMS, or in a file.
 struct ChainStore: ParsableArguments {
-    @Option(help: ArgumentHelp("Keep the chain in this file instead of the KMS. AWS KMS needs it.", valueName: "file"))
+    @Option(help: ArgumentHelp("Use this file for the chain instead of the KMS. AWS KMS needs it.", valueName: "file"))
     var chainFile: String?
 
     func validate() throws { try PrivateFile.validate(chainFile, option: "--chain-file") }

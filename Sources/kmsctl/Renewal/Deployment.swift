@@ -70,7 +70,8 @@ struct Deployment {
         }
         guard key.isUsable else {
             throw AgentFailure(
-                .data, "the certificate's key is disabled or not active", remedy: "Enable it, or rotate it and renew.")
+                .data, "the certificate's key \"\(key.name ?? name)\" is disabled or not active",
+                remedy: "Enable it, or obtain a certificate for an active key.")
         }
         try chain.serverCertificate().check(host: nil)
         let content = Array(reference.utf8) + (try chain.pem())

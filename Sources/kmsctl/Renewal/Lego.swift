@@ -19,6 +19,9 @@ struct Lego {
         guard !options.isEmpty else {
             throw ValidationError("Specify lego's options after --, such as: -- --email ADDRESS --accept-tos --http")
         }
+        if let word = options.first(where: ["renew", "--new-key", "--force", "--domain", "--metrics-file"].contains) {
+            throw ValidationError("\(word) belongs to kmsctl, so it must come before the --.")
+        }
         for option in options where option.hasPrefix("-") {
             guard ["path", "csr", "c", "domains", "d"].contains(option.drop { $0 == "-" }.prefix { $0 != "=" }) else {
                 continue

@@ -31,8 +31,17 @@ final class Renewal {
                 current = issued.chain
                 _ = try PrivateFile.remove(issued.path)
             }
-            if command.newKey { try withKMS { try $0.retireVersions(ofKey: command.key, grace: Self.grace) } }
+            if command.newKey { try retireOldKeys() }
             return order != nil
+        }
+    }
+
+    private func retireOldKeys() throws {
+        do {
+            try withKMS { try $0.retireVersions(ofKey: command.key, grace: Self.grace) }
+        } catch var failure as CommandFailure {
+            failure.message = "the stored certificate is current, but the old key was not retired: " + failure.message
+            throw failure
         }
     }
 
@@ -56,9 +65,13 @@ final class Renewal {
     private func prepare(_ kms: any KeyManager) throws -> (key: Sobject, request: String)? {
         current = try command.store.read(command.key, kms)
         var key = try kms.signingKey(command.key)
+        if command.store.chainFile == nil { try kms.checkRenewable(key: command.key, rotates: command.newKey) }
         if let current, current.isFor(key) {
             guard try command.force || isDue(current) else { return nil }
-            if command.newKey { key = try kms.rotate(key: command.key) }
+            if command.newKey {
+                key = try kms.rotate(key: command.key)
+                if !command.options.json { Output.note("rotated \"\(command.key)\"; the old key stays usable") }
+            }
         }
         return (key, try kms.signingRequest(for: command.domains.names, key: key))
     }

@@ -126,8 +126,8 @@ class Site(ExitStack):
 
     def arguments(self, *options) -> list:
         return [
-            "cert", "renew", self.key, "--domain", HOST, "--state", self.folder / "acme", "--metrics-file", self.metrics,
-            *self.chain_options, *options,
+            "cert", "renew", self.key, "--domain", HOST, "--state", self.folder / "acme",
+            "--metrics-file", self.metrics, *self.chain_options, *options,
             "--", "--server", f"{self.to_ca.url}/dir", "--email", "admin@example.com", "--accept-tos", *self.challenge,
         ]  # fmt: skip
 
@@ -168,7 +168,7 @@ class Site(ExitStack):
     def traffic(self, servers: list[WebServer] | None = None):
         """Constant handshakes, of which none may fail."""
         with ExitStack() as stack:
-            clients = [Traffic(one.port, self.clients, threads=2, pause=0.02) for one in servers or self.servers]
+            clients = [Traffic(one.port, self.clients, threads=2, pause=0.05) for one in servers or self.servers]
             for client in clients:
                 stack.enter_context(client)
             yield

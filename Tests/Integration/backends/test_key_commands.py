@@ -117,6 +117,11 @@ def test_replace_a_certificate(kmsctl, binaries, backend, name, tmp_path):
     listing = ["--module", binaries.module, "--list-objects", "--type", "cert"]
     labels = output_of(run("pkcs11-tool", *listing, env=kmsctl.env)).splitlines()
     assert len([line for line in labels if "label:" in line and name in line and "issuer" not in line]) == 1
+    replace = ["cert", "import", stored, "--file", chain, "--replace"]
+    chain.write_bytes(pem(x509.load_pem_x509_certificate(chain.read_bytes())))
+    assert "has no intermediates" in kmsctl(*replace)
+    chain.write_bytes(pem(ca.issue(HOST, make_key())))
+    assert "not a certificate for the key" in kmsctl(*replace, code=1)
 
 
 @kmsd
@@ -190,6 +195,6 @@ def test_the_agent_keeps_the_file_if_the_new_chain_is_unusable(kmsctl, name, tmp
     good = file.read_bytes()
     kmsctl.store(name, kmsctl.issue(name, ca, HOST, begin=NOW - 3 * DAY, end=NOW - DAY))
     assert "expired on" in deploy(kmsctl, name, file, code=65)
-    kmsctl.store(name, written(tmp_path / "other.pem", pem(ca.issue(HOST, make_key()))))
-    assert "do not match" in deploy(kmsctl, name, file, code=65)
+    other = written(tmp_path / "other.pem", pem(ca.issue(HOST, make_key())))
+    assert "do not match" in deploy(kmsctl, name, file, "--chain-file", other, code=65)
     assert file.read_bytes() == good

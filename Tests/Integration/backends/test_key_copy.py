@@ -88,6 +88,11 @@ def test_a_group_moves_only_after_allow_export(move, kms, backend, tmp_path):
         commands = ["--test-command", "true", "--reload-command", "true"]
         move.destination("agent", "deploy", move.name("www"), "--output", tmp_path / "site.pem", *commands)
         assert (tmp_path / "site.pem").read_bytes().endswith(chain.read_bytes())
+        move.copy(move.name("www"), "--to-name", move.name("new"))
+        move.destination("agent", "deploy", move.name("new"), "--output", tmp_path / "new.pem", *commands)
+    assert "EXPORT" in kms.json("key", "rotate", move.name("www"))["key_ops"]
+    run(kms.binaries.kmsd, "allow-export", "--data", kms.data, "--group", move.group, "--undo")
+    assert "EXPORT" not in kms.json("key", "show", move.name("www"))["key_ops"]
 
 
 def test_another_key_with_the_name_stays(move, backend):

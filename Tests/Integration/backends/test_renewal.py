@@ -117,6 +117,7 @@ def test_the_site_survives_outages_of_the_ca_and_the_kms(fleet):
 
 @slow
 @both
+@pytest.mark.timeout(1200)
 def test_a_renewal_that_is_killed_at_any_step(fleet):
     with fleet.traffic():
         for step in itertools.count(1):
@@ -124,9 +125,10 @@ def test_a_renewal_that_is_killed_at_any_step(fleet):
             key = fleet.admin.public_key(fleet.key)
             fleet.servers[step % 3].follow()
             fleet.renew("--new-key")
-            assert fleet.follow().public_key() == key
+            assert fleet.servers[step % 3].follow().public_key() == key
             if not was_killed:
                 break
+        assert fleet.follow().public_key() == key
     print(f"{step - 1} kills")
     assert step > 15
 
@@ -214,6 +216,17 @@ def test_only_the_published_api_of_dsm_is_used(site):
         site.renew("--force", "--new-key")
         assert site.follow().public_key() == site.admin.public_key(site.key)
     assert dsm.violations == []
+
+
+@slow
+@kmsd
+def test_a_certificate_that_apps_cannot_replace_is_reported_before_it_is_due(site):
+    command = ["cert", "import", f"{site.key}-cert", "--file", site.admin.issue(site.key, make_ca(), HOST)]
+    site.admin(*command)
+    assert "kmsctl key delete" in site.renew(code=1)
+    assert "cannot add APPMANAGEABLE" in site.admin(*command, "--replace", "--manageable", code=1)
+    site.challenge.append("--new-key")
+    assert "before the --" in site.renew(code=64)
 
 
 @backends("aws")

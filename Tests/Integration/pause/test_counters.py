@@ -81,6 +81,8 @@ def test_a_disabled_key_is_counted(nginx, kms, folder, contexts):
         kms.ask("PATCH", path, {"enabled": True})
 
 
+# Reading a worker's descriptors needs CAP_SYS_PTRACE.
+@pytest.mark.slow
 def test_the_file_is_updated_in_place_and_survives_a_cleanup(nginx, folder, contexts):
     nginx.serve(nginx.site())
     assert successes(1, nginx, contexts) == 1
