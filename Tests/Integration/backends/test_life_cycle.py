@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 from any_backend import NAMES
-from life_cycle import KINDS, Throttle, Transit
+from life_cycle import KINDS, Fortanix, Throttle, Transit
 
 from clients.tls_client import both_versions, handshakes
 from kms import toml
@@ -121,8 +121,9 @@ def test_the_name_leaves_the_key(serve, kms, way, is_named):
         site = serve(way, is_named)
         change()
         site.check()
-        # A label means the new key. So does an entry of `keys`, except that Transit's names stand for all versions.
-        if way != "libp11-label" and (not is_named or isinstance(kms, Transit)):
+        # A label means the new key. An entry of `keys` also covers rotated keys, except at AWS.
+        has_versions = isinstance(kms, Transit | Fortanix) and change == kms.rotate
+        if way != "libp11-label" and (not is_named or has_versions):
             site.nginx.reload()
             assert not site.reference or site.doctor()[0] == 0
         else:
