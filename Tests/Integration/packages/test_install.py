@@ -86,7 +86,7 @@ def test_units(server):
 
 def test_the_packages_have_each_file_that_the_manual_names(server):
     manual = server.machine("sh", "-c", "cat /usr/share/kms-pkcs11/doc/*.md").stdout.decode()
-    paths = set(re.findall(r"/usr/(?:share|lib)/kms-pkcs11/[\w/.*-]*[\w*]", manual))
+    paths = set(re.findall(r"/usr/(?:share|lib)/kms-pkcs11/[\w/.*@-]*[\w*]", manual))
     assert "/usr/share/kms-pkcs11/systemd/kmsd.service" in paths
     server.shell(f"ls -d {' '.join(paths)}")
 
