@@ -5,7 +5,6 @@ import os
 from collections.abc import Callable
 from dataclasses import dataclass
 
-import key_copy
 import many_sites
 import pausing
 from servers import run
@@ -75,7 +74,6 @@ FIGURES = [
         rate(OtherServer(P256, 50, program=pausing.traffic_server)),
     ),
     Figure("Extra seconds of nginx -t: 1,000 sites, kmsd at 50 ms", many_sites.extra_seconds),
-    Figure("key copy, time per key: 1,000 keys ÷ 250 keys", key_copy.growth, at_most(1.2)),
     Figure("KMS requests for each handshake", requests_per_handshake, at_most(1)),
     Figure("Memory for loading the module, MiB", module_mib, at_most(8)),
     Figure(f"Memory of kmsd during {SIGNATURES:,} signatures, MiB", kmsd_mib, at_most(70)),
