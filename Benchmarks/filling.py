@@ -40,6 +40,12 @@ def key(number: int) -> dict[str, object]:
     }
 
 
+def make_exportable_keys(kms: Kmsd, count: int) -> None:
+    """Adds P-256 keys until the KMS has `count`, at most 1,000."""
+    for number in range(len(kms.app.json("GET", "/crypto/v1/keys")), count):
+        kms.make_key(f"key-{number}", obj_type="EC", elliptic_curve="NistP256", key_ops=["SIGN", "EXPORT"])
+
+
 def make_apps(kms: Kmsd, admin: HTTPS, count: int) -> None:
     """Each in a group of its own, until there are so many."""
     for number in range(len(admin.json("GET", "/sys/v1/apps")), count):

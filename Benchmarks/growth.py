@@ -8,12 +8,13 @@ import tempfile
 from datetime import UTC, datetime
 from pathlib import Path
 
-from filling import make_apps, make_keys
+from filling import make_apps, make_exportable_keys, make_keys
 from growing.measure import Measure, Stage
 from servers import Failure, Kmsd
 from table import machine
 
 KEYS = [1_000, 10_000, 100_000]
+EXPORTABLE_KEYS = [250, 1_000]
 RECORDS = [100_000, 1_000_000]
 # For the console, which shows all at once: an app and a group for every ten objects, and a hundred records for each.
 OBJECTS = [1_000, 10_000]
@@ -51,6 +52,8 @@ def measures(only: str | None) -> list[Measure]:
 def fill(stage: Stage, of: str, size: int) -> None:
     if of == "keys":
         make_keys(stage.kms, size)
+    elif of == "exportable keys":
+        make_exportable_keys(stage.kms, size)
     elif of == "records":
         stage.log.fill(size)
     else:
@@ -88,6 +91,7 @@ def main() -> int:
     with tempfile.TemporaryDirectory(prefix="kmsd-growth-") as directory:
         for of, all_sizes, most in [
             ("keys", KEYS, options.keys),
+            ("exportable keys", EXPORTABLE_KEYS, min(options.keys, EXPORTABLE_KEYS[-1])),
             ("records", RECORDS, options.records),
             ("objects", OBJECTS, min(options.keys, options.records // 100)),
         ]:

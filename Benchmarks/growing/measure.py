@@ -23,7 +23,7 @@ class Stage:
         self.kms, self.module, self.directory = kms, module, directory
         self.admin: HTTPS = kms.administrator()
         self._log: Log | None = None
-        self._kmsctl = kmsctl
+        self.kmsctl_program = kmsctl
         self._environment = os.environ | {
             "KMSCTL_ENDPOINT": f"https://127.0.0.1:{kms.port}",
             "KMSCTL_CA_FILE": str(kms.ca_file),
@@ -39,7 +39,7 @@ class Stage:
         return self._log
 
     def kmsctl(self, *arguments: object) -> str:
-        command = [str(part) for part in (self._kmsctl, *arguments)]
+        command = [str(part) for part in (self.kmsctl_program, *arguments)]
         result = subprocess.run(command, env=self._environment, capture_output=True, text=True)
         if result.returncode != 0:
             raise Failure(f"{' '.join(command)} failed:\n{result.stderr}")
@@ -69,7 +69,7 @@ def elapsed(work: Callable[[], object]) -> float:
 class Measure:
     what: str
     of: str
-    """`keys`, `records` or `objects`: what there are more and more of."""
+    """`keys`, `exportable keys`, `records` or `objects`: what there are more and more of."""
     work: Callable[[Stage], float]
     unit: str = " s"
     most: float | None = None
