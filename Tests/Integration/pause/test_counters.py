@@ -8,16 +8,8 @@ from collections import Counter
 import pytest
 
 from clients.tls_client import handshakes
-from kms import P256_KEY, running_kms
+from kms import P256_KEY
 from processes import run, wait_until
-
-
-@pytest.fixture(scope="module")
-def kms(binaries, authority, tmp_path_factory):
-    """A KMS that these tests can stop."""
-    with running_kms(binaries, tmp_path_factory.mktemp("kms")) as kms:
-        kms.populate(authority)
-        yield kms
 
 
 @pytest.fixture

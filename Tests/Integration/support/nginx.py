@@ -134,7 +134,8 @@ class Nginx:
             return
         run(*self._as_root, "kill", "-QUIT", pid, check=False)
         try:
-            wait_until(lambda: self.master() is None, f"NGINX's stop\n{self.error_log()}")
+            # The master removes its pid file before the module logs out.
+            wait_until(lambda: not is_alive(pid), f"NGINX's stop\n{self.error_log()}")
         except AssertionError:
             run(*self._as_root, "sh", "-c", f"pkill -KILL -P {pid}; kill -KILL {pid}", check=False)
             raise
