@@ -1,5 +1,5 @@
-internal import Glibc
 // SPDX-License-Identifier: Apache-2.0
+internal import Glibc
 internal import KMSSupport
 
 /// A file with a JWT that its issuer replaces regularly, so each login reads it again.
