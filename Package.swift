@@ -107,6 +107,7 @@ let package = Package(
         .systemLibrary(name: "CPKCS11", path: "Include"),
         .systemLibrary(name: "CCurl", providers: [.apt(["libcurl4-openssl-dev"])]),
         .systemLibrary(name: "COpenSSL", pkgConfig: "openssl", providers: [.apt(["libssl-dev"])]),
+        .systemLibrary(name: "CQRCode", providers: [.apt(["libqrcodegen-dev"])]),
         .systemLibrary(name: "CStorage", providers: [.apt(["libsqlite3-dev", "zlib1g-dev"])]),
         .target(name: "CConsole", exclude: ["Files"]),
         .target(name: "CForkSupport"),
@@ -167,7 +168,7 @@ let package = Package(
         .target(
             name: "KMSServer",
             dependencies: [
-                "CConsole", "KMSConfiguration", "KMSStore",
+                "CConsole", "CQRCode", "KMSConfiguration", "KMSStore",
                 .product(name: "Configuration", package: "swift-configuration"),
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "HummingbirdTLS", package: "hummingbird"),
