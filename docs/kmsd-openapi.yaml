@@ -77,6 +77,29 @@ paths:
         '401': { $ref: '#/components/responses/Unauthenticated' }
         '403': { $ref: '#/components/responses/Forbidden' }
         '429': { $ref: '#/components/responses/Throttled' }
+  /sys/v1/logs/totals:
+    get:
+      tags: [system]
+      summary: Count audit records by object and actor (kmsd only)
+      description: Permissions are those of /sys/v1/logs. Archived records are not counted.
+      parameters:
+        - { name: size, in: query, schema: { $ref: '#/components/schemas/Count' }, description: 'Maximum number of items, up to 1000' }
+        - { name: range_from, in: query, schema: { $ref: '#/components/schemas/Count' }, description: 'Earliest time, in Unix seconds' }
+        - { name: range_to, in: query, schema: { $ref: '#/components/schemas/Count' }, description: 'Latest time, in Unix seconds' }
+        - { name: action_type, in: query, schema: { type: string, example: CRYPTOOPERATION } }
+        - { name: actor_type, in: query, schema: { type: string, example: App } }
+        - { name: actor_id, in: query, schema: { type: string } }
+        - { name: object_id, in: query, schema: { type: string } }
+        - { name: severity, in: query, schema: { type: string, example: INFO } }
+      responses:
+        '200':
+          description: The totals, largest first
+          content: { application/json: { schema: { $ref: '#/components/schemas/AuditTotals' } } }
+        '400': { $ref: '#/components/responses/Invalid' }
+        '401': { $ref: '#/components/responses/Unauthenticated' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '429': { $ref: '#/components/responses/Throttled' }
+        '503': { $ref: '#/components/responses/Unavailable' }
   /sys/v1/logs:
     get:
       tags: [system]
@@ -225,14 +248,18 @@ paths:
       summary: Log in
       description: |
         Send an API key, or a user's email and password, with Basic authentication. An app with a TLS client certificate
-        omits the header or sends an empty secret.
+        omits the header or sends an empty secret. A user with a second factor gets 401 and no session unless the body has a
+        valid code. So does a user who lacks a required second factor.
       security:
         - apiKey: []
         - {}
+      requestBody:
+        content: { application/json: { schema: { $ref: '#/components/schemas/SecondFactor' } } }
       responses:
         '200':
           description: A session token
           content: { application/json: { schema: { $ref: '#/components/schemas/Session' } } }
+        '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
         '403': { $ref: '#/components/responses/Forbidden' }
         '429': { $ref: '#/components/responses/Throttled' }
@@ -279,6 +306,41 @@ paths:
         '204': { description: Session terminated }
         '401': { $ref: '#/components/responses/Unauthenticated' }
         '403': { $ref: '#/components/responses/Forbidden' }
+  /sys/v1/totp/enroll:
+    post:
+      tags: [session]
+      summary: Generate a TOTP secret (kmsd only)
+      description: Send email and password, and a code if you already have a second factor. Nothing changes until you log in with the ticket and a code from the new secret, within 15 minutes.
+      security:
+        - apiKey: []
+      requestBody:
+        content: { application/json: { schema: { $ref: '#/components/schemas/SecondFactor' } } }
+      responses:
+        '200':
+          description: The new secret
+          content: { application/json: { schema: { $ref: '#/components/schemas/TOTPEnrollment' } } }
+        '400': { $ref: '#/components/responses/Invalid' }
+        '401': { $ref: '#/components/responses/Unauthenticated' }
+        '429': { $ref: '#/components/responses/Throttled' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+        '507': { $ref: '#/components/responses/Unavailable' }
+  /sys/v1/totp/disable:
+    post:
+      tags: [session]
+      summary: Remove your second factor and terminate your sessions (kmsd only)
+      description: Send email, password and a code.
+      security:
+        - apiKey: []
+      requestBody:
+        content: { application/json: { schema: { $ref: '#/components/schemas/SecondFactor' } } }
+      responses:
+        '204': { description: Removed }
+        '400': { $ref: '#/components/responses/Invalid' }
+        '401': { $ref: '#/components/responses/Unauthenticated' }
+        '409': { $ref: '#/components/responses/Conflict' }
+        '429': { $ref: '#/components/responses/Throttled' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+        '507': { $ref: '#/components/responses/Unavailable' }
   /console/session:
     post:
       tags: [session]
@@ -288,6 +350,8 @@ paths:
         the cookie, and the body's half as a Bearer token.
       security:
         - apiKey: []
+      requestBody:
+        content: { application/json: { schema: { $ref: '#/components/schemas/SecondFactor' } } }
       responses:
         '200':
           description: The session and its cookie
@@ -354,6 +418,7 @@ paths:
         '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
         '403': { $ref: '#/components/responses/Forbidden' }
+        '409': { $ref: '#/components/responses/Conflict' }
         '413': { $ref: '#/components/responses/TooLarge' }
         '429': { $ref: '#/components/responses/Throttled' }
   /sys/v1/accounts/{id}:
@@ -383,6 +448,7 @@ paths:
         '401': { $ref: '#/components/responses/Unauthenticated' }
         '403': { $ref: '#/components/responses/Forbidden' }
         '404': { $ref: '#/components/responses/Missing' }
+        '409': { $ref: '#/components/responses/Conflict' }
         '413': { $ref: '#/components/responses/TooLarge' }
         '429': { $ref: '#/components/responses/Throttled' }
     delete:
@@ -485,6 +551,7 @@ paths:
         '401': { $ref: '#/components/responses/Unauthenticated' }
         '403': { $ref: '#/components/responses/Forbidden' }
         '404': { $ref: '#/components/responses/Missing' }
+        '409': { $ref: '#/components/responses/Conflict' }
         '413': { $ref: '#/components/responses/TooLarge' }
   /sys/v1/users/change_password:
     post:
@@ -536,6 +603,18 @@ paths:
     delete:
       tags: [administration]
       summary: Remove a user from the account (administrators only)
+      responses:
+        '204': { description: Removed }
+        '401': { $ref: '#/components/responses/Unauthenticated' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '404': { $ref: '#/components/responses/Missing' }
+        '409': { $ref: '#/components/responses/Conflict' }
+        '429': { $ref: '#/components/responses/Throttled' }
+  /sys/v1/users/{id}/totp:
+    parameters: [ { $ref: '#/components/parameters/Id' } ]
+    delete:
+      tags: [administration]
+      summary: Remove a user's second factor and terminate the user's sessions (kmsd only; administrators only)
       responses:
         '204': { description: Removed }
         '401': { $ref: '#/components/responses/Unauthenticated' }
@@ -674,9 +753,9 @@ paths:
         - { name: role, in: query, schema: { $ref: '#/components/schemas/AppRole' }, description: Filter by role }
         - name: filter
           in: query
-          description: 'Same syntax as /crypto/v1/keys. Fields: app_id, name, app_type, created_at, auth_type, description, enabled and interface'
+          description: 'Same syntax as /crypto/v1/keys. Fields: app_id, name, app_type, created_at, auth_type, description, enabled, interface and lastused_at'
           schema: { type: string, maxLength: 8192, example: '{"name":{"$text":{"$search":"mail"}}}' }
-        - { name: sort, in: query, schema: { type: string, enum: [app_id, 'app_id:asc', 'app_id:desc', app_name, 'app_name:asc', 'app_name:desc', name, 'name:asc', 'name:desc'], default: name }, description: 'Alias: `sort_by`' }
+        - { name: sort, in: query, schema: { type: string, enum: [app_id, 'app_id:asc', 'app_id:desc', app_name, 'app_name:asc', 'app_name:desc', name, 'name:asc', 'name:desc', lastused_at, 'lastused_at:asc', 'lastused_at:desc'], default: name }, description: 'Alias: `sort_by`. With lastused_at, paginate with `offset`' }
         - { name: name, in: query, schema: { type: string }, description: Filter by name }
         - { $ref: '#/components/parameters/Start' }
         - { $ref: '#/components/parameters/Limit' }
@@ -1027,9 +1106,9 @@ paths:
         - { name: with_metadata, in: query, schema: { type: boolean } }
         - name: filter
           in: query
-          description: Conditions on attributes, with $and, $or, $not, $eq, $ne, $lt, $lte, $gt, $gte, $in, $nin, $exists, $all, $any. {"$text":{"$search":"shop"}} is a case-insensitive substring search. The `ends` attribute is the object's deactivation_date or the certificate's expiry.
+          description: Conditions on attributes, with $and, $or, $not, $eq, $ne, $lt, $lte, $gt, $gte, $in, $nin, $exists, $all, $any. {"$text":{"$search":"shop"}} is a case-insensitive substring search. The `ends` attribute is the object's deactivation_date or the certificate's expiry. `lastused_at` is 0 for an unused object, and `pending_deletion` is true or false.
           schema: { type: string, maxLength: 8192, example: '{"$and":[{"obj_type":{"$eq":"AES"}},{"key_size":{"$gte":256}}]}' }
-        - { name: sort, in: query, schema: { type: string, enum: [kid, 'kid:asc', 'kid:desc', name, 'name:asc', 'name:desc', ends, 'ends:asc', 'ends:desc'] } }
+        - { name: sort, in: query, schema: { type: string, enum: [kid, 'kid:asc', 'kid:desc', name, 'name:asc', 'name:desc', ends, 'ends:asc', 'ends:desc', lastused_at, 'lastused_at:asc', 'lastused_at:desc'] } }
         - { name: start, in: query, schema: { type: string }, description: "The previous page's last kid or name, matching the sort order" }
         - { $ref: '#/components/parameters/Limit' }
         - { $ref: '#/components/parameters/Offset' }
@@ -1244,6 +1323,69 @@ paths:
         '401': { $ref: '#/components/responses/Unauthenticated' }
         '403': { $ref: '#/components/responses/Forbidden' }
         '404': { $ref: '#/components/responses/Missing' }
+        '429': { $ref: '#/components/responses/Throttled' }
+  /crypto/v1/keys/{kid}/scheduled_deletion:
+    parameters: [ { $ref: '#/components/parameters/Kid' } ]
+    post:
+      tags: [keys]
+      summary: Disable an object, and delete it after a waiting period (kmsd only)
+      requestBody:
+        content: { application/json: { schema: { $ref: '#/components/schemas/DeletionSchedule' } } }
+      responses:
+        '200':
+          description: The object
+          content: { application/json: { schema: { $ref: '#/components/schemas/Object' } } }
+        '400': { $ref: '#/components/responses/Invalid' }
+        '401': { $ref: '#/components/responses/Unauthenticated' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '404': { $ref: '#/components/responses/Missing' }
+        '409': { $ref: '#/components/responses/Conflict' }
+        '413': { $ref: '#/components/responses/TooLarge' }
+        '429': { $ref: '#/components/responses/Throttled' }
+    delete:
+      tags: [keys]
+      summary: Cancel a scheduled deletion (kmsd only)
+      description: This needs the permission to delete the object.
+      responses:
+        '200':
+          description: The object
+          content: { application/json: { schema: { $ref: '#/components/schemas/Object' } } }
+        '401': { $ref: '#/components/responses/Unauthenticated' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '404': { $ref: '#/components/responses/Missing' }
+        '409': { $ref: '#/components/responses/Conflict' }
+        '429': { $ref: '#/components/responses/Throttled' }
+  /crypto/v1/keys/{kid}/callers:
+    parameters: [ { $ref: '#/components/parameters/Kid' } ]
+    get:
+      tags: [keys]
+      summary: List the last five apps or users that used an object (kmsd only)
+      responses:
+        '200':
+          description: The callers, most recent first
+          content: { application/json: { schema: { $ref: '#/components/schemas/Callers' } } }
+        '401': { $ref: '#/components/responses/Unauthenticated' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '404': { $ref: '#/components/responses/Missing' }
+        '429': { $ref: '#/components/responses/Throttled' }
+  /crypto/v1/keys/{kid}/csr:
+    parameters: [ { $ref: '#/components/parameters/Kid' } ]
+    post:
+      tags: [keys]
+      summary: Sign a CSR with a key (kmsd only)
+      description: This needs the permission to sign. The first DNS name of up to 64 bytes is also the common name.
+      requestBody:
+        required: true
+        content: { application/json: { schema: { $ref: '#/components/schemas/CSRNames' } } }
+      responses:
+        '200':
+          description: The CSR
+          content: { application/json: { schema: { $ref: '#/components/schemas/CSR' } } }
+        '400': { $ref: '#/components/responses/Invalid' }
+        '401': { $ref: '#/components/responses/Unauthenticated' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '404': { $ref: '#/components/responses/Missing' }
+        '413': { $ref: '#/components/responses/TooLarge' }
         '429': { $ref: '#/components/responses/Throttled' }
   /crypto/v1/keys/{kid}/revoke:
     parameters: [ { $ref: '#/components/parameters/Kid' } ]
@@ -2152,6 +2294,19 @@ components:
       type: object
       required: [version, api_version, server_mode]
       properties: { version: { type: string }, api_version: { type: string }, server_mode: { type: string }, product: { type: string, enum: [kmsd] } }
+    SecondFactor:
+      type: object
+      properties:
+        code: { type: string, description: A TOTP code or a recovery code }
+        ticket: { type: string, description: 'For a login that completes an enrollment: the ticket from /sys/v1/totp/enroll' }
+    TOTPEnrollment:
+      type: object
+      required: [secret, uri, qr, ticket]
+      properties:
+        secret: { type: string, description: Base32 }
+        uri: { type: string, description: The otpauth URI }
+        qr: { type: array, items: { type: string, pattern: '^[01]+$' }, description: The rows of the URI's QR code; 1 is dark }
+        ticket: { type: string }
     Session:
       type: object
       required: [token_type, expires_in, access_token, entity_id]
@@ -2159,6 +2314,8 @@ components:
         token_type: { type: string, enum: [Bearer] }
         expires_in: { type: integer, minimum: 1, description: Idle timeout in seconds }
         access_token: { type: string, minLength: 86 }
+        recovery_codes: { type: array, items: { type: string }, description: Present if the login completed an enrollment }
+        recovery_codes_left: { type: integer, description: Present if the login used a recovery code }
         entity_id: { $ref: '#/components/schemas/Id' }
         allowed_mfa_methods: { type: array, items: { type: string } }
     ConsoleSession:
@@ -2170,6 +2327,8 @@ components:
         ends_in: { type: integer, minimum: 1, description: Seconds until the session expires regardless of activity }
         access_token: { type: string, minLength: 43, maxLength: 43 }
         api_endpoint: { type: string, example: 'https://kms.example.com:8443', description: The URL for apps; present only with `console.listen` }
+        recovery_codes: { type: array, items: { type: string }, description: Present if the login completed an enrollment }
+        recovery_codes_left: { type: integer, description: Present if the login used a recovery code }
         entity_id: { $ref: '#/components/schemas/Id' }
     Account:
       type: object
@@ -2178,6 +2337,7 @@ components:
         acct_id: { $ref: '#/components/schemas/Id' }
         name: { $ref: '#/components/schemas/Name' }
         description: { $ref: '#/components/schemas/Description' }
+        totp_required: { type: boolean, description: All users need a second factor }
         custom_metadata: { $ref: '#/components/schemas/CustomMetadata' }
         state: { type: string }
         auth_type: { type: string }
@@ -2188,12 +2348,14 @@ components:
       properties:
         name: { $ref: '#/components/schemas/Name' }
         description: { $ref: '#/components/schemas/Description' }
+        totp_required: { type: boolean, description: All users need a second factor }
         custom_metadata: { $ref: '#/components/schemas/CustomMetadata' }
     AccountChange:
       type: object
       properties:
         name: { $ref: '#/components/schemas/Name' }
         description: { $ref: '#/components/schemas/Description' }
+        totp_required: { type: boolean, description: All users need a second factor }
         custom_metadata: { $ref: '#/components/schemas/CustomMetadata' }
         client_configurations: { $ref: '#/components/schemas/ClientConfigurations' }
     AccountUsage:
@@ -2228,6 +2390,7 @@ components:
         last_name: { $ref: '#/components/schemas/Name' }
         account_role: { type: array, items: { $ref: '#/components/schemas/UserFlag' } }
         groups: { $ref: '#/components/schemas/GroupRoles' }
+        totp_enabled: { type: boolean }
         created_at: { $ref: '#/components/schemas/Time' }
     UserPage:
       type: object
@@ -2494,6 +2657,22 @@ components:
             required: [_id, _source]
             properties: { _id: { type: string }, _source: { $ref: '#/components/schemas/AuditRecord' } }
         archived_before: { allOf: [ { $ref: '#/components/schemas/Time' } ], description: Older records are archived. Absent if nothing is archived. }
+    AuditTotals:
+      type: object
+      required: [items, pairs, count]
+      properties:
+        pairs: { type: integer, description: The number of items without the size limit }
+        count: { type: integer, description: The number of matching records }
+        items:
+          type: array
+          items:
+            type: object
+            required: [count, failed]
+            properties:
+              object_id: { type: string }
+              actor_id: { type: string }
+              count: { type: integer }
+              failed: { type: integer, description: The records whose severity is not INFO }
     AuditRecord:
       type: object
       required: [action_type, actor_type, actor_id, object_id, acct_id, group_ids, message, severity, time, client_ip, response_time]
@@ -2741,6 +2920,12 @@ components:
         activation_date: { $ref: '#/components/schemas/Time' }
         deactivation_date: { $ref: '#/components/schemas/Time' }
         compromise_date: { $ref: '#/components/schemas/Time' }
+        scheduled_deletion:
+          type: object
+          required: [date, was_enabled]
+          properties:
+            date: { $ref: '#/components/schemas/Time' }
+            was_enabled: { type: boolean, description: Cancelling the deletion enables the object }
         destruction_date: { $ref: '#/components/schemas/Time' }
         custom_metadata: { $ref: '#/components/schemas/CustomMetadata' }
         rsa: { $ref: '#/components/schemas/RSAOptions' }
@@ -2794,6 +2979,32 @@ components:
         replaced: { $ref: '#/components/schemas/Descriptor' }
         replaced_new_name: { $ref: '#/components/schemas/Name' }
         replacement: { $ref: '#/components/schemas/Descriptor' }
+    DeletionSchedule:
+      type: object
+      properties:
+        delay_seconds: { type: integer, minimum: 1, maximum: 31536000, default: 604800 }
+    Callers:
+      type: array
+      items:
+        type: object
+        description: The ID and name are absent if the caller was deleted, or if you cannot see it.
+        required: [lastused_at]
+        properties:
+          app: { $ref: '#/components/schemas/Id' }
+          user: { $ref: '#/components/schemas/Id' }
+          name: { type: string }
+          lastused_at: { $ref: '#/components/schemas/Time' }
+    CSRNames:
+      type: object
+      description: Between 1 and 100 names in total.
+      properties:
+        dns_names: { type: array, maxItems: 100, items: { type: string, example: www.example.com } }
+        ip_addresses: { type: array, maxItems: 100, items: { type: string, example: 192.0.2.1 } }
+    CSR:
+      type: object
+      required: [csr]
+      properties:
+        csr: { type: string, description: PEM }
     Revocation:
       type: object
       required: [code]

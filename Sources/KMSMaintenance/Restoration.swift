@@ -28,6 +28,8 @@ package struct Restoration: Sendable {
         package var archives: String?
         /// Directories that an interrupted restore left and that were not removed. They may hold a master key.
         package var leftovers: [String] = []
+        /// The number of overdue deletions that got a new waiting period.
+        package var postponedDeletions: Int = 0
     }
 
     /// - Parameters:
@@ -120,12 +122,14 @@ package struct Restoration: Sendable {
         guard verification.findings == 0 else {
             throw StartError("\(verification.summary) in the backup \(file); nothing was restored", .data)
         }
+        var postponed: [AuditEvent] = []
         let authority = try store.pool.write { db in
             try SettingStore.remove(.backup, in: db)
             try temporary.makeJournal(try SettingStore.value(.journal, in: db) ?? [])
             try SettingStore.remove(.journal, in: db)
+            postponed = try DeletionSchedule.postponeDueObjects(in: db)
             try store.keys.chain.append(
-                [AuditEvent(system: "Restored from a backup of \(manifest.time)")], in: db)
+                [AuditEvent(system: "Restored from a backup of \(manifest.time)")] + postponed, in: db)
             return try TLSIdentityStore.find(.authority, in: db)
         }
         if let authority {
@@ -141,7 +145,8 @@ package struct Restoration: Sendable {
         return Result(
             time: manifest.time, verification: verification,
             masterKeyFile: keyText == nil ? nil : directory.masterKeyFile,
-            archives: link.archived.sequence > link.deleted.sequence ? ArchiveFolder(of: directory).path : nil)
+            archives: link.archived.sequence > link.deleted.sequence ? ArchiveFolder(of: directory).path : nil,
+            postponedDeletions: postponed.count)
     }
 
     private func copyDatabase(to temporary: DataDirectory, _ progress: @escaping (String) -> Void) throws {

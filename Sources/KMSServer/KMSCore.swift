@@ -18,6 +18,8 @@ package final class KMSCore: Sendable {
     package let audit: AuditLog
     package let sessions: Sessions
     package let throttle: LoginThrottle
+    /// The limit on wrong TOTP codes of a user, from all addresses together.
+    let codeThrottle: LoginThrottle
     package let failedLogins = FailedLogins()
     package let loginWork = LoginWork()
     package let status = ServiceStatus()
@@ -55,6 +57,9 @@ package final class KMSCore: Sendable {
         guardedGroups = try pool.read { db in try GuardedGroups(db) }
         self.blocking = blocking
         throttle = LoginThrottle(rules: limits.login)
+        var codeRules = limits.login
+        (codeRules.failures, codeRules.longestWait) = (10, 3_600)
+        codeThrottle = LoginThrottle(rules: codeRules)
         metrics = Metrics()
         connections = Connections(limits: limits, metrics: metrics)
     }
@@ -80,14 +85,19 @@ package final class KMSCore: Sendable {
     package func change<Value: Sendable>(
         _ body: @escaping @Sendable (Database) throws -> (Value, AuditEvent)
     ) async throws -> Value {
+        try await changeAll { db in
+            let (value, event) = try body(db)
+            return (value, [event])
+        }
+    }
+
+    /// The same with any number of audit records.
+    func changeAll<Value: Sendable>(
+        _ body: @escaping @Sendable (Database) throws -> (Value, [AuditEvent])
+    ) async throws -> Value {
         try storage.checkRoom()
         return try await storage.observing {
-            try await pool.writeWithoutTransaction { [audit] db in
-                try audit.transaction(in: db) { db in
-                    let (value, event) = try body(db)
-                    return (value, [event])
-                }
-            }
+            try await pool.writeWithoutTransaction { [audit] db in try audit.transaction(in: db) { try body($0) } }
         }
     }
 

@@ -12,7 +12,8 @@ struct KMSD: AsyncParsableCommand {
             version: Server.version + String(cString: version_suffix()),
             subcommands: [
                 Init.self, Serve.self, BackupCommand.self, RestoreCommand.self, VerifyCommand.self,
-                RotateMasterKey.self, ChangePassphrase.self, ResetPassword.self, ArchiveLog.self, AllowExport.self,
+                RotateMasterKey.self, ChangePassphrase.self, ResetPassword.self, ResetTOTP.self, ArchiveLog.self,
+                AllowExport.self,
             ])
     }
 

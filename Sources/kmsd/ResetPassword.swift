@@ -24,12 +24,11 @@ struct ResetPassword: ParsableCommand {
     var passwordFile: String?
 
     func run() throws {
-        var reset = PasswordReset(in: DataDirectory(data), masterKey: masterKey.source())
-        reset.user = user
-        reset.password = try NewSecret.password(file: passwordFile, variable: "KMSD_NEW_PASSWORD")
-        let result = try reset.run()
+        let result = try CredentialReset(of: user, in: DataDirectory(data), masterKey: masterKey.source())
+            .setPassword(try NewSecret.password(file: passwordFile, variable: "KMSD_NEW_PASSWORD"))
         Output.line("user:           \(result.email)")
         if let password = result.generatedPassword { Output.line("password:       \(password.text)") }
+        if result.hadTOTP { Output.complain("the user also has a second factor; if it is lost, run kmsd reset-totp") }
         if !result.canLogIn { Output.complain("the user is disabled; an administrator has to enable the login") }
     }
 }

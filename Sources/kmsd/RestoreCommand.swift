@@ -36,6 +36,10 @@ struct RestoreCommand: ParsableCommand {
         if let archives = result.archives {
             Output.line("not restored:   archives of the audit log; copy them to \(archives)")
         }
+        if result.postponedDeletions > 0 {
+            Output.line(
+                "postponed:      \(result.postponedDeletions) overdue key deletion(s), by 7 days; see kmsctl key list")
+        }
         for leftover in result.leftovers {
             Output.line("left over:      \(leftover), from an interrupted restore; it may hold a master key")
         }

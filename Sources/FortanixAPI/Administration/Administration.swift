@@ -6,6 +6,8 @@ package struct Account: Codable, Sendable {
     package var name: String
     package var description: String?
     package var customMetadata: [String: String]?
+    /// kmsd only: all users need a second factor.
+    package var totpRequired: Bool?
     package var state: String?
     package var authType: String?
     package var createdAt: Timestamp?
@@ -14,6 +16,7 @@ package struct Account: Codable, Sendable {
         case acctID = "acct_id"
         case name, description
         case customMetadata = "custom_metadata"
+        case totpRequired = "totp_required"
         case state
         case authType = "auth_type"
         case createdAt = "created_at"
@@ -33,10 +36,13 @@ package struct AccountRequest: Codable, Sendable {
     package var name: String?
     package var description: String?
     package var customMetadata: [String: String]?
+    /// kmsd only: all users need a second factor.
+    package var totpRequired: Bool?
 
     package enum CodingKeys: String, CodingKey {
         case name, description
         case customMetadata = "custom_metadata"
+        case totpRequired = "totp_required"
     }
 
     package init() {}

@@ -5,6 +5,10 @@ package struct AuthResponse: Codable, Sendable {
     package var expiresIn: Int
     package var accessToken: String
     package var entityID: String
+    /// kmsd only: the new recovery codes, if the login completed an enrollment.
+    package var recoveryCodes: [String]?
+    /// kmsd only: the number of unused recovery codes, if the login used one.
+    package var recoveryCodesLeft: Int?
     private var allowedMFAMethods: [IgnoredValue]?
     private var fido2Options: IgnoredValue?
     private var u2fChallenge: IgnoredValue?
@@ -19,6 +23,8 @@ package struct AuthResponse: Codable, Sendable {
         case expiresIn = "expires_in"
         case accessToken = "access_token"
         case entityID = "entity_id"
+        case recoveryCodes = "recovery_codes"
+        case recoveryCodesLeft = "recovery_codes_left"
         case allowedMFAMethods = "allowed_mfa_methods"
         case fido2Options = "fido2_assertion_options"
         case u2fChallenge = "challenge"

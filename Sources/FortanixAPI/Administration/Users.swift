@@ -23,6 +23,8 @@ package struct User: Codable, Sendable {
     package var accountRole: [String]
     package var groups: [String: [String]]
     package var createdAt: Timestamp?
+    /// kmsd only.
+    package var totpEnabled: Bool?
 
     package enum CodingKeys: String, CodingKey {
         case userID = "user_id"
@@ -32,6 +34,7 @@ package struct User: Codable, Sendable {
         case accountRole = "account_role"
         case groups
         case createdAt = "created_at"
+        case totpEnabled = "totp_enabled"
     }
 
     package init(userID: String, userEmail: String, accountRole: [String], groups: [String: [String]]) {
@@ -51,6 +54,7 @@ package struct User: Codable, Sendable {
         accountRole = try container.decodeIfPresent([String].self, forKey: .accountRole) ?? []
         groups = try container.decodeIfPresent([String: [String]].self, forKey: .groups) ?? [:]
         createdAt = try container.decodeIfPresent(Timestamp.self, forKey: .createdAt)
+        totpEnabled = try container.decodeIfPresent(Bool.self, forKey: .totpEnabled)
     }
 }
 

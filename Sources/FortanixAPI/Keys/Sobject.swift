@@ -31,6 +31,7 @@ package struct Sobject: Codable, Sendable {
     package var deactivationDate: Timestamp?
     package var compromiseDate: Timestamp?
     package var destructionDate: Timestamp?
+    package var scheduledDeletion: ScheduledDeletion?
     package var customMetadata: [String: String]?
     package var rsa: RSAOptions?
     package var links: ObjectLinks?
@@ -60,6 +61,7 @@ package struct Sobject: Codable, Sendable {
         case deactivationDate = "deactivation_date"
         case compromiseDate = "compromise_date"
         case destructionDate = "destruction_date"
+        case scheduledDeletion = "scheduled_deletion"
         case customMetadata = "custom_metadata"
         case rsa, links, kcv
     }
@@ -110,6 +112,7 @@ package struct Sobject: Codable, Sendable {
         deactivationDate = try container.decodeIfPresent(Timestamp.self, forKey: .deactivationDate)
         compromiseDate = try container.decodeIfPresent(Timestamp.self, forKey: .compromiseDate)
         destructionDate = try container.decodeIfPresent(Timestamp.self, forKey: .destructionDate)
+        scheduledDeletion = try container.decodeIfPresent(ScheduledDeletion.self, forKey: .scheduledDeletion)
         customMetadata = try container.decodeIfPresent([String: String].self, forKey: .customMetadata)
         rsa = try container.decodeIfPresent(RSAOptions.self, forKey: .rsa)
         links = try container.decodeIfPresent(ObjectLinks.self, forKey: .links)

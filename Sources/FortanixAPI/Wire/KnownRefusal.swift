@@ -6,6 +6,9 @@ package enum KnownRefusal: String, Sendable, CaseIterable {
     case nameTaken = "already exists"
     /// kmsd only.
     case voteSuspended = "vote is suspended"
+    case codeRequired = "two-factor code is required"
+    case wrongCode = "code is wrong or was already used"
+    case enrollmentRequired = "account requires two-factor authentication"
 
     package init?(message: String) {
         guard let found = Self.allCases.first(where: { message.contains($0.rawValue) }) else { return nil }

@@ -17,7 +17,9 @@ package struct SealedPlace: Sendable {
     /// nil for a row that holds no box.
     var what: @Sendable (_ id: String, Row) -> CryptoEngine.Sealed?
 
-    package static var all: [SealedPlace] { [settings, tlsKeys, appSecrets, objects, approvalBodies, approvalResults] }
+    package static var all: [SealedPlace] {
+        [settings, tlsKeys, appSecrets, secondFactors, objects, approvalBodies, approvalResults]
+    }
 
     private static var settings: SealedPlace {
         SealedPlace(table: "setting", id: "name", column: "value") { id, _ in
@@ -38,6 +40,11 @@ package struct SealedPlace: Sendable {
 
     private static var appSecrets: SealedPlace {
         SealedPlace(table: "app", id: "app_id", column: "sealed_secret") { id, _ in .appSecret(id: id) }
+    }
+
+    private static var secondFactors: SealedPlace {
+        SealedPlace(table: "totp", id: "user_id", column: "sealed_state", hasOwnCheck: false) { id, _ in .totp(user: id)
+        }
     }
 
     private static var objects: SealedPlace {
@@ -75,6 +82,7 @@ package struct SealedPlace: Sendable {
 
     /// Opens every box.
     func check(with engine: CryptoEngine, _ findings: Findings, in db: Database) throws {
+        guard try db.tableExists(table) else { return }
         try forEach(in: db) { name, box, sealed in
             guard (try? engine.open(box, as: sealed)) == nil else { return }
             findings.add("\(table) \(name): its \(column) cannot be decrypted with the master key")

@@ -31,6 +31,8 @@ struct ConsoleController {
         var endsIn: Int
         var entityID: String
         var apiEndpoint: String?
+        var recoveryCodes: [String]?
+        var recoveryCodesLeft: Int?
 
         enum CodingKeys: String, CodingKey {
             case tokenType = "token_type"
@@ -39,23 +41,25 @@ struct ConsoleController {
             case endsIn = "ends_in"
             case entityID = "entity_id"
             case apiEndpoint = "api_endpoint"
+            case recoveryCodes = "recovery_codes"
+            case recoveryCodesLeft = "recovery_codes_left"
         }
     }
 
     private func signIn(_ request: Request, _ context: KMSContext) async throws -> Response {
-        guard case .user(let email, let password) = try Credential(request) else {
+        guard case .user = try Credential(request) else {
             throw KMSError.badRequest(
                 "The console is for users, who sign in with email and password; apps log in at /sys/v1/session/auth")
         }
-        let user = try await core.authenticator.login(user: email, password, context)
+        let login = try await core.authenticateUser(request, for: .session, context)
         let endpoint = try await api?.url(authority: request.head.authority, core)
         let lifetime = ConsoleSettings.sessionSeconds
         let token = try await SessionController(core: core).begin(
-            user, context, lifetime: lifetime, consoleIdle: settings.idleSeconds)
+            login, context, lifetime: lifetime, consoleIdle: settings.idleSeconds)
         let halves = SplitToken(token)
         let answer = Answer(
-            accessToken: halves.ofPage, expiresIn: settings.idleSeconds, endsIn: lifetime, entityID: user.id,
-            apiEndpoint: endpoint)
+            accessToken: halves.ofPage, expiresIn: settings.idleSeconds, endsIn: lifetime, entityID: login.user.id,
+            apiEndpoint: endpoint, recoveryCodes: login.recoveryCodes, recoveryCodesLeft: login.recoveryCodesLeft)
         var response = try Response.json(answer)
         response.setCookie(SplitToken.cookie(halves.ofCookie, lifetime: lifetime, for: request))
         return response

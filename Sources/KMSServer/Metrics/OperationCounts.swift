@@ -31,7 +31,7 @@ package final class OperationCounts: Sendable {
 
     private static func operation(_ verb: String) -> String {
         switch verb {
-        case "signed with": "sign"
+        case "signed with", "signed a CSR with": "sign"
         case "verified a signature with": "verify"
         case "made a MAC with": "mac"
         case "verified a MAC with": "mac_verify"

@@ -6,7 +6,7 @@ internal import Logging
 internal import NIOPosix
 
 /// What a server does for its files beside the requests: it watches the disk, makes the main file of the database whole when
-/// nothing happens, and moves old audit records to archives.
+/// nothing happens, carries out scheduled deletions, and moves old audit records to archives.
 struct Housekeeping: Sendable {
     private static var interval: Duration { .seconds(1) }
     /// Between looks at the archives that are there.
@@ -56,6 +56,7 @@ struct Housekeeping: Sendable {
     func run() async {
         async let _ = watchFiles()
         async let _ = forgetHours()
+        async let _ = deleteDueObjects()
         await archive()
     }
 
@@ -63,6 +64,26 @@ struct Housekeeping: Sendable {
         while (try? await Task.sleep(for: Housekeeping.interval)) != nil {
             await core.lookAtDisk()
             await core.checkpointWhenIdle()
+        }
+    }
+
+    private func deleteDueObjects() async {
+        var lastFailure: String?
+        while (try? await Task.sleep(for: Housekeeping.interval)) != nil {
+            do {
+                while try await core.pool.read({ db in try DeletionSchedule.hasDueObjects(in: db) }) {
+                    let deleted: [String] = try await core.changeAll { db in
+                        let events = try DeletionSchedule.deleteDueObjects(in: db)
+                        return (events.compactMap(\.objectID), events)
+                    }
+                    for kid in deleted { core.keys.forget(kid) }
+                }
+                lastFailure = nil
+            } catch {
+                guard !Task.isCancelled, lastFailure != "\(error)" else { continue }
+                lastFailure = "\(error)"
+                logger.warning("cannot carry out scheduled deletions; retrying", metadata: ["reason": "\(error)"])
+            }
         }
     }
 

@@ -61,6 +61,7 @@ package struct Authenticator: Sendable {
             guard let account = session.account, let user = try await user(id, account), user.isActive else {
                 throw KMSError.noAccountSelected
             }
+            guard !user.lacksRequiredTOTP else { throw KMSError.enrollmentRequired }
             return .user(Shared(user))
         }
     }
@@ -97,15 +98,19 @@ package struct Authenticator: Sendable {
         }
     }
 
-    /// The user with this password.
-    package func login(user email: String, _ password: Secret, _ context: KMSContext) async throws -> UserRecord {
+    /// Checks a user's password.
+    ///
+    /// - Parameter secondStep: runs within the attempt, so its failures count towards the login limit.
+    func login<Result>(
+        user email: String, _ password: Secret, _ context: KMSContext, secondStep: (UserRecord) async throws -> Result
+    ) async throws -> Result {
         try await attempt(.user(email), context) {
             guard failures.beginHashing(from: context.clientAddress) else {
                 throttle.throttled.add()
                 throw KMSError(.tooManyRequests, "Too many failed logins from your address; try again in a second")
             }
             defer { failures.finishHashing(from: context.clientAddress) }
-            return try await user(email, password)
+            return try await secondStep(user(email, password))
         }
     }
 
@@ -119,9 +124,11 @@ package struct Authenticator: Sendable {
             throttle.finish(claim.name, from: context.clientAddress, .success)
             return owner
         } catch {
-            let isWrong = (error as? KMSError)?.status == .unauthorized
+            let refusal = error as? KMSError
+            // A prompt for the second factor is no failure, and must not reset the count either.
+            let isWrong = refusal?.status == .unauthorized && refusal != .codeRequired && refusal != .enrollmentRequired
             throttle.finish(claim.name, from: context.clientAddress, isWrong ? .failure : .undecided)
-            if isWrong { try await recordFailure(claim, context) }
+            if isWrong { try await recordFailure(claim, context, isWrongCode: refusal == .wrongCode) }
             try await recordDeniedAddress(error, claim, context)
             throw error
         }
@@ -135,7 +142,7 @@ package struct Authenticator: Sendable {
         try await recordFailure(claim, context)
     }
 
-    private func recordFailure(_ claim: LoginClaim, _ context: KMSContext) async throws {
+    private func recordFailure(_ claim: LoginClaim, _ context: KMSContext, isWrongCode: Bool = false) async throws {
         work.count { $0.throttled += 1 }
         let owner = try await pool.read { db in try claim.owner(in: db) }
         work.count { $0.reads += 1 }
@@ -149,7 +156,8 @@ package struct Authenticator: Sendable {
             metadata: [
                 "type": "\(claim.actorType)", "id": "\(source.actor ?? "-")", "client": "\(source.address ?? "-")",
             ])
-        var event = AuditEvent(failedLogins: "Login failed", source)
+        let message = isWrongCode ? "Login failed (correct password, wrong code)" : "Login failed"
+        var event = AuditEvent(failedLogins: message, source)
         event.started = context.started
         try await audit.record(event)
         work.count { $0.records += 1 }

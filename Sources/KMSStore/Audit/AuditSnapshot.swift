@@ -16,6 +16,7 @@ package struct AuditSnapshot: Sendable {
     private static var ignored: [[String]] {
         [
             ["value"], ["pub_key"], ["transient_key"], ["lastupdated_at"], ["lastused_at"],
+            ["scheduled_deletion", "was_enabled"],
             ["approval_policy", "quorum", "require_2fa"], ["approval_policy", "quorum", "require_password"],
         ]
     }

@@ -23,6 +23,9 @@ package final class CryptoEngine: Sendable {
         case transientKey
         case object(kid: String, type: ObjectType)
         case appSecret(id: String)
+        case totp(user: String)
+        /// A second factor that awaits confirmation, bound to `UserRecord.credentialVersion`.
+        case totpTicket(credentials: String)
         case tlsKey(name: String)
         /// The body of a request that waits for approval, and the answer to it.
         case approvalBody(id: String)
@@ -38,6 +41,8 @@ package final class CryptoEngine: Sendable {
             case .transientKey: "transient-key"
             case .object(let kid, let type): "object/\(type.rawValue)/\(kid)"
             case .appSecret(let id): "app/\(id)"
+            case .totp(let user): "totp/\(user)"
+            case .totpTicket(let credentials): "totp-ticket/\(credentials)"
             case .tlsKey(let name): "tls/\(name)"
             case .approvalBody(let id): "approval/body/\(id)"
             case .approvalResult(let id): "approval/result/\(id)"

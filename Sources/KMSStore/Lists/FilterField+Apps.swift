@@ -9,6 +9,7 @@ extension FilterField {
         case "name", "app_type", "description", "interface": return FilterField(name, name, .text)
         case "enabled": return FilterField(name, name, .flag)
         case "created_at": return FilterField(name, name, .seconds)
+        case "lastused_at": return FilterField(name, "ifnull(\(UsageStore.lastUseOfApp), 0)", .seconds)
         case "auth_type":
             let types = ["Secret", "Certificate", "TrustedCa"]
             return FilterField(
@@ -18,7 +19,7 @@ extension FilterField {
                     ELSE 'Certificate' END
                 """, .word { word in types.first { $0.lowercased() == word.lowercased() } })
         default:
-            throw unknown(name, "app_id name app_type created_at auth_type description enabled interface")
+            throw unknown(name, "app_id name app_type created_at auth_type description enabled interface lastused_at")
         }
     }
 }

@@ -4,7 +4,7 @@ internal import KMSModel
 extension FilterField {
     private static var ofObjects: String {
         "kid name description obj_type key_size state key_ops enabled group_id group_name creator_id creator_type "
-            + "wrapping_key created_at expires ends custom_attributes.…"
+            + "wrapping_key created_at expires ends lastused_at pending_deletion custom_attributes.…"
     }
 
     /// What a `filter` of security objects can look at.
@@ -21,6 +21,8 @@ extension FilterField {
         case "created_at": return field(attribute("created_at"), .time)
         case "expires": return field(attribute("deactivation_date"), .time)
         case "ends": return field("ends", .seconds)
+        case "lastused_at": return field("ifnull(\(UsageStore.lastUseOfObject), 0)", .seconds)
+        case "pending_deletion": return field(DeletionSchedule.isPending, .flag)
         case "description": return field(attribute("description"), .text)
         case "wrapping_key": return field(attribute("links.wrappingKey"), .word { $0.lowercased() })
         case "group_name":

@@ -16,6 +16,17 @@ package struct KeyQuery: Sendable {
         case kid, name
         /// What never ends comes last.
         case end
+        /// Objects that were never used come first.
+        case lastUse
+
+        /// The start of ORDER BY, for a value that several objects can share.
+        fileprivate var sharedValue: String? {
+            switch self {
+            case .kid, .name: nil
+            case .end: "ends IS NULL, ends"
+            case .lastUse: UsageStore.lastUseOfObject
+            }
+        }
     }
 
     package var account: String
@@ -54,7 +65,7 @@ extension KeyQuery {
         switch sort {
         case .kid: rest.start = last.kid
         case .name: rest.start = last.name
-        case .end:
+        case .end, .lastUse:
             rest.offset += count
             return rest
         }
@@ -66,9 +77,12 @@ extension KeyQuery {
     /// is looked for that would be to read all objects in their order instead of the few that have it.
     fileprivate var plus: String { label == nil && customMetadata.isEmpty ? "" : "+" }
 
-    /// Fields of a filter that the index `sobject_by_facts` has.
+    /// Fields of a filter that the index `sobject_by_facts` has, or that need no JSON.
     private static var facts: Set<String> {
-        ["name", "group_id", "obj_type", "key_size", "state", "enabled", "created_at", "expires", "ends"]
+        [
+            "name", "group_id", "obj_type", "key_size", "state", "enabled", "created_at", "expires", "ends",
+            "lastused_at", "pending_deletion",
+        ]
     }
 
     /// Whether that index has all that decides which objects fit. Then the JSON of none has to be read for it.
@@ -83,7 +97,7 @@ extension KeyQuery {
     /// Whether there are objects to pass over before the page is full. Then their names are found first, by that index.
     fileprivate var findsNamesFirst: Bool {
         guard isOfFacts, sort != .kid else { return false }
-        return filter != nil || objType != nil || groupID != nil || groups != nil || offset > 0 || sort == .end
+        return filter != nil || objType != nil || groupID != nil || groups != nil || offset > 0 || sort != .name
     }
 }
 
@@ -120,13 +134,13 @@ extension KeyStore {
         }
         arguments += [query.limit, query.offset]
         let direction = query.isDescending ? "DESC" : "ASC"
-        let ends = query.sort == .end ? "ends IS NULL, ends \(direction), " : ""
-        let page = "WHERE \(condition) ORDER BY \(ends)\(column) \(direction) LIMIT ? OFFSET ?"
+        let first = query.sort.sharedValue.map { "\($0) \(direction), " } ?? ""
+        let page = "WHERE \(condition) ORDER BY \(first)\(column) \(direction) LIMIT ? OFFSET ?"
         guard query.findsNamesFirst else { return ("SELECT kid, name, \(shown) FROM sobject \(page)", arguments) }
         let sql = """
             SELECT kid, name, \(shown) FROM sobject
             WHERE acct_id = ? AND name IN (SELECT name FROM \(query.table) \(page))
-            ORDER BY \(ends)name \(direction)
+            ORDER BY \(first)name \(direction)
             """
         return (sql, [query.account] + arguments)
     }

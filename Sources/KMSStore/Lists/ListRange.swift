@@ -7,6 +7,8 @@ package struct ListRange: Sendable {
 
     /// Else by name.
     package var isByID = false
+    /// Sorts by last use first. Only apps support it, and `start` does not apply.
+    package var isByLastUse: Bool = false
     package var isDescending = false
     /// Exclusive: name, or id, of the last item of the page before.
     package var start: String?
@@ -30,6 +32,9 @@ package struct ListRange: Sendable {
             sql += " AND \(column) \(isDescending ? "<" : ">") ?"
             arguments += [start]
         }
-        return (sql + " ORDER BY \(column) \(isDescending ? "DESC" : "ASC")", arguments)
+        let order = (isByLastUse ? [UsageStore.lastUseOfApp, column] : [column]).map {
+            $0 + (isDescending ? " DESC" : " ASC")
+        }
+        return (sql + " ORDER BY " + order.joined(separator: ", "), arguments)
     }
 }

@@ -25,6 +25,8 @@ package enum Migrations {
             try db.execute(sql: "CREATE INDEX app_group_by_group ON app_group (group_id)")
         }
         migrator.registerMigration("14: ends of objects", migrate: Migrations.ends)
+        migrator.registerMigration("15: second factors", migrate: Migrations.totp)
+        migrator.registerMigration("16: index of scheduled deletions", migrate: Migrations.scheduledDeletions)
         return migrator
     }
 

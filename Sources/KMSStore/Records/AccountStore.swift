@@ -6,17 +6,23 @@ internal import KMSModel
 package enum AccountStore {
     package static func insert(_ account: Account, in db: Database) throws {
         try db.execute(
-            sql: "INSERT INTO account (acct_id, name, created_at, description, custom_metadata) VALUES (?, ?, ?, ?, ?)",
+            sql: """
+                INSERT INTO account (acct_id, name, created_at, description, custom_metadata, totp_required)
+                VALUES (?, ?, ?, ?, ?, ?)
+                """,
             arguments: [
                 account.acctID, account.name, account.createdAt?.seconds ?? 0, account.description,
-                try metadata(account),
+                try metadata(account), account.totpRequired ?? false,
             ])
     }
 
     package static func update(_ account: Account, in db: Database) throws {
         try db.execute(
-            sql: "UPDATE account SET name = ?, description = ?, custom_metadata = ? WHERE acct_id = ?",
-            arguments: [account.name, account.description, try metadata(account), account.acctID])
+            sql:
+                "UPDATE account SET name = ?, description = ?, custom_metadata = ?, totp_required = ? WHERE acct_id = ?",
+            arguments: [
+                account.name, account.description, try metadata(account), account.totpRequired ?? false, account.acctID,
+            ])
     }
 
     /// - Throws: `KMSError` 409 while the account holds anything but the one who deletes it.
@@ -57,6 +63,7 @@ package enum AccountStore {
         var account = Account(
             acctID: row["acct_id"], name: row["name"], createdAt: Timestamp(seconds: row["created_at"]))
         account.description = row["description"]
+        account.totpRequired = row["totp_required"]
         let metadata: String? = row["custom_metadata"]
         account.customMetadata = try metadata.map {
             try StoredJSON.value([String: String].self, $0)

@@ -11,12 +11,15 @@ package struct UserRecord: Sendable, Equatable {
     package var createdAt: Timestamp
     package var firstName: String?
     package var lastName: String?
+    /// A random ID of the second factor; nil if the user has none.
+    package var totpID: String?
 
     // In this account.
     package var role = AccountRole.administrator
     package var isEnabled = true
     /// Invited, and has not accepted.
     package var isPending = false
+    package var accountRequiresTOTP: Bool = false
     /// Of a member. Administrators and auditors have all groups.
     package var groups: [String: Set<GroupRole>] = [:]
     /// Of the request at hand; not stored. See `Principal`.
@@ -32,6 +35,11 @@ package struct UserRecord: Sendable, Equatable {
 
     /// Whether the user may work in the account at all.
     package var isActive: Bool { isEnabled && !isPending }
+
+    package var lacksRequiredTOTP: Bool { accountRequiresTOTP && totpID == nil }
+
+    /// A text that changes whenever the password or the second factor does.
+    package var credentialVersion: String { "\(id) \(totpID ?? "") \(passwordHash)" }
 
     /// - Parameter group: nil: of no group, which is the account's.
     package func administers(_ group: String?) -> Bool {
@@ -54,6 +62,7 @@ package struct UserRecord: Sendable, Equatable {
         user.firstName = firstName
         user.lastName = lastName
         user.createdAt = createdAt
+        user.totpEnabled = totpID != nil
         return user
     }
 }

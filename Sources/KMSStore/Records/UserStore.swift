@@ -6,7 +6,9 @@ internal import KMSModel
 package enum UserStore {
     private static var selection: String {
         """
-        SELECT user.*, member.acct_id, member.role, member.enabled, member.pending
+        SELECT user.*, member.acct_id, member.role, member.enabled, member.pending,
+            (SELECT totp_id FROM totp WHERE totp.user_id = user.user_id) AS totp_id,
+            (SELECT totp_required FROM account WHERE account.acct_id = member.acct_id) AS totp_required
         FROM user JOIN member USING (user_id)
         """
     }
@@ -146,6 +148,8 @@ package enum UserStore {
         user.role = AccountRole(wire: row["role"]) ?? .member
         user.isEnabled = row["enabled"]
         user.isPending = row["pending"]
+        user.totpID = row["totp_id"]
+        user.accountRequiresTOTP = row["totp_required"] ?? true
         let statement = try db.cachedStatement(
             sql: "SELECT group_id, roles FROM member_group WHERE user_id = ? AND acct_id = ?")
         for grant in try Row.fetchAll(statement, arguments: [user.id, user.acctID]) {

@@ -9,6 +9,11 @@ package enum UsageStore {
     /// When the object of a row of `sobject` was used last; NULL: never.
     static var lastUseOfObject: String { "(SELECT max(last) FROM usage WHERE object_id = sobject.kid)" }
 
+    /// The same for a row of `app`.
+    static var lastUseOfApp: String {
+        "(SELECT last FROM usage_total WHERE acct_id = app.acct_id AND actor_id = app.app_id AND group_id = '')"
+    }
+
     package static func lastUse(ofObject id: String, in db: Database) throws -> Timestamp {
         let statement = try db.cachedStatement(sql: "SELECT max(last) FROM usage WHERE object_id = ?")
         return Timestamp(seconds: try Int64.fetchOne(statement, arguments: [id]) ?? 0)

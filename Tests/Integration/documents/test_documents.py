@@ -87,6 +87,7 @@ def test_kmsd(binaries):
         "rotate-master-key",
         "change-passphrase",
         "reset-password",
+        "reset-totp",
         "archive-log",
         "allow-export",
     )

@@ -14,6 +14,8 @@ PER_OPERATION = int(os.environ.get("FUZZ_API_REQUESTS", "2"))
 SEED = int(os.environ.get("FUZZ_API_SEED", "1"))
 # The plugins that kmsd has need an input, which this request cannot have.
 NEVER_GRANTED = {"GET /sys/v1/plugins/invoke/{id}"}
+# No user here has a second factor. safeguards/test_totp.py covers these.
+NEVER_GRANTED |= {"POST /sys/v1/totp/disable", "DELETE /sys/v1/users/{id}/totp"}
 
 
 @pytest.fixture(scope="module")

@@ -129,6 +129,34 @@ struct AuditSearchTests {
         }
     }
 
+    private struct Totals: Decodable {
+        struct Item: Decodable {
+            var objectId, actorId: String?
+            var count, failed: Int
+        }
+
+        var items: [Item]
+    }
+
+    @Test("totals count the records that a search finds", arguments: [0, 2, 10])
+    func totals(blocks: Int) throws {
+        let records = AuditSearchTests.records()
+        let decoder = JSONDecoder()
+        decoder.keyDecodingStrategy = .convertFromSnakeCase
+        try AuditSearchTests.database(records).write { db in
+            try AuditIndex.extend(by: blocks, in: db)
+            for var filter in AuditSearchTests.filters().prefix(80) {
+                (filter.from, filter.size) = (0, .max)
+                let matches = AuditSearchTests.expected(filter, records).map { records[Int($0) - 1] }
+                let expected = Dictionary(grouping: matches) { [$0.objectID, $0.actorID] }
+                    .mapValues { [$0.count, $0.count { $0.severity != "INFO" }] }
+                let totals = try decoder.decode(Totals.self, from: JSONEncoder().encode(AuditTotals(filter, in: db)))
+                let found = totals.items.map { ([$0.objectId, $0.actorId], [$0.count, $0.failed]) }
+                #expect(Dictionary(uniqueKeysWithValues: found) == expected, "\(filter)")
+            }
+        }
+    }
+
     @Test("records that have left the log are not found, and the index forgets them")
     func shortened() throws {
         let records = AuditSearchTests.records()

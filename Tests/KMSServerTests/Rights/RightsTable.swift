@@ -102,6 +102,7 @@ enum RightsTable {
             "macverify", use("aes", ["MACVERIFY"], or: "MACGENERATE", in: ObjectRow.later),
             fields: #""data":"AAAA","mac":"AAAA""#)
         rows.append(twins("keys/digest", digest, fields: #""alg":"SHA256""#)[0])
+        rows.append(twins("csr", sign, fields: #""dns_names":["example.com"]"#)[1])
         return rows
     }
 
@@ -186,6 +187,7 @@ enum RightsTable {
     private static var life: [ObjectRow] {
         [
             reading("GET /crypto/v1/keys/:kid"),
+            reading("GET /crypto/v1/keys/:kid/callers"),
             reading("GET /sys/v1/stats/:id/key"),
             reading("POST /crypto/v1/keys/info", body: #"{"kid":"<KID>"}"#),
             reading("POST /crypto/v1/keys/kcv", key: "aes", body: #"{"kid":"<KID>"}"#),
@@ -193,6 +195,8 @@ enum RightsTable {
                 "PATCH /crypto/v1/keys/:kid", ["UPDATE_SOBJECTS_PROFILE"], success: 200,
                 body: #"{"description":"changed"}"#),
             change("DELETE /crypto/v1/keys/:kid", ["DELETE_SOBJECTS"]),
+            change("POST /crypto/v1/keys/:kid/scheduled_deletion", ["DELETE_SOBJECTS"], success: 200),
+            change("DELETE /crypto/v1/keys/:kid/scheduled_deletion", ["DELETE_SOBJECTS"], [], otherwise: 409),
             change("DELETE /crypto/v1/keys/:kid/private", ["DELETE_KEY_MATERIAL"], ObjectRow.unlessDestroyed),
             change("POST /crypto/v1/keys/:kid/activate", ["ACTIVATE_SOBJECTS"], [.preActive]),
             change(
@@ -254,6 +258,8 @@ extension RightsTable {
             PlainRow(route: "POST /sys/v1/session/reauth", expected: all(200)),
             PlainRow(route: "POST /sys/v1/session/terminate", expected: all(204, disabled: 204)),
             PlainRow(route: "POST /console/session", expected: all(200, apps: 400, disabled: 400), isLogin: true),
+            PlainRow(route: "POST /sys/v1/totp/enroll", expected: all(200, apps: 400, disabled: 400), isLogin: true),
+            PlainRow(route: "POST /sys/v1/totp/disable", expected: all(409, apps: 400, disabled: 400), isLogin: true),
             PlainRow(route: "DELETE /console/session", expected: all(204, disabled: 204)),
             PlainRow(
                 route: "POST /sys/v1/session/select_account", expected: all(200, apps: 400, disabled: 400),
@@ -303,6 +309,8 @@ extension RightsTable {
                 body: #"{"enable":true}"#),
             PlainRow(
                 route: "DELETE /sys/v1/users/:id/accounts", expected: mostly(204, [404, 404, 404, 403]), victim: "user"),
+            PlainRow(
+                route: "DELETE /sys/v1/users/:id/totp", expected: mostly(409, [404, 404, 404, 403]), victim: "user"),
             PlainRow(route: "DELETE /sys/v1/users/:id", expected: mostly(204, [404, 404, 404, 403]), victim: "user"),
         ]
     }
@@ -373,6 +381,9 @@ extension RightsTable {
                 body: #"{"name":"<NEW>","transient_key":"<TRANSIENT>","group_id":"<GROUP>"}"#),
             PlainRow(
                 route: "POST /crypto/v1/digest", expected: all(200), body: #"{"alg":"SHA256","data":"AAAA"}"#),
+            PlainRow(
+                route: "GET /sys/v1/logs/totals", expected: [200, 200, 200, 200, 200, 200, 200, 403, 200, 401, 401],
+                needed: ["AUDIT"]),
             PlainRow(
                 route: "GET /sys/v1/logs", expected: [200, 200, 200, 200, 200, 200, 200, 403, 200, 401, 401],
                 needed: ["AUDIT"]),

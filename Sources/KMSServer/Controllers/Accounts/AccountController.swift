@@ -58,7 +58,8 @@ struct AccountController {
     ) async throws -> Response {
         guard case .user(let creator) = principal else { throw KMSError.forbidden("An account needs a user") }
         var account = Account(acctID: newID(), name: try FieldRules.name(request.name), createdAt: .now)
-        try apply(request, to: &account)
+        account.totpRequired = false
+        try apply(request, to: &account, principal)
         var user = creator.value
         user.acctID = account.acctID
         user.role = .administrator
@@ -75,11 +76,11 @@ struct AccountController {
     private func update(_ change: Change, _ context: KMSContext, _ principal: Principal) async throws -> Response {
         try change.configurations.check()
         let id = context.pathID
-        let updated = try await core.change(by: principal, context) { db in
+        let (updated, unenrolled) = try await core.change(by: principal, context) { db in
             guard var account = try AccountStore.find(id: id, in: db) else { throw KMSError.noSuchAccount }
             let snapshot = try AuditSnapshot(account, configured: .account(id), in: db)
             if let name = change.fields.name { account.name = try FieldRules.name(name) }
-            try apply(change.fields, to: &account)
+            try apply(change.fields, to: &account, principal)
             try AccountStore.update(account, in: db)
             if let value = change.configurations.value {
                 try ClientConfigurationStore.set(value, of: .account(id), in: db)
@@ -87,12 +88,20 @@ struct AccountController {
             let changes = try AuditSnapshot(account, configured: .account(id), in: db).changes(since: snapshot)
             let message = "Account \(account.name.quoted) updated\(changes)"
             let event = AuditEvent(.administrative, message, by: principal, context)
-            return (account, event.about(id))
+            let unenrolled = account.totpRequired == true ? try TOTPStore.unenrolledUsers(account: id, in: db) : []
+            return ((account, unenrolled), event.about(id))
         }
+        for user in unenrolled { core.sessions.endAll(of: .user(user)) }
         return try .json(updated)
     }
 
-    private func apply(_ request: AccountRequest, to account: inout Account) throws(KMSError) {
+    private func apply(_ request: AccountRequest, to account: inout Account, _ principal: Principal) throws(KMSError) {
+        if let isRequired = request.totpRequired {
+            if isRequired, case .user(let user) = principal, user.totpID == nil {
+                throw .conflict("Set up two-factor authentication for yourself before you require it")
+            }
+            account.totpRequired = isRequired
+        }
         if let description = try FieldRules.description(request.description) { account.description = description }
         if let metadata = try FieldRules.metadata(request.customMetadata) { account.customMetadata = metadata }
     }

@@ -34,7 +34,7 @@ struct AppController {
 
     private func list(_ query: Query, _ principal: Principal) async throws -> Response {
         try Policy.check(principal, may: .readApp)
-        let listing = try Listing(query, names: ("app_id", "name"), nameAlias: "app_name")
+        let listing = try Listing(query, names: ("app_id", "name"), nameAlias: "app_name", hasLastUse: true)
         let withPermissions = try query.flag("group_permissions")
         let wanted = AppQuery(
             account: principal.acctID, scope: Policy.visibleApps(to: principal),

@@ -41,6 +41,10 @@ struct OwnUserController {
             guard var user = try UserStore.find(id: id, account: account, in: db), user.isPending, user.isEnabled else {
                 throw KMSError.notFound("There is no invitation to account \(account.prefix(64).quoted)")
             }
+            guard !accept || !user.lacksRequiredTOTP else {
+                throw KMSError.conflict(
+                    "This account requires a second factor; set one up before you accept the invitation")
+            }
             let invited = user
             user.isPending = false
             if accept { try UserStore.update(user, in: db) } else { try UserStore.removeMember(user, in: db) }
@@ -58,7 +62,7 @@ struct OwnUserController {
         guard let email = try await core.authenticator.memberships(of: id).first?.email else {
             throw KMSError.noSession
         }
-        let user = try await core.authenticator.login(user: email, .init(body.currentPassword), context)
+        let user = try await core.authenticator.login(user: email, .init(body.currentPassword), context) { $0 }
         let hash = try await core.blocking.runIfActive { [context = core.engine.context] in
             try PasswordHash.make(new, in: context)
         }

@@ -1,4 +1,5 @@
 internal import FortanixAPI
+internal import GRDB
 internal import HTTPTypes
 internal import Hummingbird
 internal import KMSStore
@@ -30,8 +31,8 @@ struct SessionController {
         case .app(let login):
             let id = login.app.id
             return try answer(try await begin(login, context), .app(id), id)
-        case .user(let user):
-            return try answer(try await begin(user, context), .user(user.id), user.id)
+        case .user(let login):
+            return try answer(try await begin(login, context), .user(login.user.id), login.user.id, login)
         }
     }
 
@@ -49,19 +50,23 @@ struct SessionController {
     ///
     /// - Returns: its token.
     func begin(
-        _ user: UserRecord, _ context: KMSContext, lifetime: Int? = nil, consoleIdle: Int? = nil
+        _ login: UserLogin, _ context: KMSContext, lifetime: Int? = nil, consoleIdle: Int? = nil
     ) async throws -> String {
+        let user = login.user
         let token = try core.sessions.create(.user(user.id), lifetime: lifetime, consoleIdle: consoleIdle)
-        let current = try await core.authenticator.user(user.id, user.acctID)
-        let isValid = current?.isEnabled == true && current?.passwordHash == user.passwordHash
-        try await confirm(token, if: isValid, of: .user(Shared(user)), context)
+        let isValid = try await core.pool.read { db in
+            let current = try UserStore.find(id: user.id, account: user.acctID, in: db)
+            guard current?.isEnabled == true, current?.credentialVersion == user.credentialVersion else { return false }
+            return try user.totpID != nil || !TOTPStore.isRequired(of: user.id, in: db)
+        }
+        try await confirm(token, if: isValid, of: .user(Shared(user)), method: login.method, context)
         return token
     }
 
     /// A revocation during the login ends all sessions but this one, which did not exist yet. So the credential is checked
     /// again after the session is created.
     private func confirm(
-        _ token: String, if isValid: Bool, of principal: Principal, _ context: KMSContext
+        _ token: String, if isValid: Bool, of principal: Principal, method: String = "", _ context: KMSContext
     ) async throws {
         guard isValid else {
             core.sessions.end(token)
@@ -69,12 +74,13 @@ struct SessionController {
         }
         let isPerson = if case .user = principal { true } else { false }
         try await core.audit.record(
-            AuditEvent(.authentication, "\(principal.name) logged in", by: principal, context), isOfPerson: isPerson)
+            AuditEvent(.authentication, "\(principal.name) logged in\(method)", by: principal, context),
+            isOfPerson: isPerson)
     }
 
     private enum Login {
         case app(Authenticator.AppLogin)
-        case user(UserRecord)
+        case user(UserLogin)
     }
 
     /// Without a header a client certificate may tell who it is.
@@ -85,8 +91,8 @@ struct SessionController {
         switch try Credential(request) {
         case .app(let id, let secret):
             return .app(try await core.authenticator.login(id, secret, context))
-        case .user(let email, let password):
-            return .user(try await core.authenticator.login(user: email, password, context))
+        case .user:
+            return .user(try await core.authenticateUser(request, for: .session, context))
         case .bearer:
             throw KMSError.unauthenticated("Log in with Basic: an API key, or email and password of a user")
         }
@@ -113,6 +119,7 @@ struct SessionController {
         guard let user = try await core.authenticator.user(id, wanted), user.isActive else {
             throw KMSError.notFound("account does not exist")
         }
+        guard !user.lacksRequiredTOTP else { throw KMSError.enrollmentRequired }
         guard core.sessions.select(account: wanted, for: token) else { throw KMSError.noSession }
         return try .json([String: String]())
     }
@@ -129,7 +136,11 @@ struct SessionController {
         return (token, session)
     }
 
-    private func answer(_ token: String, _ owner: Sessions.Owner, _ id: String) throws -> Response {
-        try .json(AuthResponse(accessToken: token, expiresIn: owner.idleLimit, entityID: id))
+    private func answer(_ token: String, _ owner: Sessions.Owner, _ id: String, _ login: UserLogin? = nil) throws
+        -> Response
+    {
+        var response = AuthResponse(accessToken: token, expiresIn: owner.idleLimit, entityID: id)
+        (response.recoveryCodes, response.recoveryCodesLeft) = (login?.recoveryCodes, login?.recoveryCodesLeft)
+        return try .json(response)
     }
 }

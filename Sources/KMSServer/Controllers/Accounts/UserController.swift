@@ -35,6 +35,11 @@ struct UserController {
                 return try await delete(user, context, principal)
             }
         }
+        routes.on(.delete, "/sys/v1/users/:id/totp") { _, context, principal in
+            let user = try await user(context, principal)
+            try Policy.check(principal, may: .changeUsers)
+            return try await resetTOTP(of: user, context, principal)
+        }
         routes.on(.get, "/sys/v1/users/:id/accounts") { _, context, principal in
             let user = try await user(context, principal)
             // Of others, only what they are here: an account does not tell of another.
@@ -120,7 +125,7 @@ struct UserController {
             guard var user = try UserStore.find(id: user.id, account: user.acctID, in: db) else {
                 throw KMSError.noSuchUser
             }
-            if user.id != principal.id || hash != nil { try checkOwner(of: user, change, in: db) }
+            if change.touchesPerson, user.id != principal.id || hash != nil { try checkOwner(of: user, in: db) }
             let snapshot = try AuditSnapshot(user.wire)
             try change.apply(to: &user, in: db)
             try UserStore.update(user, in: db)
@@ -137,6 +142,23 @@ struct UserController {
         return try .json(updated.wire)
     }
 
+    /// Removes a second factor, under the same rules as setting the password.
+    private func resetTOTP(of user: UserRecord, _ context: KMSContext, _ principal: Principal) async throws -> Response
+    {
+        try await core.change(by: principal, context) { [core] db in
+            guard let user = try UserStore.find(id: user.id, account: user.acctID, in: db) else {
+                throw KMSError.noSuchUser
+            }
+            try checkOwner(of: user, in: db)
+            guard user.totpID != nil else { throw KMSError.noSecondFactor }
+            try Policy.checkApproval(principal, credentialOf: user.id, core.guardedGroups)
+            try TOTPStore.remove(of: user.id, in: db)
+            return ((), event("had the second factor reset", user, context, principal))
+        }
+        core.sessions.endAll(of: .user(user.id))
+        return .noContent
+    }
+
     /// Revokes the sessions of a user who was disabled or removed. Only access to other accounts remains.
     private func endSessions(of user: UserRecord) async {
         core.sessions.endAll(of: .user(user.id), in: user.acctID)
@@ -148,12 +170,12 @@ struct UserController {
 
     /// What all accounts of a user share is not for the administrators of one of them. An invitation that is not accepted
     /// gives the inviting account no control, and takes none from the user's own.
-    private func checkOwner(of user: UserRecord, _ change: UserChange, in db: Database) throws {
+    private func checkOwner(of user: UserRecord, in db: Database) throws {
         let others = try UserStore.memberships(of: user.id, in: db).filter { $0.acctID != user.acctID }
-        guard change.touchesPerson, others.contains(where: { user.isPending || !$0.isPending }) else { return }
+        guard others.contains(where: { user.isPending || !$0.isPending }) else { return }
         throw KMSError.forbidden(
-            "Requested operation is not allowed: the user belongs to other accounts, too, and changes the password and "
-                + "the names alone")
+            "Requested operation is not allowed: the user belongs to other accounts, too, and changes the password, "
+                + "the second factor and the names alone")
     }
 
     private func delete(_ user: UserRecord, _ context: KMSContext, _ principal: Principal) async throws -> Response {

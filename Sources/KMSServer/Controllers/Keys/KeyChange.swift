@@ -33,7 +33,11 @@ struct KeyChange: Sendable {
         if let name = request.name { object.name = try FieldRules.name(name) }
         if let description = try FieldRules.description(request.description) { object.description = description }
         if let metadata = try FieldRules.metadata(request.customMetadata) { object.customMetadata = metadata }
-        if let enabled = request.enabled { object.enabled = enabled }
+        if let enabled = request.enabled {
+            if enabled, let deletion = object.scheduledDeletion { throw .pending(deletion) }
+            object.enabled = enabled
+            object.scheduledDeletion?.wasEnabled = false
+        }
         if let wanted = request.keyOps {
             let operations = try KeyRules.checked(
                 wanted, object.objType, object.ellipticCurve, publicOnly: object.publicOnly)

@@ -32,18 +32,20 @@ extension KeyQuery {
         switch parts.first {
         case "kid": sort = .kid
         case "name": sort = .name
-        case "ends":
+        case "ends", "lastused_at":
             guard start == nil else {
                 throw .badRequest(
-                    "Query parameter \"start\" requires sorting by kid or name; use \"offset\" with sort=ends")
+                    "Query parameter \"start\" requires sorting by kid or name; use \"offset\" with sort=\(parts[0])")
             }
-            sort = .end
-        default: throw .badRequest("Query parameter \"sort\" must be kid, name or ends, with :asc or :desc")
+            sort = parts[0] == "ends" ? .end : .lastUse
+        default:
+            throw .badRequest("Query parameter \"sort\" must be kid, name, ends or lastused_at, with :asc or :desc")
         }
         switch parts.dropFirst().first {
         case nil, "asc": isDescending = false
         case "desc": isDescending = true
-        default: throw .badRequest("Query parameter \"sort\" must be kid, name or ends, with :asc or :desc")
+        default:
+            throw .badRequest("Query parameter \"sort\" must be kid, name, ends or lastused_at, with :asc or :desc")
         }
     }
 }

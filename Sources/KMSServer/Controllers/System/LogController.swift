@@ -10,15 +10,18 @@ struct LogController {
 
     func addRoutes(to routes: RouteTable) {
         routes.on(.get, "/sys/v1/logs") { request, _, principal in
-            var filter = try filter(Query(request))
-            filter.groups = try Policy.auditGroups(principal)
-            filter.account = principal.acctID
+            let filter = try filter(Query(request), principal)
             try await core.audit.settle()
             let archived = try await core.logs.read { db in try archivedBefore(db) }
             let end = archived.map { ",\"archived_before\":\"\($0)\"" } ?? ""
             return try await .list(from: filter, in: ListFrame(begin: "{\"hits\":[", end: "]\(end)}")) { filter in
                 try await core.logs.read { db in try part(filter, in: db) }
             }
+        }
+        routes.on(.get, "/sys/v1/logs/totals") { request, _, principal in
+            let filter = try filter(Query(request), principal)
+            try await core.audit.settle()
+            return try .json(try await core.logs.read { db in try AuditTotals(filter, in: db) })
         }
     }
 
@@ -39,7 +42,7 @@ struct LogController {
         return part
     }
 
-    private func filter(_ query: Query) throws(KMSError) -> AuditStore.Filter {
+    private func filter(_ query: Query, _ principal: Principal) throws(KMSError) -> AuditStore.Filter {
         var filter = AuditStore.Filter()
         filter.size = min(try query.number("size") ?? ListRange.longestPage, ListRange.longestPage)
         filter.from = try query.number("from") ?? 0
@@ -52,6 +55,8 @@ struct LogController {
         filter.severity = query.text("severity")?.uppercased()
         filter.previous = try sequence("previous_id", query)
         filter.newerThan = try sequence("newer_than_id", query)
+        filter.groups = try Policy.auditGroups(principal)
+        filter.account = principal.acctID
         return filter
     }
 

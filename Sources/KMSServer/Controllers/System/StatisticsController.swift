@@ -30,6 +30,12 @@ struct StatisticsController {
             _ = try await core.key(SobjectDescriptor(kid: id), for: .read, by: principal)
             return try await answer(.object(id), request, principal)
         }
+        routes.on(.get, "/crypto/v1/keys/:kid/callers") { _, context, principal in
+            let kid = context.kid
+            _ = try await core.key(SobjectDescriptor(kid: kid), for: .read, by: principal)
+            try await core.audit.settle()
+            return try .json(try await core.pool.read { db in try RecentCaller.list(of: kid, for: principal, in: db) })
+        }
         routes.on(.get, "/sys/v1/stats/:id/app") { request, context, principal in
             let id = try await core.app(context, principal).id
             return try await answer(.app(id), request, principal)

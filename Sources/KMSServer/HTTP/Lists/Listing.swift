@@ -35,13 +35,17 @@ struct Listing {
     ///   - names: of the orders by id and by name in `sort`, for example `group_id` and `name`. The latter is also the
     ///     parameter that asks for one name.
     ///   - nameAlias: DSM's word for the order by name, where it differs.
+    ///   - hasLastUse: whether the list can be sorted by `lastused_at`.
     /// - Throws: 400 for an unknown order and for a token that is none.
-    init(_ query: Query, names: (id: String, name: String), nameAlias: String? = nil) throws(KMSError) {
+    init(_ query: Query, names: (id: String, name: String), nameAlias: String? = nil, hasLastUse: Bool = false)
+        throws(KMSError)
+    {
         (limit, offset) = try query.page(longest: Listing.longestPage)
         isPaged = query.items.contains { $0.name == "continuation_token" }
         let order = (query.text("sort") ?? query.text("sort_by") ?? names.name).lowercased().split(separator: ":")
-        let known = "\(names.id) or \(names.name), with :asc or :desc"
-        guard let first = order.first, [names.id, names.name, nameAlias].contains(String(first)), order.count <= 2,
+        let orders = [names.id, names.name] + (hasLastUse ? ["lastused_at"] : [])
+        let known = orders.joined(separator: " or ") + ", with :asc or :desc"
+        guard let first = order.first, orders.contains(String(first)) || String(first) == nameAlias, order.count <= 2,
             ["asc", "desc"].contains(order.dropFirst().first ?? "asc")
         else { throw .badRequest("Query parameter \"sort\" must be \(known)") }
         var range = ListRange()
@@ -49,6 +53,10 @@ struct Listing {
         range.isDescending = order.dropFirst().first == "desc"
         range.name = query.text(names.name)
         range.start = try query.text("continuation_token").map(Listing.start) ?? query.text("start")
+        range.isByLastUse = first == "lastused_at"
+        guard !range.isByLastUse || range.start == nil else {
+            throw .badRequest("With sort=lastused_at, use the query parameter \"offset\" to get the next page")
+        }
         self.range = range
     }
 
@@ -100,7 +108,7 @@ struct Listing {
         }
         var frame = ListFrame.array
         if isPaged {
-            let next: String? = isLast ? nil : page.last.map { token(after: $0) }
+            let next: String? = isLast || range.isByLastUse ? nil : page.last.map { token(after: $0) }
             frame = try .page(Metadata(totalCount: total, continuationToken: next))
         }
         return try await .list(of: page.map(\.id), in: frame, pool, item)

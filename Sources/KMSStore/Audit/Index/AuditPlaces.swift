@@ -28,6 +28,12 @@ struct AuditPlaces: Equatable, Sendable {
         return either
     }
 
+    static func - (left: AuditPlaces, right: AuditPlaces) -> AuditPlaces {
+        var rest = AuditPlaces()
+        rest.words = left.words & ~right.words
+        return rest
+    }
+
     /// How many they are.
     var total: Int { words.indices.reduce(0) { $0 + words[$1].nonzeroBitCount } }
 

@@ -44,14 +44,19 @@ extension AuditStore {
             return traits.compactMap { trait, values in values.map { Wanted(trait, $0) } }
         }
 
+        /// The records among `places` that have all wanted traits.
+        func matches(among places: AuditPlaces, in block: AuditBlock) -> AuditPlaces {
+            wanted.reduce(places) { $0 & $1.places(in: block) }
+        }
+
         /// nil: no time is wanted.
-        fileprivate var times: ClosedRange<Int64>? {
+        var times: ClosedRange<Int64>? {
             let (first, last) = (Int64(rangeFrom ?? .min), Int64(rangeTo ?? .max))
             return first <= last ? first...last : nil
         }
 
         /// nil: no record is wanted.
-        fileprivate func sequences(of log: ClosedRange<Int64>) -> ClosedRange<Int64>? {
+        func sequences(of log: ClosedRange<Int64>) -> ClosedRange<Int64>? {
             var (first, last) = (log.lowerBound, log.upperBound)
             if let newerThan {
                 guard newerThan < last else { return nil }

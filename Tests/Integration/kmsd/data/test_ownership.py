@@ -49,6 +49,7 @@ def test_every_command_leaves_files_of_the_directorys_owner(binaries, home, tmp_
     kmsd("rotate-master-key", "--master-key-file", elsewhere)
     assert elsewhere.stat().st_uid == 0
     kmsd("reset-password", "--master-key-file", elsewhere)
+    kmsd("reset-totp", "--master-key-file", elsewhere)
     kmsd("backup", home / "second")
 
     empty = home / "empty"

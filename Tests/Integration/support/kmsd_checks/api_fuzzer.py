@@ -119,7 +119,7 @@ class APIFuzzer:
             return self._stock.authorizations.get(case.path_parameters["id"], caller.authorization)
         if label.endswith("/session/auth"):
             return app
-        if label == "POST /console/session":
+        if label == "POST /console/session" or "/totp/" in label:
             return "Basic " + b64encode(f"{self._server.admin}:{self._server.password}".encode()).decode()
         if "/session" in label and ("select" not in label or caller.authorization == app):
             session = self.app.expect(200, "POST", "/sys/v1/session/auth")

@@ -180,6 +180,7 @@ class Stock:
 ENDING = {
     "PATCH /crypto/v1/keys/{kid}", "DELETE /crypto/v1/keys/{kid}", "POST /crypto/v1/keys/{kid}/destroy",
     "POST /crypto/v1/keys/{kid}/revoke",
+    "POST /crypto/v1/keys/{kid}/scheduled_deletion",
 }  # fmt: skip
 
 
@@ -210,11 +211,15 @@ def path_parameters(label: str, stock: Stock, caller, dice: random.Random) -> di
         return {"kid": stock.key(obj_type="EC", elliptic_curve="NistP256")}
     if label.endswith("/{kid}/activate"):
         return {"kid": stock.key(obj_type="HMAC", key_size=256, state="PreActive")}
+    if label == "DELETE /crypto/v1/keys/{kid}/scheduled_deletion":
+        kid = stock.key(obj_type="HMAC", key_size=256)
+        stock.admin.expect(200, "POST", f"/crypto/v1/keys/{kid}/scheduled_deletion")
+        return {"kid": kid}
     if label.endswith("/{kid}/export"):
         return {"kid": stock.open}
     action = label.split("/crypto/v1/keys/{kid}/")[-1]
     suits = {"mac": "hmac", "sign": "ec", "veri": "ec", "deri": "hmac", "encr": "aes", "decr": "aes", "wrap": "aes"}
-    suits |= {"unwr": "aes", "macv": "hmac"}
+    suits |= {"unwr": "aes", "macv": "hmac", "csr": "ec"}
     return {"kid": getattr(stock, suits.get(action[:4], ""), None) or dice.choice(stock.kids)}
 
 
@@ -257,6 +262,8 @@ def complete(name: str, body: dict, stock: Stock, caller, batch: bool = False) -
     match name:
         case "sign" | "verify":
             return without(body, "hash", "mode") | {"hash_alg": "SHA256", "data": PLAIN} | key(stock.ec)
+        case "csr":
+            return {"dns_names": ["www.example.com"]}
         case "encrypt" | "encrypt/init":
             return cipher
         case "decrypt":

@@ -2,20 +2,17 @@ internal import GRDB
 package import KMSStore
 package import KMSSupport
 
-/// `kmsd reset-password`: a new password for a user of a data directory that nobody serves.
+/// `kmsd reset-password` and `kmsd reset-totp`, for a user of a data directory that nobody serves.
 ///
-/// It asks for no approval, unlike the reset over REST: whoever has the master key has all keys anyway.
-package struct PasswordReset: Sendable {
-    package var directory: DataDirectory
-    package var masterKey: MasterKeySource
-    /// Email; nil: the administrator, if there is only one.
-    package var user: String?
-    /// nil: one is made.
-    package var password: Secret?
+/// They ask for no approval, unlike a reset over REST: whoever has the master key has all keys anyway.
+package struct CredentialReset: Sendable {
+    private let directory: DataDirectory
+    private let masterKey: MasterKeySource
+    private let user: String?
 
-    package init(in directory: DataDirectory, masterKey: MasterKeySource) {
-        self.directory = directory
-        self.masterKey = masterKey
+    /// - Parameter user: the email; nil selects the administrator, if there is only one.
+    package init(of user: String?, in directory: DataDirectory, masterKey: MasterKeySource) {
+        (self.user, self.directory, self.masterKey) = (user, directory, masterKey)
     }
 
     package struct Result: Sendable {
@@ -24,30 +21,41 @@ package struct PasswordReset: Sendable {
         package var generatedPassword: Secret?
         /// Whether some account lets the user in.
         package var canLogIn: Bool
+        package var hadTOTP: Bool
     }
 
-    package func run() throws -> Result {
+    /// - Parameter password: nil generates one.
+    package func setPassword(_ password: Secret?) throws -> Result {
         if let password { try PasswordRules.check(password) }
+        let new = try password ?? PasswordRules.make()
+        var result = try reset("password") { id, db in
+            try UserStore.setPassword(of: id, hash: try PasswordHash.make(new, in: try ProcessContext.get()), in: db)
+        }
+        if password == nil { result.generatedPassword = new }
+        return result
+    }
+
+    package func removeTOTP() throws -> Result { try reset("second factor", TOTPStore.remove) }
+
+    private func reset(_ credential: String, _ change: (_ userID: String, Database) throws -> Void) throws -> Result {
         try directory.checkModes()
         try directory.lock()
         let store = try DataStore.open(directory, masterKey: masterKey)
         defer { try? store.pool.close() }
-        let generated = password == nil ? try PasswordRules.make() : nil
-        let hash = try PasswordHash.make(password ?? generated ?? Secret(""), in: try ProcessContext.get())
         do {
             let memberships = try store.pool.write { db in
                 let memberships = try find(in: db)
+                if let id = memberships.first?.id { try change(id, db) }
                 for member in memberships {
-                    try UserStore.setPassword(of: member.id, hash: hash, in: db)
-                    var event = AuditEvent(system: "The password of user \(member.email.quoted) was reset")
+                    var event = AuditEvent(system: "The \(credential) of user \(member.email.quoted) was reset")
                     event.acctID = member.acctID
                     try store.keys.chain.append([event.about(member.id, groups: member.groups.keys.sorted())], in: db)
                 }
                 return memberships
             }
             return Result(
-                email: memberships.first?.email ?? "", generatedPassword: generated,
-                canLogIn: memberships.contains(where: \.isEnabled))
+                email: memberships.first?.email ?? "", canLogIn: memberships.contains(where: \.isEnabled),
+                hadTOTP: memberships.first?.totpID != nil)
         } catch let error as DatabaseError {
             throw StartError(cannotWrite: "the database", error, at: directory.databaseFile)
         }

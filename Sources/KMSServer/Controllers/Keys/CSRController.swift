@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+internal import FortanixAPI
+internal import FoundationEssentials
+internal import Hummingbird
+internal import KMSModel
+internal import KMSStore
+internal import OpenSSLCrypto
+
+/// POST /crypto/v1/keys/{kid}/csr: a CSR for a stored key.
+struct CSRController {
+    let core: KMSCore
+
+    private struct Names: Decodable {
+        var dnsNames: [String]?
+        var addresses: [String]?
+
+        enum CodingKeys: String, CodingKey {
+            case dnsNames = "dns_names"
+            case addresses = "ip_addresses"
+        }
+    }
+
+    func addRoutes(to routes: RouteTable) {
+        routes.on(.post, "/crypto/v1/keys/:kid/csr") { request, context, principal in
+            let body = try await request.json(Names.self)
+            let names = try AlternativeNames(dnsNames: body.dnsNames ?? [], addresses: body.addresses ?? []).all
+            guard (1...100).contains(names.count) else {
+                throw KMSError.badRequest("A CSR needs between 1 and 100 DNS names or IP addresses")
+            }
+            return try .json(["csr": try await sign(names, context, principal)])
+        }
+    }
+
+    private func sign(_ names: [AlternativeName], _ context: KMSContext, _ principal: Principal) async throws -> String
+    {
+        let key = try await core.key(SobjectDescriptor(kid: context.kid), for: .sign, by: principal)
+        guard let privateKey = key.privateKey, let publicKey = key.publicKey else {
+            throw KMSError.badRequest("The object has no private key")
+        }
+        // This applies the key's signature policy.
+        var used = try SignatureRules(
+            key: key, hashAlg: .sha256, hash: nil, data: Data(), mode: key.object.objType == .rsa ? .pkcs1V15 : nil,
+            engine: core.engine
+        ).algorithm
+        let pem = try SigningRequest.pem(names: names, key: publicKey, in: core.engine.context) { input, algorithm in
+            used = algorithm
+            return try privateKey.sign(input, algorithm: algorithm)
+        }
+        try await core.recordUse("signed a CSR with", key.object, used.label, context, principal)
+        return pem
+    }
+}
