@@ -20,6 +20,7 @@ struct KMSCtl: ParsableCommand {
                   KMSCTL_CA_FILE               CA certificate file for verifying the KMS
                   KMSCTL_SESSION               path of the session file
                   KMSCTL_PASSWORD              your password, for `login` and `password`
+                  KMSCTL_CODE                  your TOTP or recovery code, for `login`
                   FORTANIX_API_KEY             API key of the app to act as
                   KMS_PKCS11_CONF              path of the module's configuration file
                   FORTANIX_PKCS11_CONFIG_PATH  used if KMS_PKCS11_CONF is not set

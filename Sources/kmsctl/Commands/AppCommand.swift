@@ -78,11 +78,11 @@ struct AppCommand: ParsableCommand {
                 AppView($0, client)
             }
             try Output.show(apps, asJSON: options.json) {
-                var table = Table("NAME", "ID", "GROUPS", "ENABLED", "CREATED", "PERMISSIONS")
+                var table = Table("NAME", "ID", "GROUPS", "ENABLED", "CREATED", "PERMISSIONS", "LAST USED")
                 for app in apps {
                     table.add(
                         app.name, app.app_id, GroupReference.list(app.groups),
-                        app.enabled ? "yes" : "no", app.created_at, app.grants)
+                        app.enabled ? "yes" : "no", app.created_at, app.grants, app.last_used)
                 }
                 return table.text(empty: "There is no app. Create one: kmsctl app create NAME --group GROUP=SIGN.")
             }
@@ -108,6 +108,7 @@ private struct AppView: Encodable {
     var default_group: String?
     var groups: [GroupReference]
     var created_at: String?
+    var last_used: String?
     /// By group id; nil if the KMS did not send them.
     var permissions: [String: [String]]?
 
@@ -129,6 +130,7 @@ private struct AppView: Encodable {
         default_group = app.defaultGroup
         groups = app.groups.ids.map { GroupReference($0, client) }
         created_at = app.createdAt?.rfc3339
+        last_used = app.lastusedAt?.asLastUse
         if case .permissions(let granted) = app.groups { permissions = granted }
     }
 }

@@ -8,7 +8,7 @@ struct KeyCommand: ParsableCommand {
             commandName: "key", abstract: "Manage keys and other security objects.",
             subcommands: [
                 KeyImport.self, KeyGenerate.self, KeyList.self, Show.self, Reference.self, Disable.self, Enable.self,
-                Rotate.self, Revoke.self, KeyCopy.self, KeyDelete.self,
+                Rotate.self, Revoke.self, KeyCopy.self, KeyDelete.self, KeyRestore.self,
             ])
     }
 

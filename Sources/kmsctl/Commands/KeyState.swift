@@ -1,7 +1,8 @@
-import ArgumentParser
 // SPDX-License-Identifier: Apache-2.0
+import ArgumentParser
 import CommandSupport
 import FortanixAPI
+import Glibc
 
 /// The commands that change whether and as what a key is used.
 extension KeyCommand {
@@ -19,14 +20,31 @@ extension KeyCommand {
         }
     }
 
+    /// The question before a change that can interrupt a site. Scripts are not asked.
+    struct Prompt: ParsableArguments {
+        @Flag(name: .shortAndLong, help: "Do not ask for confirmation on a terminal.")
+        var yes: Bool = false
+
+        func confirm(_ verb: String, _ key: NamedKey) throws {
+            guard !yes, isatty(STDIN_FILENO) == 1 else { return }
+            let lastUse = try key.options.withKeyManager { try ($0 as? AdminClient)?.deletion(ofKey: key.name).notice }
+            if let lastUse { Output.note(lastUse) }
+            try Confirmation(verb: verb.lowercased()).ask("\(verb) key \(key.name)?")
+        }
+    }
+
     struct Disable: ParsableCommand {
         static var configuration: CommandConfiguration {
             .init(abstract: "Block all use of a key until it is enabled.")
         }
 
         @OptionGroup var key: NamedKey
+        @OptionGroup var prompt: Prompt
 
-        func run() throws { try key.setEnabled(false) }
+        func run() throws {
+            try prompt.confirm("Disable", key)
+            try key.setEnabled(false)
+        }
     }
 
     struct Enable: ParsableCommand {
@@ -46,8 +64,10 @@ extension KeyCommand {
         }
 
         @OptionGroup var key: NamedKey
+        @OptionGroup var prompt: Prompt
 
         func run() throws {
+            try prompt.confirm("Rotate", key)
             let view = try key.options.withKeyManager { $0.view(try $0.rotate(key: key.name)) }
             try Output.show(view, asJSON: key.options.json) { view.text }
             guard view.isPrivate, !key.options.json else { return }

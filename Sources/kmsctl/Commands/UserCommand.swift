@@ -6,7 +6,7 @@ struct UserCommand: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
             commandName: "user", abstract: "Manage users and their roles.",
-            subcommands: [Create.self, List.self, Update.self, Delete.self])
+            subcommands: [Create.self, List.self, Update.self, RequireTOTP.self, ResetTOTP.self, Delete.self])
     }
 
     struct Create: ParsableCommand {
@@ -67,12 +67,12 @@ struct UserCommand: ParsableCommand {
             defer { client.close() }
             let users = try client.allByName(User.self).map { UserView($0, client) }
             try Output.show(users, asJSON: options.json) {
-                var table = Table("EMAIL", "ID", "ROLE", "ENABLED", "GROUPS", "CREATED")
+                var table = Table("EMAIL", "ID", "ROLE", "ENABLED", "GROUPS", "CREATED", "TOTP")
                 for user in users {
                     table.add(
                         user.user_email, user.user_id, user.role ?? "-", user.enabled ? "yes" : "no",
                         user.groups.map { "\($0.name ?? $0.group_id)=\($0.roles.joined(separator: "+"))" }
-                            .joined(separator: ","), user.created_at)
+                            .joined(separator: ","), user.created_at, user.totp_enabled.map { $0 ? "yes" : "no" })
                 }
                 return table.text(empty: "There is no user that you can see.")
             }
@@ -171,6 +171,7 @@ private struct UserView: Encodable {
     var pending: Bool
     var groups: [GroupReference]
     var created_at: String?
+    var totp_enabled: Bool?
 
     /// - Parameter client: for the names of the groups.
     init(_ user: User, _ client: AdminClient?) {
@@ -187,5 +188,6 @@ private struct UserView: Encodable {
                 group_id: id, name: client.flatMap { $0.names.name(of: id, in: .groups, $0) }, roles: roles)
         }
         created_at = user.createdAt?.rfc3339
+        totp_enabled = user.totpEnabled
     }
 }

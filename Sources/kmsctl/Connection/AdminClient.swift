@@ -62,11 +62,18 @@ final class AdminClient {
     ///
     /// - Parameter basic: base64 of `name:secret`; an API key is that already.
     @discardableResult
-    func authenticate(basic: Secret) throws -> AuthResponse {
+    func authenticate(basic: Secret, proof: SecondFactorProof? = nil) throws -> AuthResponse {
         authorization = Secret("Basic " + basic.text)
-        let answer = try send(.post, "/sys/v1/session/auth", doing: "authenticating", as: AuthResponse.self)
+        let answer = try send(
+            .post, "/sys/v1/session/auth", body: proof, doing: "authenticating", as: AuthResponse.self)
         authorization = Secret("Bearer " + answer.accessToken)
         return answer
+    }
+
+    func beginEnrollment(basic: Secret, proof: SecondFactorProof?) throws -> TOTPEnrollment {
+        authorization = Secret("Basic " + basic.text)
+        return try send(
+            .post, "/sys/v1/totp/enroll", body: proof, doing: "setting up the second factor", as: TOTPEnrollment.self)
     }
 
     /// Ends the session that `connect` opened for an app. Failures do not matter: it ends by itself.
@@ -137,9 +144,10 @@ final class AdminClient {
     private func perform(
         _ method: HTTPRequest.Method, _ path: String, body: [UInt8]?, doing: String
     ) throws -> HTTPResponse {
+        // The body of a login is a code, which works only once.
         let request = HTTPRequest(
             method, path, authorization: authorization, body: body,
-            isRepeatable: method == .get || path.hasSuffix("/auth"))
+            isRepeatable: method == .get || (path.hasSuffix("/auth") && body == nil))
         let response: HTTPResponse
         do {
             response = try Progress.during("\(doing) at \(node)", isShown: showsProgress) {

@@ -31,13 +31,14 @@ struct DeletionOptions: ParsableArguments {
     func validate() throws { if !yes { try Confirmation(verb: "delete").requireTerminal() } }
 
     /// - Throws: `.refused` when the answer is no.
-    func delete(_ things: [Deletion], _ client: any KeyManager, _ options: ConnectionOptions) throws {
+    func confirm(_ things: [Deletion], when: String, _ options: ConnectionOptions) throws {
         if !options.json { for notice in things.compactMap(\.notice) { Output.note(notice) } }
-        if !yes {
-            let labels = things.map(\.label).joined(separator: ", ")
-            let isForEver = things.contains(where: \.isForEver)
-            try Confirmation(verb: "delete").ask("Delete \(labels)\(isForEver ? " for ever" : "")?")
-        }
+        guard !yes else { return }
+        try Confirmation(verb: "delete").ask("Delete \(things.map(\.label).joined(separator: ", "))\(when)?")
+    }
+
+    func delete(_ things: [Deletion], _ client: any KeyManager, _ options: ConnectionOptions) throws {
+        try confirm(things, when: things.contains(where: \.isForEver) ? " for ever" : "", options)
         for thing in things { try delete(thing, isOnly: things.count == 1, client, options) }
     }
 

@@ -37,6 +37,8 @@ struct KeyView: Encodable {
     var created_at: String?
     var activation_date: String?
     var deactivation_date: String?
+    /// When a scheduled deletion is due.
+    var deletion_date: String?
     /// CKA_ID in hexadecimal, when the KMS stores one.
     var id: String?
     /// CKA_LABEL, when it is not the name.
@@ -69,12 +71,13 @@ struct KeyView: Encodable {
         let facts = key.objType == .certificate ? key.value.flatMap { CertificateFacts(der: Array($0)) } : nil
         subject = facts?.subject
         not_after = facts.map { Timestamp(seconds: $0.validity.upperBound).rfc3339 }
-        last_used = key.lastusedAt.map { $0.seconds == 0 ? "never" : $0.rfc3339 }
+        last_used = key.lastusedAt?.asLastUse
         group_id = key.groupID
         self.group = group
         created_at = key.createdAt?.rfc3339
         activation_date = key.activationDate?.rfc3339
         deactivation_date = key.deactivationDate?.rfc3339
+        deletion_date = key.scheduledDeletion?.date.rfc3339
         let idBytes = key.customMetadata?[PKCS11Metadata.id].flatMap(PercentCoding.decode)
         id = idBytes.map(Hex.text)
         let names = PKCS11Names(key, id: idBytes, token: token, isOnlyToken: isOnlyToken)
@@ -102,7 +105,7 @@ struct KeyView: Encodable {
 
     var sizeName: String? { elliptic_curve ?? key_size.map { "\($0)" } }
 
-    var stateName: String? { enabled ? state : "disabled" }
+    var stateName: String? { enabled ? state : deletion_date == nil ? "disabled" : "pending-deletion" }
 
     private var exportName: String? {
         if key_ops.contains(KeyOperation.export.rawValue) { return "yes" }
@@ -126,6 +129,7 @@ struct KeyView: Encodable {
             ("Last used", last_used),
             ("Active from", activation_date),
             ("Active until", deactivation_date),
+            ("Deletion on", deletion_date),
             ("CKA_ID", id),
             ("CKA_LABEL", label),
             ("PKCS#11 URI", pkcs11_uri),
@@ -133,4 +137,9 @@ struct KeyView: Encodable {
             ("NGINX 1.29+", nginx_store),
         ])
     }
+}
+
+extension Timestamp {
+    /// The API reports the year 1970 for an object or app that was never used.
+    var asLastUse: String { seconds == 0 ? "never" : rfc3339 }
 }

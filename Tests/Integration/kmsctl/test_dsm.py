@@ -17,7 +17,7 @@ pytestmark = pytest.mark.slow
 
 # Every command and option that decides what is sent, in an order in which each succeeds.
 TOUR = """
-login --user admin@localhost --password-file {admin_password} --account Test
+login --user admin@localhost --password-file {admin_password} --account Test --code-file {password}
 group create shop --description d
 group create other
 group list
@@ -25,6 +25,8 @@ group update shop --description e --no-approval
 user create invited@x --role member --group shop=auditor
 user create with-password@x --password-file {password}
 user list
+user reset-totp invited@x
+user require-totp --off
 user update invited@x --role member --group shop=administrator --group other=auditor --disable-login
 user update invited@x --remove-group other --enable-login
 password --user invited@x --password-file {password}
@@ -43,13 +45,15 @@ key import e --type hmac --no-hex --file {folder}/hex --group shop
 cert import f --file {folder}/ca.pfx --passphrase-file {password} --manageable --group shop --id 02 --description d
 cert import f --file {folder}/ca.pem --replace
 cert request b --domain a.example --output {folder}/csr
-key disable a
+key disable a --yes
 key enable a
-key rotate a
+key rotate a --yes
 key revoke d --compromised --yes
 key list --group shop
 key show a
 key reference a --output {folder}/reference
+key delete a --after 7d --yes
+key restore a
 key delete a --yes
 plugin install x509-ca --name second-ca --group web --description d
 plugin list
@@ -75,6 +79,8 @@ logout
 ELSEWHERE = ("agent", "audit --follow", "config", "help", "doctor --nginx-conf", "doctor --key-file")
 # These need a CA or a second KMS. The tests in backends run them through the proxy.
 ELSEWHERE += ("cert renew", "key copy")
+# This needs a terminal, and has its own test.
+ELSEWHERE += ("login --enroll-totp",)
 COMMON = {"--endpoint", "--ca-file", "--api-key-file", "--slot", "--timeout", "--json", "--version", "--help"}
 REFUSAL = "only kmsd supports"
 
@@ -150,6 +156,11 @@ def test_the_page_lists_the_commands_that_only_kmsd_supports(at_dsm, dsm, kms, t
     listed = kmsd_only_commands()
     assert len(refused) == len(listed)
     assert {command for command in listed for arguments in refused if is_use_of(command, arguments)} == listed
+
+
+def test_enrollment_is_refused(at_dsm, kms):
+    outcome = at_dsm("login", "--user", kms.admin, "--password-file", kms.password_file, "--enroll-totp")
+    assert outcome.code == 1 and REFUSAL in outcome.err
 
 
 def test_an_invited_user(at_dsm, kms, tmp_path):

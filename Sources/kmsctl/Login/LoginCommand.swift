@@ -9,7 +9,8 @@ struct LoginCommand: ParsableCommand {
         CommandConfiguration(
             commandName: "login", abstract: "Log in as a user. Later commands run as this user.",
             discussion: """
-                The password is read from --password-file or KMSCTL_PASSWORD; otherwise kmsctl prompts for it. The \
+                The password is read from --password-file or KMSCTL_PASSWORD; otherwise kmsctl prompts for it. A \
+                second factor is read in the same way, from --code-file or KMSCTL_CODE. The \
                 session token is saved with mode 0600 in ~/.config/kmsctl/session.json, or at the path in \
                 KMSCTL_SESSION.
                 """)
@@ -26,7 +27,12 @@ struct LoginCommand: ParsableCommand {
     @Option(help: "Name or ID of the account, if the user has several.")
     var account: String?
 
+    @OptionGroup var secondFactor: SecondFactorOptions
+
     func validate() throws {
+        guard passwordFile != "-" || secondFactor.codeFile != "-" else {
+            throw ValidationError("Only one of the password and the code can be read from standard input.")
+        }
         // In Basic authentication the first colon ends the name.
         guard !user.isEmpty, !user.contains(":") else { throw ValidationError("--user must be an email address.") }
     }
@@ -41,7 +47,8 @@ struct LoginCommand: ParsableCommand {
         guard !answer.needsSecondFactor else {
             try? client.send(.post, "/sys/v1/session/terminate", doing: "ending the session")
             throw CommandFailure(
-                .unauthenticated, "\(user) has two-factor authentication, which kmsctl does not support",
+                .unauthenticated,
+                "\(user) has two-factor authentication, which kmsctl does not support with Fortanix DSM",
                 remedy: "Use the API key of an administrative app: --api-key-file FILE.")
         }
         let account = try selectAccount(client)
@@ -69,9 +76,9 @@ struct LoginCommand: ParsableCommand {
             var plain = Array("\(user):".utf8) + Array(password.text.utf8)
             defer { plain.withUnsafeMutableBytes { Secret.wipe($0) } }
             do {
-                return try client.authenticate(basic: Secret(Data(plain).base64EncodedString()))
+                return try secondFactor.authenticate(client, basic: Secret(Data(plain).base64EncodedString()))
             } catch let failure as CommandFailure where failure.code == .unauthenticated {
-                continue
+                if KnownRefusal(message: failure.message) == .wrongCode { throw failure }
             }
         }
         throw CommandFailure(
