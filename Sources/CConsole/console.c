@@ -82,8 +82,29 @@ static const unsigned char style_css[] = {
 static const unsigned char table_js[] = {
 #embed "Files/table.js"
 };
+static const unsigned char totp_js[] = {
+#embed "Files/totp.js"
+};
 static const unsigned char words_js[] = {
 #embed "Files/words.js"
+};
+static const unsigned char audit_changes_js[] = {
+#embed "Files/audit/changes.js"
+};
+static const unsigned char audit_fold_js[] = {
+#embed "Files/audit/fold.js"
+};
+static const unsigned char audit_totals_js[] = {
+#embed "Files/audit/totals.js"
+};
+static const unsigned char keys_certify_js[] = {
+#embed "Files/keys/certify.js"
+};
+static const unsigned char keys_lastuse_js[] = {
+#embed "Files/keys/lastuse.js"
+};
+static const unsigned char keys_retire_js[] = {
+#embed "Files/keys/retire.js"
 };
 static const unsigned char pages_app_js[] = {
 #embed "Files/pages/app.js"
@@ -114,6 +135,9 @@ static const unsigned char pages_newkey_js[] = {
 };
 static const unsigned char pages_overview_js[] = {
 #embed "Files/pages/overview.js"
+};
+static const unsigned char pages_plugins_js[] = {
+#embed "Files/pages/plugins.js"
 };
 static const unsigned char pages_signin_js[] = {
 #embed "Files/pages/signin.js"
@@ -151,7 +175,14 @@ static const struct console_file files[] = {
     FILE("session.js", session_js),
     FILE("style.css", style_css),
     FILE("table.js", table_js),
+    FILE("totp.js", totp_js),
     FILE("words.js", words_js),
+    FILE("audit/changes.js", audit_changes_js),
+    FILE("audit/fold.js", audit_fold_js),
+    FILE("audit/totals.js", audit_totals_js),
+    FILE("keys/certify.js", keys_certify_js),
+    FILE("keys/lastuse.js", keys_lastuse_js),
+    FILE("keys/retire.js", keys_retire_js),
     FILE("pages/app.js", pages_app_js),
     FILE("pages/approvals.js", pages_approvals_js),
     FILE("pages/apps.js", pages_apps_js),
@@ -162,6 +193,7 @@ static const struct console_file files[] = {
     FILE("pages/keys.js", pages_keys_js),
     FILE("pages/newkey.js", pages_newkey_js),
     FILE("pages/overview.js", pages_overview_js),
+    FILE("pages/plugins.js", pages_plugins_js),
     FILE("pages/signin.js", pages_signin_js),
     FILE("pages/users.js", pages_users_js),
 };

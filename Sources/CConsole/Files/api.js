@@ -91,6 +91,12 @@ export async function page(path, query) {
  */
 export const containing = (field, text) => (text ? { [field]: { $text: { $search: text } } } : null);
 
+/**
+ * Combines filters, and skips the empty ones.
+ * @param {...(object | null | "")} filters
+ */
+export const allOf = (...filters) => (filters.some(Boolean) ? { $and: filters.filter(Boolean) } : null);
+
 /** Ids that the server takes in one filter. */
 const mostIds = 64;
 
@@ -132,3 +138,10 @@ export function base64(bytes) {
 
 /** @param {string} text */
 export const utf8 = (text) => new TextEncoder().encode(text);
+
+/**
+ * The Authorization header for a user's password.
+ * @param {string} email
+ * @param {string} password
+ */
+export const basic = (email, password) => `Basic ${base64(utf8(`${email}:${password}`))}`;

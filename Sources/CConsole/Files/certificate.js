@@ -73,16 +73,19 @@ function commonName(name) {
 }
 
 /**
- * DNS names among the alternative names.
+ * The subject alternative names.
  * @param {Element | undefined} extensions
  */
-function dnsNames(extensions) {
+function alternativeNames(extensions) {
   if (!extensions) return [];
   const all = elements(elements(extensions.content)[0].content).map((extension) => elements(extension.content));
   const names = all.find(([type]) => hex(type.content) === "551d11")?.at(-1);
   if (!names) return [];
-  return elements(elements(names.content)[0].content).filter(({ tag }) => tag === 0x82).map(text);
+  return elements(elements(names.content)[0].content);
 }
+
+/** @param {Element} element */
+const ipAddress = ({ content }) => (content.length === 4 ? content.join(".") : hex(content).replace(/.{4}(?=.)/g, "$&:"));
 
 /**
  * @param {Uint8Array} der
@@ -96,9 +99,10 @@ export function certificate(der) {
   if (fields[0].tag === 0xa0) fields.shift();
   const [serial, , issuer, validity, subject, publicKey] = fields;
   const [begin, end] = elements(validity.content).map(time);
+  const names = alternativeNames(fields.find(({ tag }) => tag === 0xa3));
   return {
     serial: hex(serial.content), issuer: commonName(issuer), subject: commonName(subject), begin, end,
-    names: dnsNames(fields.find(({ tag }) => tag === 0xa3)),
+    names: names.filter(({ tag }) => tag === 0x82).map(text), addresses: names.filter(({ tag }) => tag === 0x87).map(ipAddress),
     /** SubjectPublicKeyInfo, as `pub_key` of a security object. */
     publicKey: publicKey.all,
   };

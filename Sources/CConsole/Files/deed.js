@@ -21,6 +21,9 @@ const deeds = [
   ["GET|POST", `${key}/export`, "export", " an object"],
   ["POST", `${key}/activate`, "activate", " an object"],
   ["POST", `${key}/revoke`, "revoke", " an object"],
+  ["POST", `${key}/scheduled_deletion`, "schedule the deletion of", " an object"],
+  ["DELETE", `${key}/scheduled_deletion`, "restore", " an object"],
+  ["POST", `${key}/csr`, "sign a CSR with", " a key"],
   ["POST", `${key}/destroy`, "destroy", " an object"],
   ["POST", `(/crypto/v1|${key})/sign`, "sign with", " a key"],
   ["POST", `(/crypto/v1|${key})/encrypt(/init)?`, "encrypt with", " a key"],
@@ -41,8 +44,9 @@ const deeds = [
   ["POST", "/sys/v1/users(/invite)?", "create a user", ""],
   ["PATCH", "/sys/v1/users/[^/]+", "change the user", ""],
   ["DELETE", "/sys/v1/users/[^/]+(/accounts)?", "remove the user", ""],
+  ["DELETE", "/sys/v1/users/[^/]+/totp", "reset the second factor of", " a user"],
   ["POST", "/sys/v1/plugins/[^/]+", "run the plugin", ""],
-  ["GET", "/sys/v1/logs", "read the audit log", ""],
+  ["GET", "/sys/v1/logs(/totals)?", "read the audit log", ""],
 ];
 
 /**

@@ -126,7 +126,7 @@ export function dialog(title, content, { action, danger, cancel = "Cancel", once
   document.body.append(element);
   element.showModal();
   if (!once) open.add(close);
-  /** @type {HTMLElement | null} */ (element.querySelector(".body :is(input, select, textarea):not([type=radio])"))?.focus();
+  /** @type {HTMLElement | null} */ (element.querySelector(".body :is(input, select, textarea):not([type=radio], [hidden])"))?.focus();
   return element;
 }
 
@@ -135,11 +135,12 @@ export function dialog(title, content, { action, danger, cancel = "Cancel", once
  * @param {object} options
  * @param {string} options.name
  * @param {string} options.sentence  what is lost
+ * @param {Child} [options.notice]  shown before the sentence
  * @param {string} [options.action]
  * @param {{ title: string, act: () => Promise<void> }} [options.instead]
  * @param {() => Promise<void>} options.remove
  */
-export function deletion({ name, sentence, action = "Delete", instead, remove }) {
+export function deletion({ name, sentence, notice, action = "Delete", instead, remove }) {
   const gentle = instead && h("button", { type: "button", async click() {
     try {
       await instead.act();
@@ -149,7 +150,7 @@ export function deletion({ name, sentence, action = "Delete", instead, remove })
     }
   } }, instead.title);
   const element = dialog(`${action} “${name}”?`, [
-    h("p", {}, sentence),
+    notice, h("p", {}, sentence),
     field("Type the name to confirm", h("input", { name: "name", autocomplete: "off", spellcheck: "false", required: true }),
       h("bdi", {}, name)),
   ], { action, danger: true, aside: gentle, async submit(form) {
@@ -164,6 +165,29 @@ export function deletion({ name, sentence, action = "Delete", instead, remove })
  * @property {boolean} [danger]
  * @property {() => unknown} act
  */
+
+/**
+ * A button for one action.
+ * @param {Item | null | false} item
+ * @param {import("./dom.js").Properties} [properties]
+ */
+export function actionButton(item, properties = {}) {
+  // An action may load data before its dialog opens, so a double click would open two.
+  let isBusy = false;
+  return item && h("button", { type: "button", ...properties, async click() {
+    if (isBusy) return;
+    isBusy = true;
+    await attempt(item.title, item.act);
+    isBusy = false;
+  } }, item.title);
+}
+
+/**
+ * A shortcut in a row of a list. Narrow windows hide it.
+ * @param {Item | null | false} item
+ * @param {string} name  of the row
+ */
+export const rowButton = (item, name) => item && actionButton(item, { class: "small medium", "aria-label": `${item.title}: ${name}` });
 
 /**
  * A button that opens a list of actions. Items that are null are left out.

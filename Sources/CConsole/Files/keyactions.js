@@ -3,9 +3,12 @@
 //   heading(object.name, …, ...actions(object, again))      `again` shows the page anew after a change
 import { ask, base64 } from "./api.js";
 import { stamp, time } from "./dates.js";
-import { attempt, deletion, dialog, menu } from "./dialog.js";
+import { actionButton, dialog, menu } from "./dialog.js";
 import { h } from "./dom.js";
 import { keyFile } from "./keyfile.js";
+import { canRequest } from "./keys/certify.js";
+import { lastUse } from "./keys/lastuse.js";
+import { deleteNow, destroy, scheduleDeletion, toggle } from "./keys/retire.js";
 import { field, notify, segments, select } from "./parts.js";
 
 /** @typedef {import("./pages/keys.js").SecurityObject} SecurityObject */
@@ -18,13 +21,6 @@ export function actions(object, again) {
   const path = `/crypto/v1/keys/${object.kid}`;
   const isAlive = !["Destroyed", "Deleted"].includes(object.state ?? "Active");
   const isUsable = ["Active", "PreActive"].includes(object.state ?? "Active");
-
-  const turn = async (/** @type {boolean} */ enabled) => {
-    await ask("PATCH", path, { body: { enabled } });
-    notify(`“${object.name}” is ${enabled ? "enabled" : "disabled"}.`);
-    again();
-  };
-  const instead = object.enabled && isUsable ? { title: "Disable instead", act: () => turn(false) } : undefined;
 
   const edit = () => dialog("Edit security object", [
     field("Name", h("input", { name: "name", value: object.name, required: true, spellcheck: "false" }),
@@ -39,7 +35,8 @@ export function actions(object, again) {
     again();
   } });
 
-  const revoke = () => dialog(`Revoke “${object.name}”?`, [
+  const revoke = async () => dialog(`Revoke “${object.name}”?`, [
+    await lastUse(object),
     h("p", {}, "A revoked key can no longer sign or encrypt. It can still verify and decrypt."),
     field("Reason", select({ name: "code" }, [["Superseded", "Superseded"], ["CessationOfOperation", "No longer needed"],
       ["KeyCompromise", "Key compromised"], ["PrivilegeWithdrawn", "Privilege withdrawn"], ["Unspecified", "Unspecified"]])),
@@ -50,9 +47,8 @@ export function actions(object, again) {
   } });
 
   return [
-    isUsable && h("button", { type: "button", click: () => rotate(object) }, "Rotate"),
-    isUsable && h("button", { type: "button", click: () => attempt("Request failed", () => turn(!object.enabled)) },
-      object.enabled ? "Disable" : "Enable"),
+    isUsable && !object.scheduled_deletion && actionButton({ title: "Rotate", act: () => rotate(object) }),
+    actionButton(toggle(object, again), { class: object.scheduled_deletion && "primary" }),
     menu(`Actions for ${object.name}`, [
       { title: "Edit…", act: edit },
       object.state === "PreActive" && { title: "Activate now", async act() {
@@ -60,23 +56,9 @@ export function actions(object, again) {
         again();
       } },
       isAlive && object.state !== "Compromised" && { title: "Revoke…", danger: true, act: revoke },
-      isAlive && { title: "Destroy the key…", danger: true, act: () => deletion({
-        name: object.name, action: "Destroy", instead,
-        sentence: "This permanently erases the key material. The object's name and history are kept.",
-        async remove() {
-          await ask("POST", `${path}/destroy`);
-          again();
-        },
-      }) },
-      { title: "Delete…", danger: true, act: () => deletion({
-        name: object.name, instead,
-        sentence: "This permanently deletes the object and its version history. Clients that use it will fail.",
-        async remove() {
-          await ask("DELETE", path);
-          notify(`“${object.name}” was deleted.`);
-          location.replace("#/keys");
-        },
-      }) },
+      isAlive && { title: "Destroy the key…", danger: true, act: () => destroy(object, again) },
+      object.scheduled_deletion ? { title: "Delete now…", danger: true, act: () => deleteNow(object) }
+        : { title: "Delete…", danger: true, act: () => scheduleDeletion(object, again) },
     ]),
   ];
 }
@@ -85,15 +67,17 @@ export function actions(object, again) {
  * The new object takes the name, by which programs find it.
  * @param {SecurityObject} object
  */
-function rotate(object) {
+async function rotate(object) {
   const file = keyFile();
   const onlyImport = object.obj_type === "CERTIFICATE" || object.public_only;
   let isImport = Boolean(onlyImport) || ["SECRET", "OPAQUE"].includes(object.obj_type);
   file.element.hidden = !isImport;
   dialog(`Rotate “${object.name}”`, [
-    h("p", {}, "Rotation creates a new object with this name and renames the old one. Clients use the new object after a restart or reload."),
+    await lastUse(object),
+    h("p", {}, "Rotation creates a new object with this name and renames the old one. Clients that select it by name use the new object after a restart or reload.",
+      " Key references keep using the old one."),
     ["RSA", "EC"].includes(object.obj_type) && !onlyImport ? h("p", {}, h("strong", {}, "A new key needs a new certificate."),
-      " NGINX does not start with the new key and the old certificate.") : null,
+      " NGINX does not start with the new key and the old certificate. The next step creates a CSR.") : null,
     isImport ? null : segments("Key source", "way", [["generate", "GENERATE"], ["import", "IMPORT"]], "generate", (way) => {
       isImport = way === "import";
       file.element.hidden = !isImport;
@@ -104,6 +88,6 @@ function rotate(object) {
     const fresh = await ask("POST", "/crypto/v1/keys/rekey", { body: { name: object.name, deactivate_rotated_key: form.has("end"),
       value: isImport ? base64(file.value(object.obj_type)) : undefined } });
     notify(`“${object.name}” was rotated.`);
-    location.hash = `#/keys/${fresh.kid}`;
+    location.hash = `#/keys/${fresh.kid}${canRequest(fresh) ? "?next=csr" : ""}`;
   } });
 }

@@ -149,6 +149,7 @@ export function keyFile(chosen) {
       if (format === "raw") return content;
       if (format === "hex") return fromHex(text);
       const block = type === "CERTIFICATE" ? pem.find(({ label }) => label === type) : privateBlock() ?? pem[0];
+      if (pem.length && !block) throw new Error(`The file is not a certificate: it contains a ${pem[0].label}. Choose another file.`);
       if (block?.isEncrypted) {
         throw new Error("This key is encrypted. Decrypt it first: openssl pkey -in FILE -out plain.pem");
       }
@@ -157,6 +158,8 @@ export function keyFile(chosen) {
       }
       return block?.der ?? fromBase64(text);
     },
+
+    certificates,
 
     /** How many private keys the file has, of which the first is taken. */
     keys: () => pem.filter(({ label }) => label.endsWith("PRIVATE KEY")).length,

@@ -1,10 +1,11 @@
 // The audit log as a list that new records join at the top:
 //
-//   const log = liveLog({ query: () => ({ severity: "WARNING" }), nothing: h("p", {}, "No results.") });
+//   const log = liveLog({ query: () => ({ severity: "WARNING" }), isFolded: () => true, nothing: h("p", {}, "No results.") });
 //   await log.reload();   log.element, and log.turn(false) to stop it
 //
 // While somebody reads, nothing moves: with the pointer, the focus or a selection in the list, or further down the page, a
 // button says how many are new.
+import { fold, single } from "./audit/fold.js";
 import { complaint } from "./dialog.js";
 import { exact } from "./dates.js";
 import { h, icon, put } from "./dom.js";
@@ -22,13 +23,20 @@ const most = 300;
 
 const day = new Intl.DateTimeFormat("en", { weekday: "long", year: "numeric", month: "long", day: "numeric" }).format;
 
-/** @param {Hit} hit @param {boolean} isNew @param {Map<string, string>} names */
-function row(hit, isNew, names) {
+/**
+ * @param {import("./audit/fold.js").Run} run
+ * @param {boolean} isNew
+ * @param {boolean} hasOlder  the log has older records than those loaded
+ * @param {Map<string, string>} names
+ */
+function row({ newest: hit, oldest, count, reachesEnd }, isNew, hasOlder, names) {
+  const repeats = count > 1 && h("span", { class: "badge repeats" },
+    `${count.toLocaleString("en")}${reachesEnd && hasOlder ? "+" : ""} times since ${new Date(oldest._source.time).toLocaleTimeString("sv")}`);
   const record = hit._source;
   const date = new Date(record.time);
   return h("tr", { class: `${isBad(record) ? "bad" : ""} ${isNew ? "new" : ""}` },
     h("td", { class: "clock" }, h("time", { datetime: record.time, title: exact(date) }, date.toLocaleTimeString("sv"))),
-    h("td", { class: "words" }, told(record, names)),
+    h("td", { class: "words" }, told(record, names), repeats),
     h("td", { class: "wide" }, record.client_ip ?? "–"),
     h("td", { class: "medium" }, outcome(record)),
     h("td", { class: "actions" }, h("button", { type: "button", class: "bare", "aria-label": `Record ${hit._id}`,
@@ -38,9 +46,10 @@ function row(hit, isNew, names) {
 /**
  * @param {object} options
  * @param {() => import("./log.js").Query} options.query  what is wanted now
+ * @param {() => boolean} options.isFolded
  * @param {Node} options.nothing
  */
-export function liveLog({ query, nothing }) {
+export function liveLog({ query, isFolded, nothing }) {
   /** @type {Hit[]} */
   let shown = [];
   /** @type {Hit[]} */
@@ -61,6 +70,7 @@ export function liveLog({ query, nothing }) {
     h("div", {}, h("div", { class: "pill-place", role: "status" }, pill), frame), h("footer", {}, end, older));
 
   const newest = () => fresh[0]?._id ?? shown[0]?._id;
+  const runs = () => (isFolded() ? fold(shown) : shown.map(single));
 
   /** @param {number} [added]  so many at the top are new */
   function show(added = 0) {
@@ -73,14 +83,15 @@ export function liveLog({ query, nothing }) {
     /** @type {Node[]} */
     let group = [];
     const close = () => { if (group.length) bodies.push(h("tbody", {}, ...group)); };
-    for (const [index, hit] of shown.entries()) {
-      const title = day(new Date(hit._source.time));
+    const recent = new Set(shown.slice(0, added));
+    for (const run of runs()) {
+      const title = day(new Date(run.newest._source.time));
       if (title !== last) {
         close();
         group = [h("tr", { class: "day" }, h("th", { colspan: 5, scope: "rowgroup" }, title === day(new Date()) ? "Today" : title))];
         last = title;
       }
-      group.push(row(hit, index < added, names));
+      group.push(row(run, recent.has(run.newest), !older.hidden, names));
     }
     close();
     put(table, heads, ...bodies);
@@ -139,11 +150,13 @@ export function liveLog({ query, nothing }) {
 
   async function showOlder() {
     const mine = turn;
+    // If most records are folded, a hundred more would hardly add a row.
+    const size = runs().length < shown.length / 2 ? 10 * part : part;
     try {
-      const { hits: answer, archived } = await search({ ...query(), size: part, previous_id: shown.at(-1)?._id });
+      const { hits: answer, archived } = await search({ ...query(), size, previous_id: shown.at(-1)?._id });
       if (mine !== turn) return;
       shown.push(...answer);
-      showEnd(answer.length < part, archived);
+      showEnd(answer.length < size, archived);
       show();
     } catch (error) {
       put(problem, ...complaint(error));

@@ -1,5 +1,6 @@
 // Records of the audit log: the form in which the API has them, how one is told, and all fields of one in a dialog.
 import { ask } from "./api.js";
+import { splitChanges } from "./audit/changes.js";
 import { exact, time } from "./dates.js";
 import { dialog } from "./dialog.js";
 import { h } from "./dom.js";
@@ -47,7 +48,7 @@ const refusal = new RegExp(String.raw`^(\w+ ${quoted} was refused \S+ \S+(?: on 
 const sentence = (text) => parts(text).flatMap((part, index) => index % 2 ? ["“", h("bdi", {}, part), "”"] : [part]);
 
 /**
- * What happened. Of a refusal, what was missing stands on a line of its own.
+ * What happened. Of a refusal, what was missing stands on a line of its own, as does each change of an update.
  * @param {LogRecord} record
  * @param {Map<string, string>} [names]  by id: a failed login names nobody itself
  */
@@ -55,9 +56,10 @@ export function told({ message, actor_id: actor }, names) {
   const [, deed, reason] = message.match(refusal) ?? [];
   const name = names?.get(actor ?? "");
   // Most messages begin with whoever did it, but those about apps, groups and users do not.
-  const who = message === "Login failed" && actor ? `: ${name ?? actor}`
+  const who = /^Login failed($| \()/.test(message) && actor ? `: ${name ?? actor}`
     : name && !message.includes(JSON.stringify(name)) ? ` by ${name}` : "";
-  return h("span", { class: "told" }, ...sentence(deed ?? message), who,
+  const { summary, changes } = splitChanges(deed ?? message, names);
+  return h("span", { class: "told" }, ...sentence(summary), who, ...changes,
     reason && h("strong", {}, ...sentence(reason[0].toUpperCase() + reason.slice(1))));
 }
 

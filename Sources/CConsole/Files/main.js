@@ -20,6 +20,7 @@ import { key } from "./pages/key.js";
 import { keys } from "./pages/keys.js";
 import { newKey } from "./pages/newkey.js";
 import { overview } from "./pages/overview.js";
+import { plugins } from "./pages/plugins.js";
 import { signIn } from "./pages/signin.js";
 import { users } from "./pages/users.js";
 
@@ -45,6 +46,7 @@ const pages = [
   { path: "groups", show: groups, title: "Groups", icon: "groups" },
   { path: "groups/*", show: group },
   { path: "users", show: users, title: "Users", icon: "users" },
+  { path: "plugins", show: plugins, title: "Plugins", icon: "plugins" },
   { path: "approvals", show: approvals, title: "Approvals", icon: "approvals" },
   { path: "audit", show: audit, title: "Audit Log", icon: "audit" },
 ];

@@ -53,6 +53,16 @@ export const name = (text) => h("bdi", { class: "name", title: text }, text ?? "
  */
 export const badge = (text, kind = "plain") => h("span", { class: `badge ${kind}` }, text);
 
+/**
+ * A warning at the top of a page, with the button that resolves it.
+ * @param {string} text
+ * @param {Child} [action]
+ */
+export const banner = (text, action) => h("div", { class: "banner warn" }, h("p", {}, text), action);
+
+/** Loads the current page again, after a change. */
+export const reloadPage = () => { dispatchEvent(new HashChangeEvent("hashchange")); };
+
 // MARK: Forms
 
 let fields = 0;

@@ -14,6 +14,7 @@ import { user } from "./session.js";
  * @property {string} [last_name]
  * @property {string[]} account_role           role and state
  * @property {Record<string, string[]>} groups roles by the id of the group
+ * @property {boolean} [totp_enabled]
  * @property {string} [created_at]
  */
 

@@ -35,7 +35,6 @@ import { onReturn, select } from "./parts.js";
  * @property {(wanted: Wanted) => Promise<{ items: Item[], total: number }>} load
  * @property {string} [search]            what can be searched; without, there is no search field
  * @property {Filter[]} [filters]
- * @property {Child[]} [tools]            more in the row of search and filters
  * @property {() => Child} empty          for the page when there is nothing at all
  * @property {number} [size]              rows of a page
  */
@@ -53,7 +52,7 @@ const titled = ({ title, kind }) => (kind === "actions" ? h("span", { class: "hi
  * @param {import("./main.js").Place} place
  * @param {Options<Item>} options
  */
-export async function listing(place, { label, columns, load, search, filters = [], tools = [], empty, size = 50 }) {
+export async function listing(place, { label, columns, load, search, filters = [], empty, size = 50 }) {
   const body = h("tbody");
   const count = h("span", { role: "status" });
   const frame = h("div", { class: "listing" });
@@ -102,9 +101,9 @@ export async function listing(place, { label, columns, load, search, filters = [
   const nothing = h("div", { class: "nothing", hidden: true }, h("p", {}, "No results."), clear);
   const table = h("div", { class: "table", tabindex: 0, role: "region", "aria-label": label },
     h("table", {}, h("thead", {}, h("tr", {}, ...heads)), body), nothing);
-  const toolbar = input || filters.length || tools.length
+  const toolbar = input || filters.length
     ? h("div", { class: "toolbar", role: "search" }, input && h("span", { class: "search" }, icon("search"), input),
-      ...choices, ...tools) : null;
+      ...choices) : null;
   const footer = h("footer", {}, count, previous, next);
 
   // MARK: Rows

@@ -15,6 +15,7 @@ export const quoted = String.raw`"(?:[^"\\]|\\.)*"`;
 const fields = {
   name: "Name", description: "Description", value: "File", "credential.certificate": "File", group_id: "Group", key_ops: "Key operations",
   deactivation_date: "Expires", user_email: "Email", user_password: "Password", new_password: "New password", approval_policy: "Approver",
+  dns_names: "DNS names", ip_addresses: "IP addresses",
 };
 
 /** @type {Record<string, string>} */

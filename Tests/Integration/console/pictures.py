@@ -2,6 +2,7 @@
 
 import base64
 import math
+import re
 import sys
 import tempfile
 from pathlib import Path
@@ -97,7 +98,7 @@ def main(build: Path):
         fill(kms, Path(name))
         for theme, places in {
             "light": {"overview": "Overview", "key": "shop.example.com-key", "approvals": "Approvals"},
-            "dark": {"audit": "Audit Log"},
+            "dark": {"audit?time=day": "Audit Log"},
         }.items():
             visitor = Visitor(browser, kms, color_scheme=theme, viewport={"width": 1280, "height": 800})
             visitor.page.route("**/sys/v1/stats/**", spread)
@@ -108,7 +109,8 @@ def main(build: Path):
                 visitor.go(place, title)
                 visitor.complete()
                 visitor.page.mouse.move(0, 0)
-                save(browser, visitor.page.screenshot(animations="disabled"), PLACE / f"{place.partition('/')[0]}.webp")
+                file = PLACE / f"{re.split('[/?]', place)[0]}.webp"
+                save(browser, visitor.page.screenshot(animations="disabled"), file)
             visitor.close()
 
 

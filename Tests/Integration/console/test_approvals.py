@@ -48,33 +48,33 @@ def test_from_the_request_to_the_deed(browser, visitor, kms, board):
     asker.sign_in(board.other.email)
     asker.go(f"keys/{board.key['kid']}", name)
     asker.act(name, "Delete…")
-    asker.page.get_by_label("Type the name to confirm").fill(name)
-    asker.page.get_by_role("button", name="Delete", exact=True).click()
+    asker.click("Schedule deletion")
     asker.page.get_by_role("button", name="Request approval").click()
     asker.page.get_by_label("Reason").fill(REASON)
     asker.page.get_by_role("button", name="Submit", exact=True).click()
     expect(asker.page.get_by_text("Approval requested.")).to_be_visible()
     asker.go("approvals", "Approvals")
-    mine = asker.page.get_by_role("article", name=f"You ask to delete {name}")
+    mine = asker.page.get_by_role("article", name=f"You ask to schedule the deletion of {name}")
     mine.get_by_role("button", name="Approve").click()
     expect(mine).to_contain_text("Waiting for others")
 
     visitor.go("approvals", "Approvals")
-    card = visitor.page.get_by_role("article", name=f"{board.other.email} asks to delete {name}")
+    card = visitor.page.get_by_role("article", name=f"{board.other.email} asks to schedule the deletion of {name}")
     expect(card).to_contain_text(REASON)
-    expect(card.locator("pre")).to_have_text(f"DELETE /crypto/v1/keys/{board.key['kid']}")
+    expect(card.locator("pre")).to_contain_text(f"POST /crypto/v1/keys/{board.key['kid']}/scheduled_deletion")
     expect(card).to_contain_text("2 of 2 must approve")
     card.get_by_role("button", name="Approve").click()
     expect(card).to_contain_text("Approved")
 
     asker.page.reload()
     # An approval is not the deed.
-    assert kms.ask("GET", f"/crypto/v1/keys/{board.key['kid']}")["name"] == name
+    assert kms.ask("GET", f"/crypto/v1/keys/{board.key['kid']}")["enabled"]
     asker.page.get_by_role("button", name="Run now").click()
-    expect(asker.page.get_by_text("Request completed.")).to_be_visible()
+    expect(asker.page.get_by_role("dialog")).to_contain_text("Request completed")
+    asker.page.keyboard.press("Escape")
     expect(asker.page.get_by_role("button", name="Run now")).to_have_count(0)
     expect(asker.page.get_by_role("article").first).to_contain_text("Done")
-    assert kms.send("GET", f"/crypto/v1/keys/{board.key['kid']}")[0] == 404
+    assert "scheduled_deletion" in kms.ask("GET", f"/crypto/v1/keys/{board.key['kid']}")
     asker.expect_refusals(403)
     asker.close()
 

@@ -1,10 +1,9 @@
 """The console for everybody: both themes, any width, the keyboard alone, and screen readers as far as axe can judge."""
 
 import pytest
-from axe_playwright_python.sync_playwright import Axe
 from playwright.sync_api import expect
 
-from clients.browser import Visitor, tab_to
+from clients.browser import Visitor, findings, tab_to
 from kms import P256_KEY, RSA_KEY
 
 pytestmark = pytest.mark.slow
@@ -16,15 +15,11 @@ PAGES = {
     "apps": "Apps",
     "groups": "Groups",
     "users": "Users",
+    "plugins": "Plugins",
     "approvals": "Approvals",
     "audit": "Audit Log",
+    "audit?time=custom": "Audit Log",
 }
-
-
-def findings(page) -> list[str]:
-    """What axe has to say about the page as it is now."""
-    violations = Axe().run(page).response["violations"]
-    return [f"{one['id']}: {node['html'][:200]}" for one in violations for node in one["nodes"]]
 
 
 @pytest.mark.parametrize("theme", ["light", "dark"])

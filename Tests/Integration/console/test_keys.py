@@ -31,6 +31,7 @@ def test_rotation(visitor, kms, make_key):
     page.get_by_label("Deactivate the old key").check()
     page.get_by_role("dialog").get_by_role("button", name="Rotate").click()
     expect(page.get_by_text(f"“{name}” was rotated.")).to_be_visible()
+    page.get_by_role("dialog", name="Create a CSR").get_by_role("button", name="Cancel").click()
     expect(page.locator("dialog")).to_have_count(0)
 
     # Programs find the new key by the name, and the old one is a link away.
@@ -67,6 +68,7 @@ def test_what_others_must_approve(visitor, kms, make_key):
         return request
 
     page.get_by_role("button", name="Disable").click()
+    page.get_by_role("dialog").get_by_role("button", name="Disable").click()
     request = ask("not used any more")
     assert (request["method"], request["operation"], request["body"]) == ("PATCH", path, {"enabled": False})
 

@@ -71,7 +71,7 @@ class Memory:
 
 @pytest.mark.timeout(SECONDS + 600)
 def test_memory_stays_flat(visitor, signatures, bound):
-    visitor.go("audit", "Audit Log")
+    visitor.go("audit?fold=off", "Audit Log")
     page = visitor.page
     rows = page.locator(".log tbody tr:not(.day)")
     while rows.count() < MOST:

@@ -4,7 +4,7 @@ import { use } from "../chart.js";
 import { time, when } from "../dates.js";
 import { attempt, dialog, menu } from "../dialog.js";
 import { h } from "../dom.js";
-import { backTo, facts, field, heading, later, name, notify, panel, view } from "../parts.js";
+import { backTo, facts, field, heading, later, name, notify, panel, reloadPage, view } from "../parts.js";
 import { groupPicker } from "../picker.js";
 import { mayChange } from "../session.js";
 import { rows } from "../table.js";
@@ -36,7 +36,6 @@ function inWords(granted) {
 export async function app({ id }) {
   const path = `/sys/v1/apps/${id}`;
   const app = await ask("GET", path, { query: { group_permissions: true } });
-  const again = () => dispatchEvent(new HashChangeEvent("hashchange"));
   const groups = Object.entries(/** @type {Record<string, string[]>} */ (app.groups));
   /** @type {Map<string, string>} */
   const names = new Map((await withIds("/sys/v1/groups", "group_id", Object.keys(app.groups))).map((one) => [one.group_id, one.name]));
@@ -52,14 +51,14 @@ export async function app({ id }) {
   ], { action: "Save", async submit(form) {
     await ask("PATCH", path, { body: { mod_groups: { [group]: form.getAll("may") } } });
     notify("Saved. The change applies immediately, including to active sessions.");
-    again();
+    reloadPage();
   } });
 
   async function addGroup() {
     const group = await groupPicker({ without: Object.keys(app.groups) });
     dialog("Add a group", [group.element, permissionField()], { action: "Save", async submit(form) {
       await ask("PATCH", path, { body: { add_groups: grant(await group.id(), form) } });
-      again();
+      reloadPage();
     } });
   }
 
@@ -68,12 +67,12 @@ export async function app({ id }) {
     field("Description", h("input", { name: "description", value: app.description })),
   ], { action: "Save", async submit(form) {
     await ask("PATCH", path, { body: { name: form.get("name"), description: form.get("description") } });
-    again();
+    reloadPage();
   } });
 
   return view(backTo("Apps", "#/apps"),
     heading(name(app.name), state(app), mayChange() && h("button", { type: "button", click: rename }, "Edit"),
-      mayChange() && actions(app, again, () => location.replace("#/apps"))),
+      mayChange() && actions(app, reloadPage, () => location.replace("#/apps"))),
     h("div", { class: "columns" },
       panel("Details", later(async () => {
         const now = await ask("GET", path);
@@ -92,7 +91,7 @@ export async function app({ id }) {
         { title: "Edit permissions…", act: () => change(group, granted) },
         { title: "Remove from group", danger: true, async act() {
           await ask("PATCH", path, { body: { del_groups: [group] } });
-          again();
+          reloadPage();
         } },
       ]) },
     ], groups, "This app is not in a group, so it cannot use any keys."),

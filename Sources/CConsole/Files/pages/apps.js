@@ -1,10 +1,11 @@
 // Apps: the programs that may use keys. `actions` are those of one app, here and on its own page.
-import { allGroups, ask, base64, containing, page } from "../api.js";
+import { allGroups, allOf, ask, base64, containing, page } from "../api.js";
 import { replaceKey, showKey } from "../credential.js";
 import { time, when } from "../dates.js";
-import { attempt, deletion, dialog, menu } from "../dialog.js";
+import { attempt, deletion, dialog, menu, rowButton } from "../dialog.js";
 import { h, icon } from "../dom.js";
 import { keyFile } from "../keyfile.js";
+import { unusedFilter, unusedFor } from "../keys/lastuse.js";
 import { badge, emptyPage, field, heading, name, notify, segments, select, view } from "../parts.js";
 import { groupPicker } from "../picker.js";
 import { mayChange } from "../session.js";
@@ -100,17 +101,19 @@ export async function apps(place) {
   const list = await listing(place, {
     label: "Apps",
     search: "Search by name",
-    filters: [{ name: "group", label: "All groups", options: groups.map((group) => [group.group_id, group.name]) }],
+    filters: [{ name: "group", label: "All groups", options: groups.map((group) => [group.group_id, group.name]) }, unusedFilter],
     columns: [
       { title: "Name", sort: "name", cell: (/** @type {App} */ app) => h("a", { href: `#/apps/${app.app_id}` }, name(app.name)) },
       { title: "Groups", from: "medium", cell: (app) => name(app.groups.map((id) => names.get(id) ?? id).join(", ")) },
       { title: "State", cell: state },
-      { title: "Last used", from: "medium", cell: (app) => when(time(app.lastused_at), "never") },
+      { title: "Last used", sort: "lastused_at", from: "medium", cell: (app) => when(time(app.lastused_at), "never") },
       { title: "Created", from: "wide", cell: (app) => when(time(app.created_at)) },
-      { title: "Actions", kind: "actions", cell: (app) => mayChange() && actions(app, () => reload(), () => reload()) },
+      { title: "Actions", kind: "actions", cell: (app) => mayChange() && h("div", {},
+        app.auth_type === "Secret" && rowButton({ title: "New API key", act: () => replaceKey(app, () => reload()) }, app.name),
+        actions(app, () => reload(), () => reload())) },
     ],
     load: ({ limit, offset, text, sort, filters }) => page("/sys/v1/apps", { limit, offset, sort, group_id: filters.group || null,
-      filter: containing("name", text) }),
+      filter: allOf(containing("name", text), filters.unused && unusedFor(filters.unused)) }),
     empty: () => emptyPage("apps", "No apps yet",
       "An app is a client that uses keys, such as a web server. It authenticates with an API key or a certificate.", plus()),
   });

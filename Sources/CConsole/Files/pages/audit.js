@@ -1,12 +1,13 @@
 // Audit log: who did what with which key, live, with filters, and as a file. `records` shows some in the panel of another
 // page.
-import { withIds } from "../api.js";
+import { allGroups, withIds } from "../api.js";
+import { totals } from "../audit/totals.js";
 import { time, when } from "../dates.js";
 import { h, put } from "../dom.js";
 import { exportMenu } from "../export.js";
 import { liveLog } from "../live.js";
 import { outcome, search, told } from "../log.js";
-import { heading, name, notify, select, view } from "../parts.js";
+import { field, heading, later, name, notify, panel, select, view } from "../parts.js";
 import { everybody, namesOf } from "../people.js";
 import { rows } from "../table.js";
 
@@ -38,6 +39,28 @@ const deeds = { use: "CRYPTOOPERATION", change: "ADMINISTRATIVE", login: "AUTH",
 const outcomes = { refused: "WARNING", error: "ERROR", ok: "INFO" };
 const seconds = { hour: 3600, day: 86_400, week: 7 * 86_400, month: 30 * 86_400 };
 
+/**
+ * One end of a custom range. The address has it in Unix time, so a link works in any time zone.
+ * @param {URLSearchParams} address
+ * @param {string} name
+ */
+const bound = (address, name) => (address.get("time") === "custom" && /^\d{1,12}$/.test(address.get(name) ?? "") ? Number(address.get(name)) : null);
+
+/**
+ * The inputs of a custom range, in local time. The last minute is included.
+ * @param {URLSearchParams} address
+ * @param {(changes: Record<string, string | null>) => unknown} change
+ */
+const rangeFields = (address, change) => [["from", "From"], ["to", "To"]].map(([name, label]) => {
+  const initial = bound(address, name);
+  const value = initial === null ? null : new Date(initial * 1000).toLocaleString("sv").slice(0, 16).replace(" ", "T");
+  const input = h("input", { type: "datetime-local", value, max: "9999-12-31T23:59", change() {
+    const start = Math.max(0, new Date(input.value).getTime() / 1000);
+    change({ [name]: input.value && String(name === "to" ? start + 59 : start) });
+  } });
+  return field(label, input);
+});
+
 /** @param {URLSearchParams} address @returns {import("../log.js").Query} */
 function query(address) {
   /** @template T @param {Record<string, T>} words @param {string} name */
@@ -45,7 +68,8 @@ function query(address) {
   const length = meaning(seconds, "time");
   return {
     actor_id: address.get("actor"), object_id: address.get("object"), action_type: meaning(deeds, "what"),
-    severity: meaning(outcomes, "outcome"), range_from: length && Math.floor(Date.now() / 1000) - length,
+    severity: meaning(outcomes, "outcome"), range_from: length ? Math.floor(Date.now() / 1000) - length : bound(address, "from"),
+    range_to: bound(address, "to"),
   };
 }
 
@@ -98,7 +122,11 @@ export async function audit(place) {
   const filters = [who,
     filter("what", "All events", [["use", "Key operations"], ["change", "Administration"], ["login", "Sign-ins"], ["plugin", "Plugins"]]),
     filter("outcome", "All outcomes", [["refused", "Denied"], ["error", "Errors"], ["ok", "Succeeded"]]),
-    filter("time", "Any time", [["hour", "Last hour"], ["day", "Last 24 hours"], ["week", "Last 7 days"], ["month", "Last 30 days"]])];
+    filter("time", "Any time", [["hour", "Last hour"], ["day", "Last 24 hours"], ["week", "Last 7 days"], ["month", "Last 30 days"],
+      ["custom", "Custom range"]])];
+  const range = h("div", { class: "toolbar" });
+  const summary = h("div");
+  const folding = h("input", { type: "checkbox", checked: !place.query.has("fold"), change() { change({ fold: folding.checked ? null : "off" }); } });
   const about = h("span", { class: "about" });
   const clear = () => h("button", { type: "button", click() {
     for (const element of filters) element.value = "";
@@ -106,20 +134,38 @@ export async function audit(place) {
     change({ actor: null, what: null, outcome: null, time: null, object: null });
     who.focus();
   } }, "Show all");
-  const log = liveLog({ query: () => query(place.query), nothing: h("div", { class: "nothing" }, h("p", {}, "No results."), clear()) });
+  const log = liveLog({ query: () => query(place.query), isFolded: () => folding.checked,
+    nothing: h("div", { class: "nothing" }, h("p", {}, "No results."), clear()) });
 
   /** @param {Record<string, string | null>} changes */
   function change(changes) {
+    // A new custom range starts as the last 24 hours.
+    if ("time" in changes) place.note({ from: changes.time === "custom" ? String(Math.floor(Date.now() / 60_000) * 60 - seconds.day) : null, to: null });
     place.note(changes);
+    if ("time" in changes) showRange();
+    showTotals();
     return log.reload();
   }
 
+  function showRange() {
+    range.hidden = place.query.get("time") !== "custom";
+    put(range, ...(range.hidden ? [] : rangeFields(place.query, change)));
+  }
+
+  function showTotals() {
+    const { range_from: from, range_to: to, action_type: type } = query(place.query);
+    if (Number(from) > Number(to ?? Infinity)) put(summary, h("p", { class: "problem", role: "alert" }, "The range ends before it starts. Change From or To."));
+    else put(summary, place.query.has("time") && (type ?? deeds.use) === deeds.use
+      && panel("Key operations by key and app", later(() => totals(query(place.query), place.query))));
+    summary.hidden = !summary.hasChildNodes();
+  }
+
   // Names come after the records: there may be a thousand apps.
-  everybody().then(({ users, apps, names }) => {
+  Promise.all([everybody(), allGroups()]).then(([{ users, apps, names }, groups]) => {
     const all = [...users.map((one) => [one.user_id, one.user_email]), ...apps.map((one) => [one.app_id, one.name])];
     if (actor && !names.has(actor)) all.push([actor, actor]);
     const chosen = who.value;
-    log.name(names);
+    log.name(new Map([...names, ...groups.names]));
     put(who, h("option", { value: "" }, "All actors"),
       ...all.map(([value, text]) => h("option", { value, selected: value === chosen }, text)));
   }, (error) => notify(error.message, "bad"));
@@ -139,8 +185,11 @@ export async function audit(place) {
     live.setAttribute("aria-pressed", String(isOn));
     log.turn(isOn);
   } }, "Live");
+  showRange();
+  showTotals();
   await log.reload();
   return view(heading("Audit Log", live, exportMenu("audit-log",
     ["time", "outcome", "action_type", "actor_type", "actor", "actor_id", "message", "object_id", "group_ids", "client_ip", "id"], () => all(place.query))),
-    h("div", { class: "toolbar filters", role: "search" }, ...filters, about), log.element);
+    h("div", { class: "toolbar filters", role: "search" }, ...filters, h("label", { class: "check" }, folding, "Fold repeats"), about),
+    range, summary, log.element);
 }

@@ -4,7 +4,7 @@ import { use } from "../chart.js";
 import { time, when } from "../dates.js";
 import { attempt, deletion, dialog, menu } from "../dialog.js";
 import { h } from "../dom.js";
-import { backTo, facts, heading, later, name, notify, panel, view } from "../parts.js";
+import { backTo, facts, heading, later, name, notify, panel, reloadPage, view } from "../parts.js";
 import { isAdministrator, nameOf, namesOf, rolesInWords } from "../people.js";
 import { approvers, inWords, policyForm } from "../policy.js";
 import { mayChange } from "../session.js";
@@ -44,7 +44,6 @@ export async function group({ id }) {
   const path = `/sys/v1/groups/${id}`;
   /** @type {Group} */
   const group = await ask("GET", path, { query: { with_counts: true } });
-  const again = () => dispatchEvent(new HashChangeEvent("hashchange"));
   const policy = group.approval_policy;
 
   const remove = () => deletion({
@@ -57,7 +56,7 @@ export async function group({ id }) {
   });
 
   return view(backTo("Groups", "#/groups"),
-    heading(name(group.name), mayChange() && h("button", { type: "button", click: () => editGroup(group, again) }, "Edit"),
+    heading(name(group.name), mayChange() && h("button", { type: "button", click: () => editGroup(group, reloadPage) }, "Edit"),
       isAdministrator() && menu(`Actions for ${group.name}`, [{ title: "Delete…", danger: true, act: remove }])),
     h("div", { class: "columns" },
       h("div", { class: "stack" },
@@ -73,7 +72,7 @@ export async function group({ id }) {
             return h("ul", { class: "plain-list" }, ...all.map((actor) => h("li", {}, name(nameOf(names, actor)))));
           })],
         ]), mayChange() && h("button", { type: "button", class: "small",
-          click: () => attempt("Approval policy", () => changePolicy(group, again)) },
+          click: () => attempt("Approval policy", () => changePolicy(group, reloadPage)) },
           policy ? "Edit approval policy" : "Require approvals"))),
       h("div", { class: "stack" },
         panel("Usage", use(`${id}/group`, "Key usage in this group")), panel("Users", later(() => people(id))))),

@@ -1,12 +1,16 @@
 // One security object: what it is and how it was used, and the lines for NGINX. What can be done with it is in keyactions.js.
-import { ask, base64 } from "../api.js";
+import { ask } from "../api.js";
 import { bytes, certificate, keyIdentifier } from "../certificate.js";
 import { use } from "../chart.js";
 import { time, when } from "../dates.js";
+import { actionButton, attempt } from "../dialog.js";
 import { h } from "../dom.js";
 import { save } from "../export.js";
 import { actions } from "../keyactions.js";
-import { backTo, code, facts, heading, later, name, panel, view } from "../parts.js";
+import { canRequest, certificateOf, createCSR, importCertificate } from "../keys/certify.js";
+import { callers, usedBy } from "../keys/lastuse.js";
+import { deletionTime } from "../keys/retire.js";
+import { backTo, banner, code, facts, heading, later, name, panel, reloadPage, view } from "../parts.js";
 import { mayChange } from "../session.js";
 import { latest } from "./audit.js";
 import { ending, kind, state } from "./keys.js";
@@ -63,43 +67,19 @@ const related = ({ links = {} }) => Promise.all(relations.flatMap(([link, title]
     () => /** @type {[string, import("../dom.js").Child]} */ ([title, "deleted"]))] : [];
 }));
 
-/**
- * The certificate for a key: one of its group with the same public key.
- * @param {SecurityObject} object
- */
-async function certificateOf(object) {
+/** @param {SecurityObject} object */
+async function ownCertificate(object) {
   if (object.obj_type === "CERTIFICATE") return object.value ? { ...certificate(bytes(object.value)), object } : null;
-  if (!isPrivate(object) || !object.pub_key) return null;
-  /** @type {SecurityObject[]} */
-  const all = await ask("GET", "/crypto/v1/keys", { query: { obj_type: "CERTIFICATE", group_id: object.group_id, limit: 200 } });
-  for (const other of all) {
-    const read = other.value ? certificate(bytes(other.value)) : null;
-    if (read && base64(read.publicKey) === object.pub_key) return { ...read, object: other };
-  }
-  return null;
-}
-
-/**
- * Who used a key last, as far as the reader may see it.
- * @param {SecurityObject} object
- */
-async function lastUser({ kid, lastused_at: last }) {
-  const at = time(last);
-  if (!at) return null;
-  const { hits } = await ask("GET", "/sys/v1/logs", { query: { object_id: kid, action_type: "CRYPTOOPERATION", size: 5 } });
-  const hit = hits.find((/** @type {any} */ { _source: record }) => Math.abs(new Date(record.time).getTime() - at.getTime()) < 1000);
-  if (hit?._source.actor_type !== "App") return null;
-  const app = await ask("GET", `/sys/v1/apps/${hit._source.actor_id}`);
-  return h("span", {}, " by ", h("a", { href: `#/apps/${app.app_id}` }, name(app.name)));
+  return isPrivate(object) ? certificateOf(object) : null;
 }
 
 /** @param {SecurityObject} object */
 async function details(object) {
-  const [group, links, own, by] = await Promise.all([ask("GET", `/sys/v1/groups/${object.group_id}`), related(object), certificateOf(object).catch(() => null),
-    lastUser(object).catch(() => null)]);
+  const [group, links, own, [last]] = await Promise.all([ask("GET", `/sys/v1/groups/${object.group_id}`), related(object), ownCertificate(object).catch(() => null),
+    callers(object)]);
   return facts([
     ["Type", kind(object)],
-    ["Last used", h("span", {}, when(time(object.lastused_at), "never"), by)],
+    ["Last used", last ? usedBy(last) : when(null, "never")],
     ["Description", object.description],
     ["Group", name(group.name)],
     ["Key operations", object.key_ops.join(", ") || "none"],
@@ -125,16 +105,23 @@ function publicPart(object) {
 }
 
 /** @param {import("../main.js").Place} place */
-export async function key({ id }) {
+export async function key({ id, query, note }) {
   const path = `/crypto/v1/keys/${id}`;
   /** @type {SecurityObject} */
   const object = await ask("GET", path);
-  const again = () => dispatchEvent(new HashChangeEvent("hashchange"));
   const lines = isPrivate(object) && `ssl_certificate     /etc/nginx/cert.pem;\nssl_certificate_key ${await nginxKey(object)};`;
+  const canCertify = mayChange() && canRequest(object);
+  if (canCertify && query.get("next") === "csr") {
+    note({ next: null });
+    await attempt("Create CSR", () => createCSR(object, "The new key needs a new certificate. "));
+  }
   return view(backTo("Security Objects", "#/keys"),
-    heading(name(object.name), state(object), ...(mayChange() ? actions(object, again) : [])),
+    heading(name(object.name), state(object), ...(mayChange() ? actions(object, reloadPage) : [])),
+    object.scheduled_deletion && banner(`This object is disabled, and will be deleted permanently on ${deletionTime(object)}.`),
     h("div", { class: "columns" },
-      panel("Details", later(async () => details(await ask("GET", path)), "lines"), publicPart(object)),
+      panel("Details", later(async () => details(await ask("GET", path)), "lines"), h("div", { class: "actions" }, publicPart(object),
+        actionButton(canCertify && { title: "Create CSR", act: () => createCSR(object) }, { class: "small" }),
+        actionButton(canCertify && { title: "Import certificate", act: () => importCertificate(object) }, { class: "small" }))),
       h("div", { class: "stack" },
         panel("Usage", use(`${id}/key`, "Usage of this key")),
         !!lines && panel("NGINX configuration", code(lines, "Copy nginx configuration")))),

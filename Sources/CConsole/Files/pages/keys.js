@@ -1,10 +1,13 @@
 // Security Objects: all keys, certificates and secrets that the reader may see. `state` and `kind` say in words what one is,
 // here and on its own page.
-import { allGroups, ask, containing } from "../api.js";
+import { allGroups, allOf, ask, containing } from "../api.js";
 import { bytes, certificate } from "../certificate.js";
 import { time, when } from "../dates.js";
+import { rowButton } from "../dialog.js";
 import { h, icon } from "../dom.js";
 import { exportMenu } from "../export.js";
+import { unusedFilter, unusedFor } from "../keys/lastuse.js";
+import { scheduleDeletion, toggle } from "../keys/retire.js";
 import { badge, emptyPage, heading, name, view } from "../parts.js";
 import { mayChange } from "../session.js";
 import { listing } from "../table.js";
@@ -27,6 +30,7 @@ import { listing } from "../table.js";
  * @property {string} [lastused_at]
  * @property {string} [activation_date]
  * @property {string} [deactivation_date]
+ * @property {{ date: string }} [scheduled_deletion]
  * @property {string} [value]
  * @property {string} [pub_key]
  * @property {Record<string, string>} [custom_metadata]
@@ -45,7 +49,8 @@ export function kind({ obj_type: type, elliptic_curve: curve, key_size: size, pu
 }
 
 /** @param {SecurityObject} object */
-export function state({ enabled, state = "Active" }) {
+export function state({ enabled, state = "Active", scheduled_deletion: pending }) {
+  if (pending) return badge("Pending deletion", "bad");
   if (state === "Active" || state === "PreActive") {
     if (!enabled) return badge("Disabled", "warn");
     return state === "Active" ? badge("Active", "good") : badge("Not yet active");
@@ -95,6 +100,7 @@ const states = {
   Compromised: () => ({ state: "Compromised" }),
   Destroyed: () => ({ state: "Destroyed" }),
   ending: endingSoon,
+  pending: () => ({ pending_deletion: true }),
 };
 
 /**
@@ -103,10 +109,12 @@ const states = {
  * @returns {Promise<{ items: SecurityObject[], total: number }>}
  */
 async function load({ limit, offset, text, sort, filters }) {
-  const conditions = [containing("name", text), filters.state && (states[filters.state]?.() ?? { state: filters.state })].filter(Boolean);
+  // Reading a certificate is not recorded, so all certificates would look unused.
+  const filter = allOf(containing("name", text), filters.state && (states[filters.state]?.() ?? { state: filters.state }),
+    filters.unused && { ...unusedFor(filters.unused), obj_type: { $ne: "CERTIFICATE" } });
   const { items, metadata } = await ask("GET", "/crypto/v1/keys", { query: {
     limit, offset, sort, with_metadata: true, obj_type: filters.type || null, group_id: filters.group || null,
-    filter: conditions.length ? { $and: conditions } : null, show_destroyed: filters.state === "Destroyed" || null,
+    filter, show_destroyed: ["Destroyed", "pending"].includes(filters.state) || null,
   } });
   return { items, total: metadata.filtered_count };
 }
@@ -115,18 +123,18 @@ async function load({ limit, offset, text, sort, filters }) {
 export async function keys(place) {
   const { groups, names } = await allGroups();
   const add = () => mayChange() && h("a", { class: "button primary", href: "#/keys/new" }, icon("plus"), "New security object");
+  let reload = () => {};
   const list = await listing(place, {
     label: "Security objects",
     search: "Search by name",
     filters: [
       { name: "type", label: "All types", options: types.map((type) => [type, type]) },
       { name: "state", label: "All states", options: [["Active", "Active"], ["Disabled", "Disabled"], ["PreActive", "Not yet active"],
-        ["Deactivated", "Deactivated"], ["Compromised", "Compromised"], ["Destroyed", "Destroyed"], ["ending", "Expires within 30 days"]] },
+        ["Deactivated", "Deactivated"], ["Compromised", "Compromised"], ["Destroyed", "Destroyed"], ["pending", "Pending deletion"],
+        ["ending", "Expires within 30 days"]] },
       { name: "group", label: "All groups", options: groups.map((group) => [group.group_id, group.name]) },
+      unusedFilter,
     ],
-    tools: [exportMenu("security-objects",
-      ["name", "obj_type", "key_size", "elliptic_curve", "state", "enabled", "group", "created_at", "lastused_at", "deactivation_date", "kid"],
-      () => all(place, names))],
     columns: [
       { title: "Name", sort: "name", cell: (object) => h("div", {}, h("a", { href: `#/keys/${object.kid}` }, name(object.name)),
         h("small", { class: "narrow" }, kind(object))) },
@@ -134,13 +142,19 @@ export async function keys(place) {
       { title: "Group", from: "wide", cell: (object) => name(names.get(object.group_id)) },
       { title: "State", cell: state },
       { title: "Expires", from: "wide", cell: (object) => ending(endOf(object)) },
-      { title: "Last used", from: "medium", cell: (object) => when(time(object.lastused_at), "never") },
+      { title: "Last used", sort: "lastused_at", from: "medium", cell: (object) => when(time(object.lastused_at), "never") },
+      { title: "Actions", kind: "actions", from: "medium", cell: (object) => mayChange() && h("div", {},
+        rowButton(toggle(object, () => reload()), object.name),
+        !object.scheduled_deletion && rowButton({ title: "Delete", act: () => scheduleDeletion(object, () => reload()) }, object.name)) },
     ],
     load,
     empty: () => emptyPage("keys", "No security objects yet",
       "Import a website's TLS key, or generate a key that never leaves the KMS. Clients refer to it by name.", add()),
   });
-  return view(heading("Security Objects", add()), list.element);
+  reload = list.reload;
+  return view(heading("Security Objects", exportMenu("security-objects",
+    ["name", "obj_type", "key_size", "elliptic_curve", "state", "enabled", "group", "created_at", "lastused_at", "deactivation_date", "kid"],
+    () => all(place, names)), add()), list.element);
 }
 
 /**
@@ -164,7 +178,7 @@ async function everything(wanted) {
  * @param {Map<string, string>} names  of the groups
  */
 async function all({ query }, names) {
-  const filters = Object.fromEntries(["type", "state", "group"].map((name) => [name, query.get(name) ?? ""]));
+  const filters = Object.fromEntries(["type", "state", "group", "unused"].map((name) => [name, query.get(name) ?? ""]));
   const objects = await everything({ text: query.get("q") ?? "", sort: "name:asc", filters });
   return objects.map(({ value, pub_key, ...object }) => ({ ...object, group: names.get(object.group_id) }));
 }

@@ -5,9 +5,10 @@ import { use } from "../chart.js";
 import { when } from "../dates.js";
 import { h } from "../dom.js";
 import { search } from "../log.js";
-import { badge, emptyPage, heading, later, name, panel, view } from "../parts.js";
+import { badge, banner, emptyPage, heading, later, name, panel, view } from "../parts.js";
 import { namesOf } from "../people.js";
 import { user } from "../session.js";
+import { totpReminder, totpStatus } from "../totp.js";
 import { waiting } from "./approvals.js";
 import { records } from "./audit.js";
 import { endingSoon, endOf } from "./keys.js";
@@ -94,17 +95,22 @@ export async function overview(_place) {
   /** @param {number} limit @param {object} filter @param {string} [sort] */
   const objects = (limit, filter, sort) => ask("GET", "/crypto/v1/keys", { query: { with_metadata: true, limit, sort, filter } });
   const figures = Promise.all([objects(5, endingSoon(), "ends"), objects(0, { state: "Compromised" }),
-    page("/sys/v1/apps", { limit: 0 }), ask("GET", `/sys/v1/accounts/${user()?.account}/usage`), waiting()]);
+    page("/sys/v1/apps", { limit: 0 }), ask("GET", `/sys/v1/accounts/${user()?.account}/usage`), waiting(), objects(0, { pending_deletion: true }),
+    totpStatus()]);
   // The panels do not wait for the figures.
   const panels = h("div", { class: "halves" },
-    panel("Key usage", use("groups", "Usage of all keys")),
-    panel("Most used keys, last 7 days", later(busiest, "lines")),
+    panel("Key usage", use("groups", "Usage of all keys"), h("a", { href: "#/audit?what=use&time=day" }, "Totals by key and app")),
+    panel("Most used keys, last 7 days", later(busiest, "lines"), h("p", { class: "links" },
+      h("a", { href: "#/keys?unused=30&sort=lastused_at:asc" }, "Unused keys"), h("a", { href: "#/apps?unused=30&sort=lastused_at:asc" }, "Unused apps"))),
     panel("Denied requests, last 24 hours", later(refused, "lines"),
       h("a", { href: "#/audit?outcome=refused&time=day" }, "All denied requests")),
     panel("Expiring soon", later(async () => nextToEnd((await figures)[0].items), "lines")));
   const state = later(health);
-  const [soon, { metadata: { total_count: total, filtered_count: compromised } }, apps, usage, votes] = await figures;
-  return view(heading("Overview", state),
+  const [soon, { metadata: { total_count: total, filtered_count: compromised } }, apps, usage, votes, scheduled, totp] = await figures;
+  const pending = scheduled.metadata.filtered_count;
+  return view(heading("Overview", state), totpReminder(totp),
+    pending > 0 && banner(`${number.format(pending)} security ${pending === 1 ? "object is" : "objects are"} scheduled for deletion.`,
+      h("a", { class: "button small", href: "#/keys?state=pending" }, "Review deletions")),
     steps({ apps: apps.total, objects: total, isUsed: usage.num_operations > 0 }),
     h("div", { class: "figures" },
       figure(total, ["security object", "security objects"], "#/keys"),

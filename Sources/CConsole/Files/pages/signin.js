@@ -1,11 +1,15 @@
-// Sign in: with email and password, then the account if there are several. It opens above the page, so that what is typed
-// there stays when a session has ended.
-import { ask, base64, Refusal, utf8 } from "../api.js";
+// Sign in: with email, password and second factor, then the account if there are several. It opens above the page, so that
+// what is typed there stays when a session has ended.
+import { ask, basic, Refusal } from "../api.js";
 import { h, put } from "../dom.js";
-import { field } from "../parts.js";
+import { field, notify } from "../parts.js";
 import { keep, user } from "../session.js";
+import { codeField, codeInput, confirmEnrollment, showRecoveryCodes } from "../totp.js";
 
-/** @typedef {{ access_token: string, expires_in: number, entity_id: string, ends_in: number, api_endpoint?: string }} Answer */
+/**
+ * @typedef {{ access_token: string, expires_in: number, entity_id: string, ends_in: number, api_endpoint?: string,
+ *   recovery_codes?: string[], recovery_codes_left?: number }} Answer
+ */
 /** @typedef {{ id: string, name: string, role: string, isInvitation: boolean }} Account */
 
 /**
@@ -32,6 +36,10 @@ export const signIn = (reason) => new Promise((resolve) => {
   const email = h("input", { name: "email", type: "text", inputmode: "email", autocomplete: "username", autocapitalize: "none",
     spellcheck: "false", required: true, value: before?.email });
   const password = h("input", { name: "password", type: "password", autocomplete: "current-password", required: true });
+  const code = codeInput();
+  const secondFactor = codeField(code);
+  // Another user may have no second factor.
+  email.addEventListener("input", () => secondFactor.remove());
   const button = h("button", { class: "primary" }, "Sign in");
   const form = h("form", { submit }, field("Email", email), field("Password", password), problem, button);
   const element = h("dialog", { class: "signin", "aria-labelledby": "signin-title",
@@ -68,18 +76,33 @@ export const signIn = (reason) => new Promise((resolve) => {
     if (button.getAttribute("aria-disabled")) return;
     put(problem);
     button.setAttribute("aria-disabled", "true");
-    const name = email.value.trim();
     try {
-      const answer = /** @type {Answer} */ (await ask("POST", "/console/session",
-        { authorization: `Basic ${base64(utf8(`${name}:${password.value}`))}` }));
+      await logIn(email.value.trim());
       button.removeAttribute("aria-disabled");
-      await choose(name, answer);
     } catch (error) {
       button.removeAttribute("aria-disabled");
       put(problem, /** @type {Error} */ (error).message);
       if (error instanceof Refusal && error.wait) wait(error);
-      password.select();
-      password.focus();
+      const input = code.isConnected ? code : password;
+      input.select();
+      input.focus();
+    }
+  }
+
+  /** @param {string} name */
+  async function logIn(name) {
+    const authorization = basic(name, password.value);
+    try {
+      await choose(name, await ask("POST", "/console/session", { authorization, body: code.isConnected ? { code: code.value } : undefined }));
+    } catch (error) {
+      const sentence = error instanceof Refusal ? error.sentence : "";
+      if (sentence.includes("two-factor code is required")) {
+        problem.before(secondFactor);
+        code.focus();
+      } else if (sentence.includes("account requires two-factor authentication")) {
+        confirmEnrollment(await ask("POST", "/sys/v1/totp/enroll", { authorization }), authorization,
+          (answer) => showRecoveryCodes(answer).then(() => choose(name, answer)), "Your account requires a second factor. ");
+      } else throw error;
     }
   }
 
@@ -97,6 +120,9 @@ export const signIn = (reason) => new Promise((resolve) => {
         keep({ token: answer.access_token, id: answer.entity_id, email: name, idle: answer.expires_in,
           end: Date.now() + answer.ends_in * 1000, account: id, accountName, role, apiEndpoint: answer.api_endpoint });
         done();
+        const left = answer.recovery_codes_left;
+        // The first sign-in replaces the document's body, so the note comes after that.
+        if (left !== undefined) setTimeout(notify, 0, `Recovery codes left: ${left}. You can replace your second factor under Users.`, "bad");
       } catch (error) {
         put(problem, /** @type {Error} */ (error).message);
       }

@@ -8,6 +8,7 @@ import { changeOwnPassword, handOver, newPassword } from "../password.js";
 import { accountRoles, groupRoles, isAdministrator, rolesInWords } from "../people.js";
 import { user as me } from "../session.js";
 import { listing } from "../table.js";
+import { changeRequirement, manageOwnTOTP, totpStatus } from "../totp.js";
 
 /** @typedef {import("../people.js").User} User */
 
@@ -140,10 +141,20 @@ function actions(user, groups, changed) {
     return () => handOver("Password changed", email, String(form.get("password")));
   } });
 
+  const resetTOTP = () => dialog("Reset two-factor authentication?", [
+    h("p", {}, "This removes the second factor and the recovery codes of ", name(email), ", and signs the user out.",
+      " The password is then enough to sign in or to set up a new second factor, so verify who asked for the reset."),
+  ], { action: "Reset", danger: true, async submit() {
+    await ask("DELETE", `${path}/totp`);
+    notify(`The second factor of ${email} was removed.`);
+    await changed();
+  } });
+
   if (user.user_id === me()?.id) return menu(`Actions for ${email}`, [{ title: "Change my password…", act: changeOwnPassword }]);
   return menu(`Actions for ${email}`, [
     { title: "Change role…", act: change },
     { title: "New password…", act: replace },
+    Boolean(user.totp_enabled) && { title: "Reset two-factor authentication…", act: resetTOTP },
     { title: isEnabled ? "Disable" : "Enable", act: () => turn(!isEnabled) },
     { title: "Remove…", danger: true, act: () => deletion({
       name: email, action: "Remove",
@@ -160,7 +171,7 @@ function actions(user, groups, changed) {
 
 /** @param {import("../main.js").Place} place */
 export async function users(place) {
-  const { names } = await allGroups();
+  const [{ names }, totp] = await Promise.all([allGroups(), totpStatus()]);
   const groups = /** @type {[string, string][]} */ ([...names]);
   let reload = () => {};
   const plus = isAdministrator()
@@ -175,6 +186,7 @@ export async function users(place) {
       { title: "Role", from: "medium", cell: (user) => roleOf(user)[1] },
       { title: "Groups", from: "medium", cell: (user) => groupsInWords(user, names) },
       { title: "State", from: "medium", cell: state },
+      { title: "Two-factor", from: "medium", cell: (user) => (user.totp_enabled ? badge("On", "good") : badge("Off")) },
       { title: "Created", from: "wide", cell: (user) => when(time(user.created_at)) },
       { title: "Actions", kind: "actions", cell: (user) => isAdministrator() && actions(user, groups, () => reload()) },
     ],
@@ -183,7 +195,11 @@ export async function users(place) {
     empty: () => emptyPage("users", "No users", "Users administer or audit the KMS."),
   });
   reload = list.reload;
-  return view(heading("Users", h("button", { type: "button", click: changeOwnPassword }, "Change my password"), plus),
+  return view(heading("Users", h("button", { type: "button", click: changeOwnPassword }, "Change my password"),
+    h("button", { type: "button", click: () => manageOwnTOTP(totp) }, "My second factor"), plus),
+    h("div", { class: "banner" }, h("p", {}, `Two-factor authentication is ${totp.isRequired ? "required" : "optional"} in this account.`),
+      isAdministrator() && h("button", { type: "button", class: "small", click: () => changeRequirement(!totp.isRequired) },
+        totp.isRequired ? "Make it optional" : "Require it")),
     me()?.role === "ACCOUNTMEMBER"
       && h("p", { class: "quiet" }, "You can see only your own user. Account administrators manage all users."),
     list.element);

@@ -1,8 +1,10 @@
 """A person at kmsd's console: Debian's Chromium without a window."""
 
+import os
 import shutil
 from contextlib import contextmanager
 
+from axe_playwright_python.sync_playwright import Axe
 from playwright.sync_api import Browser, Locator, Page, expect, sync_playwright
 
 from kms import KMS
@@ -83,6 +85,18 @@ class Visitor:
         expect(self.page.locator("main:not([aria-busy]) h1")).to_be_visible()
         expect(self.page.locator("[aria-busy]")).to_have_count(0)
 
+    def click(self, button: str):
+        self.page.get_by_role("button", name=button, exact=True).click()
+
+    def inspect(self, name: str):
+        """Checks accessibility in both themes. With CONSOLE_PICTURES, it also saves screenshots in that directory."""
+        expect(self.page.locator("[aria-busy]")).to_have_count(0)
+        for theme in ("light", "dark"):
+            self.page.evaluate("theme => { document.documentElement.dataset.theme = theme; }", theme)
+            if folder := os.environ.get("CONSOLE_PICTURES"):
+                self.page.screenshot(path=f"{folder}/{name}-{theme}.png")
+            assert findings(self.page) == [], f"{name}, {theme}"
+
     def copy(self, button: str) -> str:
         """What a button puts into the clipboard."""
         self.page.get_by_role("button", name=button, exact=True).click()
@@ -101,12 +115,18 @@ class Visitor:
     def expect_refusals(self, status: int):
         """The browser writes a line of its own about each request that was refused."""
         others = [complaint for complaint in self.complaints if f"status of {status}" not in complaint]
-        assert self.complaints and others == []
+        assert self.complaints and others == [], others
         self.complaints.clear()
 
     def close(self):
         self.context.close()
         assert not self.complaints, "\n".join(self.complaints)
+
+
+def findings(page) -> list[str]:
+    """What axe has to say about the page as it is now."""
+    violations = Axe().run(page).response["violations"]
+    return [f"{one['id']}: {node['html'][:200]}" for one in violations for node in one["nodes"]]
 
 
 def tab_to(page: Page, target: Locator):

@@ -1,0 +1,128 @@
+// A key's certificate: finding it, creating a CSR, and importing the CA's response.
+import { ask, base64 } from "../api.js";
+import { bytes, certificate } from "../certificate.js";
+import { dialog } from "../dialog.js";
+import { h, icon } from "../dom.js";
+import { save } from "../export.js";
+import { keyFile } from "../keyfile.js";
+import { code, field, notify, reloadPage } from "../parts.js";
+
+/** @typedef {import("../pages/keys.js").SecurityObject} SecurityObject */
+
+/** @param {Record<string, unknown>} query @returns {Promise<SecurityObject[]>} */
+const find = (query) => ask("GET", "/crypto/v1/keys", { query });
+
+/** @param {SecurityObject} key */
+export const canRequest = (key) => ["RSA", "EC"].includes(key.obj_type) && !key.public_only && key.key_ops.includes("SIGN")
+  && key.enabled && key.state === "Active";
+
+/**
+ * The key's certificate, among NAME-cert and the first 200 of its group. A current one takes precedence over a replaced one.
+ * @param {SecurityObject} key
+ * @param {string} [name]  the key's name before a rotation
+ */
+export async function certificateOf(key, name = key.name) {
+  const lists = await Promise.all([find({ obj_type: "CERTIFICATE", name: `${name}-cert` }),
+    find({ obj_type: "CERTIFICATE", group_id: key.group_id, limit: 200 })]);
+  const own = lists.flat().flatMap((object) => (object.value ? [{ ...certificate(bytes(object.value)), object }] : []))
+    .filter(({ publicKey }) => base64(publicKey) === key.pub_key);
+  return own.find(({ object }) => !object.links?.replacement) ?? own.at(0) ?? null;
+}
+
+/**
+ * The certificate that a new one replaces: that of the key, or of one of its last eight versions.
+ * @param {SecurityObject} key
+ */
+async function previousCertificate(key) {
+  for (let version = key, age = 0; version && age <= 8; age++) {
+    const found = await certificateOf(version, key.name);
+    if (found || !version.links?.replaced) return found;
+    [version] = await find({ filter: { kid: version.links.replaced } });
+  }
+  return null;
+}
+
+/**
+ * Converts an international name to its xn-- form. The server rejects invalid names.
+ * @param {string} name
+ */
+function toASCII(name) {
+  const [, wildcard = "", host = ""] = name.match(/^(\*\.)?([^/\\?#@:%]*[^\0-\x7f][^/\\?#@:%]*)$/) ?? [];
+  try {
+    return wildcard + new URL(`https://${host}`).hostname;
+  } catch {
+    return name.toLowerCase();
+  }
+}
+
+/** @param {string} name */
+const isAddress = (name) => /^[\d.]+$|:.*:/.test(name);
+
+/**
+ * @param {SecurityObject} key
+ * @param {string} [reason]
+ */
+export async function createCSR(key, reason = "") {
+  const previous = await previousCertificate(key);
+  dialog(`Create a CSR for “${key.name}”`, [
+    h("p", {}, reason, "Send the CSR to your CA, then import the certificate that it issues."),
+    field("DNS names and IP addresses", h("textarea", { name: "names", rows: 3, required: true, spellcheck: "false" },
+      previous && [...previous.names, ...previous.addresses].join("\n")), "One per line. The first DNS name is also the common name."),
+  ], { action: "Create CSR", async submit(form) {
+    const names = [...new Set(String(form.get("names")).split(/[\s,]+/).filter(Boolean).map(toASCII))];
+    const { csr } = await ask("POST", `/crypto/v1/keys/${key.kid}/csr`,
+      { body: { dns_names: names.filter((name) => !isAddress(name)), ip_addresses: names.filter(isAddress) } });
+    return () => dialog("CSR created", [code(csr, "Copy CSR"), h("p", { class: "quiet" }, "You can also import the certificate later, on the key's page.")], {
+      action: "Import certificate", cancel: "Close", submit: () => () => importCertificate(key),
+      aside: h("button", { type: "button", click: () => save(`${key.name}.csr`, csr, "application/pkcs10") }, icon("save"), "Download"),
+    });
+  } });
+}
+
+/**
+ * The metadata of a certificate. It stores the issuers as `CertificateChain` in kmsctl does.
+ * @param {SecurityObject} key
+ * @param {Uint8Array[]} issuers
+ * @param {SecurityObject} [replaced]
+ */
+function metadata(key, issuers, replaced) {
+  const text = issuers.map((der) => `-----BEGIN CERTIFICATE-----${base64(der)}-----END CERTIFICATE-----`).join("");
+  return Object.fromEntries([
+    ...Object.entries(replaced?.custom_metadata ?? {}).filter(([name]) => !name.startsWith("issuers-")),
+    ...(text.match(/.{1,4096}/g) ?? []).map((part, index) => [`issuers-${index + 1}`, part]),
+    ["pkcs11-id", key.custom_metadata?.["pkcs11-id"]],
+  ]);
+}
+
+/** @param {Uint8Array} der */
+function parse(der) {
+  try {
+    return { ...certificate(der), der };
+  } catch {
+    throw new Error("The file is not a certificate in PEM or DER. Choose the file from your CA; kmsctl cert import supports more formats.");
+  }
+}
+
+/** @param {SecurityObject} key */
+export async function importCertificate(key) {
+  const previous = (await previousCertificate(key))?.object;
+  const file = keyFile();
+  dialog(`Import a certificate for “${key.name}”`, [
+    h("p", {}, "Choose the certificate, with its intermediate certificates if it has any."), file.element,
+    field("Certificate name", h("input", { name: "name", value: previous?.name ?? `${key.name}-cert`, required: true, spellcheck: "false" }),
+      previous && "If you keep this name, the new certificate replaces the current one."),
+  ], { action: "Import", async submit(form) {
+    const chain = (file.certificates().length ? file.certificates() : [file.value("CERTIFICATE")]).map(parse);
+    const leaf = chain.find(({ publicKey }) => base64(publicKey) === key.pub_key);
+    if (!leaf) throw new Error("This certificate belongs to another key. Choose the one that was issued for this key's CSR.");
+    if (leaf.end < new Date()) throw new Error("This certificate has expired. Request a new one.");
+    const replaced = previous?.name === form.get("name") ? previous : undefined;
+    const body = { name: form.get("name"), obj_type: "CERTIFICATE", value: base64(leaf.der),
+      custom_metadata: metadata(key, chain.filter((one) => one !== leaf).map(({ der }) => der), replaced) };
+    const operations = ["VERIFY", "EXPORT", ...key.key_ops.filter((one) => one === "APPMANAGEABLE")];
+    if (replaced) await ask("POST", "/crypto/v1/keys/rekey", { body: { ...body, deactivate_rotated_key: true } });
+    else await ask("PUT", "/crypto/v1/keys", { body: { ...body, group_id: key.group_id, key_ops: operations } });
+    notify("The certificate was imported. Next, install it on your web servers.");
+    reloadPage();
+  } });
+}
