@@ -41,10 +41,12 @@ PAGES: dict[str, Callable[[Log], str]] = {
     "overview": lambda log: "overview",
     "security objects": lambda log: "keys",
     "search in objects": lambda log: "keys?q=key+0009&state=Active",
+    "unused keys": lambda log: "keys?unused=30&sort=lastused_at:asc",
     "a busy object": lambda log: f"keys/{log.busy[0].key}",
     "an object last used long ago": lambda log: f"keys/{log.quiet.key}",
     "new object": lambda log: "keys/new",
     "apps": lambda log: "apps",
+    "unused apps": lambda log: "apps?unused=30&sort=lastused_at:asc",
     "one app": lambda log: f"apps/{log.busy[0].id}",
     "groups": lambda log: "groups",
     "one group": lambda log: f"groups/{log.busy[0].group}",
@@ -52,6 +54,7 @@ PAGES: dict[str, Callable[[Log], str]] = {
     "approvals": lambda log: "approvals",
     "audit log": lambda log: "audit",
     "audit log, filtered": lambda log: f"audit?actor={log.quiet.id}&outcome=refused",
+    "audit log with totals": lambda log: "audit?what=use&time=day",
 }
 
 MEASURES: list[Measure] = [
