@@ -147,6 +147,10 @@ def wrapped(owner: Party, d) -> str:
     return owner.post("/crypto/v1/wrapkey", body)["wrapped_key"]
 
 
+def scheduled(owner: Party, d):
+    return owner.post(f"/crypto/v1/keys/{d['kid']}/scheduled_deletion", {})
+
+
 def sign(me, ready):
     return {"hash_alg": "SHA256", "hash": DIGEST}
 
@@ -191,6 +195,10 @@ ROUTES: dict[str, list[Try]] = {
     "DELETE /crypto/v1/keys/:kid/private": in_path("ec", status=204),
     "POST /crypto/v1/keys/:kid/activate": in_path("early", status=204),
     "POST /crypto/v1/keys/:kid/revoke": in_path("aes", lambda me, ready: {"code": "Superseded"}, status=204),
+    "POST /crypto/v1/keys/:kid/scheduled_deletion": in_path("aes"),
+    "DELETE /crypto/v1/keys/:kid/scheduled_deletion": in_path("aes", prepare=scheduled),
+    "GET /crypto/v1/keys/:kid/callers": in_path("aes"),
+    "POST /crypto/v1/keys/:kid/csr": in_path("ec", lambda me, ready: {"dns_names": ["example.com"]}),
     "POST /crypto/v1/keys/:kid/destroy": in_path("aes", status=204),
     "POST /crypto/v1/keys/info": [Try("aes", lambda d, me, ready: d)],
     "POST /crypto/v1/keys/export": [Try("aes", lambda d, me, ready: d)],

@@ -230,7 +230,7 @@ def body(label: str, body, stock: Stock, caller, dice: random.Random):
         return [complete(label.split("/batch/")[1], item, stock, caller, batch=True) for item in items]
     if label == "POST /sys/v1/plugins/{id}" and not isinstance(body, NotSet):
         return stock.certificate_request()
-    if not isinstance(body, dict):
+    if not isinstance(body, dict) or label == "POST /console/session":
         return body
     if label == "POST /batch/v1":
         return batch(body, stock, dice)
