@@ -26,6 +26,7 @@ const thing = Object.keys(things).join("|");
 
 /** @type {[pattern: RegExp, words: string | ((...found: string[]) => string)][]} */
 const translations = [
+  [/^Authentication failed: unknown.*/, "Authentication failed: the email or password is wrong, or the user is disabled"],
   [/^user already exists in this account$/, "This user is already in the account"],
   [/^user already exists$/, "A user with this email already exists"],
   [/^user does not exist; .*/, "No user with this email exists on this KMS. Create a new user instead"],

@@ -76,9 +76,9 @@ def test_unused(visitor, kms, kind):
     expect(page.get_by_role("rowheader", name="p256" if kind == "keys" else kms.app)).to_have_count(0)
     page.get_by_label("Any last use").select_option("")
     rows = page.locator("tbody tr")
-    expect(rows.last).to_contain_text("just now")
+    expect(rows.last).not_to_contain_text("never")
     page.get_by_role("button", name="Last used").click()
-    expect(rows.first).to_contain_text("just now")
+    expect(rows.first).not_to_contain_text("never")
     visitor.inspect(kind)
 
 
@@ -102,7 +102,7 @@ def test_disable_delete_and_restore(visitor, kms):
         expect(page.get_by_role("dialog")).to_contain_text(f"by {kms.app}")
         visitor.inspect("delete")
         visitor.click("Schedule deletion")
-    expect(page.get_by_role("cell", name="Pending deletion")).to_be_visible()
+    expect(page.get_by_role("cell", name="Pending deletion in 7 days")).to_be_visible()
     due = datetime.fromisoformat(kms.json("key", "show", "busy")["deletion_date"]).timestamp()
     assert due == pytest.approx(time.time() + 7 * 86_400, abs=120) and sign(kms, "busy") == {403}
     with three_clicks(visitor):
@@ -216,7 +216,9 @@ def test_rotation_leads_to_the_new_certificate(visitor, kms, tmp_path):
     dialog.get_by_role("button", name="Rotate").click()
     expect(page.get_by_label("DNS names")).to_have_value("shop.example\n*.xn--bcher-kva.example\n192.0.2.1")
     visitor.inspect("csr-names")
+    expect(page.get_by_text("no certificate yet")).to_be_visible()
     certify()
+    expect(page.get_by_text("no certificate yet")).to_be_hidden()
 
 
 def test_the_ca_plugin(visitor, kms, tmp_path):

@@ -33,7 +33,7 @@ export async function certificateOf(key, name = key.name) {
  * The certificate that a new one replaces: that of the key, or of one of its last eight versions.
  * @param {SecurityObject} key
  */
-async function previousCertificate(key) {
+export async function previousCertificate(key) {
   for (let version = key, age = 0; version && age <= 8; age++) {
     const found = await certificateOf(version, key.name);
     if (found || !version.links?.replaced) return found;

@@ -19,6 +19,13 @@ export const unusedFor = (choice) =>
   ({ lastused_at: { $lte: Math.max(0, Math.floor(Date.now() / 1000 - Number(choice) * 86_400) || 0) } });
 
 /**
+ * The last use in a list. The age of an unused key tells a new one from a forgotten one.
+ * @param {{ lastused_at?: string, created_at: string }} item
+ */
+export const lastUseCell = ({ lastused_at: last, created_at: created }) =>
+  h("div", {}, when(time(last), "never"), !time(last) && h("small", { class: "detail" }, "created ", when(time(created))));
+
+/**
  * The last five callers, the most recent first.
  * @param {SecurityObject} object
  * @returns {Promise<Caller[]>}

@@ -1,5 +1,5 @@
 // One security object: what it is and how it was used, and the lines for NGINX. What can be done with it is in keyactions.js.
-import { ask } from "../api.js";
+import { ask, base64 } from "../api.js";
 import { bytes, certificate, keyIdentifier } from "../certificate.js";
 import { use } from "../chart.js";
 import { time, when } from "../dates.js";
@@ -7,7 +7,7 @@ import { actionButton, attempt } from "../dialog.js";
 import { h } from "../dom.js";
 import { save } from "../export.js";
 import { actions } from "../keyactions.js";
-import { canRequest, certificateOf, createCSR, importCertificate } from "../keys/certify.js";
+import { canRequest, certificateOf, createCSR, importCertificate, previousCertificate } from "../keys/certify.js";
 import { callers, usedBy } from "../keys/lastuse.js";
 import { deletionTime } from "../keys/retire.js";
 import { backTo, banner, code, facts, heading, later, name, panel, reloadPage, view } from "../parts.js";
@@ -115,9 +115,13 @@ export async function key({ id, query, note }) {
     note({ next: null });
     await attempt("Create CSR", () => createCSR(object, "The new key needs a new certificate. "));
   }
+  const isNewest = canRequest(object) && object.links?.replaced && !object.links.replacement;
+  const previous = isNewest ? await previousCertificate(object).catch(() => null) : null;
   return view(backTo("Security Objects", "#/keys"),
     heading(name(object.name), state(object), ...(mayChange() ? actions(object, reloadPage) : [])),
     object.scheduled_deletion && banner(`This object is disabled, and will be deleted permanently on ${deletionTime(object)}.`),
+    previous && base64(previous.publicKey) !== object.pub_key
+      && banner(`This key has no certificate yet: “${previous.object.name}” belongs to an older version. Create a CSR, then import the certificate.`),
     h("div", { class: "columns" },
       panel("Details", later(async () => details(await ask("GET", path)), "lines"), h("div", { class: "actions" }, publicPart(object),
         actionButton(canCertify && { title: "Create CSR", act: () => createCSR(object) }, { class: "small" }),

@@ -6,7 +6,7 @@ import { time, when } from "../dates.js";
 import { rowButton } from "../dialog.js";
 import { h, icon } from "../dom.js";
 import { exportMenu } from "../export.js";
-import { unusedFilter, unusedFor } from "../keys/lastuse.js";
+import { lastUseCell, unusedFilter, unusedFor } from "../keys/lastuse.js";
 import { scheduleDeletion, toggle } from "../keys/retire.js";
 import { badge, emptyPage, heading, name, view } from "../parts.js";
 import { mayChange } from "../session.js";
@@ -140,9 +140,10 @@ export async function keys(place) {
         h("small", { class: "narrow" }, kind(object))) },
       { title: "Type", from: "medium", cell: kind },
       { title: "Group", from: "wide", cell: (object) => name(names.get(object.group_id)) },
-      { title: "State", cell: state },
+      { title: "State", cell: (object) => h("div", {}, state(object),
+        object.scheduled_deletion && h("small", { class: "detail" }, when(time(object.scheduled_deletion.date)))) },
       { title: "Expires", from: "wide", cell: (object) => ending(endOf(object)) },
-      { title: "Last used", sort: "lastused_at", from: "medium", cell: (object) => when(time(object.lastused_at), "never") },
+      { title: "Last used", sort: "lastused_at", from: "medium", cell: lastUseCell },
       { title: "Actions", kind: "actions", from: "medium", cell: (object) => mayChange() && h("div", {},
         rowButton(toggle(object, () => reload()), object.name),
         !object.scheduled_deletion && rowButton({ title: "Delete", act: () => scheduleDeletion(object, () => reload()) }, object.name)) },
