@@ -614,7 +614,7 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Id' } ]
     delete:
       tags: [administration]
-      summary: Remove a user's second factor and terminate the user's sessions (kmsd only; administrators only)
+      summary: Remove another user's second factor and terminate the user's sessions (kmsd only; administrators only)
       responses:
         '204': { description: Removed }
         '401': { $ref: '#/components/responses/Unauthenticated' }

@@ -38,7 +38,7 @@ struct RestoreCommand: ParsableCommand {
         }
         if result.postponedDeletions > 0 {
             Output.line(
-                "postponed:      \(result.postponedDeletions) overdue key deletion(s), by 7 days; see kmsctl key list")
+                "postponed:      overdue deletions (\(result.postponedDeletions)), by 7 days; see kmsctl key list")
         }
         for leftover in result.leftovers {
             Output.line("left over:      \(leftover), from an interrupted restore; it may hold a master key")

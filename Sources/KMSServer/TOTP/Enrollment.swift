@@ -29,7 +29,8 @@ struct Enrollment: Sendable {
     func confirm(ticket: String, code: TypedCode, _ context: KMSContext) async throws -> UserLogin {
         var factor = try open(ticket)
         guard try factor.consume(code, at: Timestamp.now.seconds, in: core.engine.context) else {
-            throw KMSError.wrongCode
+            // This is a typo, not a guess at a credential.
+            throw KMSError.badRequest(KMSError.wrongCode.message)
         }
         var login = UserLogin(user: user, recoveryCodes: try factor.generateRecoveryCodes(in: core.engine.context))
         login.user.totpID = newID()

@@ -15,7 +15,7 @@ struct KeyDelete: ParsableCommand {
     @OptionGroup var deletion: DeletionOptions
     @Option(
         help: ArgumentHelp(
-            "Disable now, and delete after this time, such as 7d (kmsd only). Default: delete immediately.",
+            "Disable now, and delete after this time, such as 30m, 12h or 7d (kmsd only). Default: delete immediately.",
             valueName: "duration"))
     var after: DurationOption?
 
@@ -36,6 +36,11 @@ struct KeyDelete: ParsableCommand {
         try client.requireKmsd(for: "key delete --after", remedy: "Disable the key now, and delete it later.")
         var seen: Set<String> = []
         let keys = try names.map(client.deletion).filter { seen.insert($0.id).inserted }
+        for key in keys where try client.key(key.id).scheduledDeletion != nil {
+            throw CommandFailure(
+                .refused, "\"\(key.name)\" is already scheduled for deletion, so nothing was changed",
+                remedy: "To change its date, run `kmsctl key restore` first.")
+        }
         try deletion.confirm(keys, when: " in \(DurationOption.text(seconds: seconds)), and disable now", options)
         for key in keys {
             let view = client.view(
@@ -49,7 +54,7 @@ struct KeyDelete: ParsableCommand {
             }
             try Output.show(view, asJSON: options.json) {
                 Output.printable("Key \(key.name) is disabled, and will be deleted at \(view.deletion_date ?? "-").")
-                    + " To undo this, run `kmsctl key restore`."
+                    + " To undo this, run `kmsctl key restore \(Output.printable(key.id))`."
             }
         }
     }

@@ -129,7 +129,7 @@ struct KeyView: Encodable {
             ("Last used", last_used),
             ("Active from", activation_date),
             ("Active until", deactivation_date),
-            ("Deletion on", deletion_date),
+            ("Deletion", deletion_date),
             ("CKA_ID", id),
             ("CKA_LABEL", label),
             ("PKCS#11 URI", pkcs11_uri),

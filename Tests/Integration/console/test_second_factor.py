@@ -76,7 +76,7 @@ def test_enrollment_login_recovery_and_replay(browser, kms, tmp_path):
     enter_code(visitor, recovery_codes[2])
     expect(page.locator("dialog.signin")).to_be_visible()
     visitor.sign_in(person.email)
-    visitor.expect_refusals(401)
+    visitor.expect_refusals(400, 401)
     visitor.close()
 
 
@@ -112,5 +112,5 @@ def test_an_administrator_requires_and_resets_it(browser, kms, tmp_path):
     expect(admin.page.get_by_text("is optional in this account")).to_be_visible()
     kms.run_kmsctl("login", "--user", kms.admin, "--password-file", kms.password_file)
     for visitor in (admin, other):
-        visitor.expect_refusals(401)
+        visitor.expect_refusals(400, 401)
         visitor.close()

@@ -38,6 +38,10 @@ struct UserController {
         routes.on(.delete, "/sys/v1/users/:id/totp") { _, context, principal in
             let user = try await user(context, principal)
             try Policy.check(principal, may: .changeUsers)
+            guard user.id != principal.id else {
+                throw KMSError.conflict(
+                    "Changing your own second factor needs a code; use the console or kmsctl login --enroll-totp")
+            }
             return try await resetTOTP(of: user, context, principal)
         }
         routes.on(.get, "/sys/v1/users/:id/accounts") { _, context, principal in

@@ -98,7 +98,10 @@ def test_bad_input_and_related_objects(kms, kid):
     assert seconds_until(kms.ask("POST", path)["scheduled_deletion"]["date"]) == pytest.approx(WEEK, abs=60)
     assert kms.send("POST", path, {"delay_seconds": 1})[0] == 409
     kms.ask("POST", "/crypto/v1/keys/copy", {"key": {"kid": kid}, "name": "copy"})
-    kms.run_kmsctl("key", "rotate", P256_KEY)
+    replacement = {"replaced": {"name": "copy"}, "replaced_new_name": "old", "replacement": {"kid": kid}}
+    assert kms.send("POST", "/crypto/v1/keys/replace", replacement)[0] == 409
+    for arguments in (["rotate"], ["delete", "--after", "1d", "copy"]):
+        assert b"scheduled for deletion" in kms.run_kmsctl("key", *arguments, P256_KEY, "--yes", check=False).stderr
     assert [key["kid"] for key in kms.json("key", "list") if "deletion_date" in key] == [kid]
 
 

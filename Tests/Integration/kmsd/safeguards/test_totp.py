@@ -136,7 +136,7 @@ def test_bad_input(kms, anna):
     assert anna.post(ticket=foreign["ticket"], code=Authenticator(foreign["secret"]).next())[0] == 400
     code = anna.app.next()
     assert [anna.post(ticket=ticket, code=code)[0] for ticket in (anna.ticket, "", "%", "AAAA")] == [400] * 4
-    assert other.post(ticket=foreign["ticket"])[0] == 401
+    assert other.post(ticket=foreign["ticket"])[0] == 400
     # None of this used up a code or completed an enrollment.
     assert anna.post(code=anna.codes[0])[0] == 200
     with closing(kms.connect(other.basic)) as rest:
@@ -158,6 +158,7 @@ def test_an_administrator_resets_it(kms, anna):
     kms.ask("PATCH", f"/sys/v1/users/{anna.id}", {"user_password": kms.password})
     assert anna.post()[0] == 401
     anna.log_in(code=anna.app.next())
+    assert anna.status("DELETE", f"/sys/v1/users/{anna.id}/totp") == 409
     assert [user["totp_enabled"] for user in kms.json("user", "list")] == [False, True]
     kms.run_kmsctl("user", "reset-totp", anna.email)
     assert (anna.status(), anna.post()[0]) == (401, 200)

@@ -112,9 +112,9 @@ class Visitor:
         self.page.get_by_role("button", name=f"Actions for {name}", exact=True).click()
         self.page.get_by_role("menuitem", name=action).click()
 
-    def expect_refusals(self, status: int):
+    def expect_refusals(self, *statuses: int):
         """The browser writes a line of its own about each request that was refused."""
-        others = [complaint for complaint in self.complaints if f"status of {status}" not in complaint]
+        others = [one for one in self.complaints if not any(f"status of {status}" in one for status in statuses)]
         assert self.complaints and others == [], others
         self.complaints.clear()
 
