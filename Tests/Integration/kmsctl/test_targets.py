@@ -82,7 +82,7 @@ COMMANDS = {
 }
 OFFLINE_COMMANDS = {"config check", "help"}
 FOR_EVERY_BACKEND = {name for name in COMMANDS if name.startswith(("key", "cert", "agent", "doctor"))}
-FOR_EVERY_BACKEND -= {"key revoke", "key copy"}
+FOR_EVERY_BACKEND -= {"key revoke", "key restore", "key copy"}
 NEED_A_LOGIN = {"logout", "password"}
 BACKENDS = {"fortanix": {}, "openbao": {}, "aws": {"region": "eu-central-1"}}
 QUICK = {("login", "fortanix"), ("doctor", "fortanix"), ("agent keyval", "openbao"), ("key list", "aws")}
