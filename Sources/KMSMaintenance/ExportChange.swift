@@ -31,8 +31,7 @@ package struct ExportChange: Sendable {
     package func run() throws -> Result {
         try directory.checkModes()
         let found = try DataStore.masterKey(of: directory, from: masterKey)
-        try directory.refuseOlderSchema()
-        let pool = try KMSDatabase.open(directory.databaseFile)
+        let pool = try directory.openWithoutMigrating()
         defer { try? pool.close() }
         do {
             return try pool.write { db in

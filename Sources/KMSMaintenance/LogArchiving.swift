@@ -33,8 +33,7 @@ package struct LogArchiving: Sendable {
         try directory.checkModes()
         DiskRoom.giveWhenFull(directory, logger: logger)
         let found = try DataStore.masterKey(of: directory, from: masterKey)
-        try directory.refuseOlderSchema()
-        let pool = try KMSDatabase.open(directory.databaseFile)
+        let pool = try directory.openWithoutMigrating()
         defer { try? pool.close() }
         let keys = try pool.read { db in try StoreKeys.open(try DataStore.engine(directory, found, in: db), in: db) }
         let folder = ArchiveFolder(of: directory)

@@ -14,7 +14,9 @@ package enum KMSDatabase {
     /// Opens the database to work with it, and brings it up to date.
     ///
     /// - Parameter tell: called with what it is about to do when that takes more than a moment.
-    package static func open(_ path: String, tell: (String) -> Void = { _ in }) throws -> DatabasePool {
+    package static func open(_ path: String, migrates: Bool = true, tell: (String) -> Void = { _ in }) throws
+        -> DatabasePool
+    {
         try describingFailure(path, "restore it from a backup") {
             let pool = try DatabasePool(path: path, configuration: configuration())
             // GRDB lowers this to NORMAL when it switches WAL on, so it is set on the one writing connection afterwards.
@@ -23,6 +25,7 @@ package enum KMSDatabase {
                 try refuseNewer(db, path)
                 return try Migrations.longWork(in: db)
             }
+            guard migrates else { return pool }
             if let work { tell(work) }
             try Migrations.all.migrate(pool)
             return pool

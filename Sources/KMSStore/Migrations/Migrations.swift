@@ -24,7 +24,7 @@ package enum Migrations {
         migrator.registerMigration("13: index for apps of groups") { db in
             try db.execute(sql: "CREATE INDEX app_group_by_group ON app_group (group_id)")
         }
-        migrator.registerMigration("14: ends of objects", migrate: Migrations.ends)
+        migrator.registerMigration(secondRelease, migrate: Migrations.ends)
         migrator.registerMigration("15: second factors", migrate: Migrations.totp)
         migrator.registerMigration("16: index of scheduled deletions", migrate: Migrations.scheduledDeletions)
         return migrator
@@ -32,6 +32,9 @@ package enum Migrations {
 
     /// The last migration of the first release. `kmsd verify` reads every schema from there on.
     package static var firstRelease: String { "7: several records in a line of the journal" }
+
+    /// The last migration of the second release. Commands that run beside a server write every schema from there on.
+    package static var secondRelease: String { "14: ends of objects" }
 
     private static var usageName: String { "10: tally of uses" }
 

@@ -124,3 +124,13 @@ def test_commands_need_no_earlier_start(binaries, old, release, tmp_path):
         # The recorded keys have no passphrase. That is noticed after the directory was opened.
         assert result.returncode == 0 or "has no passphrase" in output_of(result), output_of(result)
         run(binaries.kmsd, "verify", "--data", data)
+
+
+@pytest.mark.parametrize("release", [Path(__file__).with_name("format-2-c1a02a8")], ids=["c1a02a8"])
+def test_commands_beside_an_older_server_do_not_migrate(binaries, old, release):
+    count = "SELECT count(*) FROM grdb_migrations"
+    before = old.sql(count)
+    run(binaries.kmsd, "allow-export", "--data", old.data, "--group", *old.sql("SELECT group_id FROM sobject"))
+    run(binaries.kmsd, "archive-log", "--data", old.data)
+    assert old.sql(count) == before
+    assert "all is well" in old.verify()
