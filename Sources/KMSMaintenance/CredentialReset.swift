@@ -4,7 +4,7 @@ package import KMSSupport
 
 /// `kmsd reset-password` and `kmsd reset-totp`, for a user of a data directory that nobody serves.
 ///
-/// They ask for no approval, unlike a reset over REST: whoever has the master key has all keys anyway.
+/// Unlike a reset over REST, they need no approval, because the master key decrypts all keys anyway.
 package struct CredentialReset: Sendable {
     private let directory: DataDirectory
     private let masterKey: MasterKeySource

@@ -8,13 +8,7 @@ struct ResetPassword: ParsableCommand {
             abstract: "Reset a user's password without logging in. The server must be stopped.")
     }
 
-    @Option(help: "Data directory created by kmsd init.")
-    var data: String
-
-    @OptionGroup var masterKey: MasterKeyOptions
-
-    @Option(help: "Email address of the user. Default: the administrator, if there is only one.")
-    var user: String?
+    @OptionGroup var options: ResetOptions
 
     @Option(
         help: """
@@ -24,7 +18,7 @@ struct ResetPassword: ParsableCommand {
     var passwordFile: String?
 
     func run() throws {
-        let result = try CredentialReset(of: user, in: DataDirectory(data), masterKey: masterKey.source())
+        let result = try options.reset()
             .setPassword(try NewSecret.password(file: passwordFile, variable: "KMSD_NEW_PASSWORD"))
         Output.line("user:           \(result.email)")
         if let password = result.generatedPassword { Output.line("password:       \(password.text)") }
