@@ -42,11 +42,10 @@ export function changeOwnPassword() {
   const { email, token } = user() ?? {};
   /** @param {string} name @param {string} autocomplete */
   const input = (name, autocomplete) => h("input", { name, type: "password", autocomplete, required: true, maxlength: 1024 });
-  const present = input("current", "current-password");
   dialog("Change my password", [
     // For password managers.
     h("input", { type: "text", autocomplete: "username", value: email, hidden: true }),
-    field("Current password", present),
+    field("Current password", input("current", "current-password")),
     field("New password", input("new", "new-password"), "At least 8 characters. Your other sessions will be signed out."),
     field("Confirm new password", input("again", "new-password")),
   ], { action: "Change", async submit(form) {
@@ -56,5 +55,4 @@ export function changeOwnPassword() {
       body: { current_password: form.get("current"), new_password: form.get("new") } });
     notify("Your password was changed.");
   } });
-  present.focus();
 }

@@ -126,7 +126,10 @@ export async function audit(place) {
       ["custom", "Custom range"]])];
   const range = h("div", { class: "toolbar" });
   const summary = h("div");
-  const folding = h("input", { type: "checkbox", checked: !place.query.has("fold"), change() { change({ fold: folding.checked ? null : "off" }); } });
+  const folding = h("input", { type: "checkbox", checked: !place.query.has("fold"), change() {
+    place.note({ fold: folding.checked ? null : "off" });
+    log.reload();
+  } });
   const about = h("span", { class: "about" });
   const clear = () => h("button", { type: "button", click() {
     for (const element of filters) element.value = "";
