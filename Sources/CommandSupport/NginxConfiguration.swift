@@ -5,16 +5,16 @@ import KMSSupport
 /// The directives of an nginx.conf and of the files that it includes, in order and without their nesting.
 ///
 /// `nginx -T` would load every key and needs the server's environment, so doctor reads the files itself.
-struct NginxConfiguration {
-    struct Failure: Error {
-        var path: String
-        var reason: String
+package struct NginxConfiguration {
+    package struct Failure: Error {
+        package var path: String
+        package var reason: String
     }
 
-    static var defaultPath: String { "/etc/nginx/nginx.conf" }
+    package static var defaultPath: String { "/etc/nginx/nginx.conf" }
 
     /// The main file and the files that it includes.
-    private(set) var paths: [String] = []
+    package private(set) var paths: [String] = []
     /// Each has a name and its arguments.
     private var directives: [[String]] = []
     /// Relative paths start here.
@@ -25,23 +25,25 @@ struct NginxConfiguration {
     private static var maxFileBytes: Int { 64 << 20 }
     private static var maxIncludeDepth: Int { 64 }
 
-    init(path: String) throws(Failure) {
+    package init(path: String) throws(Failure) {
         folder = path.lastIndex(of: "/").map { String(path[...$0]) } ?? ""
         try read(path, depth: 0)
     }
 
     /// The arguments of each directive with this name.
-    func arguments(of name: String) -> [ArraySlice<String>] {
+    package func arguments(of name: String) -> [ArraySlice<String>] {
         directives.filter { $0.first == name }.map { $0.dropFirst() }
     }
 
     /// The first argument of each directive with this name.
-    func values(of name: String) -> [String] { arguments(of: name).compactMap(\.first) }
+    package func values(of name: String) -> [String] { arguments(of: name).compactMap(\.first) }
 
     /// The directives that name a client key for upstream connections.
-    static var upstreamKeyDirectives: [String] { ["proxy", "grpc", "uwsgi"].map { $0 + "_ssl_certificate_key" } }
+    package static var upstreamKeyDirectives: [String] {
+        ["proxy", "grpc", "uwsgi"].map { $0 + "_ssl_certificate_key" }
+    }
 
-    func resolve(_ path: String) -> String { path.hasPrefix("/") ? path : folder + path }
+    package func resolve(_ path: String) -> String { path.hasPrefix("/") ? path : folder + path }
 
     private mutating func read(_ path: String, depth: Int) throws(Failure) {
         var status = stat()
@@ -65,7 +67,7 @@ struct NginxConfiguration {
     }
 
     /// As in NGINX, a pattern may match nothing, but a plain path must exist.
-    static func expand(_ pattern: String) -> [String] {
+    package static func expand(_ pattern: String) -> [String] {
         guard pattern.contains(where: { "*?[".contains($0) }) else { return [pattern] }
         var matches = glob_t()
         defer { globfree(&matches) }
