@@ -170,7 +170,7 @@ struct KeyInUse: Sendable {
     func publicKey() throws(CKError) -> PublicKey {
         guard let info = object.attributes.value(CKA_PUBLIC_KEY_INFO) else { throw CKError(CKR_KEY_TYPE_INCONSISTENT) }
         do throws(CryptoError) {
-            return try PublicKey(subjectPublicKeyInfo: info, in: token.context)
+            return try token.publicKeys.key(object.keyID, info: info, in: token.context)
         } catch {
             throw CKError(CKR_FUNCTION_FAILED, error.description)
         }

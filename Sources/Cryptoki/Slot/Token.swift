@@ -22,6 +22,7 @@ package final class Token: Sendable {
     let localKeys: LocalKeys
     private let deadlineMilliseconds: Int
     let signatureCheck: SignatureCheck
+    let publicKeys: PublicKeyCache = PublicKeyCache()
     /// Where the keys live that a session generates.
     let sessionKeyResidence: Residence
     private let keyLoader = KeyLoader()
@@ -41,7 +42,7 @@ package final class Token: Sendable {
         localKeys = LocalKeys(in: context)
         mechanisms = MechanismTable(backend.capabilities)
         deadlineMilliseconds = settings.deadlineMilliseconds
-        signatureCheck = SignatureCheck(settings.verifiedSignatures, in: context)
+        signatureCheck = SignatureCheck(which: settings.verifiedSignatures)
         sessionKeyResidence = settings.hasLocalSessionKeys ? .local : .transient
         login = Login(
             backend: backend, configured: settings.credential, reference: settings.apiKeyReference,
