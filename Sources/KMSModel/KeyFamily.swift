@@ -53,17 +53,17 @@ package enum KeyFamily: CaseIterable, Sendable {
         case .edwards: Row(type: .ec, operations: [.sign], signatures: [.eddsa])
         case .montgomery: Row(type: .ec, operations: [.agreeKey], signatures: [])
         case .mldsa:
-            // FIPS 204, table 2, and RFC 9881.
+            // FIPS 204, tables 1 and 2 and algorithm 6, and RFC 9881.
             Row(
                 type: .mldsa, operations: [.sign], signatures: [.mldsa(nil)],
                 parameterSets: [
-                    ("ML-DSA-44", "2.16.840.1.101.3.4.3.17", 1_312, 2_420),
-                    ("ML-DSA-65", "2.16.840.1.101.3.4.3.18", 1_952, 3_309),
-                    ("ML-DSA-87", "2.16.840.1.101.3.4.3.19", 2_592, 4_627),
+                    ("ML-DSA-44", "2.16.840.1.101.3.4.3.17", 1_312, 2_420, [4, 4]),
+                    ("ML-DSA-65", "2.16.840.1.101.3.4.3.18", 1_952, 3_309, [6, 5]),
+                    ("ML-DSA-87", "2.16.840.1.101.3.4.3.19", 2_592, 4_627, [8, 7]),
                 ].map {
                     ParameterSet(
                         family: self, name: $0, oid: $1, seedLength: 32, publicKeyLength: $2, signatureLength: $3,
-                        openSSL: "3.5")
+                        seedHash: "SHAKE-256", seedSuffix: $4, openSSL: "3.5")
                 })
         }
     }

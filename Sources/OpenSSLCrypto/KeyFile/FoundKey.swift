@@ -12,7 +12,10 @@ package struct FoundKey: Sendable {
     /// nil: this is no private key.
     init?(_ der: Secret, in context: LibraryContext) {
         let isForPSSOnly = FoundKey.with(der, in: context) { EVP_PKEY_is_a($0, "RSA-PSS") == 1 }
-        guard isForPSSOnly != nil || ParameterSet.privateKey(in: der, context) != nil else { return nil }
+        guard
+            isForPSSOnly != nil || ParameterSet.privateKey(in: der, context) != nil
+                || context.missingAlgorithm(ofPrivateKey: der) != nil
+        else { return nil }
         self.der = der
         self.isForPSSOnly = isForPSSOnly ?? false
     }
@@ -48,7 +51,11 @@ package struct FoundKey: Sendable {
     ///
     /// - Parameter certificate: DER.
     package func isOf(_ certificate: [UInt8], in context: LibraryContext) -> Bool {
-        FoundKey.with(der, in: context) { key in
+        if case (let set, let seed?)? = ParameterSet.privateKey(in: der, context), set.obstacle(in: context) != nil {
+            let info = (try? Certificate(der: certificate, in: context))?.subjectPublicKeyInfo ?? []
+            return info.withUnsafeBytes { set.key($0, follows: seed, in: context) }
+        }
+        return FoundKey.with(der, in: context) { key in
             try? Certificate.withParsed(certificate, in: context) { X509_check_private_key($0, key) == 1 }
         } ?? false
     }
@@ -84,7 +91,10 @@ package struct FoundKey: Sendable {
         let text = FoundKey.with(der, in: context) { key in
             MemoryOutput.collect { PEM_write_bio_PKCS8PrivateKey($0, key, nil, nil, 0, nil, nil) == 1 }
         }
-        guard let text else { throw CryptoError("the private key cannot be written as PEM") }
+        guard let text else {
+            let obstacle = ParameterSet.privateKey(in: der, context)?.set.obstacle(in: context)
+            throw CryptoError(obstacle ?? "the private key cannot be written as PEM")
+        }
         return text
     }
 }

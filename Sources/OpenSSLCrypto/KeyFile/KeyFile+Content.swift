@@ -1,5 +1,4 @@
 internal import COpenSSL
-internal import KMSModel
 internal import KMSSupport
 
 extension KeyFile {
@@ -62,9 +61,6 @@ extension KeyFile {
 
     /// SubjectPublicKeyInfo. PKCS #1's form is two numbers, which may be anything, so that it needs its label.
     private static func publicKey(_ der: Secret, label: String, in context: LibraryContext) -> [UInt8]? {
-        var bytes = der.withBytes { Array($0) }
-        if ParameterSet.publicKey(in: bytes) != nil { return bytes }
-        bytes.withUnsafeMutableBytes { Secret.wipe($0) }
         let isPKCS1 = label == PEM_STRING_RSA_PUBLIC
         return ParsedDER.with(
             der, in: context,
@@ -72,7 +68,7 @@ extension KeyFile {
             free: { EVP_PKEY_free($0) }
         ) { key in
             try? KeyEncoding.encode(key) { i2d_PUBKEY($0, $1) }
-        }
+        } ?? context.missingAlgorithm(ofPublicKey: der).map { _ in der.withBytes { Array($0) } }
     }
 
     private static func requestedSubject(_ der: Secret, in context: LibraryContext) -> String? {

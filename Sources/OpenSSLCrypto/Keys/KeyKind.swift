@@ -50,7 +50,7 @@ package enum KeyKind: Sendable, Equatable {
         } else if EVP_PKEY_is_a(key, "RSA-PSS") == 1 {
             throw CryptoError("an RSA key for PSS signatures only (id-RSASSA-PSS), not an ordinary RSA key")
         } else {
-            throw CryptoError("neither an RSA nor an EC, EdDSA or X25519/X448 key")
+            throw .unsupportedKey
         }
     }
 }

@@ -7,15 +7,12 @@ internal import KMSSupport
 extension ParameterSet {
     /// Why this process cannot compute with such keys; nil if it can.
     package func obstacle(in context: LibraryContext) -> String? {
-        guard let method = ErrorQueue.untouched({ EVP_KEYMGMT_fetch(context.pointer, name, nil) }) else {
-            return
-                "\(name) needs OpenSSL \(openSSL) or newer, but this is \(String(cString: OpenSSL_version(OPENSSL_VERSION_STRING)))"
-        }
-        EVP_KEYMGMT_free(method)
-        return nil
+        guard context.lacks(keyAlgorithm: name) else { return nil }
+        let version = String(cString: OpenSSL_version(OPENSSL_VERSION_STRING))
+        return "\(name) needs OpenSSL \(openSSL) or newer, but this is \(version)"
     }
 
-    private static func named(_ object: OpaquePointer?) -> ParameterSet? {
+    static func named(_ object: OpaquePointer?) -> ParameterSet? {
         let oid = OID(object)?.description
         return all.first { $0.oid == oid }
     }
@@ -53,9 +50,7 @@ extension ParameterSet {
 
     /// Reads a SubjectPublicKeyInfo, of which each key has exactly one; nil for other algorithms.
     static func publicKey(in der: [UInt8]) -> (set: ParameterSet, bytes: [UInt8])? {
-        // A private key has an INTEGER here, and must not reach the copies below, which are not zeroed.
-        guard der.dropFirst(4).first == 0x30 else { return nil }
-        return all.lazy.filter { $0.publicKeyLength < der.count }.map { ($0, Array(der.suffix($0.publicKeyLength))) }
+        all.lazy.filter { $0.publicKeyLength < der.count }.map { ($0, Array(der.suffix($0.publicKeyLength))) }
             .first { (try? $0.subjectPublicKeyInfo($1)) == der }
     }
 
@@ -87,6 +82,20 @@ extension ParameterSet {
             guard PKCS8_pkey_get0(&object, &bytes, &count, nil, info) == 1, let set = named(object) else { return nil }
             return (set, set.seed(in: UnsafeRawBufferPointer(start: bytes, count: Int(count))))
         }
+    }
+
+    /// Whether a public or expanded key was generated from this seed. It detects mix-ups and damaged seeds, not forgeries.
+    func key(_ key: UnsafeRawBufferPointer, follows seed: Secret, in context: LibraryContext) -> Bool {
+        let (method, hash) = (context.asDefault { EVP_MD_fetch(context.pointer, seedHash, nil) }, EVP_MD_CTX_new())
+        defer {
+            EVP_MD_CTX_free(hash)
+            EVP_MD_free(method)
+        }
+        var mark = [UInt8](repeating: 0, count: 32)
+        return method != nil && hash != nil && EVP_DigestInit_ex2(hash, method, nil) == 1
+            && seed.withBytes { EVP_DigestUpdate(hash, $0.baseAddress, $0.count) } == 1
+            && EVP_DigestUpdate(hash, seedSuffix, seedSuffix.count) == 1
+            && EVP_DigestFinalXOF(hash, &mark, 32) == 1 && key.indices.contains { key[$0...].starts(with: mark) }
     }
 
     /// The content is `[0] seed`, a SEQUENCE of seed and expanded key, or the bare seed of older programs.

@@ -30,10 +30,13 @@ package final class PrivateKey: @unchecked Sendable {
 
     private init(_ der: Secret, _ set: ParameterSet, seed: Secret?, in context: LibraryContext) throws(CryptoError) {
         guard let seed else {
-            throw CryptoError("the \(set.name) key has no seed, and a KMS cannot import the expanded key alone")
+            throw CryptoError(
+                "the \(set.name) key has no seed, and a KMS cannot import the expanded key alone; generate a new key if you have no file with the seed"
+            )
         }
         let obstacle = set.obstacle(in: context)
-        guard let key = obstacle == nil ? Self.decode(der, in: context) : EVP_PKEY_new() else {
+        let isIntact = der.withBytes { $0.count < set.publicKeyLength || set.key($0, follows: seed, in: context) }
+        guard isIntact, let key = obstacle == nil ? Self.decode(der, in: context) : EVP_PKEY_new() else {
             throw CryptoError("the \(set.name) key is damaged: its seed and its expanded key differ")
         }
         (kind, pointer, self.context, self.seed, self.obstacle) = (.seeded(set), key, context, seed, obstacle)
@@ -49,6 +52,8 @@ package final class PrivateKey: @unchecked Sendable {
             try self.init(der, set, seed: seed, in: context)
         } else if let key = Self.decode(der, in: context) {
             try self.init(takingOwnership: key, in: context)
+        } else if context.missingAlgorithm(ofPrivateKey: der) != nil {
+            throw .unsupportedKey
         } else {
             throw CryptoError("not a private key in PKCS#1, PKCS#8 or SEC 1 form", isUnknownFormat: true)
         }

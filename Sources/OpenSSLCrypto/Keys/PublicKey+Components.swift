@@ -26,7 +26,7 @@ extension PublicKey {
             if let curve = EllipticCurve.ofAlgorithm(of: pointer) {
                 return .ec(parameters: try curve.ecParameters(), point: try rawPoint())
             }
-            throw CryptoError("neither an RSA nor an EC, EdDSA or X25519/X448 public key")
+            throw .unsupportedKey
         }
     }
 

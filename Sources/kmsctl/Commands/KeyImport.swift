@@ -67,14 +67,6 @@ struct KeyImport: ParsableCommand {
         defer { client.close() }
         let request = try client.request(material, name: name, object)
         for note in key.notes { Output.note(note) }
-        func view(ofKey created: Sobject) throws -> KeyView {
-            guard created.publicKeyInfo.flatMap(key.matches) != false else {
-                throw CommandFailure(
-                    .input, "\(file) is damaged: its seed and its expanded key differ, so the KMS now has a wrong key",
-                    remedy: "Run `kmsctl key delete \(name)`, and import an intact file.")
-            }
-            return client.view(created)
-        }
         let defaultName = client.certificateName(ofKey: name)
         guard let certificate, let certificateName = certName ?? defaultName else {
             if !content.certificates.isEmpty, defaultName != nil {
@@ -83,14 +75,14 @@ struct KeyImport: ParsableCommand {
                         + " this command does not import. To import: kmsctl cert import NAME --file \(file)")
             }
             let hasMore = content.privateKeys.count > 1 || !content.certificates.isEmpty
-            return try show(view(ofKey: client.create(request)), hasMore: hasMore)
+            return try show(client.view(client.create(request)), hasMore: hasMore)
         }
         var second = try CertificateChain(certificate, candidates: content.chain(in: ToolContext.get())).material()
         second.keyOps = operations.management.adding(to: [.verify])
         let made = try client.create(request, with: try client.request(second, name: certificateName, object))
         KeyFileInput.noteOthers(than: certificate.der, in: content, file)
         let hasMore = content.privateKeys.count > 1 || content.certificates.count > 1
-        try show(view(ofKey: made.key), with: client.view(made.certificate), hasMore: hasMore)
+        try show(client.view(made.key), with: client.view(made.certificate), hasMore: hasMore)
     }
 
     private func importSecretKey(_ type: SecretKeyFile.KeyType) throws {

@@ -13,26 +13,14 @@ struct ImportedKey {
     var certificate: Certificate?
     /// What the user should know of the rest.
     var notes: [String] = []
-    /// The DER of a private key whose public key this OpenSSL cannot derive.
-    private var unchecked: Secret?
 
     /// - Parameter path: for messages.
     init(_ file: KeyFile, path: String) throws {
         do throws(CryptoError) {
             let context = try ToolContext.get()
             if let key = file.privateKeys.first {
-                if try take(key, context).obstacle == nil {
-                    certificate = try file.chain(of: key, in: context).first
-                } else {
-                    unchecked = key.der
-                    let leaves = try file.chain(in: context)
-                    certificate = leaves.first { [self] in matches($0.subjectPublicKeyInfo) == true }
-                    if certificate == nil, !leaves.isEmpty {
-                        notes.append(
-                            "this OpenSSL finds a key's certificate only if the file has the expanded key; use `kmsctl cert import`"
-                        )
-                    }
-                }
+                try take(key, context)
+                certificate = try file.chain(of: key, in: context).first
             } else if let info = file.publicKeys.first {
                 set(try PublicKey(subjectPublicKeyInfo: info, in: context).kind(), Secret(info))
             }
@@ -50,25 +38,16 @@ struct ImportedKey {
         }
     }
 
-    /// Compares an unchecked key with a public key; nil if that is unnecessary or impossible. An expanded ML-DSA key
-    /// begins with the same 32 bytes as its public key.
-    func matches(_ publicKeyInfo: [UInt8]) -> Bool? {
-        guard let unchecked, let length = material.keySize.map({ $0 / 8 }), unchecked.count > length else { return nil }
-        let start = publicKeyInfo.suffix(length).prefix(32)
-        return unchecked.withBytes { der in der.indices.contains { der[$0...].starts(with: start) } }
-    }
-
-    private mutating func take(_ found: FoundKey, _ context: LibraryContext) throws(CryptoError) -> PrivateKey {
+    private mutating func take(_ found: FoundKey, _ context: LibraryContext) throws(CryptoError) {
         let key = try found.privateKey(in: context)
         guard key.isConsistent() else { throw CryptoError("the components of the private key are inconsistent") }
         isPrivate = true
         set(key.kind, try key.der())
-        guard found.isForPSSOnly else { return key }
+        guard found.isForPSSOnly else { return }
         var options = RSAOptions()
         options.signaturePolicy = [.init(padding: .init("PSS"))]
         material.rsa = options
         notes.append("the key is for RSA-PSS only (id-RSASSA-PSS), so the KMS will reject other signature schemes")
-        return key
     }
 
     private mutating func set(_ kind: KeyKind, _ der: Secret) {

@@ -45,11 +45,34 @@ def test_forms_without_a_seed(slot, name, form):
     assert "has no seed" in slot.import_key(name, key_file(form), code=2)
 
 
-def test_a_seed_that_contradicts_the_expanded_key(connect, name):
-    slot, der = connect("kmsd", NEW), key_file("seed-priv", "-outform", "DER")
+@pytest.mark.parametrize("size", SETS)
+def test_a_seed_that_contradicts_the_expanded_key(slot, name, size):
+    der = key_file("seed-priv", "-outform", "DER", size=size)
     assert "key differ" in slot.import_key(name, flipped(der, der.index(SEED)), code=2)
     assert name not in slot("key", "list")
-    assert f"key delete {name}" in connect("kmsd", OLD).import_key(name, flipped(der, der.index(SEED)), code=2)
+
+
+@pytest.mark.parametrize("form, size", list(zip(["seed-only", "seed-priv", "bare-seed"], SETS)))
+def test_the_key_selects_its_certificate_in_a_bundle(slot, name, form, size):
+    key = written(slot.folder / "key.pem", key_file(form, size=size))
+    new_key = ["-newkey", f"ML-DSA-{size}", "-noenc", "-keyout", slot.folder / "other"]
+    bundle = openssl35("req", "-x509", *new_key, "-subj", "/CN=Other").stdout
+    bundle += openssl35("req", "-x509", "-key", key, "-subj", "/CN=Signer").stdout + key.read_bytes()
+    slot.import_key(name, bundle, "--cert-name", f"{name}-1")
+    slot("cert", "import", f"{name}-2", "--file", written(slot.folder / "bundle.pem", bundle))
+    assert all("Signer" in slot("key", "show", f"{name}-{number}") for number in (1, 2))
+
+
+@pytest.mark.parametrize("algorithm", ["ML-KEM-768", "SLH-DSA-SHA2-128s"])
+def test_another_algorithm_is_unsupported_and_not_damaged(slot, name, algorithm):
+    key = openssl35("genpkey", "-algorithm", algorithm).stdout
+    passphrase = ["--passphrase-file", written(slot.folder / "passphrase", b"secret")]
+    for form in ([], ["-outform", "DER"], ["-aes256", "-passout", "pass:secret"], ["-pubout"]):
+        message = slot.import_key(name, openssl35("pkey", *form, input=key).stdout, *passphrase, code=2)
+        assert "ML-DSA-87" in message or "known algorithm" in message
+    slot.generate(name)
+    file = written(slot.folder / "private.pem", key)
+    assert "real private key" in slot.doctor("--key", name, "--key-file", file)
 
 
 def test_the_certificate_of_another_key_is_not_imported(slot, name):
