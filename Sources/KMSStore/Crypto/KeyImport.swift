@@ -35,7 +35,8 @@ extension KeyMaterial {
     private static func readKey(
         _ value: Secret, as type: ObjectType, in context: LibraryContext
     ) throws -> KeyMaterial {
-        let bytes = value.withBytes { Array($0) }
+        var bytes = value.withBytes { Array($0) }
+        defer { bytes.withUnsafeMutableBytes { Secret.wipe($0) } }
         let material: KeyMaterial
         if let key = try? PrivateKey(der: value, in: context) {
             guard key.kind.objectType == type else {
