@@ -310,7 +310,7 @@ unit-asan: packages
 	ASAN_OPTIONS=detect_leaks=0 .build-asan-unit/release/kms-pkcs11PackageTests.xctest --testing-library swift-testing
 
 # Long runs, in neither tier. What the fuzzer finds is kept for its next run.
-fuzz: build asan-build venv
+fuzz: build asan-build venv conda-programs
 	FUZZ_SECONDS=$(FUZZ_SECONDS) FUZZ_CORPUS=$(CURDIR)/.build-asan/fuzz-corpus .venv/bin/pytest -s \
 		Tests/Integration/fuzz
 

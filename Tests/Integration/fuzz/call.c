@@ -194,12 +194,14 @@ static void learn(const Call *call, Stage *stage, const Arguments *arguments) {
 }
 
 static size_t successes[128];
+static CK_ULONG longest_verified;
 
 void call_report(void) {
     size_t count;
     const Call *calls = calls_all(&count);
     for (size_t i = 0; i < count && i < COUNT(successes); i++)
         if (successes[i] == 0) host_note("never worked: %s", calls[i].name);
+    host_note("longest verified signature: %lu", longest_verified);
 }
 
 void call_one(Stage *stage, Source *input) {
@@ -225,5 +227,7 @@ void call_one(Stage *stage, Source *input) {
     mechanisms_end_message(rv == CKR_OK);
     if (rv == CKR_OK) learn(call, stage, &arguments);
     if (rv == CKR_OK && (size_t)(call - calls) < COUNT(successes)) successes[call - calls]++;
+    if (rv == CKR_OK && strcmp(call->name, "C_VerifyFinal") == 0 && arguments.in_length > longest_verified)
+        longest_verified = arguments.in_length;
     buffers_release();
 }

@@ -14,9 +14,9 @@ ONE_BYTE, SIXTEEN_BYTES, THIRTY_TWO_BYTES = 1, 10, 17
 # Values of `template`: a complete one, a small one, one that lets the value be read; without a length or of RSA.
 COMPLETE, USUAL, READABLE, SHORT = 0, 128, 160, 64
 # Kinds of small ones in templates.c.
-SECRET, AES_KEY, PRIVATE_KEY, EMPTY = 3, 4, 5, 6
+SECRET, AES_KEY, PRIVATE_KEY, EMPTY, PARAMETER_SET = 3, 4, 5, 6, 7
 # Complete ones, and the handles of the objects that are made of them.
-TEMPLATES = 13
+TEMPLATES = 15
 RSA, EC, AES, GENERIC = 0, 2, 9, 11
 # The first object that a call made; the same where a key that fits the mechanism is the usual one.
 MADE, MADE_KEY = 128, 200
@@ -113,7 +113,7 @@ class Seeds:
     def keys(self, mechanism: int):
         call = self.call
         calls = []
-        for template in range(6):
+        for template in (*range(EMPTY), PARAMETER_SET):
             usual, readable = {"template": USUAL + template}, {"template": READABLE + template}
             pair = {"second_handle": READABLE + EMPTY, "details": RARE}
             calls += [call("GenerateKey", mechanism, **usual), call("GenerateKeyPair", mechanism, **usual, **pair)]

@@ -168,6 +168,27 @@ static void make_25519(const char *name, CK_BYTE oid, CK_KEY_TYPE type, ObjectFa
     EVP_PKEY_free(key);
 }
 
+/* Session keys of ML-DSA need OpenSSL 3.5. */
+static void make_ml_dsa(void) {
+    CK_BYTE seed[32], bytes[1312];
+    CK_ULONG set = CKP_ML_DSA_44;
+    size_t size = sizeof bytes;
+    if (OpenSSL_version_num() < 0x30500000) return;
+    EVP_PKEY *key = EVP_PKEY_Q_keygen(NULL, NULL, "ML-DSA-44");
+    must(key && EVP_PKEY_get_octet_string_param(key, "seed", seed, sizeof seed, NULL) == 1 &&
+             EVP_PKEY_get_raw_public_key(key, bytes, &size) == 1,
+         "an ML-DSA key");
+    ObjectTemplate *private = begin_key(CKO_PRIVATE_KEY, CKK_ML_DSA, ML_DSA_KEYS);
+    FLAGS(private, CK_TRUE, CKA_SIGN);
+    add(private, CKA_PARAMETER_SET, &set, sizeof set);
+    add(private, CKA_SEED, seed, sizeof seed);
+    ObjectTemplate *public = begin_key(CKO_PUBLIC_KEY, CKK_ML_DSA, ML_DSA_KEYS);
+    FLAGS(public, CK_TRUE, CKA_VERIFY);
+    add(public, CKA_PARAMETER_SET, &set, sizeof set);
+    add(public, CKA_VALUE, bytes, size);
+    EVP_PKEY_free(key);
+}
+
 static void make_secret(CK_KEY_TYPE type, ObjectFamily family, size_t length) {
     static const CK_BYTE value[] = "0123456789abcdefghijklmnopqrstuv";
     ObjectTemplate *template = begin_key(CKO_SECRET_KEY, type, family);
@@ -188,6 +209,7 @@ void material_make(void) {
     ObjectTemplate *data = begin(CKO_DATA, FAMILIES);
     add(data, CKA_LABEL, "data", 4);
     add(data, CKA_VALUE, "some text", 9);
+    make_ml_dsa();
 }
 
 const ObjectTemplate *material_templates(size_t *count) {

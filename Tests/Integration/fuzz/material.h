@@ -10,7 +10,7 @@ enum { MATERIAL_MAX_ATTRIBUTES = 24, MATERIAL_MAX_OBJECTS = 16 };
 
 /* Which keys go with a mechanism. */
 typedef enum ObjectFamily {
-    RSA_KEYS, EC_KEYS, EDWARDS_KEYS, MONTGOMERY_KEYS, AES_KEYS, DES3_KEYS, SECRETS, FAMILIES,
+    RSA_KEYS, EC_KEYS, EDWARDS_KEYS, MONTGOMERY_KEYS, AES_KEYS, DES3_KEYS, SECRETS, ML_DSA_KEYS, FAMILIES,
 } ObjectFamily;
 
 /* A complete template for C_CreateObject. */

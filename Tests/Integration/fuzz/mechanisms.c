@@ -10,7 +10,7 @@
 #define COUNT(array) (sizeof(array) / sizeof *(array))
 
 typedef enum Parameter {
-    NO_PARAMETER, IV_16, IV_8, IV_4, COUNTER, GCM, OAEP, PSS, NUMBER, ECDH, HKDF, STRING_DATA, CBC_DATA, EDDSA,
+    NO_PARAMETER, IV_16, IV_8, IV_4, COUNTER, GCM, OAEP, PSS, NUMBER, ECDH, HKDF, STRING_DATA, CBC_DATA, EDDSA, CONTEXT,
 } Parameter;
 
 typedef struct Row {
@@ -43,8 +43,7 @@ static const Row table[] = {
     {CKM_EC_EDWARDS_KEY_PAIR_GEN, EDWARDS_KEYS, NO_PARAMETER},
     {CKM_EC_MONTGOMERY_KEY_PAIR_GEN, MONTGOMERY_KEYS, NO_PARAMETER}, {CKM_HKDF_DERIVE, SECRETS, HKDF},
     {CKM_HKDF_DATA, SECRETS, HKDF}, {CKM_HKDF_KEY_GEN, SECRETS, NO_PARAMETER},
-    /* The host has no ML-DSA key, which needs OpenSSL 3.5, so these reach only the refusals. */
-    {CKM_ML_DSA, EDWARDS_KEYS, NO_PARAMETER}, {CKM_ML_DSA_KEY_PAIR_GEN, EDWARDS_KEYS, NO_PARAMETER},
+    {CKM_ML_DSA, ML_DSA_KEYS, CONTEXT}, {CKM_ML_DSA_KEY_PAIR_GEN, ML_DSA_KEYS, NO_PARAMETER},
     {CKM_GENERIC_SECRET_KEY_GEN, SECRETS, NO_PARAMETER},
     HASH(SHA_1), HASH(SHA224), HASH(SHA256), HASH(SHA384), HASH(SHA512), HASH(SHA3_224), HASH(SHA3_256),
     HASH(SHA3_384), HASH(SHA3_512), HASH_SIGNATURES(SHA1), HASH_SIGNATURES(SHA224), HASH_SIGNATURES(SHA256),
@@ -166,6 +165,10 @@ static void *parameter(Source *source, Parameter kind, size_t *size) {
         case CBC_DATA:
             bytes = inner(source, 32, &length);
             return STORE(CK_AES_CBC_ENCRYPT_DATA_PARAMS, {0}, bytes, length);
+        case CONTEXT:
+            if (source_chance(source, 128)) return *size = 0, NULL;
+            bytes = inner(source, 255, &length);
+            return STORE(CK_SIGN_ADDITIONAL_CONTEXT, number(source, CKH_HEDGE_PREFERRED), bytes, length);
         case EDDSA:
             if (!source_chance(source, 128)) return *size = 0, NULL;
             bytes = inner(source, 0, &length);

@@ -20,7 +20,7 @@ static const CK_ATTRIBUTE_TYPE types[] = {
     CKA_EXTRACTABLE, CKA_LOCAL, CKA_NEVER_EXTRACTABLE, CKA_ALWAYS_SENSITIVE, CKA_KEY_GEN_MECHANISM, CKA_MODIFIABLE,
     CKA_COPYABLE, CKA_DESTROYABLE, CKA_EC_PARAMS, CKA_EC_POINT, CKA_ALWAYS_AUTHENTICATE, CKA_WRAP_WITH_TRUSTED,
     CKA_WRAP_TEMPLATE, CKA_UNWRAP_TEMPLATE, CKA_DERIVE_TEMPLATE, CKA_ALLOWED_MECHANISMS, CKA_VENDOR_DEFINED | 7,
-    CK_UNAVAILABLE_INFORMATION,
+    CKA_PARAMETER_SET, CKA_SEED, CK_UNAVAILABLE_INFORMATION,
 };
 
 static void put(CK_ATTRIBUTE *attribute, CK_ATTRIBUTE_TYPE type, const void *value, size_t size) {
@@ -76,6 +76,7 @@ static CK_ULONG put_usual(uint8_t which, Source *source, CK_ATTRIBUTE *attribute
             break;
         case 1: put(&attributes[count++], CKA_EC_PARAMS, p256, sizeof p256); break;
         case 2: put(&attributes[count++], CKA_MODULUS_BITS, &bits, sizeof bits); break;
+        case 7: put(&attributes[count++], CKA_PARAMETER_SET, &(CK_ULONG){CKP_ML_DSA_44}, sizeof(CK_ULONG)); break;
         case 3: type = CKK_GENERIC_SECRET; /* fall through */
         case 4:
             put(&attributes[count++], CKA_CLASS, &class, sizeof class);

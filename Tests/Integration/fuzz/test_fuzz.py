@@ -1,7 +1,8 @@
 """Sequences of C_* calls with hostile arguments, made up by libFuzzer, under the address and undefined behaviour
 sanitizers.
 
-FUZZ_SECONDS: how long. FUZZ_CORPUS: a directory to begin with and to keep inputs in. `make fuzz` sets both.
+FUZZ_SECONDS: how long, for each version of OpenSSL.
+FUZZ_CORPUS: a directory to begin with and to keep inputs in. `make fuzz` sets both.
 """
 
 import os
@@ -26,10 +27,11 @@ NEVER = """
 """.split()
 
 
-@pytest.fixture
-def fuzzed_kms(binaries, tmp_path):
-    """A kmsd of its own, because it is filled with rubbish."""
+@pytest.fixture(params=[{}, {"LD_LIBRARY_PATH": str(ROOT / ".build-conda/openssl-3.5/lib")}], ids=["system", "3.5"])
+def fuzzed_kms(request, binaries, tmp_path):
+    """A kmsd of its own, because it is filled with rubbish. The fuzzer uses the same OpenSSL."""
     server = KMS(binaries, tmp_path / "kms")
+    server.environment = request.param
     server.initialize()
     server.start()
     try:
@@ -59,6 +61,7 @@ def start(server: KMS, directory: Path, inputs: list[Path]) -> subprocess.Comple
         # Swift keeps references with bits that are none of the address, so what is in use looks leaked.
         ASAN_OPTIONS="detect_leaks=0",
         UBSAN_OPTIONS="print_stacktrace=1",
+        **server.environment,
     )
     options = [f"-max_total_time={SECONDS}", "-max_len=1024", "-timeout=30", "-rss_limit_mb=3000"]
     options += ["-malloc_limit_mb=256", "-print_final_stats=1", f"-artifact_prefix={directory}/"]
@@ -86,3 +89,5 @@ def test_hostile_calls(fuzzed_kms, tmp_path):
     # An input that gets nowhere finds nothing: every function must have been made to work.
     idle = set(re.findall(r"^note  never worked: (\w+)$", log, re.MULTILINE))
     assert idle <= set(NEVER)
+    if fuzzed_kms.environment:
+        assert int(re.search(r"longest verified signature: (\d+)", log)[1]) >= 2420, "no ML-DSA signature was verified"
