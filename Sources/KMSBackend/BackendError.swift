@@ -35,6 +35,8 @@ package struct BackendError: Error, Sendable, CustomStringConvertible {
     package var refusal: NodeRefusal?
     /// The key exists, but the module cannot use this type.
     package var unsupportedType: String?
+    /// The key was listed as a key pair, but the KMS has only its public key.
+    package var isPublicOnly: Bool = false
 
     package init(_ kind: Kind, _ message: String, remedy: String? = nil) {
         self.kind = kind

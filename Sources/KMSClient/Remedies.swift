@@ -12,7 +12,7 @@ package struct Remedies: Sendable {
     package var namedKey = "Check the name in the keys setting, and that the key and the app share a group."
     package var signing: String
     /// The key exists, but its own operations lack signing.
-    package var notForSigning = "Use an RSA or EC key whose operations include SIGN."
+    package var notForSigning = "Use a private key whose operations include SIGN."
     package var export: String
     /// How a key is kept from a program.
     package var hiding: String

@@ -126,7 +126,7 @@ enum OpenBao: BackendKind {
                 + " grants read on MOUNT/keys/NAME.",
             signing: "Check that the policy grants update on MOUNT/sign/+.",
             notForSigning:
-                "Use an RSA, ECDSA or Ed25519 key. Transit does not sign with a version below the key's min_encryption_version.",
+                "Use an RSA, ECDSA, Ed25519 or ML-DSA key. Transit does not sign with a version below the key's min_encryption_version.",
             export: "The key needs exportable=true, and the policy must grant read on MOUNT/export/signing-key/+/+.",
             hiding: "Keep it in another mount, or deny read access to it in the policy.")
     }

@@ -53,6 +53,11 @@ struct OpenBaoDialect: Dialect {
         return errors.isEmpty ? nil : errors.joined(separator: "; ")
     }
 
+    func remedy(for response: HTTPResponse) -> String? {
+        guard message(in: response.body)?.contains("unknown key type") == true else { return nil }
+        return "This server lacks the key type. For ML-DSA, use a current version of OpenBao."
+    }
+
     func kind(of response: HTTPResponse, _ message: String) -> BackendError.Kind {
         if isSessionLost(response) { return .unauthenticated }
         return response.status == 400 ? OpenBao.kind(ofRefusal: message) : .init(status: response.status)

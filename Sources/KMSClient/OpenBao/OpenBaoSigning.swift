@@ -70,9 +70,17 @@ extension OpenBaoTransit {
         var body = fields
         body.add("input", base64: input)
         body.add("key_version", id.version)
-        let answer = try call(
-            "sign/\(id.name)", body, as: OpenBaoResult.self, doing: "sign", secrets: secrets, deadline: deadline)
-        return try id.result(answer.signature, doing: "sign")
+        do throws(BackendError) {
+            let answer = try call(
+                "sign/\(id.name)", body, as: OpenBaoResult.self, doing: "sign", secrets: secrets, deadline: deadline)
+            return try id.result(answer.signature, doing: "sign")
+        } catch var error {
+            // Transit describes an imported public key exactly as it describes a key pair.
+            guard error.message.contains("does not contain a private part") else { throw error }
+            (error.kind, error.isPublicOnly) = (.forbidden, true)
+            error.remedy = "Only the public key was imported. To sign, import the private key under another name."
+            throw error
+        }
     }
 
     package func mac(

@@ -130,6 +130,10 @@ struct CertificateRules {
     /// - Parameter name: what the error calls the certificate.
     /// - Throws: `AgentFailure` if NGINX or its clients would refuse the certificate.
     func checkStrength(_ certificate: Certificate, _ name: String) throws {
+        if let obstacle = certificate.obstacle(in: context) {
+            throw AgentFailure(
+                .data, "\(name) is unusable on this machine: \(obstacle)", remedy: Remedy.newerOpenSSL)
+        }
         let bits = try certificate.securityBits(in: context)
         guard bits.key >= Self.minSecurityBits else {
             throw AgentFailure(

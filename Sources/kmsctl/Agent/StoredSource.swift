@@ -49,7 +49,7 @@ final class StoredSource: EntrySource {
         withdrawals.plan(host, Dictionary([(names.key, key)] + others) { first, _ in first })
         guard key.objType.isAsymmetric, let publicKey = key.pubKey, !key.publicOnly else {
             throw AgentFailure(
-                .data, "\"\(names.key)\" is not a private key", remedy: "Specify the host's RSA or EC key.")
+                .data, "\"\(names.key)\" is not a private key", remedy: "Specify the host's private key.")
         }
         let chain = try others.flatMap { try client.certificates($1, $0, rules.context) }
         let certificate = try ServerCertificate(chain, rules: rules)

@@ -60,6 +60,7 @@ struct DoctorCommand: ParsableCommand {
         walk(&diagnosis)
         diagnosis.openSSL()
         diagnosis.keyFiles()
+        diagnosis.referenceAlgorithms()
         diagnosis.nginx(nginxConfiguration)
         diagnosis.secrets(keyFiles: keyFiles, nginx: nginxConfiguration)
         diagnosis.seLinux()

@@ -122,7 +122,11 @@ final class KeyTransfer {
         guard publicValue != nil || object.keyOps.contains(.export) else {
             throw CommandFailure(.refused, "it is not exportable", remedy: "Run `kmsd allow-export` on kmsd's machine.")
         }
-        guard !command.dryRun else { return (.wouldCopy, nil) }
+        guard !command.dryRun else {
+            // Support depends on the KMS's version and its OpenSSL, and only an import would show it.
+            let set = ParameterSet.of(object.objType, bits: object.keySize)
+            return (.wouldCopy, set.map { "only if the destination supports \($0.name), which a dry run cannot test" })
+        }
         let value = try publicValue.map { Secret($0) } ?? source.export(object.descriptor(name))
         let copy = try destination.create(request, value: value, isSecret: publicValue == nil)
         if let binding = copy.rsa?.binding, binding.nginxDirectives != nil {

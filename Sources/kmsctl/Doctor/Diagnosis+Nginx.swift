@@ -31,6 +31,7 @@ extension Diagnosis {
         }
         let kmsKeys = keys.filter { $0.kind.needsKMS }
         guard !kmsKeys.isEmpty || !upstreamKeys.isEmpty || loaders.hasOwnProvider || path != nil else { return }
+        certificateAlgorithms(nginx)
         let hasModule = !kmsKeys.isEmpty && nginxModule(nginx, at: file)
         let reported = keys + clientKeys.filter { !$0.kind.needsKMS }
         for kind in NginxKey.allCases {

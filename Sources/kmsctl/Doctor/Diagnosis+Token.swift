@@ -93,22 +93,23 @@ extension Diagnosis {
                         + (isOnlySlot ? "" : " This is slot \"\(slot.label)\"; --slot tests only one slot."))
             }
         }
-        if names.isEmpty, wanted.isEmpty {
+        for key in wanted {
+            let isRequired = !names.isEmpty || !slot.keys.isEmpty || references.contains { $0.names(key) }
+            let _: Void? = run(.signature, slot: slot.label, subject: key.name) { () throws(Failure) in
+                try Self.sign(key, slot, backend, isRequired: isRequired)
+            }
+        }
+        if names.isEmpty, steps.suffix(wanted.count).allSatisfy({ $0.state == .skipped }) {
             let _: Void? = run(.signature, slot: slot.label) { () throws(Failure) in
                 throw Failure(
                     code: .notFound, detail: "the app sees no signing key\(slot.inKeyLocation)",
                     remedy: slot.remedies.noKey)
             }
         }
-        for key in wanted {
-            let _: Void? = run(.signature, slot: slot.label, subject: key.name) { () throws(Failure) in
-                try Self.sign(key, slot, backend)
-            }
-        }
     }
 
     private static func sign(
-        _ key: KeyDescription, _ slot: Configuration.Slot, _ backend: any Backend
+        _ key: KeyDescription, _ slot: Configuration.Slot, _ backend: any Backend, isRequired: Bool
     ) throws(Failure) -> (Void, String) {
         if let obstacle = key.obstacleToSigning(in: slot) { throw obstacle }
         var schemes: [String] = []
@@ -124,7 +125,12 @@ extension Diagnosis {
                 }
                 obstacle = publicKey.obstacle
                 schemes.append(scheme)
-            } catch let error as BackendError {
+            } catch let error as BackendError where error.isPublicOnly && !isRequired {
+                throw Failure(code: .refused, detail: "\(key.name) is only a public key", isSkip: true)
+            } catch var error as BackendError {
+                if error.kind == .invalid, let set = ParameterSet.of(key.type, bits: key.bits) {
+                    error.remedy = error.remedy ?? "Check that the KMS supports \(set.name)."
+                }
                 throw Failure(error, slot, prefix: "\(key.name), \(scheme)", remedy: \.signing)
             } catch {
                 throw Failure(

@@ -36,6 +36,8 @@ struct Diagnosis {
         var code: CommandFailure.Code
         var detail: String
         var remedy: String?
+        /// The step does not apply after all, and is reported as skipped.
+        var isSkip: Bool = false
     }
 
     private(set) var steps: [Step] = []
@@ -76,8 +78,8 @@ struct Diagnosis {
             result = value
             step.detail = detail
         } catch {
-            failure = failure ?? error.code
-            step.state = .failed
+            if !error.isSkip { failure = failure ?? error.code }
+            step.state = error.isSkip ? .skipped : .failed
             step.detail = error.detail
             step.remedy = error.remedy
         }

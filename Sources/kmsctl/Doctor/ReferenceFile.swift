@@ -16,7 +16,7 @@ struct ReferenceFile {
     let name: String
     /// OpenSSL needs the BEGIN line unindented and on a line of its own. kmsctl is more tolerant.
     let isReadableByOpenSSL: Bool
-    private let publicKey: [UInt8]?
+    let publicKey: [UInt8]?
 
     /// The references in `--key-file` and in NGINX's configuration. Other steps report unreadable files.
     static func all(keyFiles: [String], nginx path: String?) -> [ReferenceFile] {

@@ -264,7 +264,7 @@ def test_what_certificates_cannot_be_made_with_is_named(site):
         site.app.expect(201, "POST", "/crypto/v1/keys", body)
         assert "this key is none of them" in site.refuse(400, name)
     site.app.expect(201, "POST", "/crypto/v1/keys", {"name": "web aes", "obj_type": "AES", "key_size": 256})
-    assert "is not an RSA or EC key" in site.refuse(400, "aes")
+    assert "is not a key pair or a public key" in site.refuse(400, "aes")
     site.app.expect(400, "POST", f"/sys/v1/plugins/{site.plugin}", b'{"subject_dn":')
 
 

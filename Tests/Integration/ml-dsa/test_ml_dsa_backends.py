@@ -172,6 +172,8 @@ def test_import_and_copy(connect, name, kind, openssl):
         f"[[slot]]\n{toml({'label': label} | kms.settings | full_access(kms))}" for label, kms in slots.items()
     )
     env = target.env | {"KMS_PKCS11_CONF": str(written(target.folder / "slots.conf", text.encode()))}
+    dry_run = run(source.program, "key", "copy", name, "--slot", "old", "--to", "new", "--dry-run", env=env)
+    assert b"only if the destination supports ML-DSA-44" in dry_run.stdout
     for status in ("copied", "present"):
         result = run(source.program, "key", "copy", name, "--slot", "old", "--to", "new", "--json", env=env)
         assert json.loads(result.stdout)["status"] == status
@@ -187,3 +189,18 @@ def test_a_kms_refuses_what_it_lacks(connect, name, kind):
     for message in messages:
         assert "mldsa" in message.lower().replace("-", "") or "unsupported key type" in message
     assert name not in slot("key", "list")
+    assert kind != "vault" or all("version of OpenBao" in message for message in messages), messages
+
+
+@pytest.mark.parametrize("key_type, mechanism", [("ml-dsa-44", ck.CKM_ML_DSA), ("rsa", ck.CKM_SHA256_RSA_PKCS)])
+def test_a_new_key_with_the_id_of_a_deleted_one(connect, name, key_type, mechanism):
+    slot = connect("openbao", NEW, cache_ttl=0, verify_signatures="on")
+    host, signatures = slot.host(), []
+    for _ in range(2):
+        slot.generate(name, "--type", key_type)
+        public, private = host.pair(name)
+        signatures.append(host.sign(private, MESSAGE, kind=mechanism))
+        host.verify(public, signatures[-1], MESSAGE, kind=mechanism)
+        slot("key", "delete", name, "--yes")
+    with refused("SIGNATURE_INVALID"):
+        host.verify(public, signatures[0], MESSAGE, kind=mechanism)

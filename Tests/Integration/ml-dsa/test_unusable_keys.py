@@ -1,9 +1,13 @@
 """The log, doctor and `kmsctl key list` name the keys whose type the module cannot use."""
 
+from contextlib import ExitStack
+
 import pytest
-from ml_dsa_slot import OLD
+from ml_dsa_keys import spki
+from ml_dsa_slot import OLD, Slot, refused, running_backend
 
 import cryptoki as ck
+from tls_material import make_key
 
 pytestmark = pytest.mark.slow
 
@@ -20,6 +24,8 @@ def add_key(slot, name: str, key_type: str):
         slot.server.make_key(
             key_type, name, usage="ENCAPSULATE_DECAPSULATE" if "KEM" in key_type else "ENCRYPT_DECRYPT"
         )
+    elif slot.kind == "azure":
+        slot.server.make_key(name).kty = key_type.split()[0]
     elif slot.kind == "google":
         slot.server.make_key(name, key_type)
     else:
@@ -30,7 +36,13 @@ def add_key(slot, name: str, key_type: str):
 
 @pytest.mark.parametrize(
     "kind, key_type",
-    [("dsm", "LMS"), ("openbao", "chacha20-poly1305"), ("aws", "ML_KEM_768"), ("google", "PQ_SIGN_SLH_DSA_SHA2_128S")],
+    [
+        ("dsm", "LMS"),
+        ("openbao", "chacha20-poly1305"),
+        ("aws", "ML_KEM_768"),
+        ("google", "PQ_SIGN_SLH_DSA_SHA2_128S"),
+        ("azure", "OKP P-256"),
+    ],
 )
 def test_the_key_is_named(connect, name, kind, key_type):
     slot = connect(kind, OLD, cache_ttl=0)
@@ -59,3 +71,17 @@ def test_a_clouds_encryption_key_causes_no_warning(connect, name, kind, key_type
     lines = [line for line in host.log().splitlines() if "SYMMETRIC" in line or "ENCRYPT_DECRYPT" in line]
     assert lines and not any(WARNING in line for line in lines)
     assert key_type in slot.doctor("--key", name, fails=True)
+
+
+@pytest.mark.parametrize("kind", ["openbao", "vault"])
+def test_transit_has_only_the_public_key(binaries, tmp_path, kind):
+    with running_backend(kind, binaries, tmp_path) as backend, ExitStack() as stack:
+        slot = Slot(binaries, backend, tmp_path / "slot", OLD, {}, stack)
+        slot.import_key("partner", spki(make_key().public_key()))
+        assert "sees no signing key" in slot.doctor(fails=True)
+        slot.generate("usable")
+        assert "partner is only a public key" in slot.doctor()
+        assert "Only the public key was imported" in slot.doctor("--key", "partner", fails=True)
+        host = slot.host()
+        with refused("KEY_FUNCTION_NOT_PERMITTED"):
+            host.sign(host.pair("partner")[1], bytes(32), kind=ck.CKM_ECDSA)

@@ -11,7 +11,7 @@ struct SubjectKey: Sendable {
 
     init(_ key: LoadedKey, in context: LibraryContext) throws {
         guard key.object.objType.isAsymmetric, let kind = key.kind else {
-            throw KMSError.badRequest("Field \"subject_key\": the object is not an RSA or EC key")
+            throw KMSError.badRequest("Field \"subject_key\": the object is not a key pair or a public key")
         }
         publicKey = try SubjectKey.publicKey(of: key, field: "subject_key", in: context)
         type = kind.family

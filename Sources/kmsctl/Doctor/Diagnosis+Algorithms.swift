@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import KMSSupport
+import OpenSSLCrypto
+
+// Reports files whose algorithm this machine's OpenSSL lacks. These are warnings, because a server can have its own OpenSSL.
+
+extension Diagnosis {
+    mutating func referenceAlgorithms() {
+        for file in references {
+            let key = file.publicKey.flatMap { try? PublicKey(subjectPublicKeyInfo: $0, in: ToolContext.get()) }
+            warn(.openssl, file.path, obstacle: key?.obstacle)
+        }
+    }
+
+    mutating func certificateAlgorithms(_ nginx: NginxConfiguration) {
+        guard let context = try? ToolContext.get() else { return }
+        let directives =
+            ["ssl_certificate"] + NginxConfiguration.upstreamKeyDirectives.map { String($0.dropLast("_key".count)) }
+        for path in Set(directives.flatMap(nginx.values).map(nginx.resolve)).sorted() {
+            guard var file = try? GivenFile(path: path),
+                let chain = try? KeyFile(Secret(copying: &file.bytes), in: context).chain(in: context)
+            else { continue }
+            warn(.nginx, path, obstacle: chain.compactMap { $0.obstacle(in: context) }.first)
+        }
+    }
+
+    private mutating func warn(_ step: Step.Name, _ path: String, obstacle: String?) {
+        guard let obstacle else { return }
+        warn(step, slot: nil, subject: path, "servers cannot load \(path): \(obstacle)", remedy: Remedy.newerOpenSSL)
+    }
+}
