@@ -32,6 +32,7 @@ struct CertificateCommand: ParsableCommand {
             let (content, chain) = try read()
             let certificate = chain[0]
             let new = try CertificateChain(certificate, candidates: chain)
+            try new.noteBrokenLink()
             var material = try new.material()
             material.keyOps = management.adding(to: [.verify])
             let view = try options.withKeyManager { kms -> KeyView in

@@ -77,7 +77,9 @@ struct KeyImport: ParsableCommand {
             let hasMore = content.privateKeys.count > 1 || !content.certificates.isEmpty
             return try show(client.view(client.create(request)), hasMore: hasMore)
         }
-        var second = try CertificateChain(certificate, candidates: content.chain(in: ToolContext.get())).material()
+        let chain = try CertificateChain(certificate, candidates: content.chain(in: ToolContext.get()))
+        try chain.noteBrokenLink()
+        var second = try chain.material()
         second.keyOps = operations.management.adding(to: [.verify])
         let made = try client.create(request, with: try client.request(second, name: certificateName, object))
         KeyFileInput.noteOthers(than: certificate.der, in: content, file)

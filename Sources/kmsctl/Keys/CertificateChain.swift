@@ -13,6 +13,8 @@ struct CertificateChain {
     let expiry: Int64
     /// The leaf's SubjectPublicKeyInfo, comparable with `Sobject.publicKeyInfo`.
     let publicKeyInfo: [UInt8]
+    /// The candidates that have the name of the last certificate's issuer.
+    private var namesakes: [Certificate] = []
 
     /// - Parameter candidates: possible issuers. Roots and unrelated certificates are left out.
     init(_ leaf: Certificate, candidates: [Certificate]) throws {
@@ -34,6 +36,22 @@ struct CertificateChain {
             last = rest.remove(at: next)
             issuers.append(last)
         }
+        namesakes = candidates.filter { $0.subject == last.issuer && last.subject != last.issuer }
+    }
+
+    /// Says why the chain ends early; nil if it does not, or if OpenSSL lacks the signature's algorithm.
+    func brokenLink() throws -> String? {
+        let (context, last) = (try ToolContext.get(), issuers.last ?? leaf)
+        guard !namesakes.isEmpty, try last.securityBits(in: context).signature != 0,
+            try !namesakes.contains(where: { try last.isIssued(by: $0, in: context) })
+        else { return nil }
+        return
+            "the chain is broken: certificate \(certificates.count) is damaged, or was not issued by the CA certificate that comes with it"
+    }
+
+    /// Warns before an import, which stores the chain only up to a broken link.
+    func noteBrokenLink() throws {
+        if let problem = try brokenLink() { Output.note("\(problem). Clients may reject it") }
     }
 
     private static var maxIssuers: Int { 8 }

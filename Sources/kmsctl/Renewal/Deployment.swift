@@ -74,6 +74,9 @@ struct Deployment {
                 remedy: "Enable it, or obtain a certificate for an active key.")
         }
         try chain.serverCertificate().check(host: nil)
+        if let problem = try chain.brokenLink() {
+            throw AgentFailure(.data, problem, remedy: "Get the complete chain from the CA again.")
+        }
         let content = Array(reference.utf8) + (try chain.pem())
         guard (try? GivenFile(path: file).bytes) != content else { return nil }
         // The configuration test does not sign, so it would miss a lacking permission.

@@ -217,6 +217,24 @@ def test_the_agent_keeps_the_file_if_the_new_chain_is_unusable(kmsctl, name, tmp
     assert file.read_bytes() == good
 
 
+@kmsd
+@pytest.mark.parametrize("has_intermediate", [False, True])
+def test_a_broken_chain_is_reported(kmsctl, name, tmp_path, has_intermediate):
+    ca, key, file = (
+        make_ca().intermediate("Issuer") if has_intermediate else make_ca(),
+        make_key(),
+        tmp_path / "site.pem",
+    )
+    der = ca.issue(HOST, key).public_bytes(Encoding.DER)
+    leaf = x509.load_der_x509_certificate(der[:-1] + bytes([der[-1] ^ 1]))
+    pfx = pkcs12.serialize_key_and_certificates(None, key, leaf, [ca.certificate], NoEncryption())
+    chain = written(tmp_path / "chain.pem", pem(leaf, ca.certificate))
+    assert "chain is broken" in kmsctl("key", "import", name, "--file", written(tmp_path / "key.pfx", pfx))
+    assert "chain is broken" in kmsctl("cert", "import", f"{name}-2", "--file", chain)
+    assert "chain is broken" in deploy(kmsctl, name, file, "--chain-file", chain, code=65)
+    assert not file.exists()
+
+
 @pytest.mark.parametrize("backend", VERSIONED, indirect=True)
 def test_a_version_that_stays_disabled_is_named(kmsctl, name, binaries, backend, tmp_path):
     old = kmsctl.json("key", "generate", name, "--type", "ec")["kid"]
