@@ -50,7 +50,7 @@ package enum KeyKind: Sendable, Equatable {
         } else if EVP_PKEY_is_a(key, "RSA-PSS") == 1 {
             throw CryptoError("an RSA key for PSS signatures only (id-RSASSA-PSS), not an ordinary RSA key")
         } else {
-            throw .unsupportedKey
+            throw .unsupportedKey(key)
         }
     }
 }

@@ -47,8 +47,13 @@ extension Certificate {
 }
 
 extension CryptoError {
-    static var unsupportedKey: CryptoError {
+    static func unsupportedKey(_ key: OpaquePointer) -> CryptoError {
+        unsupportedKey(algorithm: EVP_PKEY_get0_type_name(key).map(String.init(cString:)) ?? "unknown")
+    }
+
+    static func unsupportedKey(algorithm: String) -> CryptoError {
         let names = ["EC", "EdDSA"] + ParameterSet.all.map(\.name)
-        return CryptoError("neither an RSA nor an \(names.joined(separator: ", ")) or X25519/X448 key")
+        return CryptoError(
+            "neither an RSA nor an \(names.joined(separator: ", ")) or X25519/X448 key; its algorithm is \(algorithm)")
     }
 }

@@ -52,8 +52,8 @@ package final class PrivateKey: @unchecked Sendable {
             try self.init(der, set, seed: seed, in: context)
         } else if let key = Self.decode(der, in: context) {
             try self.init(takingOwnership: key, in: context)
-        } else if context.missingAlgorithm(ofPrivateKey: der) != nil {
-            throw .unsupportedKey
+        } else if let algorithm = context.missingAlgorithm(ofPrivateKey: der) {
+            throw .unsupportedKey(algorithm: algorithm.description)
         } else {
             throw CryptoError("not a private key in PKCS#1, PKCS#8 or SEC 1 form", isUnknownFormat: true)
         }

@@ -26,7 +26,7 @@ extension PublicKey {
             if let curve = EllipticCurve.ofAlgorithm(of: pointer) {
                 return .ec(parameters: try curve.ecParameters(), point: try rawPoint())
             }
-            throw .unsupportedKey
+            throw .unsupportedKey(pointer)
         }
     }
 

@@ -1,5 +1,6 @@
 internal import COpenSSL
 internal import KMSModel
+internal import KMSSupport
 
 /// A public key from its DER SubjectPublicKeyInfo (RFC 5280 section 4.1) or from its parts.
 package final class PublicKey: @unchecked Sendable {
@@ -55,7 +56,10 @@ package final class PublicKey: @unchecked Sendable {
 
     private convenience init(_ decoded: Decoded, in context: LibraryContext) throws(CryptoError) {
         let raw = ParameterSet.publicKey(in: decoded.der)
-        guard let key = decoded.key ?? (raw == nil ? nil : EVP_PKEY_new()) else { throw PublicKey.unreadable }
+        guard let key = decoded.key ?? (raw == nil ? nil : EVP_PKEY_new()) else {
+            let algorithm = context.missingAlgorithm(ofPublicKey: Secret(decoded.der))
+            throw algorithm.map { .unsupportedKey(algorithm: $0.description) } ?? PublicKey.unreadable
+        }
         self.init(takingOwnership: key, raw: raw, in: context)
     }
 

@@ -1,6 +1,7 @@
 """`kmsctl key import` with the files that OpenSSL 3.5 writes."""
 
 import random
+import re
 
 import pytest
 from ml_dsa_keys import SEED, SETS, flipped, private_key, spki
@@ -69,7 +70,7 @@ def test_another_algorithm_is_unsupported_and_not_damaged(slot, name, algorithm)
     passphrase = ["--passphrase-file", written(slot.folder / "passphrase", b"secret")]
     for form in ([], ["-outform", "DER"], ["-aes256", "-passout", "pass:secret"], ["-pubout"]):
         message = slot.import_key(name, openssl35("pkey", *form, input=key).stdout, *passphrase, code=2)
-        assert "ML-DSA-87" in message or "known algorithm" in message
+        assert "ML-DSA-87" in message and re.search(rf"algorithm is ({algorithm}|2\.16\.840\.1\.101\.3\.4\.)", message)
     slot.generate(name)
     file = written(slot.folder / "private.pem", key)
     assert "real private key" in slot.doctor("--key", name, "--key-file", file)
