@@ -7,10 +7,7 @@ import OpenSSLCrypto
 
 extension Diagnosis {
     mutating func referenceAlgorithms() {
-        for file in references {
-            let key = file.publicKey.flatMap { try? PublicKey(subjectPublicKeyInfo: $0, in: ToolContext.get()) }
-            warn(.openssl, file.path, obstacle: key?.obstacle)
-        }
+        for file in references { warn(.openssl, file.path, obstacle: file.obstacle) }
     }
 
     mutating func certificateAlgorithms(_ nginx: NginxConfiguration) {

@@ -33,7 +33,9 @@ extension Diagnosis {
         guard !kmsKeys.isEmpty || !upstreamKeys.isEmpty || loaders.hasOwnProvider || path != nil else { return }
         certificateAlgorithms(nginx)
         let hasModule = !kmsKeys.isEmpty && nginxModule(nginx, at: file)
-        let reported = keys + clientKeys.filter { !$0.kind.needsKMS }
+        let unloadable = Set(references.filter { $0.obstacle != nil }.map(\.path))
+        let reported =
+            keys.filter { !unloadable.contains(nginx.resolve($0.value)) } + clientKeys.filter { !$0.kind.needsKMS }
         for kind in NginxKey.allCases {
             let values = reported.filter { $0.kind == kind }.map(\.value)
             if !values.isEmpty { nginxKeys(kind, Self.list(values), hasModule: hasModule) }

@@ -94,7 +94,8 @@ extension Diagnosis {
             }
         }
         for key in wanted {
-            let isRequired = !names.isEmpty || !slot.keys.isEmpty || references.contains { $0.names(key) }
+            let isRequired =
+                !names.isEmpty || !slot.keys.isEmpty || references.contains { $0.names(key) && $0.hasName(of: key) }
             let _: Void? = run(.signature, slot: slot.label, subject: key.name) { () throws(Failure) in
                 try Self.sign(key, slot, backend, isRequired: isRequired)
             }

@@ -5,6 +5,7 @@ import KMSBackend
 import KMSClient
 import KMSModel
 import KMSSupport
+import OpenSSLCrypto
 
 /// A key reference that doctor compares with the keys in the KMS.
 struct ReferenceFile {
@@ -16,7 +17,9 @@ struct ReferenceFile {
     let name: String
     /// OpenSSL needs the BEGIN line unindented and on a line of its own. kmsctl is more tolerant.
     let isReadableByOpenSSL: Bool
-    let publicKey: [UInt8]?
+    private let publicKey: [UInt8]?
+    /// Why this OpenSSL cannot load the key; nil if it can.
+    let obstacle: String?
 
     /// The references in `--key-file` and in NGINX's configuration. Other steps report unreadable files.
     static func all(keyFiles: [String], nginx path: String?) -> [ReferenceFile] {
@@ -40,6 +43,7 @@ struct ReferenceFile {
         guard let name = attributes["object"] ?? attributes["id"] else { return nil }
         (self.path, self.isRequested, self.name, token) = (path, isRequested, name, attributes["token"])
         publicKey = attributes["x-public-key"].flatMap { Data(base64Encoded: $0) }.map(Array.init)
+        obstacle = publicKey.flatMap { try? PublicKey(subjectPublicKeyInfo: $0, in: ToolContext.get()) }?.obstacle
         let lines = String(decoding: (try? GivenFile(path: path).bytes) ?? [], as: UTF8.self).unicodeScalars
             .drop { $0 == "\u{FEFF}" }.split(separator: "\n")
         let begin = "-----BEGIN PKCS#11 PROVIDER URI-----".unicodeScalars

@@ -30,6 +30,7 @@ def test_a_certificate_that_nginx_cannot_load(connect, name, tmp_path, leaf, iss
     report = slot.doctor("--nginx-conf", conf)
     assert f"cannot load {certificate}: {CAUSE}" in report
     assert (f"cannot load {reference}: {CAUSE}" in report) == (leaf == "ML-DSA-65")
+    assert (": www.key" in report) == (leaf != "ML-DSA-65")
     assert CAUSE not in connect("kmsd", NEW).doctor("--nginx-conf", conf)
 
     commands = ["--test-command", "true", "--reload-command", "true"]

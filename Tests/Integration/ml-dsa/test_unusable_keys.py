@@ -3,7 +3,7 @@
 from contextlib import ExitStack
 
 import pytest
-from ml_dsa_keys import spki
+from ml_dsa_keys import pkcs8, spki
 from ml_dsa_slot import OLD, Slot, refused, running_backend
 
 import cryptoki as ck
@@ -77,10 +77,12 @@ def test_a_clouds_encryption_key_causes_no_warning(connect, name, kind, key_type
 def test_transit_has_only_the_public_key(binaries, tmp_path, kind):
     with running_backend(kind, binaries, tmp_path) as backend, ExitStack() as stack:
         slot = Slot(binaries, backend, tmp_path / "slot", OLD, {}, stack)
-        slot.import_key("partner", spki(make_key().public_key()))
+        key, reference = make_key(), tmp_path / "usable.key"
+        slot.import_key("partner", spki(key.public_key()))
         assert "sees no signing key" in slot.doctor(fails=True)
-        slot.generate("usable")
-        assert "partner is only a public key" in slot.doctor()
+        slot.import_key("usable", pkcs8(key))
+        slot("key", "reference", "usable", "--output", reference)
+        assert "partner is only a public key" in slot.doctor("--key-file", reference)
         assert "Only the public key was imported" in slot.doctor("--key", "partner", fails=True)
         host = slot.host()
         with refused("KEY_FUNCTION_NOT_PERMITTED"):
