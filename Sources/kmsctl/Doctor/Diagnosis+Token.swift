@@ -94,8 +94,9 @@ extension Diagnosis {
             }
         }
         for key in wanted {
-            let isRequired =
+            let isRequired = { [references] () -> Bool in
                 !names.isEmpty || !slot.keys.isEmpty || references.contains { $0.names(key) && $0.hasName(of: key) }
+            }
             let _: Void? = run(.signature, slot: slot.label, subject: key.name) { () throws(Failure) in
                 try Self.sign(key, slot, backend, isRequired: isRequired)
             }
@@ -110,7 +111,7 @@ extension Diagnosis {
     }
 
     private static func sign(
-        _ key: KeyDescription, _ slot: Configuration.Slot, _ backend: any Backend, isRequired: Bool
+        _ key: KeyDescription, _ slot: Configuration.Slot, _ backend: any Backend, isRequired: () -> Bool
     ) throws(Failure) -> (Void, String) {
         if let obstacle = key.obstacleToSigning(in: slot) { throw obstacle }
         var schemes: [String] = []
@@ -126,7 +127,7 @@ extension Diagnosis {
                 }
                 obstacle = publicKey.obstacle
                 schemes.append(scheme)
-            } catch let error as BackendError where error.isPublicOnly && !isRequired {
+            } catch let error as BackendError where error.isPublicOnly && !isRequired() {
                 throw Failure(code: .refused, detail: "\(key.name) is only a public key", isSkip: true)
             } catch var error as BackendError {
                 if error.kind == .invalid, let set = ParameterSet.of(key.type, bits: key.bits) {
