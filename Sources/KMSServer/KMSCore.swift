@@ -38,7 +38,8 @@ package final class KMSCore: Sendable {
 
     package init(
         store: DataStore, flushAudit: AuditLog.Flush = .soon, limits: Limits = Limits(), logger: Logger,
-        blocking: NIOThreadPool = .singleton
+        blocking: NIOThreadPool = .singleton,
+        throttleClock: @escaping @Sendable () -> ContinuousClock.Instant = { ContinuousClock.now }
     ) throws {
         pool = store.pool
         logs = LogReaders(try KMSDatabase.readers(pool.path, most: LogReaders.most))
@@ -56,10 +57,10 @@ package final class KMSCore: Sendable {
         sessions = Sessions(in: engine.context)
         guardedGroups = try pool.read { db in try GuardedGroups(db) }
         self.blocking = blocking
-        throttle = LoginThrottle(rules: limits.login)
+        throttle = LoginThrottle(rules: limits.login, now: throttleClock)
         var codeRules = limits.login
         (codeRules.failures, codeRules.longestWait) = (10, 3_600)
-        codeThrottle = LoginThrottle(rules: codeRules)
+        codeThrottle = LoginThrottle(rules: codeRules, now: throttleClock)
         metrics = Metrics()
         connections = Connections(limits: limits, metrics: metrics)
     }

@@ -54,8 +54,6 @@ struct RefusalAuditTests {
             let wrong = "Basic " + Data("\(app.id):wrong".utf8).base64EncodedString()
             for number in 1...5 {
                 #expect(try await kms.ask(.get, "/crypto/v1/keys", as: wrong).status == 401)
-                // The first wait is a second: after the last one there is no time to look at the log.
-                guard number < 5 else { break }
                 let records = try await RefusalAuditTests.warnings(kms)
                 #expect(records.count == number && records.first?.actorID == app.id)
             }

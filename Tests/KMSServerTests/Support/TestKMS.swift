@@ -33,7 +33,10 @@ struct TestKMS {
         let directory = try TestDirectory.make()
         defer { try? FileManager.default.removeItem(atPath: directory.path) }
         let store = try DataStore.open(directory, masterKey: MasterKeySource())
-        let core = try KMSCore(store: store, flushAudit: flush, logger: logger, blocking: blocking)
+        // The clock is frozen, so that a login delay cannot expire while other tests have the CPU.
+        let now = ContinuousClock.now
+        let core = try KMSCore(
+            store: store, flushAudit: flush, logger: logger, blocking: blocking, throttleClock: { now })
         core.status.become(.serving)
         try await body(TestKMS(core: core, directory: directory, responder: Routes.router(for: core).buildResponder()))
         try core.pool.close()
