@@ -1,6 +1,6 @@
 # make demo     NGINX in front of a key in a KMS, from nothing, on this machine (CHECK=1: verify and exit)
 # make test     lint, build and the quick tests, as continuous integration runs them
-# make test-all also the slow tests: sanitizers, fuzzers, browser, systemd, Debian 13; needs root and namespaces
+# make test-all also the slow tests: sanitizers, fuzzers, browser, systemd, newer Debians; needs root and namespaces
 # make bench    NGINX with a key in the KMS beside a key file and SoftHSM; kmsd and the module beside their alternatives
 # make growth   what commands and queries cost with up to 100,000 keys and a million audit records
 # make image    container images of NGINX with a key in the KMS, and of kmsd, with podman or docker
@@ -64,7 +64,16 @@ CAPABILITIES := chown dac_override fowner fsetid kill net_bind_service setfcap s
 SETPRIV = setpriv --bounding-set=-all$(shell printf ',+%s' $(CAPABILITIES))
 UNPRIVILEGED = $(AS_ROOT) $(shell $(AS_ROOT) $(SETPRIV) echo $(SETPRIV) 2>/dev/null)
 CONDA_PROGRAMS := vault-2.0.1 openssl-3.5.9 openssl-4.0.1
-DEBIAN13 := Tests/Integration/debian13
+ROOTS := Tests/Integration/roots
+# Builds the NGINX module in the root $(1), and runs pytest there with the variables $(2).
+pytest-in-root = root=$$($(ROOTS)/make-root $(1)) && $(ROOTS)/in-root "$$root" Sources/NginxModule/build .build/nginx && \
+	$(ROOTS)/in-root "$$root" env $(2) python3 -m pytest -p no:cacheprovider -m 'not soak'
+# Runs pytest on this machine. Its tests boot the root $(1).
+pytest-with-systemd = root=$$($(ROOTS)/make-root $(1)) && DEBIAN13_ROOT="$$root" .venv/bin/pytest -m 'not soak'
+# These need this machine's apt or browser, so they do not run in a root.
+HOST_TESTS := $(patsubst %,pause/test_%.py,build_script http3_clients static_build)
+TESTING_TESTS := pause nginx cloudhsm/test_nginx.py
+TESTING_PAGES := nginx/test_installed.py documents/test_site_life.py
 DEBIAN13_TESTS := provider cloudhsm demo/test_demo.py nginx pause openssl pkcs11-tool p11tool fork faults python transport \
 	linkage
 # Followed on a machine with a systemd, which begins with that Debian 13.
@@ -94,14 +103,14 @@ AWS := pkcs11-conf/aws
 
 .PHONY: help packages test-packages test-all-packages lint-packages products nginx-module provider build lint format man pictures venv venv-all \
 	commit-header conda-programs privileges unit-tests integration-tests whole-tests dsm-tests test test-all sanitizer-build bounds \
-	demo image-files image stacks install clean debian13 unit-asan tsan tsan-build asan asan-build \
+	demo image-files image stacks install clean debian13 debian-testing unit-asan tsan tsan-build asan asan-build \
 	fuzz fuzz-api fork-soak kill-rounds key-replacements failover cluster reloads pauses nginx-pauses live-log verification-cost soak signature-soak log-limit bench \
 	bench-packages bench-programs bench-shortcuts growth
 
 help:
 	@sed -n 's/^# \(make .*\)/\1/p' Makefile
 	@echo 'Also: build lint format man pictures venv venv-all conda-programs clean unit-tests integration-tests whole-tests dsm-tests debian13' \
-		'unit-asan tsan asan fuzz fuzz-api fork-soak kill-rounds failover cluster reloads pauses nginx-pauses live-log verification-cost' \
+		'debian-testing unit-asan tsan asan fuzz fuzz-api fork-soak kill-rounds failover cluster reloads pauses nginx-pauses live-log verification-cost' \
 		'key-replacements bounds soak signature-soak log-limit packaging-tests'
 
 packages:
@@ -214,7 +223,8 @@ test:
 	@.ci/test test-packages build+lint unit-tests integration-tests
 
 test-all:
-	@.ci/test privileges test-all-packages venv-all conda-programs build+lint+sanitizer-build unit-tests whole-tests dsm-tests debian13
+	@.ci/test privileges test-all-packages venv-all conda-programs build+lint+sanitizer-build unit-tests whole-tests dsm-tests debian13 \
+		debian-testing
 
 privileges:
 	@unshare --mount --net --pid --fork true || { echo 'The slow tests need namespaces and mounts. Run them as root,' \
@@ -246,11 +256,16 @@ dsm-tests: privileges test-all-packages build venv-all
 # The release build, made here, in a Debian 13 with OpenSSL 3.5, libcurl 8.14, NGINX 1.26 and the provider pkcs11.
 debian13: test-all-packages build venv
 	@echo '== Integration tests in Debian 13'
-	root=$$($(DEBIAN13)/make-root .venv/bin/pip) && $(DEBIAN13)/in-root "$$root" Sources/NginxModule/build .build/nginx && \
-	$(DEBIAN13)/in-root "$$root" python3 -m pytest -p no:cacheprovider \
-		-m 'not soak' --numprocesses=auto --dist=loadfile $(DEBIAN13_TESTS:%=Tests/Integration/%) \
-		-k 'not ($(DEBIAN13_LACKS))' $(DEBIAN13_PAGES:%=--ignore=Tests/Integration/%) && \
-	DEBIAN13_ROOT="$$root" .venv/bin/pytest -m 'not soak' $(DEBIAN13_PAGES:%=Tests/Integration/%)
+	$(call pytest-in-root,$@) --numprocesses=auto --dist=loadfile $(DEBIAN13_TESTS:%=Tests/Integration/%) \
+		-k 'not ($(DEBIAN13_LACKS))' $(addprefix --ignore=Tests/Integration/,$(DEBIAN13_PAGES) $(HOST_TESTS))
+	$(call pytest-with-systemd,$@) $(DEBIAN13_PAGES:%=Tests/Integration/%)
+
+# The tests of NGINX with its current stable version.
+debian-testing: test-all-packages build venv-all
+	@echo '== NGINX tests in Debian testing'
+	$(call pytest-in-root,$@) --numprocesses=$(TEST_PROCESSES) --dist=loadfile $(TESTING_TESTS:%=Tests/Integration/%) \
+		-k 'not ($(DEBIAN13_LACKS))' $(addprefix --ignore=Tests/Integration/,$(TESTING_PAGES) $(HOST_TESTS))
+	$(call pytest-with-systemd,$@) --numprocesses=$(TEST_PROCESSES) --dist=loadfile $(TESTING_PAGES:%=Tests/Integration/%)
 
 # What the images take from `make install`, beside their Dockerfiles. The first archive is small enough for CodeCommit.
 image-files:
@@ -348,9 +363,11 @@ reloads: test-packages build venv
 pauses: test-packages build venv
 	PAUSED_HANDSHAKES=$(PAUSED_HANDSHAKES) .venv/bin/pytest -s Tests/Integration/cloudhsm/test_pauses.py -k everything --bounds
 
-# The same with NGINX and its module.
-nginx-pauses: test-packages build venv
-	PAUSED_HANDSHAKES=$(PAUSED_HANDSHAKES) .venv/bin/pytest -s Tests/Integration/pause/test_long_run.py -k nothing_grows --bounds
+# The same with NGINX and its module, and briefly under the address sanitizer and valgrind. The two roots cover both of
+# NGINX's QUIC interfaces.
+nginx-pauses: privileges test-packages build venv
+	$(call pytest-in-root,debian13,PAUSED_HANDSHAKES=$(PAUSED_HANDSHAKES)) -s Tests/Integration/pause/test_long_run.py --bounds
+	$(call pytest-in-root,debian-testing,PAUSED_HANDSHAKES=$(PAUSED_HANDSHAKES)) -s Tests/Integration/pause/test_long_run.py --bounds
 
 # An API key is replaced so many times while its app logs in.
 key-replacements: build

@@ -1,6 +1,7 @@
 """Fixtures that every area shares: the programs under test, a running KMS, and the module's environment."""
 
 import os
+import platform
 import secrets
 from pathlib import Path
 
@@ -84,6 +85,13 @@ def module_env(kms, module_configuration) -> dict[str, str]:
 def canary() -> str:
     """A value that occurs nowhere else, to be looked for where it must not be."""
     return f"canary-{secrets.token_hex(16)}"
+
+
+def pytest_collection_modifyitems(config, items):
+    """Debian 12's NGINX has no QUIC. On any other system, a lack of it fails the tests marked `http3`."""
+    if platform.freedesktop_os_release().get("VERSION_CODENAME") == "bookworm":
+        config.hook.pytest_deselected(items=[item for item in items if item.get_closest_marker("http3")])
+        items[:] = [item for item in items if not item.get_closest_marker("http3")]
 
 
 def pytest_terminal_summary(terminalreporter):

@@ -1,12 +1,12 @@
 """Packages of the programs under test."""
 
-import os
 import shutil
 from functools import cache
 from pathlib import Path
 
 import pytest
 
+from debian_roots import in_root
 from processes import clean_environment, run
 
 # When the commit was made, in seconds since 1970.
@@ -38,12 +38,11 @@ def module_package(root, pack, tmp_path_factory):
             # This machine unpacks nginx-dev.
             folder = pack("nginx-deb", later)
         else:
-            # That Debian 13 has nginx-dev installed, and no Swift.
+            # These roots have nginx-dev installed, and no Swift.
             folder = tmp_path_factory.mktemp(suite)
-            debian13 = root / "Tests/Integration/debian13"
-            system = run(debian13 / "make-root", root / ".venv/bin/pip", env=dict(os.environ), timeout=900).stdout
+            system = in_root({"trixie": "debian13", "testing": "debian-testing"}[suite])
             script = f"PACKAGES=/tmp/new SOURCE_DATE_EPOCH={COMMIT + later} make nginx-deb >&2 && tar -C /tmp/new -c ."
-            archive = run(debian13 / "in-root", system.decode().strip(), "sh", "-c", script, cwd=root, timeout=600)
+            archive = run(*system, "sh", "-c", script, cwd=root, timeout=600)
             run("tar", "-C", folder, "-x", input=archive.stdout)
         (package,) = folder.iterdir()
         return package

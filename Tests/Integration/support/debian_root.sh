@@ -28,7 +28,7 @@ cached_root() {
 
 # debian SUITE FOLDER OPTION...: mmdebstrap, with the package sources of this machine's apt.
 debian() {
-    local suite=$1 folder=$2 here sources keys=/usr/share/keyrings/debian-archive-keyring.gpg
+    local suite=$1 folder=$2 here sources settings keys=/usr/share/keyrings/debian-archive-keyring.gpg
     shift 2
     if ! command -v mmdebstrap >/dev/null; then
         apt-get update -q
@@ -39,5 +39,7 @@ debian() {
     sources=$(apt-get indextargets --format '$(REPO_URI) $(RELEASE)' 'Created-By: Packages' |
         sed -nE "s|^(\S+) $here(-updates\|-security)?$|deb [signed-by=$keys] \1 $suite\2 main|p" | sort -u)
     [ -n "$sources" ] || { echo "apt on this machine has no source of Debian $here to follow." >&2; exit 1; }
-    mmdebstrap --quiet --variant=apt --dpkgopt=force-unsafe-io "$@" "$suite" "$folder" - <<<"$sources"
+    # If those sources are a snapshot, this machine's apt is configured to accept their age.
+    mapfile -t settings < <(apt-config dump --format='--aptopt=%f "%v"%n' Acquire::Check-Valid-Until)
+    mmdebstrap --quiet --variant=apt --dpkgopt=force-unsafe-io "${settings[@]}" "$@" "$suite" "$folder" - <<<"$sources"
 }
