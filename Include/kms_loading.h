@@ -32,6 +32,8 @@ struct kms_key_load {
     CK_ULONG found_length;
 };
 
+#define KMS_IDENTITY_SIZE 32
+
 struct kms_loading {
     CK_VERSION version;
     /*
@@ -40,6 +42,19 @@ struct kms_loading {
      * if they fail.
      */
     CK_BBOOL (*can_postpone)(CK_SLOT_ID slot, struct kms_key_load *load);
+
+    /* Since version 1.1. */
+
+    /*
+     * Tells the slot that the program is reading its configuration. The slot rereads its credential, and stops trusting
+     * its cached keys. Returns CKR_PIN_INCORRECT if the credential is unreadable or rejected. An outage is no error.
+     */
+    CK_RV (*refresh)(CK_SLOT_ID slot);
+    /*
+     * Writes KMS_IDENTITY_SIZE bytes: a digest of the app and the settings that decide which keys the slot sees.
+     * Processes can compare it. It needs no request.
+     */
+    CK_RV (*get_identity)(CK_SLOT_ID slot, CK_BYTE *digest);
 };
 
 #endif

@@ -30,6 +30,9 @@ protocol BackendKind {
 
     static var remedies: Remedies { get }
 
+    /// The part of a credential that stays the same when its secret is replaced; nil if there is none.
+    static func principal(of credential: Secret) -> String?
+
     /// A request that every node answers without a credential.
     static var healthRequest: HTTPRequest { get }
 
@@ -45,6 +48,8 @@ extension BackendKind {
     ) throws(ConfigurationError) {}
 
     static var statusOf: (@Sendable (HTTPResponse) -> Int)? { nil }
+
+    static func principal(of credential: Secret) -> String? { nil }
 }
 
 /// A variable with the value of a key.

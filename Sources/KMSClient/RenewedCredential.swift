@@ -88,6 +88,31 @@ package final class RenewedCredential: Sendable {
         }
     }
 
+    /// Like `follow`, for a program that can reject its new configuration: an unusable credential is an error.
+    package func reload(_ deadline: Deadline) throws(BackendError) {
+        backend.reloadCredentialFiles()
+        guard let old = held.withLock({ $0 }) else { return }
+        // The backend has its own source, such as a file with a client secret. Only a login tests that.
+        if old.credential.isEmpty { return try backend.authenticate(old.credential, deadline: deadline) }
+        guard let reference = old.reference, !reference.text.hasPrefix("env:") else { return }
+        let current: Secret
+        do throws(CredentialError) {
+            current = try resolve(reference)
+        } catch {
+            throw BackendError(.unauthenticated, error.description)
+        }
+        guard !current.equals(old.credential) else { return }
+        try authenticate(current, from: reference, deadline: deadline)
+        Log.info("the new API key in \(reference.text) was accepted and is now in use")
+    }
+
+    /// Identifies who logs in: by the principal, else by the whole credential or the backend's own source.
+    func identifier(for kind: any BackendKind.Type) -> Secret {
+        let credential = held.withLock { $0?.credential } ?? unverified.withLock { $0?.credential } ?? Secret("")
+        if let principal = kind.principal(of: credential) { return Secret(principal) }
+        return credential.isEmpty ? Secret(backend.loginReport?.credential ?? "") : credential
+    }
+
     // MARK: -
 
     private func verify(_ credential: Secret, from reference: Secret?, _ deadline: Deadline) throws(BackendError) {

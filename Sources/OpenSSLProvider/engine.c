@@ -13,6 +13,7 @@
 #include <openssl/engine.h>
 #include <openssl/provider.h>
 #include <openssl/store.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "host_version.h"
@@ -20,6 +21,22 @@
 #include "kms_openssl.h"
 #include "Token/module.h"
 #include "References/store.h"
+
+/* A libcrypto without engines lacks these functions. It loads this file only as a provider. */
+#pragma weak ENGINE_add
+#pragma weak ENGINE_finish
+#pragma weak ENGINE_free
+#pragma weak ENGINE_get_id
+#pragma weak ENGINE_get_static_state
+#pragma weak ENGINE_init
+#pragma weak ENGINE_load_private_key
+#pragma weak ENGINE_new
+#pragma weak ENGINE_set_cmd_defns
+#pragma weak ENGINE_set_ctrl_function
+#pragma weak ENGINE_set_id
+#pragma weak ENGINE_set_load_privkey_function
+#pragma weak ENGINE_set_load_pubkey_function
+#pragma weak ENGINE_set_name
 
 /* MARK: The provider */
 
@@ -33,13 +50,27 @@ static int ignore(OSSL_PROVIDER *provider, void *argument) {
 /*
  * Loading a provider by hand switches off the one that OpenSSL loads by itself, unless that is there already; looking
  * at all of them loads it. It must also be the first, because the first provider with keys for curves does the key
- * exchange.
+ * exchange. The NGINX module and the sample openssl.cnf load our provider as `kms`.
  */
 static int activate_provider(void) {
-    if (OSSL_PROVIDER_available(NULL, provider_name)) return 1;
+    if (OSSL_PROVIDER_available(NULL, provider_name) || OSSL_PROVIDER_available(NULL, "kms")) return 1;
     OSSL_PROVIDER_do_all(NULL, ignore, NULL);
     return OSSL_PROVIDER_add_builtin(NULL, provider_name, OSSL_provider_init) &&
         OSSL_PROVIDER_load(NULL, provider_name) != NULL;
+}
+
+static const char fips_advice[] =
+    "OpenSSL is in FIPS mode (fips=yes), which excludes keys in the KMS; to allow them, load the provider in"
+    " openssl.cnf with assume_fips=yes";
+
+static int is_excluded_by_fips(void) {
+    if (!EVP_default_properties_is_fips_enabled(NULL)) return 0;
+    ERR_set_mark();
+    OSSL_STORE_LOADER *store = OSSL_STORE_LOADER_fetch(NULL, "kms", NULL);
+    ERR_pop_to_mark();
+    int is_excluded = store == NULL;
+    OSSL_STORE_LOADER_free(store);
+    return is_excluded;
 }
 
 /* MARK: Commands of openssl.cnf */
@@ -110,6 +141,10 @@ static int control(ENGINE *engine, int command, long number, void *text, void (*
 
 static EVP_PKEY *load_key(ENGINE *engine, const char *key_id, UI_METHOD *method, void *data) {
     (void)engine, (void)method, (void)data;
+    if (is_excluded_by_fips()) {
+        ERR_raise_data(ERR_LIB_ENGINE, ENGINE_R_NOT_LOADED, "%s", fips_advice);
+        return NULL;
+    }
     const OSSL_PARAM parameters[] = {
         OSSL_PARAM_construct_utf8_string(STORE_ENGINE_KEY, (char *)(key_id != NULL ? key_id : ""), 0),
         OSSL_PARAM_construct_utf8_string(STORE_ENGINE_PIN, pin != NULL ? pin : "", 0), OSSL_PARAM_END};
@@ -171,7 +206,10 @@ static int has_libp11_name(void) {
 /* `id` is the name by which the file was found, so one file serves every link to it. */
 static int bind(ENGINE *engine, const char *id) {
     int is_libp11 = id != NULL ? strcmp(id, libp11_id) == 0 : has_libp11_name();
-    return activate_provider() && ENGINE_set_name(engine, engine_name) && ENGINE_set_cmd_defns(engine, commands) &&
+    if (!activate_provider()) return 0;
+    /* Without an id, OpenSSL is still reading openssl.cnf, which may load the provider later. */
+    if (id != NULL && is_excluded_by_fips()) fprintf(stderr, "kms-pkcs11: %s\n", fips_advice);
+    return ENGINE_set_name(engine, engine_name) && ENGINE_set_cmd_defns(engine, commands) &&
         ENGINE_set_ctrl_function(engine, control) && ENGINE_set_load_privkey_function(engine, load_private_key) &&
         ENGINE_set_load_pubkey_function(engine, load_key) &&
         (is_libp11 ? take_libp11_id(engine) : ENGINE_set_id(engine, id != NULL ? id : default_id));

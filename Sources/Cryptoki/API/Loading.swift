@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 internal import CPKCS11
 internal import KMSBackend
+internal import KMSClient
 internal import KMSSupport
 
 // The interface of Include/kms_loading.h.
 
 /// A constant that callers keep for the life of the process, like `functionList`.
 private nonisolated(unsafe) var loading = kms_loading(
-    version: CK_VERSION(major: 1, minor: 0), can_postpone: canPostpone)
+    version: CK_VERSION(major: 1, minor: 1), can_postpone: canPostpone, refresh: refreshSlot,
+    get_identity: getSlotIdentity)
 
 extension FunctionTables {
     static var loading: UnsafeMutablePointer<kms_loading> { withUnsafeMutablePointer(to: &Cryptoki.loading) { $0 } }
@@ -29,6 +31,23 @@ func canPostpone(slot: CK_SLOT_ID, load: UnsafeMutablePointer<kms_key_load>?) ->
         canPostpone = true
     }
     return canPostpone ? 1 : 0
+}
+
+@c(kms_loading_refresh)
+func refreshSlot(slot: CK_SLOT_ID) -> CK_RV {
+    entry("refresh") { library throws(CKError) in try library.token(slot).refresh() }
+}
+
+@c(kms_loading_get_identity)
+func getSlotIdentity(slot: CK_SLOT_ID, digest: UnsafeMutablePointer<CK_BYTE>?) -> CK_RV {
+    entry("get_identity") { library throws(CKError) in
+        guard let digest else { throw CKError(CKR_ARGUMENTS_BAD) }
+        let token = try library.token(slot)
+        guard let bytes = try? library.identity(of: token)?.digest(with: token.login.credential, in: token.context),
+            bytes.count == KMS_IDENTITY_SIZE
+        else { throw CKError(CKR_FUNCTION_FAILED) }
+        digest.update(from: bytes, count: bytes.count)
+    }
 }
 
 extension KeyLoader.Load {

@@ -26,6 +26,8 @@ final class Library: Sendable {
         var generation: UInt64 = 0
         /// nil until the configuration has been read.
         var slots: [Slot]?
+        /// By the labels of the slots.
+        var identities: [String: SlotIdentity] = [:]
         var sessions: [CK_SESSION_HANDLE: Session] = [:]
         var nextHandle: CK_SESSION_HANDLE = 1
     }
@@ -116,6 +118,8 @@ final class Library: Sendable {
         BackendTable.warmUp(configuration.slots.map(\.backend))
         var slots: [Slot] = []
         for settings in configuration.slots {
+            let identity = SlotIdentity(of: settings, in: configuration)
+            state.withLock { $0.identities[settings.label] = identity }
             // Slot IDs begin at 1: some hosts take 0 for «none».
             slots.append(
                 try Slot(
@@ -143,6 +147,8 @@ final class Library: Sendable {
         guard let token = try slot(id).token else { throw CKError(CKR_TOKEN_NOT_PRESENT) }
         return token
     }
+
+    func identity(of token: Token) -> SlotIdentity? { state.withLock { $0.identities[token.label] } }
 
     // MARK: Sessions
 

@@ -29,6 +29,15 @@ struct FormerLabels: Sendable {
         order.removeFirst(expired.count)
     }
 
+    /// The most recent match, if the template has a public key and no label.
+    func matchingPublicKey(_ template: Template) -> Object? {
+        guard template.label == nil, template.value(CKA_PUBLIC_KEY_INFO) ?? template.value(CKA_MODULUS) != nil else {
+            return nil
+        }
+        for name in order.reversed() { if let object = objects[name]?.first(where: template.matches) { return object } }
+        return nil
+    }
+
     /// Empty unless the template has a label and an id.
     func matching(_ template: Template) -> [Object] {
         guard let label = template.value(CKA_LABEL), let id = template.value(CKA_ID) else { return [] }

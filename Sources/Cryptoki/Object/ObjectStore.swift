@@ -92,7 +92,13 @@ final class ObjectStore: Sendable {
         }
         let found = try search(template, login: login)
         guard found.isEmpty else { return found }
-        let former = directory.withLock { $0.formerLabels.matching(template) }
+        var former = directory.withLock { $0.formerLabels.matching(template) }
+        // A key that has lost its name in the setting `keys` still signs. A reload must not take it from its site.
+        if let object = directory.withLock({ $0.formerLabels.matchingPublicKey(template) }),
+            keys.mayOmit(label: object.label)
+        {
+            former = [object]
+        }
         return former.compactMap { current($0, login: login) }.filter(template.without(CKA_LABEL).matches)
     }
 

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+internal import CPKCS11
 package import KMSBackend
 internal import KMSClient
 internal import KMSSupport
@@ -61,6 +62,27 @@ package final class KeyLoader: Sendable {
     private static var maxDuration: UInt64 { 60_000_000_000 }
 
     private let state = Locked(State())
+
+    /// Begins a batch for a program that announces it, with the current credential and without cached results.
+    func refresh(_ token: Token) throws(CKError) {
+        token.login.forgetOutage()
+        do throws(BackendError) {
+            try token.login.credential.reload(token.deadline())
+        } catch let error where error.isOutage {
+            token.login.noteFailure(error)
+            Log.warning("cannot verify the credential of the token \"\(token.label)\" now: \(error.message)")
+        } catch {
+            Log.error("cannot use the credential of the token \"\(token.label)\": \(error.message)")
+            let isRefusal = [.unauthenticated, .forbidden, .invalid].contains(error.kind)
+            throw isRefusal ? CKError(CKR_PIN_INCORRECT) : CKError(error)
+        }
+        token.invalidateObjects()
+        let now = Deadline.now
+        state.withLock { state in
+            if let names = state.batch?.names, !names.isEmpty { state.earlierNames = names }
+            state.batch = Batch(began: now, lastLoad: now, hasLatest: true)
+        }
+    }
 
     /// Returns the key's public key if its search can be postponed.
     func postpone(_ load: Load, on token: Token) -> [UInt8]? {

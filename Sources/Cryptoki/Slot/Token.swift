@@ -22,6 +22,7 @@ package final class Token: Sendable {
     let localKeys: LocalKeys
     private let deadlineMilliseconds: Int
     let signatureCheck: SignatureCheck
+    let signatureLimit: SignatureLimit?
     let publicKeys: PublicKeyCache = PublicKeyCache()
     /// Where the keys live that a session generates.
     let sessionKeyResidence: Residence
@@ -43,6 +44,7 @@ package final class Token: Sendable {
         mechanisms = MechanismTable(backend.capabilities)
         deadlineMilliseconds = settings.deadlineMilliseconds
         signatureCheck = SignatureCheck(which: settings.verifiedSignatures)
+        signatureLimit = SignatureLimit(settings)
         sessionKeyResidence = settings.hasLocalSessionKeys ? .local : .transient
         login = Login(
             backend: backend, configured: settings.credential, reference: settings.apiKeyReference,
@@ -98,6 +100,9 @@ package final class Token: Sendable {
 
     /// Returns the public key of a private key whose search the program can postpone until it uses the key.
     package func postpone(_ load: KeyLoader.Load) -> [UInt8]? { keyLoader.postpone(load, on: self) }
+
+    /// Rereads the credential and invalidates the cached objects, before the program loads its keys.
+    func refresh() throws(CKError) { try keyLoader.refresh(self) }
 
     /// Handles of the visible objects that match. Goes to the network only when the directory does not know.
     ///

@@ -118,6 +118,9 @@ enum AWS: BackendKind {
         return region
     }
 
+    /// The settings identify the backend's own source. Its access key differs between processes.
+    static func principal(of credential: Secret) -> String? { credential.isEmpty ? "" : nil }
+
     static func make(_ slot: Configuration.Slot, transport: any HTTPTransport) -> any Backend {
         AWSKMS(transport: transport, settings: slot[AWSSettings.self], keys: slot.keys)
     }

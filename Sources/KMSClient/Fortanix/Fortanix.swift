@@ -1,5 +1,6 @@
 internal import FoundationEssentials
 internal import KMSBackend
+internal import KMSSupport
 internal import KMSTransport
 
 /// Fortanix DSM, and kmsd, which speaks its REST API.
@@ -29,6 +30,8 @@ enum Fortanix: BackendKind {
             throw app.error("it needs cert_file and key_file, the certificate with which the app logs in")
         }
     }
+
+    static func principal(of credential: Secret) -> String? { (try? FortanixCredential(credential))?.encodedAppID }
 
     static func make(_ slot: Configuration.Slot, transport: any HTTPTransport) -> any Backend {
         FortanixDSM(transport: transport, appID: slot[FortanixSettings.self].appID)

@@ -18,6 +18,9 @@ package struct FortanixCredential: Sendable {
         return Secret(copying: &value)
     }
 
+    /// The app's UUID in base64: its 36 characters take exactly 48.
+    var encodedAppID: String { key.withBytes { String(decoding: $0.prefix(48), as: UTF8.self) } }
+
     /// Takes the key as people paste it: with white space, in base64's URL-safe alphabet, without padding.
     ///
     /// A key that cannot be one is refused here: a KMS may lock an app after a number of wrong keys.

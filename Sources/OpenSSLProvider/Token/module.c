@@ -77,9 +77,12 @@ static int start(const struct provider *provider, void *library, CK_FUNCTION_LIS
     return raise_error(provider, ERROR_MODULE, "openssl.cnf sets `thread = early`, but no thread can start");
 }
 
+static _Atomic(CK_FUNCTION_LIST *) loaded;
+
+int module_is_loaded(void) { return atomic_load(&loaded) != NULL; }
+
 /* Needs no lock: what two threads do at once here has one result, and the loader counts. */
 CK_FUNCTION_LIST *module_functions(const struct provider *provider) {
-    static _Atomic(CK_FUNCTION_LIST *) loaded;
     CK_FUNCTION_LIST *functions = atomic_load(&loaded);
     if (functions != NULL) return functions;
 

@@ -12,6 +12,8 @@
  */
 CK_FUNCTION_LIST *module_functions(const struct provider *provider);
 
+int module_is_loaded(void);
+
 /* Those that do not wait, of the loaded module; NULL when it is of a version that has none. */
 const struct kms_tasks *module_tasks(void);
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "module.h"
+#include "observer.h"
 #include "../public_key.h"
 #include "token_login.h"
 #include "token_search.h"
@@ -77,6 +78,14 @@ static struct token_status find_in_slot(const struct lookup *lookup, CK_SLOT_ID 
     return success;
 }
 
+static struct token_status find_or_postpone(const struct lookup *lookup, CK_SLOT_ID slot, CK_ULONG position) {
+    CK_RV code = observer_refresh(slot, position);
+    if (code != CKR_OK) return (struct token_status){TOKEN_LOGIN_FAILED, code};
+    if (postpone(lookup, slot)) return success;
+    struct token_status status = find_in_slot(lookup, slot, position);
+    return status.code == CKR_DEVICE_ERROR && postpone(lookup, slot) ? success : status;
+}
+
 static CK_RV list_slots(CK_FUNCTION_LIST *functions, CK_SLOT_ID *slots, CK_ULONG *count) {
     CK_RV code = functions->C_GetSlotList(CK_TRUE, slots, count);
     if (code != CKR_CRYPTOKI_NOT_INITIALIZED) return code;
@@ -93,16 +102,17 @@ static struct token_status find(const struct lookup *lookup) {
     CK_RV code = list_slots(lookup->functions, slots, &count);
     if (code != CKR_OK) return (struct token_status){TOKEN_MODULE_FAILED, code};
     struct token_status result = {count > 0 ? TOKEN_NO_SLOT : TOKEN_NO_ENDPOINT, CKR_OK};
-    for (CK_ULONG position = 0; position < count; position++) {
+    /* The slots that were searched move to the start of the list. */
+    CK_ULONG searched = 0;
+    for (CK_ULONG position = 0; position < count && result.kind != TOKEN_OK; position++) {
         CK_SLOT_ID slot = slots[position];
         if (name->slot != 0 && name->slot != slot) continue;
         if (name->token != NULL && !is_token(lookup->functions, slot, name->token)) continue;
-        if (postpone(lookup, slot)) return success;
-        struct token_status status = find_in_slot(lookup, slot, position);
-        if (status.kind == TOKEN_OK || (status.code == CKR_DEVICE_ERROR && postpone(lookup, slot))) return success;
-        if (result.kind == TOKEN_NO_SLOT || result.kind == TOKEN_NO_KEY) result = status;
+        slots[searched++] = slot;
+        struct token_status status = find_or_postpone(lookup, slot, position);
+        if (status.kind == TOKEN_OK || result.kind == TOKEN_NO_SLOT || result.kind == TOKEN_NO_KEY) result = status;
     }
-    return result;
+    return lookup->loading != NULL ? observer_report(lookup->provider, name, slots, searched, result) : result;
 }
 
 int token_load(

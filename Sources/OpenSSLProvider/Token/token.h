@@ -17,7 +17,8 @@ struct token_key {
 
 /*
  * Loads a private key by name, else by public half; either may be missing (empty, NULL). Sets `*public_half` if it was
- * missing. The lookup is postponed where that saves a request or the KMS is unreachable (kms_loading.h).
+ * missing. The lookup is postponed where that saves a request or the KMS is unreachable (kms_loading.h). An observer
+ * can also accept a missing key (observer.h).
  *
  * Returns 0 on failure: see the error queue.
  */

@@ -69,10 +69,10 @@ class WebServer(CustomNginx):
         self.site = site
         self.tool = Manager(site.binaries, site.backend, folder, api_key=site.web_credential, **settings)
         shutil.copy(site.binaries.module.with_name("libkms_openssl.so"), folder / "kms.so")
-        self.tool.env |= {"OPENSSL_ENGINES": str(folder), "KMS_PKCS11_MODULE": str(site.binaries.module)}
+        self.tool.env |= {"OPENSSL_MODULES": str(folder), "KMS_PKCS11_MODULE": str(site.binaries.module)}
         super().__init__(folder / "nginx", self.tool.env, site.nginx_module)
         self.file, self.metrics = folder / "site.pem", folder / "deploy.prom"
-        self.configure(f"ssl_engine kms;\n{http(server(self.port, self.file, self.file))}")
+        self.configure(http(server(self.port, self.file, self.file)))
 
     def deploy(self, *options, code: int = 0) -> str:
         """Like the unit, it does not reload a stopped server, and names no slot."""

@@ -41,16 +41,16 @@ class Site:
             command = ["key", "reference", kms.key, "--slot", "Fortanix Token", "--output", key]
             run(binaries.kmsctl, *command, env=self.environment)
             (folder / "kms.so").symlink_to(binaries.module.with_name("libkms_openssl.so"))
-            variables = {"OPENSSL_ENGINES": str(folder), "KMS_PKCS11_MODULE": str(binaries.module)}
+            variables = {"OPENSSL_MODULES": str(folder), "KMS_PKCS11_MODULE": str(binaries.module)}
         else:
             key = f"engine:pkcs11:label_{kms.key}" if way == "libp11-label" else f"engine:pkcs11:id_{self._id(folder)}"
             openssl_cnf = render_openssl_cnf(folder / "openssl.cnf", binaries.module, pin="none")
             openssl_cnf.write_text(openssl_cnf.read_text().replace("PIN=none\n", ""))
             variables = {"OPENSSL_CONF": str(openssl_cnf)}
-        module, engine = (nginx_module, "ssl_engine kms;") if way == "reference" else (None, "")
+        module = nginx_module if way == "reference" else None
         self.nginx = CustomNginx(folder / "nginx", self.environment | variables, module)
         site = server(self.nginx.port, key, authority.issue(kms.public_key, kms.key))
-        self.nginx.configure(f"user nobody nogroup;\n{engine}\n{http(site)}", WORKERS, "accept_mutex off;")
+        self.nginx.configure(f"user nobody nogroup;\n{http(site)}", WORKERS, "accept_mutex off;")
 
     def _id(self, folder: Path) -> str:
         with ModuleHost(self.binaries.module, self.environment, folder / "host.log") as host:
@@ -126,11 +126,15 @@ def test_the_name_leaves_the_key(serve, kms, way, is_named):
         if way != "libp11-label" and (not is_named or has_versions):
             site.nginx.reload()
             assert not site.reference or site.doctor()[0] == 0
+        elif site.reference:
+            # Only the master process still knows the key's ID.
+            assert "does not show the key" in output_of(site.nginx.test())
+            code, report = site.doctor()
+            assert code == 5 and ("is now a different key" in report) == (change == kms.rotate), report
+            for _ in range(2):
+                site.nginx.reload()
         else:
             assert site.nginx.command("-t", check=False).returncode == 1
-            if site.reference:
-                code, report = site.doctor()
-                assert code == 5 and ("is now a different key" in report) == (change == kms.rotate), report
             site.attempt_reload()
         site.check()
 

@@ -20,7 +20,7 @@ def certificates(backend, authority):
 @pytest.fixture
 def nginx(binaries, nginx_module, backend, env, tmp_path):
     (tmp_path / "kms.so").symlink_to(binaries.module.with_name("libkms_openssl.so"))
-    variables = {"OPENSSL_ENGINES": str(tmp_path), "CLOUDHSM_PIN": "env:PIN" if backend.pin else "", "PIN": backend.pin}
+    variables = {"OPENSSL_MODULES": str(tmp_path), "CLOUDHSM_PIN": "env:PIN" if backend.pin else "", "PIN": backend.pin}
     running = CustomNginx(tmp_path / "nginx", env | variables, nginx_module)
     yield running
     running.stop()
@@ -30,7 +30,7 @@ def configure(nginx, sites: list[tuple]):
     """The last site gets `nginx.port`."""
     other_port = free_port()
     blocks = [server(other_port, *site, f"server_name s{number};") for number, site in enumerate(sites[:-1])]
-    nginx.configure(f"user root; ssl_engine kms;\n{http(*blocks, server(nginx.port, *sites[-1]))}")
+    nginx.configure(f"user root;\n{http(*blocks, server(nginx.port, *sites[-1]))}")
 
 
 def searches_of_a_check(nginx, backend, sites: list[tuple]) -> int:
@@ -56,14 +56,15 @@ def test_key_references(nginx, binaries, backend, certificates, env, authority, 
     key, _ = sites[-1]
     public_key = run("openssl", "x509", "-in", authority.certificate, "-noout", "-pubkey").stdout.decode()
     write_reference(f"pkcs11:object=absent?x-public-key={''.join(public_key.splitlines()[1:-1])}", key)
+    configure(nginx, [*sites[:-1], (key, authority.certificate)])
     result = nginx.command("-t", check=False)
-    assert result.returncode != 0 and 'no private key "absent"' in output_of(result)
+    assert result.returncode != 0 and 'does not show the key "absent"' in output_of(result)
 
 
 def test_names_for_the_engine(nginx, backend, certificates, authority, tmp_path):
     """Only Fortanix's listing has the public keys, which NGINX needs at once."""
     (tmp_path / "openssl.cnf").write_text("openssl_conf=a\n[a]\nengines=b\n[b]\nkms=c\n[c]\ninit=1\n")
-    nginx.environment["OPENSSL_CONF"] = str(tmp_path / "openssl.cnf")
+    nginx.environment |= {"OPENSSL_CONF": str(tmp_path / "openssl.cnf"), "OPENSSL_ENGINES": str(tmp_path)}
     sites = [(f"engine:kms:label_{name}", certificate) for name, certificate in certificates.items()]
     few, many = searches_of_a_check(nginx, backend, sites[:FEW]), searches_of_a_check(nginx, backend, sites)
     assert many - few == (MANY - FEW) * {"fortanix": 0, "openbao": 1}.get(backend.settings["backend"], 2)

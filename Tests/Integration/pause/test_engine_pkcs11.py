@@ -170,9 +170,10 @@ def test_an_openssl_that_converts_engine_keys_is_refused(engine, nginx, tmp_path
 
 
 @pytest.mark.slow
-def test_beside_the_recommended_set_up(engine, nginx, contexts):
+@pytest.mark.parametrize("ssl_engine", ["", "kms"])
+def test_beside_the_recommended_set_up(engine, nginx, contexts, ssl_engine):
     """A site moves to key references one server at a time."""
     old = server(nginx.file_port, f"engine:pkcs11:label_{RSA_KEY}", nginx.kms_key(RSA_KEY)[1])
     nginx.configure_kms()
-    nginx.serve(nginx.site(), old)
+    nginx.serve(nginx.site(), old, engine=ssl_engine)
     assert visit(nginx.port, contexts[0]).error is visit(nginx.file_port, contexts[0]).error is None

@@ -23,7 +23,7 @@ def outage(kms):
 
 def check(nginx, *blocks: str) -> tuple[int, str]:
     """The exit code and the output of `nginx -t`."""
-    result = nginx.configure(f"ssl_engine kms;\n{http(*blocks)}").command("-t", check=False)
+    result = nginx.configure(http(*blocks)).command("-t", check=False)
     return result.returncode, output_of(result)
 
 
@@ -102,7 +102,7 @@ def test_a_reachable_kms_reveals_mistakes(nginx, kms, authority):
         code, text = check(nginx, site)
         assert code != 0 and words in text and WARNING not in text, text
 
-    assert_fails(deleted, 'no private key "deleted"')
+    assert 'does not show the key "deleted"' in check(nginx, deleted)[1]
     nginx.configure_kms(api_key=wrong_secret(kms.api_key))
     (nginx.directory / "kms-pkcs11.conf").chmod(0o600)
     assert_fails(good, "does not accept the API key")

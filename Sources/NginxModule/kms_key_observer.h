@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#ifndef KMS_KEY_OBSERVER_H
+#define KMS_KEY_OBSERVER_H
+
+/*
+ * The provider's interface for a single-threaded server that reads its configuration. The provider parameter of this
+ * name is an octet pointer to a `struct kms_key_observation`. Older providers lack it. A change of these structures
+ * needs a new name.
+ */
+#define KMS_KEY_OBSERVATION "kms-key-observation-1"
+
+enum { KMS_DIGEST_SIZE = 32 };
+
+/* A key whose reference contains its public key. The texts are valid only during the call. */
+struct kms_observed_key {
+    const char *label;
+    const char *slot_label;
+    /* The KMS accepts the credential, but does not show the key. */
+    int is_missing;
+    /* A digest of the public key. */
+    unsigned char key[KMS_DIGEST_SIZE];
+    /* A digest of the public key, and of the app and settings of its slot. */
+    unsigned char access[KMS_DIGEST_SIZE];
+};
+
+/* Can be called several times for one key. Returns 0 to fail the load. */
+typedef int kms_key_observer(void *data, const struct kms_observed_key *key);
+
+struct kms_key_observation {
+    /*
+     * Sets the observer, or removes it with NULL. While it is set, each slot rereads its credential before its first
+     * key, and a missing key loads. The observer decides whether the server can run without that key.
+     */
+    void (*observe)(kms_key_observer *observer, void *data);
+    /* Whether this process has loaded a KMS key, or has tried to. */
+    int (*is_in_use)(void);
+};
+
+#endif

@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "observer.h"
+
+#include <openssl/evp.h>
+#include <string.h>
+
+#include "module.h"
+#include "token_login.h"
+
+static struct observation {
+    kms_key_observer *observer;
+    void *data;
+    int is_refreshed[MAX_SLOTS];
+    CK_RV refresh_results[MAX_SLOTS];
+} current;
+
+static void observe(kms_key_observer *observer, void *data) {
+    current = (struct observation){.observer = observer, .data = data};
+}
+
+const struct kms_key_observation key_observation = {observe, module_is_loaded};
+
+/* NULL without an observer, or if the module is too old. Keys then load as in any other program. */
+static const struct kms_loading *observed_module(void) {
+    const struct kms_loading *loading = current.observer != NULL ? module_loading() : NULL;
+    return loading != NULL && loading->version.major == 1 && loading->version.minor >= 1 ? loading : NULL;
+}
+
+CK_RV observer_refresh(CK_SLOT_ID slot, CK_ULONG position) {
+    const struct kms_loading *loading = observed_module();
+    if (loading == NULL) return CKR_OK;
+    if (!current.is_refreshed[position]) current.refresh_results[position] = loading->refresh(slot);
+    current.is_refreshed[position] = 1;
+    return current.refresh_results[position];
+}
+
+static int hash(const struct provider *provider, const void *data, size_t length, unsigned char *digest) {
+    return EVP_Q_digest(provider->library, "SHA256", NULL, data, length, digest, NULL);
+}
+
+struct token_status observer_report(
+    const struct provider *provider, const struct key_name *name, const CK_SLOT_ID *slots, CK_ULONG count,
+    struct token_status status) {
+    const struct kms_loading *loading = observed_module();
+    /* Under a policy that names single keys, the KMS denies the search for a removed key. */
+    int is_missing =
+        status.kind == TOKEN_NO_KEY || (status.kind == TOKEN_SEARCH_FAILED && status.code == CKR_FUNCTION_FAILED);
+    if (loading == NULL || name->public_key == NULL || (status.kind != TOKEN_OK && !is_missing)) return status;
+
+    struct kms_observed_key key = {
+        .label = name->label != NULL ? name->label : "(no name)",
+        .slot_label = name->token != NULL ? name->token : "(any)",
+        .is_missing = is_missing};
+    int is_done = hash(provider, name->public_key, name->public_key_length, key.key);
+    memcpy(key.access, key.key, KMS_DIGEST_SIZE);
+    for (CK_ULONG index = 0; is_done && index < count; index++) {
+        unsigned char pair[KMS_DIGEST_SIZE + KMS_IDENTITY_SIZE];
+        memcpy(pair, key.access, KMS_DIGEST_SIZE);
+        is_done = loading->get_identity(slots[index], pair + KMS_DIGEST_SIZE) == CKR_OK &&
+            hash(provider, pair, sizeof pair, key.access);
+    }
+    if (is_done && current.observer(current.data, &key)) return (struct token_status){TOKEN_OK, CKR_OK};
+    return (struct token_status){TOKEN_SEARCH_FAILED, CKR_HOST_MEMORY};
+}
