@@ -34,6 +34,19 @@ struct kms_tasks {
      * thread start once they serve. Others need not call it. To be called after C_Initialize.
      */
     CK_RV (*prepare)(void);
+
+    /* Version 1.1 adds the following functions. */
+
+    /*
+     * Like `begin`, which uses a niceness of 0. When signatures are scarce, work with a higher niceness starts last and
+     * is refused first. A server passes the number of signatures that the same client is waiting for.
+     */
+    CK_RV (*begin_nice)(void (*work)(void *argument), void *argument, CK_ULONG niceness);
+    /*
+     * Cancels the work with this argument. Returns CK_TRUE if `work` will never be called. Otherwise it runs to its
+     * end, but a signature that it has not yet requested from the KMS fails with CKR_FUNCTION_CANCELED.
+     */
+    CK_BBOOL (*cancel)(void *argument);
 };
 
 #endif

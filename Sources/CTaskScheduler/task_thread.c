@@ -13,20 +13,14 @@
 
 #include "fiber.h"
 #include "fork_support.h"
+#include "task_queue.h"
 #include "thread_guard.h"
 
 /* A task under way has a connection to the KMS, so no more of them than a KMS bears from one client. */
-enum { MOST_UNDER_WAY = 256, MOST_IN_QUEUE = 4096, MOST_DESCRIPTORS = 8 };
+enum { MOST_UNDER_WAY = 256, MOST_DESCRIPTORS = 8 };
 
-/* When the first one in the queue has waited for so long, the KMS is too slow for all that comes. */
-static const uint64_t longest_queue = 3000000000;
-
-struct order {
-    void (*work)(void *);
-    void *argument;
-    uint64_t began;
-    struct order *next;
-};
+/* Parked tasks have no connection, and come on top. */
+enum { MAX_TASKS = MOST_UNDER_WAY + 4096 };
 
 struct task {
     struct fiber fiber;
@@ -37,24 +31,26 @@ struct task {
     nfds_t count;
     uint64_t until;
     int result;
+    bool is_parked;
+    atomic_bool is_cancelled;
 };
 
 /* MARK: Queue */
 
 /* Held inside the fork gate only, so that it is free in a child. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static struct order *first, *last;
-static unsigned queue_length;
 static bool has_thread;
 static uint64_t generation;
 static int bell = -1;
 
 /* MARK: Of the thread alone */
 
-/* Changed inside the fork gate only, so that a child can free what it does not need. */
-static struct task *tasks[MOST_UNDER_WAY];
+/* Changed inside the fork gate only, so that a child can free what it does not need, and under the lock. */
+static struct task *tasks[MAX_TASKS];
 /* The first ones are under way; the others have a stack and nothing to do. */
 static unsigned under_way, task_count;
+/* How many of the tasks under way are parked. */
+static unsigned parked;
 static struct fiber home;
 static __thread struct task *current;
 
@@ -72,6 +68,10 @@ static uint64_t clock_now(void) {
 bool task_is_current(void) { return current != NULL; }
 
 uint64_t task_began(void) { return current != NULL ? current->order.began : 0; }
+
+unsigned task_niceness(void) { return current != NULL ? current->order.niceness : 0; }
+
+bool task_is_cancelled(void) { return current != NULL && atomic_load(&current->is_cancelled); }
 
 void *task_self(void) { return current; }
 
@@ -95,6 +95,24 @@ int task_poll(struct pollfd *descriptors, nfds_t count, int milliseconds) {
     return task->result;
 }
 
+void task_park(int milliseconds) {
+    struct task *task = current;
+    task->is_parked = true;
+    parked += 1;
+    task_poll(NULL, 0, milliseconds);
+    parked -= 1;
+    task->is_parked = false;
+}
+
+static bool is_full(void) { return under_way - parked >= MOST_UNDER_WAY; }
+
+/* The time at which a task resumes without an event. */
+static uint64_t resume_time(const struct task *task) {
+    if (!task->is_parked) return task->until;
+    if (is_full()) return UINT64_MAX;
+    return atomic_load(&task->is_cancelled) ? 0 : task->until;
+}
+
 /* The body of every fiber: one order after the other. */
 static void work(void) {
     fiber_begin(&home);
@@ -116,13 +134,22 @@ static bool go_on(struct task *task) {
     return task->order.work == NULL;
 }
 
+static void free_last_task(void) {
+    task_count -= 1;
+    fiber_free(&tasks[task_count]->fiber);
+    free(tasks[task_count]);
+}
+
 static void go_on_at(unsigned index) {
     struct task *task = tasks[index];
     if (!go_on(task)) return;
     fork_gate_enter();
+    pthread_mutex_lock(&lock);
     under_way -= 1;
     tasks[index] = tasks[under_way];
     tasks[under_way] = task;
+    if (task_count - under_way > MOST_UNDER_WAY) free_last_task();
+    pthread_mutex_unlock(&lock);
     fork_gate_leave();
 }
 
@@ -137,18 +164,17 @@ static struct task *make_task(void) {
 
 /* Gives the next order to a task that has nothing to do. */
 static bool take_order(void) {
-    if (under_way == MOST_UNDER_WAY) return false;
+    if (is_full() || under_way == MAX_TASKS) return false;
     fork_gate_enter();
     pthread_mutex_lock(&lock);
-    struct order *order = first;
+    bool has_order = !task_queue_is_empty();
     /* Without memory for another task the orders wait for those that are there. */
-    if (order != NULL && under_way == task_count && (tasks[task_count] = make_task()) != NULL) task_count += 1;
-    bool is_taken = order != NULL && under_way < task_count;
+    if (has_order && under_way == task_count && (tasks[task_count] = make_task()) != NULL) task_count += 1;
+    bool is_taken = has_order && under_way < task_count;
     if (is_taken) {
-        first = order->next;
-        if (first == NULL) last = NULL;
-        queue_length -= 1;
+        struct order *order = task_queue_take();
         struct task *task = tasks[under_way];
+        atomic_store(&task->is_cancelled, false);
         task->order = *order;
         task->state = (struct thread_state){0};
         under_way += 1;
@@ -168,7 +194,8 @@ static void wait_for_events(void) {
     for (unsigned index = 0; index < under_way; index++) {
         const struct task *task = tasks[index];
         for (nfds_t number = 0; number < task->count; number++) all[count++] = task->descriptors[number];
-        if (task->until < until) until = task->until;
+        uint64_t time = resume_time(task);
+        if (time < until) until = time;
     }
     int milliseconds = -1;
     if (until != UINT64_MAX) {
@@ -193,16 +220,22 @@ static void wait_for_events(void) {
     }
 }
 
+static void resume_ready_tasks(void) {
+    uint64_t now = clock_now();
+    /* From the end, because the last one takes the place of one that ends. */
+    for (unsigned index = under_way; index-- > 0;) {
+        if (tasks[index]->result > 0 || resume_time(tasks[index]) <= now) go_on_at(index);
+    }
+}
+
 static void *serve(void *nothing) {
     pthread_mutex_lock(&turn);
     for (;;) {
         while (take_order()) go_on_at(under_way - 1);
         wait_for_events();
-        uint64_t now = clock_now();
-        /* From the end, because the last one takes the place of one that ends. */
-        for (unsigned index = under_way; index-- > 0;) {
-            if (tasks[index]->result > 0 || tasks[index]->until <= now) go_on_at(index);
-        }
+        resume_ready_tasks();
+        /* Parked tasks get the capacity that has just become free, before new ones do. */
+        if (parked > 0) resume_ready_tasks();
     }
     return nothing;
 }
@@ -220,18 +253,9 @@ static void stop(void) {
  * descriptors may have another one of that number.
  */
 static void forget_parent(void) {
-    for (unsigned index = 0; index < task_count; index++) {
-        fiber_free(&tasks[index]->fiber);
-        free(tasks[index]);
-    }
-    under_way = task_count = 0;
-    while (first != NULL) {
-        struct order *order = first;
-        first = order->next;
-        free(order);
-    }
-    last = NULL;
-    queue_length = 0;
+    while (task_count > 0) free_last_task();
+    under_way = parked = 0;
+    while (!task_queue_is_empty()) free(task_queue_take());
     turn = (pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER;
 }
 
@@ -281,15 +305,29 @@ static void follow_forks(void) { pthread_atfork(NULL, NULL, prepare_child); }
 bool task_prepare(void) { return pthread_once(&follows_forks, follow_forks) == 0 && prepare(); }
 
 static int put_order(struct order *order) {
-    if (queue_length >= MOST_IN_QUEUE) return EAGAIN;
-    if (first != NULL && order->began > first->began && order->began - first->began > longest_queue) return EAGAIN;
-    if (last != NULL) last->next = order;
-    if (first == NULL) first = order;
-    last = order;
-    queue_length += 1;
+    bool is_first = task_queue_is_empty();
+    if (!task_queue_put(order)) return EAGAIN;
     /* Whoever finds others in the queue knows that the thread was told of them. */
-    if (first == order) eventfd_write(bell, 1);
+    if (is_first) eventfd_write(bell, 1);
     return 0;
+}
+
+bool task_cancel(const void *argument) {
+    fork_gate_enter();
+    pthread_mutex_lock(&lock);
+    struct order *order = task_queue_remove(argument);
+    bool was_queued = order != NULL;
+    free(order);
+    if (!was_queued && has_thread && generation == fork_support_generation()) {
+        /* A task that is just ending can have the same argument, so all matches are marked. */
+        for (unsigned index = 0; index < under_way; index++) {
+            if (tasks[index]->order.argument == argument) atomic_store(&tasks[index]->is_cancelled, true);
+        }
+        eventfd_write(bell, 1);
+    }
+    pthread_mutex_unlock(&lock);
+    fork_gate_leave();
+    return was_queued;
 }
 
 /* MARK: Without the thread */
@@ -328,10 +366,10 @@ static int run_here(void (*work)(void *), void *argument, void (*refused)(void))
     return 0;
 }
 
-int task_begin(void (*work)(void *argument), void *argument, void (*refused)(void)) {
+int task_begin(void (*work)(void *argument), void *argument, unsigned niceness, void (*refused)(void)) {
     struct order *order = malloc(sizeof *order);
     if (order == NULL) return ENOMEM;
-    *order = (struct order){work, argument, clock_now(), NULL};
+    *order = (struct order){work, argument, clock_now(), niceness, NULL};
     fork_gate_enter();
     pthread_mutex_lock(&lock);
     bool is_served = start_thread();

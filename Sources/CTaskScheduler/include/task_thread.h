@@ -16,14 +16,30 @@
  */
 
 /*
- * Calls work(argument) on that thread, and returns without waiting for it. Needs little stack.
+ * Calls work(argument) on that thread, and returns without waiting for it. Needs little stack. If tasks must
+ * queue, those with a lower niceness start first.
  *
  * Some programs let no thread start. Then the call happens here, on a stack of its own, and takes as long as it takes;
  * `refused` is called there before the first one.
  *
  * Returns 0; EAGAIN when so many tasks wait already that this one would come too late; ENOMEM.
  */
-int task_begin(void (*work)(void *argument), void *argument, void (*refused)(void));
+int task_begin(void (*work)(void *argument), void *argument, unsigned niceness, void (*refused)(void));
+
+/* Cancels the task with this argument. Returns true if it was still queued, and will never run. */
+bool task_cancel(const void *argument);
+
+/* Whether the caller is a task that has been cancelled. */
+bool task_is_cancelled(void);
+
+/* The niceness of the calling task. */
+unsigned task_niceness(void);
+
+/*
+ * Waits for the timeout, task_wake or task_cancel. Meanwhile, the task does not count toward the limit of concurrent
+ * tasks. Only a task can call this.
+ */
+void task_park(int milliseconds);
 
 /*
  * Starts the thread now, and later in each new process as soon as it is forked: for servers that let no thread start

@@ -23,6 +23,12 @@ private struct Interface {
             flags: CKF_INTERFACE_FORK_SAFE)
     }
 
+    /// Our own interfaces only grow, so each also serves its earlier minor versions.
+    func serves(_ wanted: CK_VERSION) -> Bool {
+        wanted.major == version.major
+            && ("\(name)".hasPrefix("Vendor") ? wanted.minor <= version.minor : wanted.minor == version.minor)
+    }
+
     /// `Include/kms_tasks.h`.
     static var tasks: Interface {
         Interface(
@@ -75,9 +81,7 @@ public func C_GetInterface(
         let known = name == nil ? Interface.listed : Interface.listed + [Interface.tasks, Interface.loading]
         let match = known.first { interface in
             (name == nil || name == "\(interface.name)")
-                && (pVersion == nil
-                    || (pVersion?.pointee.major == interface.version.major
-                        && pVersion?.pointee.minor == interface.version.minor))
+                && pVersion.map { interface.serves($0.pointee) } ?? true
                 && flags & ~CKF_INTERFACE_FORK_SAFE == 0
         }
         guard let match else { throw CKError(CKR_ARGUMENTS_BAD) }

@@ -7,7 +7,8 @@ internal import KMSSupport
 
 /// As `functionList`: constant, lent out for ever.
 private nonisolated(unsafe) var tasks = kms_tasks(
-    version: CK_VERSION(major: 1, minor: 0), begin: beginTask, prepare: prepareTasks)
+    version: CK_VERSION(major: 1, minor: 1), begin: beginTask, prepare: prepareTasks, begin_nice: beginNiceTask,
+    cancel: cancelTask)
 
 extension FunctionTables {
     static var tasks: UnsafeMutablePointer<kms_tasks> { withUnsafeMutablePointer(to: &Cryptoki.tasks) { $0 } }
@@ -18,13 +19,23 @@ extension FunctionTables {
 func beginTask(
     work: (@convention(c) (UnsafeMutableRawPointer?) -> Void)?, argument: UnsafeMutableRawPointer?
 ) -> CK_RV {
+    beginNiceTask(work: work, argument: argument, niceness: 0)
+}
+
+@c(kms_tasks_begin_nice)
+func beginNiceTask(
+    work: (@convention(c) (UnsafeMutableRawPointer?) -> Void)?, argument: UnsafeMutableRawPointer?, niceness: CK_ULONG
+) -> CK_RV {
     guard let work else { return CKR_ARGUMENTS_BAD }
-    switch task_begin(work, argument, reportRefusedThread) {
+    switch task_begin(work, argument, UInt32(clamping: niceness), reportRefusedThread) {
     case 0: return CKR_OK
     case EAGAIN: return CKR_KMS_TOO_MANY_TASKS
     default: return CKR_HOST_MEMORY
     }
 }
+
+@c(kms_tasks_cancel)
+func cancelTask(argument: UnsafeMutableRawPointer?) -> CK_BBOOL { task_cancel(argument) ? 1 : 0 }
 
 @c(kms_tasks_prepare)
 func prepareTasks() -> CK_RV { task_prepare() ? CKR_OK : CKR_FUNCTION_FAILED }

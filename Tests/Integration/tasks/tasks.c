@@ -51,7 +51,7 @@ static void work(void *argument) {
 }
 
 static void begin(char *number) {
-    while (task_begin(work, number, refused) != 0) usleep(1000);
+    while (task_begin(work, number, 0, refused) != 0) usleep(1000);
 }
 
 static void *feed(void *nothing) {
@@ -86,11 +86,56 @@ static void wait_for_gate(void *nothing) {
 static void fill_queue(void) {
     int count = 0, result;
     check(pipe(gate) == 0, "pipe");
-    while ((result = task_begin(wait_for_gate, NULL, refused)) == 0) count++;
+    while ((result = task_begin(wait_for_gate, NULL, 0, refused)) == 0) count++;
     check(result == EAGAIN && count >= 4096, "a full queue");
+    check(task_begin(wait_for_gate, &count, 1, refused) == 0, "another niceness has its own queue");
+    if (!task_cancel(&count)) count++;
     check(write(gate[1], "x", 1) == 1, "write");
     wait_for(count);
     do_many();
+}
+
+/* MARK: Niceness and cancellation */
+
+static void hold(void *nothing) {
+    sem_post(&finished);
+    wait_for_gate(nothing);
+}
+
+static void take_position(void *position) {
+    static int next;
+    *(int *)position = ++next;
+    sem_post(&finished);
+}
+
+static void overtake(void) {
+    int greedy[100] = {0}, modest = 0;
+    check(pipe(gate) == 0, "pipe");
+    for (int n = 0; n < 256; n++) check(task_begin(hold, NULL, 0, refused) == 0, "task_begin");
+    wait_for(256);
+    for (int n = 0; n < 100; n++) check(task_begin(take_position, &greedy[n], 300, refused) == 0, "task_begin");
+    check(task_begin(take_position, &modest, 0, refused) == 0, "task_begin");
+    check(task_cancel(&greedy[0]) && task_cancel(&greedy[50]) && task_cancel(&greedy[99]), "queued tasks are removed");
+    check(write(gate[1], "x", 1) == 1, "write");
+    wait_for(256 + 98);
+    check(modest <= 2 && greedy[98] == 98, "a lower niceness starts first");
+    check(greedy[0] + greedy[50] + greedy[99] == 0, "cancelled tasks do not run");
+}
+
+static void park(void *nothing) {
+    (void)nothing;
+    sem_post(&finished);
+    while (!task_is_cancelled()) task_park(-1);
+    sem_post(&finished);
+}
+
+/* More tasks are parked than can be in progress. */
+static void cancel_parked_tasks(void) {
+    static char names[300];
+    for (int n = 0; n < 300; n++) check(task_begin(park, &names[n], 0, refused) == 0, "task_begin");
+    wait_for(300);
+    for (int n = 0; n < 300; n++) check(!task_cancel(&names[n]), "a parked task runs to its end");
+    wait_for(300);
 }
 
 /* As HAProxy does when it begins to serve. */
@@ -119,6 +164,8 @@ int main(int argc, char **argv) {
     sem_init(&finished, 0, 0);
     if (is_early) check(task_prepare(), "task_prepare");
     do_many();
+    overtake();
+    cancel_parked_tasks();
     fill_queue();
     bool is_alone = argc > 1 && strcmp(argv[1], "--alone") == 0;
     for (int number = 0; number < CHILDREN && !is_alone; number++) {
