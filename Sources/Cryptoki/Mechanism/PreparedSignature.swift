@@ -1,4 +1,5 @@
 internal import CPKCS11
+internal import CTaskScheduler
 internal import KMSBackend
 internal import KMSModel
 internal import OpenSSLCrypto
@@ -14,8 +15,15 @@ enum PreparedSignature {
     /// A block as long as the modulus, and the reason to log if the key does not allow raw RSA.
     case raw([UInt8], reason: String)
 
-    /// Returns the signature as the KMS sends it. What the KMS cannot pad is padded here and signed with raw RSA.
+    /// Returns the signature as the KMS sends it, within the limits of the slot.
     func sign(with key: KeyInUse) throws(CKError) -> [UInt8] {
+        guard !task_is_cancelled() else { throw CKError(CKR_FUNCTION_CANCELED) }
+        guard let limit = key.token.signatureLimit, key.object.keyID.kind != .local else { return try request(key) }
+        return try limit.run(before: key.token.deadline()) { () throws(CKError) in try request(key) }
+    }
+
+    /// What the KMS cannot pad is padded here and signed with raw RSA.
+    private func request(_ key: KeyInUse) throws(CKError) -> [UInt8] {
         switch self {
         case .input(let input, let algorithm):
             return try key.sign(input, algorithm)

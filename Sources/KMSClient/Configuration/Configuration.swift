@@ -45,6 +45,8 @@ package struct Configuration: Sendable {
         package var hasLocalSessionKeys = false
         /// 0: no limit.
         package var maximumConcurrentRequests: Int = 0
+        /// 0: no limit.
+        package var maxSignaturesPerSecond: Int = 0
 
         package init() {}
 

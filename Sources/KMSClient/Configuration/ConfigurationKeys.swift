@@ -25,6 +25,10 @@ package enum ConfigurationKeys {
                 .number(0...65_536) { slot, limit, _ in slot.maximumConcurrentRequests = limit }, standard: "0",
                 unit: "requests"),
             ConfigurationKey(
+                "max_signatures_per_second",
+                .number(0...1_000_000) { slot, limit, _ in slot.maxSignaturesPerSecond = limit }, standard: "0",
+                unit: "signatures"),
+            ConfigurationKey(
                 "verify_signatures", .choice { (slot, which: VerifiedSignatures) in slot.verifiedSignatures = which },
                 standard: "\"rsa\""),
             ConfigurationKey(

@@ -1,4 +1,4 @@
-"""`max_concurrent_requests_per_slot`: who comes later waits, and not longer than its call may take."""
+"""The limits of a slot: who comes later waits, and not longer than its call may take."""
 
 import threading
 import time
@@ -39,6 +39,22 @@ def test_requests_at_once(host, server, site, limit):
     assert all(len(one) == 128 for one in signatures), signatures
     assert crowd.most <= limit
     assert "already in progress" not in one.log()
+
+
+def test_signatures_per_second(host, site):
+    one = host(max_signatures_per_second=10, retry_timeout_millis=NEVER * 1000)
+    (key,) = one.find(label=site.key, kind=PRIVATE)
+    began = time.monotonic()
+    assert {len(signature) for signature in one.sign_in_threads(key=key, count=11)} == {128}
+    assert time.monotonic() - began >= 1
+
+
+@pytest.mark.slow
+def test_a_signature_that_would_wait_too_long_is_refused(host, site):
+    one = host(max_signatures_per_second=1, retry_timeout_millis=NEVER * 1000)
+    (key,) = one.find(label=site.key, kind=PRIVATE)
+    assert 0 < one.sign_in_threads(key=key, count=20).count("CKR_DEVICE_ERROR") <= 17
+    assert "max_signatures_per_second = 1" in one.log()
 
 
 def test_no_limit(host, server, site):
