@@ -4,7 +4,7 @@
  * module does the work.
  *
  * The server may free the connection during the pause. Its job then never goes on. So whatever outlives the pause is
- * on the heap and counts who needs it.
+ * on the heap and counts who needs it. Our NGINX module cancels the job instead, so that nothing leaks.
  */
 #include "paused_job.h"
 
@@ -17,12 +17,14 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "../../NginxModule/kms_job_status.h"
 #include "../Token/module.h"
 
 /* One signature. The job needs it, and the module's thread. */
 struct errand {
     atomic_int owners;
-    struct bell *bell;
+    /* The side that takes this releases it: the thread when it has a result, or the job when it gives up. */
+    _Atomic(struct bell *) bell;
     atomic_int is_done;
     struct signing_request request;
     struct signing_result result;
@@ -47,8 +49,7 @@ static void release_bell(struct bell *bell) {
 }
 
 static void release_errand(struct errand *errand) {
-    if (errand == NULL || atomic_fetch_sub(&errand->owners, 1) > 1) return;
-    release_bell(errand->bell);
+    if (atomic_fetch_sub(&errand->owners, 1) > 1) return;
     key_release(errand->request.key);
     OPENSSL_free(errand);
 }
@@ -57,9 +58,9 @@ static struct errand *new_errand(const struct signing_request *request, struct b
     size_t size = request->input_length + request->context_length + request->signature_size;
     struct errand *errand = OPENSSL_zalloc(sizeof *errand + size);
     if (errand == NULL) return NULL;
-    atomic_init(&errand->owners, 1);
+    atomic_init(&errand->owners, 2);
     atomic_fetch_add(&bell->owners, 1);
-    errand->bell = bell;
+    atomic_init(&errand->bell, bell);
     errand->request = *request;
     errand->request.key = key_retain(request->key);
     unsigned char *input = errand->buffers, *context = input + request->input_length;
@@ -71,6 +72,22 @@ static struct errand *new_errand(const struct signing_request *request, struct b
     return errand;
 }
 
+static int has_version_1_1(const struct kms_tasks *tasks) { return tasks->version.minor >= 1; }
+
+/* Ends the job's part in its signature, and cancels the signature if it has no result yet. */
+static void leave_errand(struct bell *bell) {
+    struct errand *errand = bell->errand;
+    if (errand == NULL) return;
+    bell->errand = NULL;
+    /* The connection still owns the eventfd, and the job the work item, so neither count reaches zero here. */
+    if (atomic_exchange(&errand->bell, NULL) != NULL) {
+        atomic_fetch_sub(&bell->owners, 1);
+        const struct kms_tasks *tasks = module_tasks();
+        if (has_version_1_1(tasks) && tasks->cancel(errand)) atomic_fetch_sub(&errand->owners, 1);
+    }
+    release_errand(errand);
+}
+
 /* MARK: The connection */
 
 /* By whose address OpenSSL knows our descriptor. */
@@ -80,7 +97,7 @@ static const char descriptor_name;
 static void end_connection(ASYNC_WAIT_CTX *context, const void *name, OSSL_ASYNC_FD descriptor, void *data) {
     (void)context, (void)name, (void)descriptor;
     struct bell *bell = data;
-    release_errand(bell->errand);
+    leave_errand(bell);
     release_bell(bell);
 }
 
@@ -104,16 +121,27 @@ static struct bell *find_bell(ASYNC_WAIT_CTX *context) {
 
 /* MARK: The pause */
 
+/* Publishes the result, and ends the thread's part in the signature. */
+static void finish(struct errand *errand) {
+    atomic_store(&errand->is_done, 1);
+    struct bell *bell = atomic_exchange(&errand->bell, NULL);
+    if (bell != NULL) {
+        eventfd_write(bell->descriptor, 1);
+        release_bell(bell);
+    }
+    release_errand(errand);
+}
+
 /* Runs on the module's thread. */
 static void run(void *data) {
     struct errand *errand = data;
-    signing_wait(&errand->request, &errand->result);
+    if (atomic_load(&errand->bell) != NULL) signing_wait(&errand->request, &errand->result);
     /* The job says itself what went wrong: the error queue is that of this thread. */
     ERR_clear_error();
-    atomic_store(&errand->is_done, 1);
-    eventfd_write(errand->bell->descriptor, 1);
-    release_errand(errand);
+    finish(errand);
 }
+
+static int is_cancelled(ASYNC_WAIT_CTX *context) { return ASYNC_WAIT_CTX_get_status(context) == KMS_JOB_CANCELLED; }
 
 /*
  * Pauses at least once, also when the result is there already: HAProxy must get to know the descriptor before the
@@ -122,26 +150,26 @@ static void run(void *data) {
  * Servers also go on with a job when the client has sent something. And where OpenSSL forbids pauses, ASYNC_pause_job
  * returns at once; after so many returns this thread waits a little for the result.
  */
-static void pause_job(struct errand *errand) {
+static void pause_job(ASYNC_WAIT_CTX *context, const struct bell *bell) {
     enum { MOST_RETURNS = 1000 };
-    struct pollfd answer = {.fd = errand->bell->descriptor, .events = POLLIN};
+    struct pollfd answer = {.fd = bell->descriptor, .events = POLLIN};
     int returns = 0;
     eventfd_t rings;
     do {
         if (++returns > MOST_RETURNS) poll(&answer, 1, 1);
         ASYNC_pause_job();
-    } while (eventfd_read(answer.fd, &rings) != 0 || !atomic_load(&errand->is_done));
+        if (is_cancelled(context)) return;
+    } while (eventfd_read(answer.fd, &rings) != 0 || !atomic_load(&bell->errand->is_done));
 }
 
-/*
- * Our NGINX module starts signatures in batches, and says so with the status of the wait context. The job then pauses
- * without a descriptor, and the module resumes it with its batch. Each side also works with one that lacks this.
- */
-static void wait_for_batch(ASYNC_WAIT_CTX *context) {
-    enum { STATUS_BATCHING = 0x6B6D7301, STATUS_READY };
-    if (ASYNC_WAIT_CTX_get_status(context) != STATUS_BATCHING) return;
-    ASYNC_WAIT_CTX_set_status(context, STATUS_READY);
+/* Pauses until our NGINX module starts this signature's batch. Returns the niceness, which is 0 for other servers. */
+static CK_ULONG wait_for_batch(ASYNC_WAIT_CTX *context) {
+    int status = ASYNC_WAIT_CTX_get_status(context);
+    if (status != KMS_JOB_BATCHING && status != KMS_JOB_CANCELLABLE) return 0;
+    ASYNC_WAIT_CTX_set_status(context, KMS_JOB_READY);
     ASYNC_pause_job();
+    status = ASYNC_WAIT_CTX_get_status(context);
+    return (status & ~KMS_JOB_MAX_NICENESS) == KMS_JOB_NICE ? status & KMS_JOB_MAX_NICENESS : 0;
 }
 
 void paused_job_sign(const struct signing_request *request, struct signing_result *result) {
@@ -151,7 +179,9 @@ void paused_job_sign(const struct signing_request *request, struct signing_resul
         return;
     }
     ASYNC_WAIT_CTX *context = ASYNC_get_wait_ctx(ASYNC_get_current_job());
-    wait_for_batch(context);
+    CK_ULONG niceness = wait_for_batch(context);
+    result->code = CKR_FUNCTION_CANCELED;
+    if (is_cancelled(context)) return;
     struct bell *bell = find_bell(context);
     struct errand *errand = bell != NULL ? new_errand(request, bell) : NULL;
     if (errand == NULL) {
@@ -160,18 +190,16 @@ void paused_job_sign(const struct signing_request *request, struct signing_resul
         return;
     }
     bell->errand = errand;
-    atomic_fetch_add(&errand->owners, 1);
     /* The result belongs to the task from here on; it may be there before this call returns. */
-    CK_RV refusal = tasks->begin(run, errand);
+    CK_RV refusal = has_version_1_1(tasks) ? tasks->begin_nice(run, errand, niceness) : tasks->begin(run, errand);
     if (refusal != CKR_OK) {
         errand->result.code = refusal;
-        release_errand(errand);
-        atomic_store(&errand->is_done, 1);
-        eventfd_write(bell->descriptor, 1);
+        finish(errand);
     }
-    pause_job(errand);
-    *result = errand->result;
-    memcpy(request->signature, errand->request.signature, result->length);
-    bell->errand = NULL;
-    release_errand(errand);
+    pause_job(context, bell);
+    if (!is_cancelled(context)) {
+        *result = bell->errand->result;
+        memcpy(request->signature, bell->errand->request.signature, result->length);
+    }
+    leave_errand(bell);
 }

@@ -117,7 +117,8 @@ int signing_explain(const struct signing_request *request, const struct signing_
             return raise_error(
                 provider, ERROR_SIGNATURE,
                 "too many signatures are waiting for the KMS (limits: 256 in progress, 4096 queued, 3 s in"
-                " the queue); `kmsctl doctor` measures how long one takes");
+                " the queue, and those of the slot); `kmsctl doctor` measures how long one takes");
+        case CKR_FUNCTION_CANCELED: return raise_error(provider, ERROR_SIGNATURE, "the server cancelled the signature");
         case CKR_FUNCTION_NOT_SUPPORTED:
             return raise_error(
                 provider, ERROR_MODULE,

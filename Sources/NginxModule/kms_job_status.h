@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#ifndef KMS_JOB_STATUS_H
+#define KMS_JOB_STATUS_H
+
+/*
+ * The NGINX module and the provider talk through the status of a job's wait context. They can have different versions,
+ * so these numbers never change. A provider that knows none of them simply pauses during the signature.
+ */
+enum {
+    /* A module that cannot cancel starts a job with this status. The provider pauses before the signature. */
+    KMS_JOB_BATCHING = 0x6B6D7301,
+    /* The provider has paused before the signature, without a notifier. */
+    KMS_JOB_READY,
+    /* Like KMS_JOB_BATCHING. A provider that responds with KMS_JOB_READY announces that it can cancel. */
+    KMS_JOB_CANCELLABLE,
+    /* The module resumes a job with this status to make its signature fail immediately. */
+    KMS_JOB_CANCELLED,
+    /* The module resumes a ready job with this status, plus the niceness of its signature (kms_tasks.h). */
+    KMS_JOB_NICE = 0x6B6E0000,
+    KMS_JOB_MAX_NICENESS = 0xFFFF,
+};
+
+#endif
