@@ -8,11 +8,10 @@
 #include <sys/mman.h>
 #include <ucontext.h>
 
+#include "kms_job_status.h"
+
 /* Only the pages that a handshake touches take memory. */
 enum { STACK_BYTES = 1024 * 1024, GUARD_BYTES = 64 * 1024, MAX_IDLE_STACKS = 64 };
-
-/* Our own statuses of a wait context. The provider's paused_job.c explains them. */
-enum { STATUS_BATCHING = 0x6B6D7301, STATUS_READY };
 
 static u_char *idle_stacks[MAX_IDLE_STACKS];
 static ngx_uint_t idle_count;
@@ -39,6 +38,7 @@ static void free_stack(u_char *stack) {
 
 /* OpenSSL copies this for the job. */
 typedef struct {
+    ngx_kms_step_pt step;
     ngx_connection_t *connection;
     u_char *stack;
     int result;
@@ -49,7 +49,7 @@ static call_t *next_call;
 
 static void call_nginx(void) {
     call_t *call = next_call;
-    call->result = (int)ngx_ssl_handshake(call->connection);
+    call->result = (int)call->step(call->connection);
 }
 
 /* A pause saves the stack pointer wherever it is, so the job can also pause on the other stack. */
@@ -65,7 +65,12 @@ static int job_main(void *argument) {
     return swapcontext(&job_context, &nginx_context) == 0 ? call->result : NGX_ERROR;
 }
 
-ngx_int_t ngx_kms_job_run(ngx_kms_job_t *job, ngx_connection_t *c) {
+static int status_for_provider(const ngx_kms_job_t *job) {
+    if (job->is_cancelled) return KMS_JOB_CANCELLED;
+    return job->is_ready ? KMS_JOB_NICE + (int)ngx_min(job->niceness, KMS_JOB_MAX_NICENESS) : KMS_JOB_CANCELLABLE;
+}
+
+ngx_int_t ngx_kms_job_run(ngx_kms_job_t *job, ngx_kms_step_pt step, ngx_connection_t *c) {
     if (job->paused != NULL) {
         /* The error queue belongs to the thread. An error of another connection would fail this handshake. */
         ERR_clear_error();
@@ -75,11 +80,16 @@ ngx_int_t ngx_kms_job_run(ngx_kms_job_t *job, ngx_connection_t *c) {
     }
     int status = ASYNC_ERR, result = NGX_ERROR;
     if (job->wait != NULL && job->stack != NULL) {
-        call_t call = {c, job->stack, NGX_ERROR};
-        ASYNC_WAIT_CTX_set_status(job->wait, STATUS_BATCHING);
+        call_t call = {step, c, job->stack, NGX_ERROR};
+        ASYNC_WAIT_CTX_set_status(job->wait, status_for_provider(job));
         status = ASYNC_start_job(&job->paused, job->wait, &result, job_main, &call, sizeof call);
     }
-    if (status == ASYNC_PAUSE) return ASYNC_WAIT_CTX_get_status(job->wait) == STATUS_READY ? NGX_DECLINED : NGX_BUSY;
+    if (status == ASYNC_PAUSE) {
+        unsigned was_ready = job->is_ready;
+        job->is_ready = ASYNC_WAIT_CTX_get_status(job->wait) == KMS_JOB_READY;
+        job->can_cancel = was_ready || job->is_ready;
+        return NGX_BUSY;
+    }
     ngx_kms_job_release(job);
     if (status == ASYNC_FINISH) return result;
     ngx_ssl_error(NGX_LOG_ALERT, c->log, 0, "kms_pause: no memory for a handshake's async job");

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * An NGINX module that lets a worker serve other connections while a TLS handshake waits for the KMS. It works for
- * http, stream and mail, and has no directives. Limits, timeouts and retries belong to the PKCS#11 module.
+ * http, stream and mail, with TCP, QUIC and upstreams. It has no directives: timeouts, retries and the rate limit
+ * belong to the PKCS#11 module.
  *
  * SSL_MODE_ASYNC stays off. For libssl and NGINX, the signature is an ordinary call that takes long.
  */
@@ -12,21 +13,27 @@
 #include <openssl/async.h>
 
 #include "ngx_kms_handshake.h"
+#include "ngx_kms_provider.h"
+#include "ngx_kms_quic.h"
+#include "ngx_kms_shedding.h"
+#include "ngx_kms_tcp.h"
 
 /* The PKCS#11 module's limit for concurrent signatures. Each has one connection to the KMS. */
 enum { MAX_KMS_CONNECTIONS = 256 };
 
 static void (*nginx_info_callback)(const SSL *, int, int);
 
-/*
- * Leaves two kinds of handshakes alone, which therefore block. QUIC runs its handshake in the middle of a packet, on
- * static buffers. An upstream connection can be closed by its request at any time.
- */
+/* A handshake with an upstream can sign only if it has a key. */
 static void info_callback(const SSL *ssl, int where, int value) {
     nginx_info_callback(ssl, where, value);
-    if ((where & SSL_CB_HANDSHAKE_START) == 0 || !SSL_is_server(ssl) || !SSL_in_before(ssl)) return;
+    if ((where & SSL_CB_HANDSHAKE_START) == 0 || !SSL_in_before(ssl)) return;
     ngx_connection_t *c = ngx_ssl_get_connection(ssl);
-    if (c != NULL && c->type == SOCK_STREAM) ngx_kms_handshake_adopt(c);
+    if (c == NULL) return;
+    if (c->type != SOCK_STREAM) {
+        ngx_kms_quic_started();
+    } else if (SSL_is_server(ssl) || SSL_get_privatekey(ssl) != NULL) {
+        ngx_kms_tcp_adopt(c);
+    }
 }
 
 /*
@@ -54,6 +61,38 @@ static void raise_open_file_limit(const ngx_cycle_t *cycle) {
     setrlimit(RLIMIT_NOFILE, &limit);
 }
 
+static ngx_listening_t *listeners;
+/* NGINX's own handler for each listener. */
+static ngx_connection_handler_pt *nginx_handlers;
+
+/* NGINX also calls this for each QUIC stream, which has c->ssl. It is then in the middle of a packet. */
+static void on_accept(ngx_connection_t *c) {
+    ngx_connection_handler_pt nginx_accept = nginx_handlers[c->listening - listeners];
+    if (c->ssl == NULL) ngx_kms_shed();
+    if (c->ssl == NULL && c->type == SOCK_DGRAM) {
+        ngx_kms_quic_accept(c, nginx_accept);
+    } else {
+        nginx_accept(c);
+    }
+}
+
+static ngx_int_t watch_listeners(ngx_cycle_t *cycle) {
+    listeners = cycle->listening.elts;
+    nginx_handlers = ngx_palloc(cycle->pool, cycle->listening.nelts * sizeof *nginx_handlers);
+    if (nginx_handlers == NULL) return NGX_ERROR;
+    for (ngx_uint_t i = 0; i < cycle->listening.nelts; i++) {
+        nginx_handlers[i] = listeners[i].handler;
+        listeners[i].handler = on_accept;
+    }
+    return NGX_OK;
+}
+
+/* A worker unloads its modules before it exits, but OpenSSL calls our ex_data callbacks after that. */
+static void prevent_unloading(void) {
+    Dl_info module;
+    if (dladdr(&listeners, &module) != 0) dlopen(module.dli_fname, RTLD_NOW | RTLD_NOLOAD | RTLD_NODELETE);
+}
+
 static ngx_int_t init_process(ngx_cycle_t *cycle) {
     if ((ngx_event_flags & NGX_USE_EPOLL_EVENT) == 0 || !ASYNC_is_capable()) {
         ngx_log_error(
@@ -62,7 +101,8 @@ static ngx_int_t init_process(ngx_cycle_t *cycle) {
         return NGX_OK;
     }
     raise_open_file_limit(cycle);
-    return ngx_kms_handshake_init(cycle);
+    prevent_unloading();
+    return ngx_kms_handshake_init(cycle) == NGX_OK ? watch_listeners(cycle) : NGX_ERROR;
 }
 
 /*
@@ -74,7 +114,7 @@ static void *create_conf(ngx_cycle_t *cycle) {
     /* The search finds NGINX's library before the one that this module has brought. */
     unsigned long (*number)(void) = (unsigned long (*)(void))dlsym(RTLD_DEFAULT, "OpenSSL_version_num");
     unsigned long built = (unsigned long)OPENSSL_VERSION_NUMBER >> 28, used = number != NULL ? number() >> 28 : built;
-    if (used == built) return cycle;
+    if (used == built) return ngx_kms_provider_load(cycle) == NGX_OK ? cycle : NULL;
     ngx_log_error(
         NGX_LOG_EMERG, cycle->log, 0,
         "kms_pause: the module is built for OpenSSL %ul, but NGINX uses OpenSSL %ul; build it with NGINX's OpenSSL",
@@ -82,7 +122,11 @@ static void *create_conf(ngx_cycle_t *cycle) {
     return NULL;
 }
 
-static ngx_core_module_t module_context = {ngx_string("kms_pause"), create_conf, NULL};
+static char *init_conf(ngx_cycle_t *cycle, void *conf) {
+    return ngx_kms_provider_check(cycle) == NGX_OK ? NGX_CONF_OK : NGX_CONF_ERROR;
+}
+
+static ngx_core_module_t module_context = {ngx_string("kms_pause"), create_conf, init_conf};
 
 ngx_module_t ngx_kms_pause_module = {
     NGX_MODULE_V1,

@@ -1,9 +1,7 @@
 """A worker with a backlog of handshakes starts their signatures in batches."""
 
 import os
-import signal
-from contextlib import ExitStack, contextmanager
-from pathlib import Path
+from contextlib import ExitStack
 
 import pytest
 
@@ -12,25 +10,13 @@ from processes import wait_until
 from services.custom_nginx import PAGE, server
 
 
-@contextmanager
-def backlog(nginx):
-    """The worker finds all clients of this block at the same time."""
-    (worker,) = nginx.workers()
-    os.kill(worker, signal.SIGSTOP)
-    try:
-        wait_until(lambda: "State:\tT" in Path(f"/proc/{worker}/status").read_text(), "the worker's stop")
-        yield
-    finally:
-        os.kill(worker, signal.SIGCONT)
-
-
 @pytest.mark.parametrize("multi_accept", ["off", "on"])
 def test_full_and_partial_batches_start_without_another_event(nginx, distant, contexts, multi_accept):
     nginx.serve(nginx.site(), events=f"multi_accept {multi_accept};")
     assert visit(nginx.port, contexts[0]).error is None
     distant.hang()
     with ExitStack() as stack:
-        with backlog(nginx):
+        with nginx.suspended():
             clients = [stack.enter_context(begin_handshake(nginx.port, contexts[n % 2])) for n in range(19)]
         wait_until(lambda: len(distant.held) >= 19, "19 concurrent signatures")
         distant.go_on()
@@ -46,7 +32,7 @@ def test_a_signature_waits_for_its_batch_and_its_client_can_leave(nginx, context
     nginx.serve(nginx.site(), server(nginx.file_port, by_name, by_name), events="multi_accept on;")
     assert visit(nginx.port, contexts[0]).error is None
     idle = nginx.eventfds()
-    with backlog(nginx):
+    with nginx.suspended():
         leaving, staying = (begin_handshake(nginx.port, context) for context in contexts)
         holding = begin_handshake(nginx.file_port, contexts[0])
     with staying, holding:

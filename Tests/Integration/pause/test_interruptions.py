@@ -2,10 +2,11 @@
 
 import os
 import socket
+import time
 
 import pytest
 
-from clients.tls_client import connect, get, handshakes, reset, visit
+from clients.tls_client import begin_handshake, client_hello, get, handshakes, reset, send_to, visit
 from processes import wait_until
 from services.custom_nginx import PAGE
 from services.overlap import pause_handshakes
@@ -20,15 +21,13 @@ def send_garbage(client):
 
 @pytest.mark.parametrize("leave", [socket.socket.close, reset, send_garbage])
 def test_clients_leave(nginx, distant, contexts, leave):
-    nginx.serve(nginx.site(), nginx.file_site())
+    nginx.serve(nginx.site())
     assert visit(nginx.port, contexts[0]).error is None
     clients = pause_handshakes(distant, nginx.port, contexts, 16)
     descriptors, eventfds = len(nginx.descriptors()), nginx.eventfds()
     for client in clients[:12]:
         leave(client)
-    # After this request, the worker has seen the events of the clients that left.
-    assert visit(nginx.file_port, contexts[0]).error is None
-    assert nginx.eventfds() == eventfds
+    wait_until(lambda: nginx.eventfds() == eventfds - 12, "the cancellations, while the KMS hangs")
     distant.go_on()
     for client in clients[12:]:
         with client:
@@ -36,14 +35,39 @@ def test_clients_leave(nginx, distant, contexts, leave):
     wait_until(lambda: len(nginx.descriptors()) == descriptors - 2 * 16, "the release of sockets and eventfds")
 
 
-def test_idle_connections_make_room_for_paused_ones(nginx, distant, contexts):
-    nginx.serve(nginx.site(listen="deferred"), events="worker_connections 32;")
-    idle = [connect(nginx.port, contexts[0]) for _ in range(16)]
-    assert [get(connection) for connection in idle] == [PAGE] * 16
-    clients = pause_handshakes(distant, nginx.port, contexts, 24)
-    assert idle[0].recv(1) == b""
+@pytest.mark.parametrize("leave", [socket.socket.close, reset])
+def test_clients_that_leave_after_their_client_hello_cost_few_signatures(nginx, contexts, kms, leave, bound):
+    """The client and the worker race, so the exact number depends on the machine."""
+    nginx.serve(nginx.site())
+    assert visit(nginx.port, contexts[0]).error is None
+    hello, before = client_hello(), kms.signatures()
+    for _ in range(200):
+        leave(send_to(nginx.port, hello))
+        time.sleep(0.002)
+    assert visit(nginx.port, contexts[0]).error is None
+    wasted = kms.signatures() - before - 1
+    print(f"{wasted} of 200 cost a signature")
+    assert wasted < 200 and "[crit]" not in nginx.error_log()
+    bound(wasted, 20, "signatures")
+
+
+@pytest.mark.parametrize("limit", [0, 4], ids=["the worker's queue", "the slot's queue"])
+def test_queued_signatures_are_cancelled(nginx, distant, contexts, kms, many_files, limit):
+    nginx.configure_kms(max_concurrent_requests_per_slot=limit)
+    nginx.serve(nginx.site())
+    assert visit(nginx.port, contexts[0]).error is None
+    before = kms.signatures()
+    staying = pause_handshakes(distant, nginx.port, contexts, limit or 256)
+    eventfds = nginx.eventfds()
+    leaving = [begin_handshake(nginx.port, context) for context in contexts * 20]
+    staying.append(begin_handshake(nginx.port, contexts[0]))
+    wait_until(lambda: nginx.eventfds() == eventfds + 41, "41 queued signatures")
+    for client in leaving:
+        reset(client)
+    wait_until(lambda: nginx.eventfds() == eventfds + 1, "the cancellations")
     distant.go_on()
-    assert [get(client) for client in clients] == [PAGE] * 24
+    assert {get(client) for client in staying} == {PAGE}
+    assert kms.signatures() - before == len(staying)
 
 
 def test_handshakes_fail_at_the_deadline_and_succeed_afterwards(nginx, distant, contexts):

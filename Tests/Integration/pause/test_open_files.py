@@ -1,6 +1,5 @@
 """How many descriptors paused handshakes take, and what happens at the limit."""
 
-import resource
 from functools import partial
 
 import pytest
@@ -15,15 +14,6 @@ pytestmark = pytest.mark.slow
 
 LIMIT = 64
 MESSAGE = f"the process has reached its limit of {LIMIT} open files"
-
-
-@pytest.fixture
-def many_files():
-    """The test holds three sockets for each signature."""
-    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, 2048), hard))
-    yield
-    resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
 
 
 def count_during_signatures(nginx, distant, contexts, count):

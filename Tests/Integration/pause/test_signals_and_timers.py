@@ -2,13 +2,12 @@
 
 import os
 import signal
-import socket
 from functools import partial
 
 import pytest
 
 from clients.tls_client import connect, get, visit
-from processes import NEVER, PATIENCE, is_alive, wait_until
+from processes import is_alive, wait_until
 from services.custom_nginx import PAGE, server
 from services.distant_kms import DistantKMS
 from services.overlap import assert_handshakes_overlap, overlapping, pause_handshakes
@@ -24,8 +23,6 @@ def pause(nginx, distant, contexts):
     """
 
     def pause(more="", main=""):
-        # With cached keys, a reload does not wait for the KMS.
-        nginx.configure_kms(cache_ttl=NEVER)
         nginx.serve(nginx.site(more, listen="deferred"), server(nginx.file_port, *nginx.kms_key()), main=main)
         assert visit(nginx.file_port, contexts[0]).error is None
         return *nginx.workers(), pause_handshakes(distant, nginx.port, contexts, 4)
@@ -45,15 +42,9 @@ def finish(distant, clients):
             assert get(client) == PAGE
 
 
-def wait_for_timeouts(nginx):
-    """The timer of a later handshake expires after those of the paused ones."""
-    with socket.create_connection(("127.0.0.1", nginx.port), timeout=PATIENCE) as later:
-        later.sendall(b"\x16")
-        nginx.wait_for_log("client timed out")
-
-
 def test_a_reload_finishes_paused_handshakes(pause, nginx, distant, contexts):
     worker, clients = pause()
+    distant.pass_new()
     nginx.send_signal(signal.SIGHUP)
     nginx.wait_for_log("gracefully shutting down")
     finish(distant, clients)
@@ -96,38 +87,23 @@ def test_a_binary_upgrade_finishes_paused_handshakes(pause, nginx, distant, cont
         nginx.stop()
 
 
-def test_a_timeout_takes_effect_after_the_signature(pause, nginx, distant):
-    _, clients = pause("client_header_timeout 500ms;")
-    during = nginx.eventfds()
-    wait_for_timeouts(nginx)
-    assert nginx.eventfds() == during and nginx.error_log().count("client timed out") == 1
-    distant.go_on()
-    nginx.wait_for_log("client timed out", 1 + len(clients))
-    wait_until(lambda: nginx.eventfds() == during - len(clients), "the release of the eventfds")
-
-
-def test_a_worker_that_shuts_down_waits_for_handshakes_that_timed_out(pause, nginx, distant):
-    worker, clients = pause("client_header_timeout 500ms;")
-    wait_for_timeouts(nginx)
-    nginx.send_signal(signal.SIGQUIT)
-    nginx.wait_for_log("gracefully shutting down")
-    distant.go_on()
-    wait_for_exit(nginx, worker)
-    assert nginx.error_log().count("client timed out") == 1 + len(clients)
-
-
-def test_worker_shutdown_timeout_does_not_free_paused_connections(nginx, distant, contexts):
-    nginx.serve(nginx.site(), main="worker_shutdown_timeout 100ms;")
-    (worker,) = nginx.workers()
-    # NGINX closes a connection without a request only at the shutdown timeout.
-    with connect(nginx.port, contexts[0]) as unused:
-        clients = pause_handshakes(distant, nginx.port, contexts, 4)
-        nginx.send_signal(signal.SIGQUIT)
-        assert unused.recv(1) == b""
-    distant.go_on()
+def assert_refused(clients):
     for client in clients:
-        with client:
+        with pytest.raises(OSError, match="alert internal error"):
             client.do_handshake()
+
+
+def test_a_timeout_cancels_the_signature(pause, nginx):
+    _, clients = pause("client_header_timeout 2s;")
+    nginx.wait_for_log("client timed out", len(clients))
+    assert_refused(clients)
+
+
+@pytest.mark.parametrize("timeout", [{"more": "client_header_timeout 2s;"}, {"main": "worker_shutdown_timeout 100ms;"}])
+def test_a_worker_exits_at_a_timeout_while_the_kms_hangs(pause, nginx, timeout):
+    worker, clients = pause(**timeout)
+    nginx.send_signal(signal.SIGQUIT)
+    assert_refused(clients)
     wait_for_exit(nginx, worker)
 
 

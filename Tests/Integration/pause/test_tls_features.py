@@ -60,16 +60,6 @@ def test_http2(nginx, distant):
     assert [client(), *overlapping(distant, [client] * 4)] == [f"{PAGE} HTTP/2"] * 5
 
 
-@pytest.mark.provider
-def test_http3_works_beside_paused_handshakes(nginx, distant, contexts):
-    """A QUIC handshake blocks the worker, so it runs while the KMS responds."""
-    nginx.serve(nginx.site(f"listen 127.0.0.1:{nginx.port} quic;"))
-    for _ in range(2):
-        # Under load, about 1 % of curl 8.14's HTTP/3 requests stall after the handshake, also without the module.
-        assert f"{PAGE} HTTP/3" in curl(nginx, "--http3-only", "--max-time", "10", "--retry", "3")
-        assert_handshakes_overlap(distant, nginx.port, contexts)
-
-
 def test_proxy_protocol(nginx, distant, contexts):
     nginx.serve(nginx.site(report("$proxy_protocol_addr"), listen="proxy_protocol"))
 
@@ -177,20 +167,6 @@ def test_ocsp_stapling(nginx, distant, authority):
         wait_until(lambda: "Cert Status: good" in clients[0](), "a stapled response")
         for output in overlapping(distant, clients):
             assert "Cert Status: good" in output and PAGE in output
-
-
-def test_a_kms_key_for_an_upstream_works_beside_paused_handshakes(nginx, distant, contexts, kms, authority):
-    """The handshake with the upstream blocks the worker, so it runs while the KMS responds."""
-    certificate = authority.issue(kms.public_key_file(P256_KEY), "proxy", usage="clientAuth")
-    verify = f"ssl_verify_client on; ssl_client_certificate {authority.certificate};"
-    proxy = f"""location = /report {{
-        proxy_pass https://127.0.0.1:{nginx.file_port};
-        proxy_ssl_certificate {certificate};
-        proxy_ssl_certificate_key {nginx.kms_key()[0]};
-    }}"""
-    nginx.serve(nginx.site(proxy), nginx.file_site(verify + report("$ssl_client_verify")))
-    clients = [partial(fetch_report, nginx.port, context) for context in contexts * 2]
-    assert [clients[0](), *overlapping(distant, clients)] == ["SUCCESS"] * 5
 
 
 def test_the_engine_name_cloudhsm(nginx, distant, contexts):

@@ -160,6 +160,10 @@ class KMS(Server):
         """Sessions that are alive, the administrator's own included."""
         return sum_metric(self.read("GET", "/metrics").decode(), "kmsd_sessions ")
 
+    def signatures(self) -> int:
+        """The number of signatures since the server started."""
+        return sum_metric(self.read("GET", "/metrics").decode(), 'kmsd_crypto_operations_total{operation="sign"')
+
     def public_key_pem(self, name: str) -> str:
         """The public key of a security object, as SubjectPublicKeyInfo in PEM, taken from the KMS itself."""
         encoded = self.json("key", "show", name)["pub_key"]

@@ -77,14 +77,31 @@ def get(connection: ssl.SSLSocket, path: str = "/") -> str:
     return body
 
 
-def begin_handshake(port: int, context: ssl.SSLContext) -> ssl.SSLSocket:
+def begin_handshake(port: int, context: ssl.SSLContext, source: str = "127.0.0.1", preamble: bytes = b"") -> ssl.SSLSocket:
     """Sends a ClientHello and does not wait for the response. `do_handshake` or `get` completes the handshake."""
-    plain = socket.create_connection(("127.0.0.1", port), timeout=PATIENCE)
+    plain = socket.create_connection(("127.0.0.1", port), timeout=PATIENCE, source_address=(source, 0))
+    plain.sendall(preamble)
     client = context.wrap_socket(plain, server_hostname=HOST, do_handshake_on_connect=False)
     client.setblocking(False)
     with suppress(ssl.SSLWantReadError):
         client.do_handshake()
     client.settimeout(PATIENCE)
+    return client
+
+
+def client_hello() -> bytes:
+    """A ClientHello that reaches the signature without a HelloRetryRequest. It can be replayed."""
+    context, output = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), ssl.MemoryBIO()
+    context.maximum_version = ssl.TLSVersion.TLSv1_2
+    with suppress(ssl.SSLWantReadError):
+        context.wrap_bio(ssl.MemoryBIO(), output, server_hostname=HOST).do_handshake()
+    return output.read()
+
+
+def send_to(port: int, data: bytes, source: str = "127.0.0.1") -> socket.socket:
+    """A connection from a loopback address that has sent `data`."""
+    client = socket.create_connection(("127.0.0.1", port), timeout=PATIENCE, source_address=(source, 0))
+    client.sendall(data)
     return client
 
 

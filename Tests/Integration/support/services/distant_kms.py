@@ -16,6 +16,7 @@ class DistantKMS(Relay):
         self.kms_port = port
         self._passes = threading.Event()
         self._passes.set()
+        self._holds_new = False
         self._requests: set[socket.socket] = set()
         self._greeted: set[socket.socket] = set()
         # The connections whose request waits for `go_on`.
@@ -32,7 +33,7 @@ class DistantKMS(Relay):
     def passed(self, source: socket.socket, chunk: bytes):
         if source not in self._requests:
             return
-        if source in self._greeted and not self._passes.is_set():
+        if source in self._greeted and self._holds_new:
             self.held.add(source)
             self._passes.wait()
             self.held.discard(source)
@@ -42,6 +43,12 @@ class DistantKMS(Relay):
     def hang(self):
         """Holds all requests. A ClientHello still passes, because the module's connect timeout cannot be raised."""
         self._passes.clear()
+        self._holds_new = True
+
+    def pass_new(self):
+        """Lets new requests pass, such as those of a reload. The held ones still wait for `go_on`."""
+        self._holds_new = False
 
     def go_on(self):
+        self.pass_new()
         self._passes.set()

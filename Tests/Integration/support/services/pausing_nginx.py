@@ -1,9 +1,10 @@
-"""NGINX in the recommended set-up: the NGINX module, `ssl_engine kms;`, key references and an API key in a file."""
+"""NGINX in the recommended set-up: the NGINX module, key references and an API key in a file."""
 
 import os
 import re
 import shutil
-from contextlib import suppress
+import signal
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from certificates import Authority, public_half
@@ -18,6 +19,7 @@ class PausingNginx(CustomNginx):
     def __init__(self, directory: Path, binaries: Binaries, module: Path, kms: KMS, url: str, authority: Authority):
         environment = clean_environment(
             OPENSSL_ENGINES=str(directory),
+            OPENSSL_MODULES=str(directory),
             KMS_PKCS11_CONF=str(directory / "kms-pkcs11.conf"),
             KMS_PKCS11_MODULE=str(shutil.copy(binaries.module, directory.parent)),
         )
@@ -64,14 +66,40 @@ class PausingNginx(CustomNginx):
         """A server on `file_port` whose key is in a file."""
         return server(self.file_port, *self.file_key(), more)
 
-    def serve(self, *blocks: str, main: str = "", workers: int = 1, events: str = "", engine: str = "kms"):
+    def quic_site(self, more: str = "") -> str:
+        """Like `site`, also with HTTP/3."""
+        return self.site(f"listen 127.0.0.1:{self.port} quic; {more}")
+
+    def upstream_key(self, prefix: str = "proxy") -> str:
+        """Directives with which each connection to an upstream signs with a key in the KMS."""
+        certificate = self.authority.issue(self.kms.public_key_file(P256_KEY), "proxy", usage="clientAuth")
+        return f"""{prefix}_ssl_certificate {certificate}; {prefix}_ssl_certificate_key {self.kms_key()[0]};
+            {prefix}_ssl_session_reuse off;"""
+
+    def upstream_site(self) -> str:
+        """Like `file_site`, but it requires a client certificate."""
+        return self.file_site(f"ssl_verify_client on; ssl_client_certificate {self.authority.certificate};")
+
+    def serve(self, *blocks: str, main: str = "", workers: int = 1, events: str = "", engine: str = ""):
         """Starts NGINX with `blocks` in `http`. `main` comes first in the main context."""
-        text = f"{main}\nuser nobody nogroup;\nssl_engine {engine};\n{http(*blocks)}"
+        ssl_engine = f"ssl_engine {engine};" if engine else ""
+        text = f"{main}\nuser nobody nogroup;\n{ssl_engine}\n{http(*blocks)}"
         self.configure(text, workers, events).start()
 
     def keep_environment(self) -> str:
         """Directives that pass the paths of this test on to workers and to a new binary."""
         return "".join(f"env {name};" for name in self.environment)
+
+    @contextmanager
+    def suspended(self):
+        """The only worker finds all clients of this block at the same time."""
+        (worker,) = self.workers()
+        os.kill(worker, signal.SIGSTOP)
+        try:
+            wait_until(lambda: "State:\tT" in Path(f"/proc/{worker}/status").read_text(), "the worker's stop")
+            yield
+        finally:
+            os.kill(worker, signal.SIGCONT)
 
     def descriptors(self) -> list[str]:
         """The open files of the only worker."""
