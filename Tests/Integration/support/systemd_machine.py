@@ -3,6 +3,7 @@
 import os
 import signal
 import subprocess
+from contextlib import suppress
 from pathlib import Path
 
 from processes import PATIENCE, clean_environment, output_of, run, wait_until
@@ -27,9 +28,9 @@ class SystemdMachine:
         self.kmsctl = kmsctl
         self.system = system
         self._network = ["--net"] if alone else []
-        self._groups = Path("/sys/fs/cgroup")
-        if (self._groups / "systemd").is_dir():
-            self._groups /= "systemd"
+        # Version 2 of control groups comes first: systemd 258 and newer need it.
+        hierarchies = (Path("/sys/fs/cgroup", name) for name in ("unified", "systemd", ""))
+        self._groups = next(path for path in hierarchies if path.is_dir())
         self._group = self._groups / f"kms-test-{os.getpid()}"
         self._starter: subprocess.Popen | None = None
         self._init = 0
@@ -73,7 +74,8 @@ class SystemdMachine:
 
     def __exit__(self, *_):
         if self._init:
-            os.kill(self._init, signal.SIGKILL)
+            with suppress(ProcessLookupError):
+                os.kill(self._init, signal.SIGKILL)
         self._starter.kill()
         self._starter.wait(timeout=PATIENCE)
         wait_until(self._remove_group, "the end of all in the control group")

@@ -7,7 +7,7 @@ directory=$1 program=$2 system=$3
 copy_file_system "$system" "$directory"
 
 mount -t sysfs -o ro sysfs "$root/sys"
-if [ "$(stat -f -c %T /sys/fs/cgroup)" = cgroup2fs ]; then
+if [ "$(stat -f -c %T /sys/fs/cgroup)" = cgroup2fs ] || [ -d /sys/fs/cgroup/unified ]; then
     mount -t cgroup2 cgroup2 "$root/sys/fs/cgroup"
 else
     mount -t tmpfs tmpfs "$root/sys/fs/cgroup"
