@@ -71,7 +71,7 @@ pytest-in-root = root=$$($(ROOTS)/make-root $(1)) && $(ROOTS)/in-root "$$root" S
 # Runs pytest on this machine. Its tests boot the root $(1).
 pytest-with-systemd = root=$$($(ROOTS)/make-root $(1)) && DEBIAN13_ROOT="$$root" .venv/bin/pytest -m 'not soak'
 # These need this machine's apt or browser, so they do not run in a root.
-HOST_TESTS := $(patsubst %,pause/test_%.py,build_script http3_clients static_build)
+HOST_TESTS := $(patsubst %,pause/test_%.py,build_script http3_clients static_build) cloudhsm/test_nginx_without_engines.py
 TESTING_TESTS := pause nginx cloudhsm/test_nginx.py
 TESTING_PAGES := nginx/test_installed.py documents/test_site_life.py
 DEBIAN13_TESTS := provider cloudhsm demo/test_demo.py nginx pause openssl pkcs11-tool p11tool fork faults python transport \
@@ -87,7 +87,7 @@ DSM_TESTS := kmsctl $(patsubst %,agents/test_%.py,ephemeral keyval withdrawal) \
 	pkcs11-tool/test_written_objects.py
 # These have servers or a proxy of their own.
 DSM_SKIPS := kmsctl/test_targets.py kmsctl/test_dsm.py
-BENCH_PROGRAMS := load request sign handshakes distance
+BENCH_PROGRAMS := load request sign handshakes quic_handshakes distance
 SWIFT_FILES := Sources Tests Benchmarks/shortcuts Package.swift
 MAN := docs/man
 
@@ -403,7 +403,7 @@ $(BENCH_PROGRAMS:%=.bench/%): .bench/%: Benchmarks/load/%.c Benchmarks/load/comm
 .bench/request: BENCH_LIBRARIES = -lcurl
 # A client with OpenSSL 3.0 needs more CPU time for a handshake than NGINX does.
 BORINGSSL = /usr/lib/$(shell $(CC) -print-multiarch)/android
-.bench/handshakes: BENCH_LIBRARIES = -isystem /usr/include/android -L$(BORINGSSL) -Wl,-rpath,$(BORINGSSL)
+.bench/handshakes .bench/quic_handshakes: BENCH_LIBRARIES = -isystem /usr/include/android -L$(BORINGSSL) -Wl,-rpath,$(BORINGSSL)
 
 # Linked with nothing, so that the module brings all that it needs.
 .bench/loading: Benchmarks/load/loading.c
@@ -411,7 +411,7 @@ BORINGSSL = /usr/lib/$(shell $(CC) -print-multiarch)/android
 	$(CC) -O2 -Wall -Wextra -o $@ $< -ldl
 
 # A whole run writes Benchmarks/RESULTS.md. Benchmarks/README.md explains ONLY, MINUTES and BASELINE.
-bench: bench-packages products .venv-bench/installed bench-programs
+bench: bench-packages products venv .venv-bench/installed bench-programs
 	@.venv-bench/bin/python Benchmarks/bench.py --build .build --programs .bench --results Benchmarks/RESULTS.md \
 		$${ONLY:+"--only=$$ONLY"} $${MINUTES:+"--minutes=$$MINUTES"} $${BASELINE:+"--baseline=$$BASELINE"}
 

@@ -21,6 +21,7 @@ from ratios import RATIOS, Ratio
 from servers import Failure
 from table import Result, machine, markdown
 from testbed import Subject, Testbed
+from tls_servers import HTTP3
 from turns import Sample, alternate
 
 MIN_CYCLES = 8
@@ -119,6 +120,12 @@ def bench(options: argparse.Namespace) -> None:
     started = time.monotonic()
     ratios = [ratio for ratio in RATIOS if options.only in ratio.title.lower()]
     figures = [figure for figure in FIGURES if options.only in figure.title.lower()]
+    if (options.baseline or os.geteuid() != 0) and any(isinstance(ratio.subject, HTTP3) for ratio in ratios):
+        reason = "HTTP/3 is measured only as root, and without BASELINE."
+        ratios = [ratio for ratio in ratios if not isinstance(ratio.subject, HTTP3)]
+        if not ratios:
+            raise Failure(reason)
+        say(reason)
     if options.baseline:
         ratios, figures = list(against_other_build(ratios)), []
     if not ratios and not figures:

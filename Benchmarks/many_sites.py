@@ -16,7 +16,7 @@ SITES = 1000
 LATENCY_MS = 50
 
 CONFIGURATION = """
-load_module {module};
+{main}
 pid {directory}/nginx.pid;
 error_log {directory}/error.log;
 events {{}}
@@ -35,16 +35,13 @@ SERVER = """    server {{
 """
 
 
-def timed_check(directory: Path, sites: list[Site], module: Path, token: Token | None) -> Callable[[], float]:
+def timed_check(directory: Path, sites: list[Site], module: Path, token: Token) -> Callable[[], float]:
     """Writes a configuration. The result runs `nginx -t` with it, and returns the seconds."""
     port = free_port()
     servers = "".join(SERVER.format(port=port, site=site) for site in sites)
-    (directory / "nginx.conf").write_text(CONFIGURATION.format(module=module, directory=directory, servers=servers))
-    environment = os.environ | {"PATH": nginx.PATH}
-    if token:
-        openssl, variables = nginx.provider(token)
-        (directory / "openssl.cnf").write_text(openssl)
-        environment |= variables | {"OPENSSL_CONF": str(directory / "openssl.cnf")}
+    main, variables = nginx.kms_setup(token, directory, module)
+    (directory / "nginx.conf").write_text(CONFIGURATION.format(main=main, directory=directory, servers=servers))
+    environment = os.environ | {"PATH": nginx.PATH} | variables
 
     def check() -> float:
         begin = time.monotonic()
@@ -61,7 +58,7 @@ def extra_seconds(bed: Testbed) -> list[float]:
         bed.new_directory(),
         bed.build.nginx_module,
     )
-    files = timed_check(directory, [with_private_key(P256, name, directory) for name in names], module, None)
     token = bed.kmsd.at_distance(LATENCY_MS, bed)
+    files = timed_check(directory, [with_private_key(P256, name, directory) for name in names], module, token)
     references = timed_check(bed.new_directory(), bed.kmsd.sites(P256, names), module, token)
     return [references() - files() for _ in range(3)]

@@ -7,6 +7,7 @@ import subprocess
 import time
 from pathlib import Path
 
+from debian_roots import program_of
 from processes import free_port
 from servers import Failure, Program, run
 from tokens import Token
@@ -20,11 +21,12 @@ worker_processes {workers};
 pid {directory}/nginx.pid;
 error_log {directory}/error.log;
 env SOFTHSM2_CONF;
-events {{ worker_connections 1024; }}
+events {{ worker_connections 4096; }}
 http {{
     access_log off;
     server {{
         listen 127.0.0.1:{port} ssl reuseport;
+        {quic}
         ssl_certificate {certificate};
         ssl_certificate_key {key};
         ssl_protocols TLSv1.3;
@@ -34,6 +36,11 @@ http {{
     }}
 }}
 """
+
+# The buffer holds the first datagrams of all clients. The load generator has only this cipher.
+QUIC = "listen 127.0.0.1:{port} quic reuseport rcvbuf=4m; ssl_conf_command Ciphersuites TLS_AES_128_GCM_SHA256;"
+# Debian 12's NGINX has no HTTP/3.
+HTTP3_ROOT = "debian13"
 
 OPENSSL = """
 openssl_conf = settings
@@ -103,15 +110,17 @@ class Nginx(Server):
 
     def __init__(
         self, directory: Path, workers: int, key: str | Path, certificate: Path, main: str,
-        openssl: str | None = None, environment: dict[str, str] | None = None,
+        openssl: str | None = None, environment: dict[str, str] | None = None, http3: bool = False,
     ):  # fmt: skip
         port = free_port()
         configuration = directory / "nginx.conf"
-        configuration.write_text(
-            main
-            + CONFIGURATION.format(workers=workers, directory=directory, port=port, certificate=certificate, key=key)
+        quic = QUIC.format(port=port) if http3 else ""
+        text = CONFIGURATION.format(
+            workers=workers, directory=directory, port=port, certificate=certificate, key=key, quic=quic
         )
-        super().__init__(["nginx", "-c", configuration, "-p", directory], directory, port, openssl, environment)
+        configuration.write_text(main + text)
+        program = program_of(HTTP3_ROOT, "/usr/sbin/nginx") if http3 else ["nginx"]
+        super().__init__([*program, "-c", configuration, "-p", directory], directory, port, openssl, environment)
 
 
 def engine() -> Path:
@@ -134,7 +143,11 @@ def provider(token: Token) -> tuple[str, dict[str, str]]:
     return PROVIDER.format(provider=token.module.with_name("libkms_openssl.so")), environment
 
 
-def own_engine(token: Token, directory: Path) -> dict[str, str]:
-    """The environment in which `ssl_engine kms;` loads this project's provider."""
+def kms_setup(token: Token, directory: Path, module: Path | None) -> tuple[str, dict[str, str]]:
+    """The first directives and the environment of an NGINX with key references. `module` is the NGINX module."""
     (directory / "kms.so").symlink_to(token.module.with_name("libkms_openssl.so"))
-    return provider(token)[1] | {"OPENSSL_ENGINES": str(directory)}
+    main = f"load_module {module};" if module else ""
+    # The module of a baseline can be too old to load the provider.
+    if not module or b"OSSL_PROVIDER_" not in module.read_bytes():
+        main += "ssl_engine kms;"
+    return main, provider(token)[1] | {"OPENSSL_ENGINES": str(directory), "OPENSSL_MODULES": str(directory)}

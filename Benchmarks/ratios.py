@@ -8,7 +8,7 @@ from signatures import KmsdSigns, LibcurlSigns, ModuleSigns, OpenBaoSigns, OpenS
 from sites import P256, RSA
 from table import Result, Target, at_least, at_most, margin, number
 from testbed import Subject
-from tls_servers import KeyFile, KeyInKMS, SoftHSM
+from tls_servers import HTTP3, KeyFile, KeyInKMS, SoftHSM
 from turns import Sample
 
 
@@ -48,6 +48,7 @@ RATIOS = [
     Ratio("NGINX, P-256: kmsd at 10 ms ÷ key file", KeyInKMS(P256, 10), KeyFile(P256)),
     Ratio("NGINX, P-256: kmsd at 50 ms ÷ key file", KeyInKMS(P256, 50), KeyFile(P256)),
     Ratio("NGINX, P-256: kmsd ÷ SoftHSM", KeyInKMS(P256), SoftHSM(P256)),
+    Ratio("HTTP/3, P-256: kmsd at 50 ms ÷ kmsd at 0 ms", HTTP3(P256, 50), HTTP3(P256), at_least(0.9)),
     Ratio("Worker CPU, RSA-2048: kmsd ÷ key file", KeyInKMS(RSA), KeyFile(RSA), at_most(0.7), cpu=True),
     Ratio("Worker CPU, P-256: kmsd ÷ key file", KeyInKMS(P256), KeyFile(P256), at_most(1.25), cpu=True),
     Ratio("NGINX, P-256 key file: with our module ÷ without", KeyFile(loads_module=True), KeyFile(), at_least(0.95)),

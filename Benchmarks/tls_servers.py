@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import nginx
+from debian_roots import nginx_module_for
 from sites import P256, Site, with_private_key
 from testbed import Testbed
 from tokens import KEY, Token, softhsm_token
@@ -20,6 +21,7 @@ class TLSServer(ABC):
     kind: str = P256
     latency: int = 0
     workers: int = 1
+    load_generator = "handshakes"
 
     @property
     def seconds(self) -> float:
@@ -34,7 +36,7 @@ class TLSServer(ABC):
 
     def start(self, bed: Testbed) -> LoadGenerator:
         server = bed.own(self.serve(bed, bed.new_directory()))
-        return LoadGenerator([bed.build.programs / "handshakes", server.port, self.clients], bed, server.pid)
+        return LoadGenerator([bed.build.programs / self.load_generator, server.port, self.clients], bed, server.pid)
 
 
 @dataclass(frozen=True)
@@ -45,8 +47,10 @@ class KeyFile(TLSServer):
 
     def serve(self, bed: Testbed, directory: Path) -> nginx.Server:
         site = with_private_key(self.kind, "site", directory)
-        main = f"load_module {bed.build.nginx_module};" if self.loads_module else ""
-        return nginx.Nginx(directory, self.workers, site.key, site.certificate, main)
+        if not self.loads_module:
+            return nginx.Nginx(directory, self.workers, site.key, site.certificate, "")
+        main, environment = nginx.kms_setup(bed.kmsd.token(), directory, bed.build.nginx_module)
+        return nginx.Nginx(directory, self.workers, site.key, site.certificate, main, None, environment)
 
 
 class SoftHSM(TLSServer):
@@ -62,7 +66,7 @@ class SoftHSM(TLSServer):
 
 @dataclass(frozen=True)
 class KeyInKMS(TLSServer):
-    """NGINX as docs/nginx.md sets it up: the NGINX module, `ssl_engine kms;` and a key reference."""
+    """NGINX as docs/nginx.md sets it up: the NGINX module and a key reference."""
 
     openbao: bool = False
     blocks: bool = False
@@ -74,9 +78,25 @@ class KeyInKMS(TLSServer):
     def serve(self, bed: Testbed, directory: Path) -> nginx.Server:
         kms = bed.openbao if self.openbao else bed.kmsd
         (site,) = kms.sites(self.kind, [f"{directory.name}-key"])
-        environment = nginx.own_engine(kms.at_distance(self.latency, bed), directory)
-        main = ("" if self.blocks else f"load_module {bed.build.nginx_module};") + "ssl_engine kms;"
+        module = None if self.blocks else bed.build.nginx_module
+        main, environment = nginx.kms_setup(kms.at_distance(self.latency, bed), directory, module)
         return nginx.Nginx(directory, self.workers, site.key, site.certificate, main, None, environment)
+
+
+class HTTP3(TLSServer):
+    """The same setup with Debian 13's NGINX, and clients that use QUIC."""
+
+    load_generator = "quic_handshakes"
+
+    @property
+    def seconds(self) -> float:
+        return 1
+
+    def serve(self, bed: Testbed, directory: Path) -> nginx.Server:
+        (site,) = bed.kmsd.sites(self.kind, [f"{directory.name}-key"])
+        module = nginx_module_for(nginx.HTTP3_ROOT)
+        main, environment = nginx.kms_setup(bed.kmsd.at_distance(self.latency, bed), directory, module)
+        return nginx.Nginx(directory, self.workers, site.key, site.certificate, main, None, environment, http3=True)
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -1,9 +1,11 @@
 """The benchmark runs, and its verdicts follow from its samples. No test here depends on a speed."""
 
+import os
 import sys
 
 import pytest
 
+from debian_roots import root_folder
 from pages import ROOT, rows
 from processes import clean_environment, output_of, run
 
@@ -11,6 +13,7 @@ from processes import clean_environment, output_of, run
 def python(*arguments, check=True):
     """Another process, because the benchmark and the tests have modules of the same name."""
     environment = clean_environment(PYTHONPATH=str(ROOT / "Tests/Integration/support"))
+    environment |= {name: os.environ[name] for name in ("HOME", "XDG_CACHE_HOME") if name in os.environ}
     return run(sys.executable, "-B", *arguments, env=environment, cwd=ROOT / "Benchmarks", check=check, timeout=300)
 
 
@@ -39,7 +42,7 @@ for target in at_least(0.8), at_least(0.85), at_least(1), at_most(0.8), at_most(
 def test_the_results_have_the_rows_of_the_benchmark():
     titles = output_of(python("-c", "from bench import *\nfor row in RATIOS + FIGURES: print(row.title)")).splitlines()
     assert [row[0] for row in rows(ROOT / "Benchmarks/RESULTS.md", "")] == titles
-    assert len(titles) <= 30
+    assert len(titles) <= 31
 
 
 @pytest.mark.parametrize(
@@ -63,3 +66,12 @@ def test_partial_runs_print_their_rows_and_write_no_page(tmp_path):
     )
     assert [row[0].rpartition("÷ ")[2] for row in rows(output, "")] == ["baseline, rate", "baseline, CPU"]
     assert not page.exists()
+
+
+@pytest.mark.slow
+def test_http3_handshakes_complete(tmp_path):
+    run("make", "bench-programs", cwd=ROOT)
+    root_folder("debian13")
+    (tmp_path / "output").write_bytes(bench("--only=HTTP/3", "--minutes=0").stdout)
+    ((title, mean, *_),) = rows(tmp_path / "output", "")
+    assert title.startswith("HTTP/3") and float(mean) > 0
