@@ -27,10 +27,10 @@ def test_the_nginx_module_of_debian_13_upgrades_that_of_12(module_package):
     run("dpkg", "--compare-versions", field(old, "Version"), "lt", field(new, "Version"))
 
 
-def test_the_nginx_module_is_independent_of_the_other_packages(debs):
+def test_the_nginx_module_needs_the_provider_and_no_other_package_needs_nginx(debs):
     folder = debs("bookworm")
     (module,) = folder.glob("libnginx-mod-kms-pause_*.deb")
-    assert "kms" not in field(module, "Depends")
+    assert "kms-openssl-cloudhsm" in field(module, "Depends").split(", ")
     others = list(folder.glob("kms*.deb"))
     assert len(others) == 4
     for package in others:

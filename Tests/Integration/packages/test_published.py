@@ -175,7 +175,7 @@ def test_the_module_of_another_release_is_refused(server, suite, module_package)
 def without_engine(server):
     server.shell("apt-get purge kms-openssl-cloudhsm; test ! -e /usr/lib/engines; mkdir /usr/lib/engines")
     yield
-    server.shell(f"rm {ENGINE}; apt-get install --reinstall ./kms-openssl-cloudhsm_*.deb")
+    server.shell(f"rm {ENGINE}; apt-get install --reinstall ./kms-openssl-cloudhsm_*.deb ./{MODULE}_*.deb")
 
 
 @pytest.mark.parametrize("create", [f"ln -s {LIBP11}", f"cp {LIBP11}", "ln -s /missing.so"])
@@ -189,8 +189,8 @@ def test_an_existing_engine_stays(server, without_engine, create):
 
 
 def test_fortanix_with_a_link_to_libp11(server, without_engine, site):
-    server.shell(f"ln -s {LIBP11} {ENGINE}; apt-get install ./kms-openssl-cloudhsm_*.deb")
+    server.shell(f"ln -s {LIBP11} {ENGINE}; apt-get install ./kms-openssl-cloudhsm_*.deb ./{MODULE}_*.deb")
     site.start_fortanix()
     assert PAGE in server.shell(VISIT)
     maps = server.machine.read(f"/proc/{server.machine.property('nginx', 'MainPID')}/maps")
-    assert "ngx_kms_pause_module.so" in maps and "kms_openssl.so" not in maps
+    assert "ngx_kms_pause_module.so" in maps and LIBP11 in maps
