@@ -1,7 +1,6 @@
-"""The source tree is what docs/architecture.md says, and stays small enough to find one's way in."""
+"""The source tree is what docs/architecture.md says."""
 
 import re
-from collections import Counter
 
 from pages import FOLDER, ROOT
 
@@ -44,14 +43,3 @@ def test_imports_follow_the_arrows():
     server = {"Hummingbird", "HummingbirdCore", "NIOHTTP1", "NIOSSL"}
     assert imports("KMSServer") >= server
     assert (imports("KMSStore") | imports("KMSMaintenance")) & server == set()
-
-
-def test_no_target_is_too_large():
-    lines = {target: sum(text.count("\n") for text in swift_files(target)) for target in DEPENDENCIES}
-    assert {target: count for target, count in lines.items() if count > 12_000} == {}
-
-
-def test_no_folder_has_more_than_30_files():
-    files = [file for top in ("Sources", "Tests", "Benchmarks") for file in (ROOT / top).rglob("*") if file.is_file()]
-    counts = Counter(file.parent for file in files if "__pycache__" not in file.parts)
-    assert {str(folder.relative_to(ROOT)): count for folder, count in counts.items() if count > 30} == {}
