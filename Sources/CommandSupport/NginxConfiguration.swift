@@ -2,7 +2,7 @@
 import Glibc
 import KMSSupport
 
-/// The directives of an nginx.conf and of the files that it includes, in order and without their nesting.
+/// The directives of an nginx.conf and of the files that it includes, in order.
 ///
 /// `nginx -T` would load every key and needs the server's environment, so doctor reads the files itself.
 package struct NginxConfiguration {
@@ -11,23 +11,33 @@ package struct NginxConfiguration {
         package var reason: String
     }
 
+    /// A block, such as `http` or `server`.
+    package struct Block {
+        fileprivate let parent: Int?
+        /// The arguments of the block's own directives, by name.
+        package fileprivate(set) var directives: [String: [[String]]] = [:]
+    }
+
     package static var defaultPath: String { "/etc/nginx/nginx.conf" }
 
     /// The main file and the files that it includes.
     package private(set) var paths: [String] = []
     /// Each has a name and its arguments.
     private var directives: [[String]] = []
+    package private(set) var blocks: [Block] = []
+    /// The indices of the main context's directives.
+    private var main: [Int] = []
     /// Relative paths start here.
     private let folder: String
-    /// Device and inode of the files that were read. One reading is enough, and ends an include loop.
-    private var files: Set<[UInt64]> = []
+    /// The indices of each file's top-level directives, by device and inode. Reading a file once ends an include loop.
+    private var files: [[UInt64]: [Int]] = [:]
 
     private static var maxFileBytes: Int { 64 << 20 }
     private static var maxIncludeDepth: Int { 64 }
 
     package init(path: String) throws(Failure) {
         folder = path.lastIndex(of: "/").map { String(path[...$0]) } ?? ""
-        try read(path, depth: 0)
+        main = try read(path, in: nil, depth: 0)
     }
 
     /// The arguments of each directive with this name.
@@ -35,8 +45,31 @@ package struct NginxConfiguration {
         directives.filter { $0.first == name }.map { $0.dropFirst() }
     }
 
+    /// The arguments of each directive with this name in the main context.
+    func mainArguments(of name: String) -> [ArraySlice<String>] {
+        main.map { directives[$0] }.filter { $0.first == name }.map { $0.dropFirst() }
+    }
+
     /// The first argument of each directive with this name.
     package func values(of name: String) -> [String] { arguments(of: name).compactMap(\.first) }
+
+    /// The first argument of each directive with this name that the block has or inherits.
+    package func values(of name: String, in block: Block) -> [String] {
+        let scopes = sequence(first: block) { $0.parent.map { blocks[$0] } }
+        return scopes.first { $0.directives[name] != nil }?.directives[name]?.compactMap(\.first) ?? []
+    }
+
+    /// A certificate for each key. NGINX pairs them by their order in a block.
+    package var certificatesByKey: [String: String] {
+        var pairs: [(String, String)] = []
+        for key in ["ssl_certificate_key"] + Self.upstreamKeyDirectives {
+            let certificate = String(key.dropLast("_key".count))
+            for block in blocks where block.directives[key] != nil || block.directives[certificate] != nil {
+                pairs += zip(values(of: key, in: block), values(of: certificate, in: block))
+            }
+        }
+        return Dictionary(pairs) { first, _ in first }
+    }
 
     /// The directives that name a client key for upstream connections.
     package static var upstreamKeyDirectives: [String] {
@@ -45,9 +78,12 @@ package struct NginxConfiguration {
 
     package func resolve(_ path: String) -> String { path.hasPrefix("/") ? path : folder + path }
 
-    private mutating func read(_ path: String, depth: Int) throws(Failure) {
+    /// Returns the indices of the directives that the file adds to the block that includes it.
+    private mutating func read(_ path: String, in parent: Int?, depth: Int) throws(Failure) -> [Int] {
         var status = stat()
-        if stat(path, &status) == 0, !files.insert([UInt64(status.st_dev), UInt64(status.st_ino)]).inserted { return }
+        let identity = stat(path, &status) == 0 ? [UInt64(status.st_dev), UInt64(status.st_ino)] : []
+        if let known = files[identity] { return known }
+        files[identity] = []
         guard depth <= Self.maxIncludeDepth else {
             throw Failure(path: path, reason: "includes are nested more than \(Self.maxIncludeDepth) deep")
         }
@@ -59,11 +95,33 @@ package struct NginxConfiguration {
         }
         guard !bytes.contains(0) else { throw Failure(path: path, reason: "is not a text file in UTF-8") }
         paths.append(path)
-        for directive in NginxSyntax.directives(in: bytes) {
-            directives.append(directive)
-            guard directive.count == 2, directive[0] == "include" else { continue }
-            for included in Self.expand(resolve(directive[1])) { try read(included, depth: depth + 1) }
+        var scope: (block: Int?, members: [Int]) = (parent, [])
+        var outerScopes: [(block: Int?, members: [Int])] = []
+        for (words, end) in NginxSyntax.directives(in: bytes) {
+            if !words.isEmpty {
+                scope.members.append(directives.count)
+                directives.append(words)
+            }
+            if words.count == 2, words[0] == "include" {
+                for file in Self.expand(resolve(words[1])) {
+                    scope.members += try read(file, in: scope.block, depth: depth + 1)
+                }
+            }
+            if end == "{" {
+                outerScopes.append(scope)
+                blocks.append(Block(parent: scope.block))
+                scope = (blocks.count - 1, [])
+            } else if end == "}", let outer = outerScopes.popLast(), let block = scope.block {
+                for member in scope.members.map({ directives[$0] }) {
+                    blocks[block].directives[member[0], default: []].append(Array(member.dropFirst()))
+                }
+                scope = outer
+            }
         }
+        var seen: Set<Int> = []
+        let members = (outerScopes.first ?? scope).members.filter { seen.insert($0).inserted }
+        files[identity] = members
+        return members
     }
 
     /// As in NGINX, a pattern may match nothing, but a plain path must exist.
@@ -78,8 +136,8 @@ package struct NginxConfiguration {
 
 /// Splits a file by the rules of ngx_conf_read_token. It reports no syntax errors: that is the job of `nginx -t`.
 private enum NginxSyntax {
-    static func directives(in bytes: [UInt8]) -> [[String]] {
-        var directives: [[String]] = []
+    static func directives(in bytes: [UInt8]) -> [(words: [String], end: Unicode.Scalar)] {
+        var directives: [(words: [String], end: Unicode.Scalar)] = []
         var words: [String] = []
         var rest = bytes[...]
         while let first = rest.first {
@@ -88,7 +146,7 @@ private enum NginxSyntax {
             case "#": rest = rest.drop { $0 != UInt8(ascii: "\n") }
             case ";", "{", "}":
                 rest.removeFirst()
-                if !words.isEmpty { directives.append(words) }
+                directives.append((words, Unicode.Scalar(first)))
                 words = []
             case "\"", "'":
                 rest.removeFirst()

@@ -2,7 +2,7 @@
 import Glibc
 import KMSSupport
 
-/// Runs another program without input. All its output goes to standard error.
+/// Runs another program without input. All its output goes to standard error, or to a file.
 package enum Subprocess {
     package struct Failure: Error {
         /// The predicate of a sentence, such as "exited with status 1".
@@ -11,11 +11,14 @@ package enum Subprocess {
     }
 
     /// - Parameter arguments: the first is looked up in PATH.
-    package static func run(_ arguments: [String], seconds: Int) throws(Failure) {
+    package static func run(_ arguments: [String], seconds: Int, outputFile: String? = nil) throws(Failure) {
         var actions = posix_spawn_file_actions_t()
         posix_spawn_file_actions_init(&actions)
         defer { posix_spawn_file_actions_destroy(&actions) }
         posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0)
+        if let outputFile {
+            posix_spawn_file_actions_addopen(&actions, STDERR_FILENO, outputFile, O_WRONLY | O_CREAT | O_APPEND, 0o600)
+        }
         posix_spawn_file_actions_adddup2(&actions, STDERR_FILENO, STDOUT_FILENO)
         let words: [UnsafeMutablePointer<CChar>?] = arguments.map { strdup($0) }
         defer { for word in words { free(word) } }

@@ -12,6 +12,7 @@ struct DoctorCommand: ParsableCommand {
 
                 It also checks that:
                   - the file in OPENSSL_CONF loads the module through an engine or provider
+                  - NGINX can load its key references, and the KMS has their keys
                   - NGINX can serve other clients while it waits for a signature
                   - NGINX's configuration uses no real private keys
                   - no credential is world-readable
@@ -56,12 +57,19 @@ struct DoctorCommand: ParsableCommand {
                     String(repeating: " ", count: symbol.count + title.count + 2) + "-> " + Output.printable(remedy))
             }
         }
-        diagnosis.references = ReferenceFile.all(keyFiles: keyFiles, nginx: nginxConfiguration)
-        walk(&diagnosis)
-        diagnosis.openSSL()
+        let nginx = Swift.Result { () throws(NginxConfiguration.Failure) in
+            try NginxSetup(path: nginxConfiguration, options: options)
+        }
+        let setup = try? nginx.get()
+        diagnosis.references = ReferenceFile.all(keyFiles: keyFiles, nginx: setup)
+        walk(&diagnosis, nginx: setup)
+        diagnosis.openSSL(isOptional: setup?.keys.contains { $0.kind.isOwnFile } ?? false)
         diagnosis.keyFiles()
         diagnosis.referenceAlgorithms()
-        diagnosis.nginx(nginxConfiguration)
+        switch nginx {
+        case .success(let setup): diagnosis.nginx(setup)
+        case .failure(let error): diagnosis.unreadableNginx(error, isRequested: nginxConfiguration != nil)
+        }
         diagnosis.secrets(keyFiles: keyFiles, nginx: nginxConfiguration)
         diagnosis.seLinux()
         if options.json { try Output.json(Result(diagnosis)) }
@@ -69,7 +77,7 @@ struct DoctorCommand: ParsableCommand {
         if !options.json { Output.print(diagnosis.summary) }
     }
 
-    private func walk(_ diagnosis: inout Diagnosis) {
+    private func walk(_ diagnosis: inout Diagnosis, nginx: NginxSetup?) {
         let plan = diagnosis.run(.configuration) { () throws(Diagnosis.Failure) in
             let plan = try DoctorPlan(options)
             return (plan, plan.notes.joined(separator: "; "))
@@ -82,7 +90,7 @@ struct DoctorCommand: ParsableCommand {
             diagnosis.warn(.configuration, slot: nil, subject: warning.variable, warning.detail, remedy: warning.remedy)
         }
         for target in plan.targets { diagnosis.nodes(of: target, keys: keys) }
-        if let folder = plan.countersDirectory { diagnosis.counters(folder, nginx: nginxConfiguration) }
+        if let folder = plan.countersDirectory { diagnosis.counters(folder, nginx: nginx) }
     }
 }
 

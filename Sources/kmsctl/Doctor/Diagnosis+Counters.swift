@@ -6,7 +6,7 @@ import KMSSupport
 // What the processes that use the module have counted.
 
 extension Diagnosis {
-    mutating func counters(_ folder: String, nginx path: String?) {
+    mutating func counters(_ folder: String, nginx setup: NginxSetup?) {
         let _: Void? = run(.counters, subject: folder) { () throws(Failure) in
             let reports: [CountersReport]
             do throws(GivenFile.Failure) {
@@ -19,12 +19,10 @@ extension Diagnosis {
             guard !reports.isEmpty else { return ((), "no process has written its counters into \(folder) yet") }
             return ((), CountersReport.summary(reports))
         }
-        guard steps.last?.state == .ok,
-            let nginx = try? NginxConfiguration(path: path ?? NginxConfiguration.defaultPath)
-        else { return }
-        let (loaders, keys) = (NginxKey.Loaders(nginx), nginx.values(of: "ssl_certificate_key"))
+        guard steps.last?.state == .ok, let setup else { return }
+        let nginx = setup.configuration
         let user = nginx.values(of: "user").first ?? "nobody"
-        guard keys.contains(where: { NginxKey($0, in: nginx, loaders: loaders)?.needsKMS == true }),
+        guard setup.keys.contains(where: { $0.kind.needsKMS }),
             Self.isDenied(folder, to: user, group: nginx.arguments(of: "user").first?.dropFirst().first ?? user)
         else { return }
         warn(

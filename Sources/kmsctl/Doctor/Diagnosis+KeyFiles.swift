@@ -100,7 +100,7 @@ struct OwnProvider {
                 "Add `identity = kms` and `module = /usr/lib/kms-pkcs11/kms_openssl.so` to [\(section)]."
             )
         }
-        if demandsFIPS, configuration.value("assume_fips", in: section) == nil {
+        if configuration.requiresFIPS, !assumesFIPS {
             return (
                 "default_properties has fips=yes, so OpenSSL does not use the provider \(name)",
                 "If your compliance policy allows it (cloudhsm.md, FIPS), add `assume_fips = yes` to [\(section)]."
@@ -109,9 +109,12 @@ struct OwnProvider {
         return nil
     }
 
-    private var demandsFIPS: Bool {
-        let properties = configuration.loaded("alg_section").first { $0.name == "default_properties" }?.section ?? ""
-        return properties.filter { $0 != " " }.split(separator: ",").contains("fips=yes")
+    var assumesFIPS: Bool { configuration.value("assume_fips", in: section) == "yes" }
+
+    /// Whether the provider is in one of the places where the NGINX module searches for it.
+    static var isInstalled: Bool {
+        access("\(Folder.provider.path ?? "")/kms.so", R_OK) == 0
+            || access("/usr/lib/kms-pkcs11/kms_openssl.so", R_OK) == 0
     }
 
     /// In the openssl.cnf that holds here.

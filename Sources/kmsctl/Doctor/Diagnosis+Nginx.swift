@@ -3,52 +3,40 @@ import CommandSupport
 import KMSSupport
 
 extension Diagnosis {
+    mutating func unreadableNginx(_ error: NginxConfiguration.Failure, isRequested: Bool) {
+        guard isRequested || error.path != NginxConfiguration.defaultPath else { return }
+        warn(
+            .nginx, slot: nil, subject: error.path, "cannot read \(error.path): \(error.reason)",
+            remedy: "Run doctor as root, and specify NGINX's main configuration file with --nginx-conf.")
+    }
+
     /// Whether NGINX's keys are in the KMS, and whether it serves other clients while it waits for the KMS.
     ///
-    /// - Parameter path: nil for the default nginx.conf, which is reported only if it uses a key in a KMS.
-    mutating func nginx(_ path: String?) {
-        let file = path ?? NginxConfiguration.defaultPath
-        let nginx: NginxConfiguration
-        do {
-            nginx = try NginxConfiguration(path: file)
-        } catch {
-            guard path != nil || error.path != file else { return }
-            return warn(
-                .nginx, slot: nil, subject: error.path, "cannot read \(error.path): \(error.reason)",
-                remedy: "Run doctor as root, and specify NGINX's main configuration file with --nginx-conf.")
-        }
-        let loaders = NginxKey.Loaders(nginx)
-        let keys = Self.keys(of: ["ssl_certificate_key"], in: nginx, loaders)
-        let clientKeys = Self.keys(of: NginxConfiguration.upstreamKeyDirectives, in: nginx, loaders)
-        let upstreamKeys = clientKeys.filter {
-            [.reference, .nameReference, .hsmReference, .ownName, .otherLoader].contains($0.kind)
-        }
-        if !upstreamKeys.isEmpty {
-            let names = Self.list(upstreamKeys.map(\.value))
-            warn(
-                .nginx, slot: nil, subject: names, "keys for upstream connections block the worker: \(names)",
-                remedy: "Use keepalive in the upstream block, so that few connections need a signature.")
-        }
-        let kmsKeys = keys.filter { $0.kind.needsKMS }
-        guard !kmsKeys.isEmpty || !upstreamKeys.isEmpty || loaders.hasOwnProvider || path != nil else { return }
+    /// The default nginx.conf is reported only if it uses a key in a KMS, or loads the provider.
+    mutating func nginx(_ setup: NginxSetup) {
+        let (nginx, file) = (setup.configuration, setup.path)
+        let kmsKeys = setup.keys.filter { $0.kind.needsKMS }
+        guard !kmsKeys.isEmpty || setup.loaders.hasOwnProvider || setup.isRequested else { return }
         certificateAlgorithms(nginx)
-        let hasModule = !kmsKeys.isEmpty && nginxModule(nginx, at: file)
+        if !kmsKeys.isEmpty { nginxModule(setup) }
         let unloadable = Set(references.filter { $0.obstacle != nil }.map(\.path))
-        let reported =
-            keys.filter { !unloadable.contains(nginx.resolve($0.value)) } + clientKeys.filter { !$0.kind.needsKMS }
+        let keys = setup.keys.filter { !unloadable.contains(nginx.resolve($0.value)) }
+        let loaded = nginxStart(setup, keys: keys)
         for kind in NginxKey.allCases {
-            let values = reported.filter { $0.kind == kind }.map(\.value)
-            if !values.isEmpty { nginxKeys(kind, Self.list(values), hasModule: hasModule) }
+            let values = keys.filter { $0.kind == kind }.map(\.value)
+            if !values.isEmpty { nginxKeys(kind, values, loaded: loaded, hasModule: setup.hasModule) }
         }
         guard !kmsKeys.isEmpty else {
-            if path != nil { skip(.nginx, slot: nil, subject: file, "\(file) has no ssl_certificate_key in a KMS") }
-            return
+            guard setup.isRequested else { return }
+            return skip(.nginx, slot: nil, subject: file, "\(file) has no ssl_certificate_key in a KMS")
         }
-        if nginx.arguments(of: "listen").contains(where: { $0.contains("quic") }) {
+        let addresses = setup.quicAddressesWithoutRetry
+        if !addresses.isEmpty {
             warn(
                 .nginx, slot: nil, subject: "quic",
-                "HTTP/3 handshakes cannot pause, and block all clients of the worker",
-                remedy: "Remove quic from the listen lines, unless latency to the KMS is low.")
+                "without quic_retry, HTTP/3 packets with a forged source address cost KMS signatures: "
+                    + Self.list(addresses),
+                remedy: "Add `quic_retry on;` to the http block (async.md, Floods).")
         }
         if kmsKeys.allSatisfy({ $0.kind == .variable }) {
             warn(
@@ -57,7 +45,7 @@ extension Diagnosis {
                     + " module's configuration",
                 remedy: "Use a fixed key reference in one server block. The master process then reads both as root.")
         }
-        guard hasModule else { return }
+        guard setup.hasModule else { return nginxKeyCache(setup) }
         nginxOpenFiles(nginx)
         if let method = nginx.values(of: "use").first(where: { $0 == "select" || $0 == "poll" }) {
             warn(
@@ -66,13 +54,16 @@ extension Diagnosis {
         }
     }
 
-    private static func keys(
-        of directives: [String], in nginx: NginxConfiguration, _ loaders: NginxKey.Loaders
-    ) -> [(value: String, kind: NginxKey)] {
-        var seen: Set<String> = []
-        return directives.flatMap(nginx.values).filter { seen.insert($0).inserted }.compactMap { value in
-            NginxKey(value, in: nginx, loaders: loaders).map { (value, $0) }
-        }
+    /// Credentials are reread when a key is loaded. The NGINX module makes each reload load the keys.
+    private mutating func nginxKeyCache(_ setup: NginxSetup) {
+        let directive = "ssl_object_cache_inheritable"
+        guard setup.program?.inheritsKeys == true, setup.keys.contains(where: { $0.kind.isOwnFile }),
+            setup.configuration.values(of: directive).first?.lowercased() != "off"
+        else { return }
+        warn(
+            .nginx, slot: nil, subject: directive,
+            "without `\(directive) off;`, a reload reuses the loaded keys and ignores a new API key",
+            remedy: "Add that directive to the main context of nginx.conf, or install the NGINX module.")
     }
 
     /// The first few values. A URI is cut before its PIN, and an inline key is left out.
@@ -85,31 +76,36 @@ extension Diagnosis {
             + (values.count > shown.count ? " and \(values.count - shown.count) more" : "")
     }
 
-    private mutating func nginxModule(_ nginx: NginxConfiguration, at path: String) -> Bool {
-        let module = "ngx_kms_pause_module.so"
-        if nginx.values(of: "load_module").contains(where: { $0.hasSuffix(module) }) {
-            pass(.nginx, subject: path, "\(path) loads \(module)")
-            return true
+    private mutating func nginxModule(_ setup: NginxSetup) {
+        let (path, module) = (setup.path, NginxProgram.moduleName + ".so")
+        if let program = setup.program, program.hasStaticModule {
+            return pass(.nginx, subject: path, "\(program.path) is built with \(NginxProgram.moduleName)")
         }
+        guard !setup.hasModule else { return pass(.nginx, subject: path, "\(path) loads \(module)") }
         warn(
             .nginx, slot: nil, subject: path, "\(path) does not load \(module), so each signature blocks a worker",
             remedy:
                 "Install libnginx-mod-kms-pause, and keep `include /etc/nginx/modules-enabled/*.conf;` in nginx.conf.")
-        return false
     }
 
-    private mutating func nginxKeys(_ kind: NginxKey, _ names: String, hasModule: Bool) {
+    /// - Parameter loaded: the result of `nginxStart`.
+    private mutating func nginxKeys(_ kind: NginxKey, _ values: [String], loaded: Set<String>?, hasModule: Bool) {
+        let names = Self.list(values)
+        let start = loaded?.isSuperset(of: values) == true ? ", and NGINX starts without the KMS" : ""
+        let load =
+            (hasModule ? "Install kms-openssl-cloudhsm" : "Install the NGINX module, which loads the provider")
+            + ", or run doctor with the OPENSSL_CONF of NGINX."
         let verb = hasModule ? "can pause" : "can pause with the module"
         let create = "`kmsctl key reference NAME --output FILE`"
         let (detail, remedy): (String, String?) =
             switch kind {
-            case .reference: ("these keys \(verb), and NGINX starts without the KMS", nil)
+            case .reference: ("these keys \(verb)\(start)", nil)
             case .ownName: ("these keys \(verb), but NGINX needs the KMS to start", nil)
             case .hsmReference: ("these HSM key references \(verb), but NGINX needs the KMS to start", nil)
             case .unloadedHSMReference:
                 (
                     "the kms-pkcs11 provider is not loaded for these HSM key references, so signatures can be invalid",
-                    "Add `ssl_engine kms;` to nginx.conf, or run doctor with the OPENSSL_CONF of NGINX."
+                    load
                 )
             case .privateKey: ("these are real private keys, not key references", KeyFileKind.privateKeyRemedy)
             case .encrypted: ("these files are encrypted, and probably real private keys", KeyFileKind.privateKeyRemedy)
@@ -122,17 +118,17 @@ extension Diagnosis {
             case .otherLoader:
                 (
                     "these keys block the worker, because libp11 or pkcs11-provider loads them",
-                    "Use `ssl_engine kms;` with files from \(create), or set dynamic_path to the kms-pkcs11 engine."
+                    "Use the NGINX module with files from \(create) and without pkcs11-provider, or set"
+                        + " dynamic_path to the kms-pkcs11 engine."
                 )
-            case .unloadedReference:
-                (
-                    "no provider is loaded for these key references",
-                    "Add `ssl_engine kms;` to nginx.conf, or run doctor with the OPENSSL_CONF of NGINX."
-                )
+            case .unloadedReference: ("no provider is loaded for these key references", load)
             case .unreadable: ("cannot read a key from these files", "Run doctor as root, or correct the files.")
             }
-        guard let remedy else { return pass(.nginx, subject: names, "\(detail): \(names)") }
-        warn(.nginx, slot: nil, subject: names, "\(detail): \(names)", remedy: remedy)
+        if let remedy {
+            warn(.nginx, slot: nil, subject: names, "\(detail): \(names)", remedy: remedy)
+        } else if loaded != nil {
+            pass(.nginx, subject: names, "\(detail): \(names)")
+        }
     }
 
     /// A paused handshake takes two descriptors, and a worker has up to 256 connections to the KMS.

@@ -11,7 +11,9 @@ import OpenSSLCrypto
 extension Diagnosis {
     /// Whether the openssl.cnf that holds here loads a PKCS#11 module, by engine or provider, and all of it is there.
     /// The machine's own file concerns nobody as long as it loads none.
-    mutating func openSSL() {
+    ///
+    /// - Parameter isOptional: NGINX loads the provider itself, so the file does not have to.
+    mutating func openSSL(isOptional: Bool) {
         guard let path = OpenSSLConfiguration.defaultPath, !path.isEmpty else { return }
         let isNamed = Environment.value("OPENSSL_CONF") != nil
         guard access(path, R_OK) == 0 else {
@@ -29,6 +31,14 @@ extension Diagnosis {
                 .openssl, slot: nil, subject: path, "\(path): \(error)",
                 remedy: "Correct the file. Samples are in /usr/share/kms-pkcs11 or /usr/local/share/kms-pkcs11.")
         }
+        if !configuration.requiresFIPS, let system = OpenSSLConfiguration.systemPath,
+            (try? OpenSSLConfiguration(path: system))?.requiresFIPS == true
+        {
+            warn(
+                .openssl, slot: nil, subject: path,
+                "\(system) enables FIPS mode, but OPENSSL_CONF replaces it with \(path), which does not",
+                remedy: "Copy the FIPS settings to this file, or unset OPENSSL_CONF (cloudhsm.md, FIPS).")
+        }
         let loaders = OpenSSLLoader.all(in: configuration)
         for (name, section) in configuration.loaded("providers") where !loaders.contains(where: { $0.name == name }) {
             guard let file = configuration.value("module", in: section), file.hasPrefix("/"),
@@ -38,7 +48,7 @@ extension Diagnosis {
                 .openssl, slot: nil, subject: path, "\(path): \(problem)",
                 remedy: "Correct the module path in [\(section)].")
         }
-        guard !loaders.isEmpty || !isNamed || OwnProvider(configuration) != nil else {
+        guard !loaders.isEmpty || !isNamed || isOptional || OwnProvider(configuration) != nil else {
             return warn(
                 .openssl, slot: nil, subject: path, "\(path) loads no PKCS#11 module",
                 remedy: "Programs that use OpenSSL, such as NGINX, need it: " + OpenSSLLoader.advice)

@@ -27,15 +27,9 @@ extension Diagnosis {
                     if error.remedy != nil { cause = Failure(error, slot, remedy: \.unseenKey) }
                 }
             }
-            guard let failure = cause ?? Self.problem(file, candidates, isComplete: isComplete, slot) else { continue }
-            let detail = "\(file.path): \(failure.detail)"
-            guard file.isRequested else {
-                warn(.signature, slot: slot.label, subject: file.path, detail, remedy: failure.remedy ?? "")
-                continue
-            }
-            fail(
-                .signature, slot: slot.label, subject: file.path,
-                Failure(code: failure.code, detail: detail, remedy: failure.remedy))
+            guard var failure = cause ?? Self.problem(file, candidates, isComplete: isComplete, slot) else { continue }
+            failure.detail = "\(file.path): \(failure.detail)"
+            reportProblem(.signature, slot: slot.label, subject: file.path, failure, isError: file.isStrict)
         }
     }
 

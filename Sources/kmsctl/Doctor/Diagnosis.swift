@@ -102,6 +102,13 @@ struct Diagnosis {
         note(Step(step: name, state: .warning, slot: slot, subject: subject, detail: detail, remedy: remedy))
     }
 
+    mutating func reportProblem(
+        _ name: Step.Name, slot: String? = nil, subject: String?, _ problem: Failure, isError: Bool
+    ) {
+        guard !isError else { return fail(name, slot: slot, subject: subject, problem) }
+        warn(name, slot: slot, subject: subject, problem.detail, remedy: problem.remedy ?? "")
+    }
+
     mutating func skip(_ name: Step.Name, slot: String?, subject: String? = nil, _ reason: String) {
         note(Step(step: name, state: .skipped, slot: slot, subject: subject, detail: reason))
     }

@@ -25,14 +25,24 @@ enum NginxKey: CaseIterable {
     /// Whether the key shows that this NGINX is meant to use a KMS.
     var needsKMS: Bool { ![.privateKey, .encrypted, .unloadedHSMReference].contains(self) }
 
+    var isOwnFile: Bool { [.reference, .nameReference, .hsmReference].contains(self) }
+
     /// What loads keys for NGINX, by nginx.conf and by the openssl.cnf of this environment.
     struct Loaders {
         private let openSSL = OpenSSLConfiguration.defaultPath.flatMap { try? OpenSSLConfiguration(path: $0) }
         private(set) var hasOwnProvider = false
 
-        init(_ nginx: NginxConfiguration) {
+        init(_ nginx: NginxConfiguration, hasModule: Bool) {
             let engines = nginx.values(of: "ssl_engine") + (openSSL?.loaded("engines").map(\.name) ?? [])
-            hasOwnProvider = openSSL.flatMap(OwnProvider.init) != nil || engines.contains(where: isOwn)
+            // The NGINX module leaves key references to pkcs11-provider if that is active.
+            let isLoadedByModule = hasModule && !hasOtherProvider && OwnProvider.isInstalled
+            hasOwnProvider =
+                isLoadedByModule || openSSL.flatMap(OwnProvider.init) != nil || engines.contains(where: isOwn)
+        }
+
+        /// Whether FIPS mode keeps OpenSSL from using the kms-pkcs11 provider.
+        var isExcludedByFIPS: Bool {
+            openSSL?.requiresFIPS == true && openSSL.flatMap(OwnProvider.init)?.assumesFIPS != true
         }
 
         var hasOtherProvider: Bool { openSSL?.loaded("providers").contains { $0.name == "pkcs11" } ?? false }

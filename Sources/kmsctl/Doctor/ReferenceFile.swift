@@ -10,8 +10,8 @@ import OpenSSLCrypto
 /// A key reference that doctor compares with the keys in the KMS.
 struct ReferenceFile {
     let path: String
-    /// False for a file of the default nginx.conf, which may belong to another app than the one that doctor tests.
-    let isRequested: Bool
+    /// False if the file may belong to another app than the one that doctor tests.
+    let isStrict: Bool
     let token: String?
     /// The label, or else the id as text.
     let name: String
@@ -22,17 +22,14 @@ struct ReferenceFile {
     let obstacle: String?
 
     /// The references in `--key-file` and in NGINX's configuration. Other steps report unreadable files.
-    static func all(keyFiles: [String], nginx path: String?) -> [ReferenceFile] {
+    static func all(keyFiles: [String], nginx: NginxSetup?) -> [ReferenceFile] {
         var paths = keyFiles.map { ($0, true) }
-        if let nginx = try? NginxConfiguration(path: path ?? NginxConfiguration.defaultPath) {
-            let directives = ["ssl_certificate_key"] + NginxConfiguration.upstreamKeyDirectives
-            paths += directives.flatMap(nginx.values).map { (nginx.resolve($0), path != nil) }
-        }
+        if let nginx { paths += nginx.keys.map { (nginx.configuration.resolve($0.value), nginx.isStrict) } }
         var seen: Set<String> = []
         return paths.filter { seen.insert($0.0).inserted }.compactMap(ReferenceFile.init)
     }
 
-    private init?(path: String, isRequested: Bool) {
+    private init?(path: String, isStrict: Bool) {
         guard case .reference(let uri)? = try? KeyFileKind(path: path) else { return nil }
         var attributes: [Substring: String] = [:]
         for part in uri.dropFirst("pkcs11:".count).split(whereSeparator: { ";?&".contains($0) }) {
@@ -41,7 +38,7 @@ struct ReferenceFile {
             attributes[halves[0]] = String(decoding: value, as: UTF8.self)
         }
         guard let name = attributes["object"] ?? attributes["id"] else { return nil }
-        (self.path, self.isRequested, self.name, token) = (path, isRequested, name, attributes["token"])
+        (self.path, self.isStrict, self.name, token) = (path, isStrict, name, attributes["token"])
         publicKey = attributes["x-public-key"].flatMap { Data(base64Encoded: $0) }.map(Array.init)
         obstacle = publicKey.flatMap { try? PublicKey(subjectPublicKeyInfo: $0, in: ToolContext.get()) }?.obstacle
         let lines = String(decoding: (try? GivenFile(path: path).bytes) ?? [], as: UTF8.self).unicodeScalars

@@ -2,25 +2,29 @@
 
 import json
 import random
+import re
+import shutil
 
 import pytest
 
 from clients.reference_pem import reference_uri, write_reference
 from kms import P256_KEY, RSA_KEY
-from processes import run
+from processes import output_of, run
 from services.custom_nginx import http, server
 
 
 @pytest.fixture
 def doctor(binaries, nginx):
     """Returns the steps for NGINX as (state, detail). Doctor knows the provider by the target of its link."""
+    nginx.environment |= dict.fromkeys(("OPENSSL_MODULES", "OPENSSL_ENGINES"), str(nginx.directory))
     nginx.provider.unlink()
     nginx.provider.symlink_to(binaries.module.with_name("libkms_openssl.so"))
 
-    def examine(path=nginx.configuration, **environment):
-        command = (binaries.kmsctl, "doctor", "--json", "--key", P256_KEY, "--nginx-conf", path)
-        steps = json.loads(run(*command, env=nginx.environment | environment).stdout)["steps"]
-        return [(step["state"], step["detail"]) for step in steps if step["step"] == "nginx"]
+    def examine(path=nginx.configuration, code=0, name="nginx", wrapper=(), **environment):
+        command = (*wrapper, binaries.kmsctl, "doctor", "--json", "--key", P256_KEY, "--nginx-conf", path)
+        result = run(*command, env=nginx.environment | environment, check=False)
+        assert result.returncode == code, output_of(result)
+        return [(step["state"], step["detail"]) for step in json.loads(result.stdout)["steps"] if step["step"] == name]
 
     return examine
 
@@ -31,7 +35,7 @@ def state_of(steps, *words: str) -> str:
 
 
 def test_recommended_set_up(doctor, nginx):
-    nginx.configure(f"ssl_engine kms;\n{http(nginx.site())}")
+    nginx.configure(http(nginx.site()))
     assert doctor() == [
         ("ok", f"{nginx.configuration} loads ngx_kms_pause_module.so"),
         ("ok", f"these keys can pause, and NGINX starts without the KMS: {nginx.kms_key()[0]}"),
@@ -40,6 +44,80 @@ def test_recommended_set_up(doctor, nginx):
     nginx.configure(f"# load_module ngx_kms_pause_module.so;\n{http(nginx.site())}")
     steps = doctor()
     assert state_of(steps, "does not load") == state_of(steps, "no provider is loaded") == "warning"
+
+
+def test_nginx_loads_the_keys_and_the_site_is_untouched(doctor, nginx):
+    key, certificate = nginx.kms_key()
+    shutil.copy(key, nginx.directory / 'a"; b\\.key')
+    upstream = rf"""proxy_ssl_certificate {certificate.name}; proxy_ssl_certificate_key 'a"; b\\.key';"""
+    nginx.configure(http(f"proxy_temp_path {nginx.directory}/temp;", nginx.file_site(upstream)))
+    before = set(nginx.directory.iterdir())
+    assert state_of(doctor(), "can pause, and NGINX starts", 'a"; b') == "ok"
+    assert set(nginx.directory.iterdir()) == before
+
+    nginx.configure(http(nginx.site()))
+    steps = doctor(code=2, KMS_PKCS11_MODULE="/missing.so")
+    assert state_of(steps, "cannot load its keys", "/missing.so") == "failed" and "NGINX starts" not in str(steps)
+    nginx.configure(http(server(443, key, nginx.file_key()[1])))
+    assert state_of(doctor(code=2), "key values mismatch") == "failed"
+
+
+def test_a_reload_without_the_module(doctor, nginx):
+    directive = "ssl_object_cache_inheritable off;"
+    version = re.search(r"nginx/([\d.]+)", output_of(nginx.command("-v")))[1]
+    nginx.module = None
+    nginx.configure(f"ssl_engine kms;\n{http(nginx.site())}")
+    steps = doctor()
+    assert state_of(steps, "NGINX starts without the KMS") == "ok"
+    assert (directive in str(steps)) == ([int(part) for part in version.split(".")] >= [1, 27, 4])
+    nginx.configure(f"ssl_engine kms; {directive}\n{http(nginx.site())}")
+    assert directive not in str(doctor())
+
+
+def test_quic_retry(doctor, nginx):
+    (nginx.directory / "tls.conf").write_text("ssl_certificate_key {}; ssl_certificate {};".format(*nginx.kms_key()))
+    servers = f"""
+        server {{ listen 1 quic; include tls.conf; quic_retry on; }}
+        server {{ listen 2 quic; include tls.conf; }}
+        server {{ listen 3 quic; ssl_certificate_key {nginx.file_key()[0]}; }}
+        server {{ listen 4 quic; include tls.conf; quic_retry on; }}
+        server {{ listen *:4 quic default_server; }}
+        server {{ listen 5 ssl; include tls.conf; }}
+    """
+    nginx.configure(http(servers))
+    assert [(state, text.split(": ")[1]) for state, text in doctor() if "HTTP/3" in text] == [("warning", "2, 4")]
+    nginx.configure(http(servers, "quic_retry on;"))
+    assert "HTTP/3" not in str(doctor())
+
+
+@pytest.mark.slow
+def test_without_a_working_nginx_doctor_does_not_say_that_it_starts(doctor, nginx):
+    (nginx.directory / "nginx").symlink_to("/bin/false")
+    nginx.configure(http(nginx.site()))
+    steps = doctor(PATH=str(nginx.directory))
+    assert state_of(steps, "not loaded with NGINX") == "skipped" and "NGINX starts" not in str(steps)
+
+
+@pytest.mark.slow
+@pytest.mark.provider
+def test_fips_mode(doctor, nginx):
+    library = output_of(run("openssl", "info", "-modulesdir")).strip() + "/fips.so"
+    cnf = nginx.directory / "fips.cnf"
+    cnf.write_text(
+        "openssl_conf=a\n[a]\nproviders=b\nalg_section=c\n[b]\nfips=fips_sect\nbase=d\n"
+        "[c]\ndefault_properties=fips=yes\n[d]\nactivate=1\n"
+        f"{run('openssl', 'fipsinstall', '-module', library).stdout.decode()}module={library}\n"
+    )
+    nginx.configure(http(nginx.site()))
+    steps = doctor(code=2, OPENSSL_CONF=str(cnf))
+    assert state_of(steps, "FIPS mode without assume_fips") == "failed" and "NGINX starts" not in str(steps)
+    cnf.write_text(f"{cnf.read_text()}[b]\nkms=e\n[e]\nactivate=1\nassume_fips=yes\n")
+    assert state_of(doctor(OPENSSL_CONF=str(cnf)), "NGINX starts") == "ok"
+
+    as_system = ("unshare", "--mount", "sh", "-c", f'mount --bind {cnf} /etc/ssl/openssl.cnf && exec "$@"', "sh")
+    assert state_of(doctor(name="openssl", wrapper=as_system, OPENSSL_CONF="/dev/null"), "FIPS") == "warning"
+    assert "warning" not in dict(doctor(name="openssl", wrapper=as_system, OPENSSL_CONF=str(cnf)))
+    assert "warning" not in dict(doctor(name="openssl", OPENSSL_CONF="/dev/null"))
 
 
 @pytest.mark.slow
@@ -51,7 +129,7 @@ def test_each_spelling(doctor, nginx, canary):
     (nginx.directory / "sites").mkdir()
     for number, key in enumerate(keys):
         (nginx.directory / f"sites/{number}.conf").write_text(server(443, key, certificate))
-    more = f"listen 443 quic; proxy_ssl_certificate_key {nginx.kms_key()[0]}; include nginx.conf;"
+    more = "include nginx.conf;"
     nginx.configure(
         f"ssl_engine kms; worker_rlimit_nofile 1024;\n{http('include sites/*.conf;', more)}", events="use poll;"
     )
@@ -63,8 +141,6 @@ def test_each_spelling(doctor, nginx, canary):
     for words in (
         "cannot read a key from these files: missing.key, nginx.conf",
         "method poll",
-        "HTTP/3",
-        "upstream",
         "worker_rlimit_nofile 1024",
     ):
         assert state_of(steps, words) == "warning"

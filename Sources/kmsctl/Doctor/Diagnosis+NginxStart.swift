@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import OpenSSLCrypto
+
+extension Diagnosis {
+    /// Reports what keeps NGINX from starting with these keys.
+    ///
+    /// - Returns: the keys that NGINX has loaded in a test, or nil if it cannot start.
+    mutating func nginxStart(_ setup: NginxSetup, keys: [NginxSetup.Key]) -> Set<String>? {
+        if let obstacle = Self.obstacleToStart(setup) {
+            reportProblem(.nginx, subject: setup.path, obstacle, isError: setup.isStrict)
+            return nil
+        }
+        // Other kinds of key can need a passphrase, or contain a PIN that NGINX would print.
+        let certificates = setup.configuration.certificatesByKey
+        let pairs = keys.filter { $0.kind == .reference || $0.kind == .nameReference }
+            .compactMap { key in certificates[key.value].map { (key: key.value, certificate: $0) } }
+            .filter { !$0.certificate.contains("$") && !$0.certificate.hasPrefix("data:") }
+        guard !pairs.isEmpty else { return [] }
+        switch setup.program?.test(pairs, of: setup.configuration) ?? .notRun(reason: "no nginx in PATH can be run") {
+        case .passed: return Set(pairs.map(\.key))
+        case .notRun(let reason):
+            skip(.nginx, slot: nil, subject: setup.path, "the keys were not loaded with NGINX: \(reason)")
+            return []
+        case .failed(let output):
+            let failure = Failure(
+                code: .input, detail: "NGINX cannot load its keys: \(output)",
+                remedy: "Fix this error, or run doctor as root with the environment of NGINX, and its nginx in PATH.")
+            reportProblem(.nginx, subject: setup.path, failure, isError: setup.isStrict)
+            return nil
+        }
+    }
+
+    private static func obstacleToStart(_ setup: NginxSetup) -> Failure? {
+        let usesEngine =
+            !setup.configuration.values(of: "ssl_engine").isEmpty
+            || setup.keys.contains { $0.value.hasPrefix("engine:") }
+        if usesEngine, let program = setup.program, !program.supportsEngines {
+            return Failure(
+                code: .input,
+                detail: "\(program.path) is built without OpenSSL engines, so it rejects ssl_engine and engine: keys",
+                remedy: "Remove them, and use key references. The NGINX module loads the provider.")
+        }
+        guard setup.loaders.isExcludedByFIPS, setup.keys.contains(where: { $0.kind.isOwnFile || $0.kind == .ownName })
+        else { return nil }
+        return Failure(
+            code: .input,
+            detail: "\(OpenSSLConfiguration.defaultPath ?? "openssl.cnf") enables FIPS mode without assume_fips,"
+                + " so NGINX cannot use keys in the KMS",
+            remedy: "If your compliance policy allows it, load the provider in that file with `assume_fips = yes`"
+                + " (cloudhsm.md, FIPS).")
+    }
+}

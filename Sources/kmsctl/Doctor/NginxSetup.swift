@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+
+/// An NGINX configuration, the installed program, and the keys that they load.
+struct NginxSetup {
+    typealias Key = (value: String, kind: NginxKey)
+
+    let path: String
+    let configuration: NginxConfiguration
+    /// Whether the user specified the file.
+    let isRequested: Bool
+    /// Whether problems are errors. They are warnings if doctor may be testing the settings of another program.
+    let isStrict: Bool
+    let program: NginxProgram?
+    let hasModule: Bool
+    let loaders: NginxKey.Loaders
+    /// The keys of servers and of upstream connections, each once.
+    let keys: [Key]
+
+    init(path: String?, options: ConnectionOptions) throws(NginxConfiguration.Failure) {
+        self.path = path ?? NginxConfiguration.defaultPath
+        let nginx = try NginxConfiguration(path: self.path)
+        let overrides = [options.endpoint, options.caFile, options.apiKeyFile, Environment.value("KMS_PKCS11_CONF")]
+        isRequested = path != nil
+        isStrict = path != nil || overrides.allSatisfy { $0 == nil }
+        var seen: Set<String> = []
+        let values = (["ssl_certificate_key"] + NginxConfiguration.upstreamKeyDirectives).flatMap(nginx.values(of:))
+            .filter { seen.insert($0).inserted }
+        program = values.isEmpty && nginx.values(of: "ssl_engine").isEmpty ? nil : NginxProgram()
+        hasModule = program?.hasStaticModule == true || !nginx.kmsModules.isEmpty
+        let loaders = NginxKey.Loaders(nginx, hasModule: hasModule)
+        keys = values.compactMap { value in NginxKey(value, in: nginx, loaders: loaders).map { (value, $0) } }
+        (configuration, self.loaders) = (nginx, loaders)
+    }
+
+    /// The QUIC addresses at which an unvalidated client can cause a KMS signature.
+    var quicAddressesWithoutRetry: [String] {
+        let kmsKeys = Set(keys.filter { $0.kind.needsKMS }.map(\.value))
+        var hasRetry: [String: Bool] = [:]
+        var addresses: Set<String> = []
+        for server in configuration.blocks {
+            for listen in server.directives["listen"] ?? [] where listen.contains("quic") {
+                let address = String(listen[0].trimmingPrefix("*:").trimmingPrefix("0.0.0.0:"))
+                // NGINX sends Retry before it knows the server name, so the default server's setting applies.
+                if hasRetry[address] == nil || listen.contains("default_server") || listen.contains("default") {
+                    hasRetry[address] = configuration.values(of: "quic_retry", in: server).first?.lowercased() == "on"
+                }
+                if configuration.values(of: "ssl_certificate_key", in: server).contains(where: kmsKeys.contains) {
+                    addresses.insert(address)
+                }
+            }
+        }
+        return addresses.filter { hasRetry[$0] == false }.sorted()
+    }
+}
