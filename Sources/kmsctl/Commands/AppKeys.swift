@@ -34,7 +34,8 @@ extension AppCommand {
 
                       kmsctl app reset-key NAME --keep-old 1h --output NAME.api-key
 
-                    Then move that file to /etc/kms-pkcs11/api-key on the web server, and reload NGINX.
+                    Then move that file to /etc/kms-pkcs11/api-key on the web server, and reload NGINX. Without the \
+                    NGINX module, NGINX 1.27.4 and later read it only with `ssl_object_cache_inheritable off;`.
                     """)
         }
 

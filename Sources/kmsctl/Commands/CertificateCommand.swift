@@ -47,11 +47,17 @@ struct CertificateCommand: ParsableCommand {
             if let objection = facts?.objection { Output.note("the certificate \(objection)") }
             KeyFileInput.noteOthers(than: certificate.der, in: content, file)
             if !content.privateKeys.isEmpty || content.isLocked {
+                let hint =
+                    ". To import: kmsctl key import NAME --file \(file). Then delete the file if nothing else needs it"
                 Output.note(
-                    "\(file) also holds a private key, which was not imported. To import: kmsctl key import NAME"
-                        + " --file \(file). Then delete the file if nothing else needs it")
+                    "\(file) also holds a private key, which was not imported" + (canImportKey(content) ? hint : ""))
             }
             try Output.show(view, asJSON: options.json) { view.text }
+        }
+
+        /// Whether `key import` accepts the file. An encrypted key is assumed to be valid.
+        private func canImportKey(_ content: KeyFile) -> Bool {
+            (content.privateKeys.isEmpty && content.isLocked) || (try? ImportedKey(content, path: file)) != nil
         }
 
         /// The agents install a replacement on every server, so likely mistakes are reported first.
@@ -91,10 +97,9 @@ struct CertificateCommand: ParsableCommand {
             } catch {
                 throw CommandFailure(.input, "\(file): \(error)", remedy: remedy)
             }
-            let isKey = content.isLocked || !content.privateKeys.isEmpty || !content.publicKeys.isEmpty
             throw KeyFileInput.failure(
                 content.lacks("certificate"), file,
-                remedy: isKey ? "Use: kmsctl key import NAME --file \(file)." : remedy)
+                remedy: canImportKey(content) ? "Use: kmsctl key import NAME --file \(file)." : remedy)
         }
     }
 }

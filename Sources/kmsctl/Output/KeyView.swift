@@ -45,6 +45,10 @@ struct KeyView: Encodable {
     /// CKA_LABEL, when it is not the name.
     var label: String?
     var pkcs11_uri: String?
+    /// The command that writes a private key's reference.
+    var reference_command: String?
+    /// The NGINX directive for that reference.
+    var nginx_reference: String?
     /// NGINX's line for a private key, by OpenSSL's engine.
     var nginx: String?
     /// By OpenSSL's provider, for NGINX 1.29 and later.
@@ -92,6 +96,9 @@ struct KeyView: Encodable {
         nginx = names.nginx
         nginx_store = names.nginxStore
         nginx_tls = nginx == nil ? nil : key.rsa?.binding?.nginxDirectives
+        guard isPrivate, let name else { return }
+        let hint = ReferenceHint(name: name, kid: kid, slot: isOnlyToken ? nil : token)
+        (reference_command, nginx_reference) = (hint.command, hint.directive)
     }
 
     var kindName: String {
@@ -141,9 +148,11 @@ struct KeyView: Encodable {
             ("CKA_ID", id),
             ("CKA_LABEL", label),
             ("PKCS#11 URI", pkcs11_uri),
-            ("NGINX", nginx),
-            ("NGINX 1.29+", nginx_store),
+            ("Reference", reference_command),
+            ("NGINX", nginx_reference),
             ("NGINX needs", nginx_tls),
+            ("With libp11", nginx),
+            ("With pkcs11-provider", nginx_store),
         ])
     }
 }
