@@ -56,6 +56,7 @@ static __thread struct task *current;
 
 /* Held by the thread while it does not wait. */
 static pthread_mutex_t turn = PTHREAD_MUTEX_INITIALIZER;
+static atomic_bool is_exiting;
 
 static uint64_t clock_now(void) {
     struct timespec time;
@@ -141,6 +142,11 @@ static void free_last_task(void) {
 }
 
 static void go_on_at(unsigned index) {
+    /* A busy thread hardly ever waits, so `stop` could not take the mutex from it. */
+    if (atomic_load(&is_exiting)) {
+        pthread_mutex_unlock(&turn);
+        for (;;) pause();
+    }
     struct task *task = tasks[index];
     if (!go_on(task)) return;
     fork_gate_enter();
@@ -244,7 +250,8 @@ static void *serve(void *nothing) {
 static void stop(void) {
     struct timespec until;
     if (!has_thread || generation != fork_support_generation() || clock_gettime(CLOCK_REALTIME, &until) != 0) return;
-    until.tv_sec += 1;
+    atomic_store(&is_exiting, true);
+    until.tv_sec += 5;
     pthread_mutex_timedlock(&turn, &until);
 }
 

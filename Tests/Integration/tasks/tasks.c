@@ -138,6 +138,22 @@ static void cancel_parked_tasks(void) {
     wait_for(300);
 }
 
+/* MARK: Exit */
+
+static _Atomic bool is_torn_down;
+
+/* Like OpenSSL's exit handler, it runs after that of the thread. */
+static void tear_down(void) {
+    is_torn_down = true;
+    usleep(50000);
+}
+
+static void keep_busy(void *nothing) {
+    check(!is_torn_down, "no task runs after the libraries are torn down");
+    check(task_begin(keep_busy, nothing, 0, refused) == 0, "task_begin");
+    sem_post(&finished);
+}
+
 /* As HAProxy does when it begins to serve. */
 static void forbid_threads(void) {
     struct rlimit none = {0, 0};
@@ -162,6 +178,7 @@ int main(int argc, char **argv) {
     bool is_early = argc > 1 && strcmp(argv[1], "--early") == 0;
     check(fork_support_install() == 0, "fork_support_install");
     sem_init(&finished, 0, 0);
+    atexit(tear_down);
     if (is_early) check(task_prepare(), "task_prepare");
     do_many();
     overtake();
@@ -178,6 +195,8 @@ int main(int argc, char **argv) {
         check(waitpid(child, &status, 0) == child && status == 0, "a child's end");
         wait_for(20);
     }
+    keep_busy(NULL);
+    wait_for(100);
     puts("ok");
     return 0;
 }
