@@ -4,7 +4,14 @@
 
 #include "ngx_kms_handshake.h"
 
-enum { STALL_MILLISECONDS = 1000, CHECK_MILLISECONDS = 50 };
+enum { STALL_MILLISECONDS = 1000, RECOVERY_MILLISECONDS = 10000, CHECK_MILLISECONDS = 50 };
+
+/* A stall is remembered for a while, because all old handshakes can time out together. */
+static int has_stalled(void) {
+    static ngx_msec_t until;
+    if (ngx_kms_clients_longest_wait() > STALL_MILLISECONDS) until = ngx_current_msec + RECOVERY_MILLISECONDS;
+    return ngx_current_msec < until;
+}
 
 /*
  * The reserve is an eighth of the connections, because NGINX starts to close idle ones at a sixteenth. It is smaller
@@ -13,9 +20,8 @@ enum { STALL_MILLISECONDS = 1000, CHECK_MILLISECONDS = 50 };
  */
 static int lacks_connections(void) {
     ngx_uint_t reserve = ngx_min(ngx_cycle->connection_n / 8, ngx_kms_clients_waiting());
-    if (ngx_cycle->free_connection_n >= reserve) return 0;
-    return ngx_cycle->free_connection_n + ngx_cycle->reusable_connections_n < reserve ||
-        ngx_kms_clients_longest_wait() > STALL_MILLISECONDS;
+    if (reserve == 0) return 0;
+    return ngx_cycle->free_connection_n + (has_stalled() ? 0 : ngx_cycle->reusable_connections_n) < reserve;
 }
 
 static void log_once_per_second(const ngx_connection_t *c) {
