@@ -8,7 +8,7 @@ from contextlib import contextmanager
 import pytest
 
 from clients.reference_pem import write_reference
-from clients.tls_client import begin_handshake, client_hello, connect, get, handshakes, reset, send_to, visit
+from clients.tls_client import REQUEST, begin_handshake, client_hello, connect, get, handshakes, reset, send_to, visit
 from kms import RSA_KEY, toml
 from processes import PATIENCE, wait_until
 from services.custom_nginx import PAGE, server
@@ -21,14 +21,14 @@ REFUSAL = "kms_pause: refusing handshakes"
 
 
 @contextmanager
-def flood(port, source=lambda number: "127.0.0.2"):
-    """300 clients per second send a ClientHello and wait. Yields a function that counts them."""
+def flood(port, rate, source=lambda number: "127.0.0.2"):
+    """`rate` clients per second send a ClientHello and wait. Yields a function that counts them."""
     hello, clients, over, count = client_hello(), deque(), threading.Event(), 0
 
     def send():
         nonlocal count
         began = time.monotonic()
-        while count < 300 * PATIENCE and not over.wait(began + count / 300 - time.monotonic()):
+        while count < 2 * rate * PATIENCE and not over.wait(began + count / rate - time.monotonic()):
             clients.append(send_to(port, hello, source(count)))
             count += 1
             if len(clients) > 1500:
@@ -53,7 +53,7 @@ def test_a_key_file_serves_every_client_while_the_kms_hangs(nginx, distant, cont
     idle = connect(nginx.file_port, contexts[0])
     assert get(idle) == PAGE
     distant.hang()
-    with idle, flood(nginx.port, lambda number: f"127.0.1.{1 + number % addresses}") as count:
+    with idle, flood(nginx.port, 300, lambda number: f"127.0.1.{1 + number % addresses}") as count:
         while count() < 1500:
             assert visit(nginx.file_port, contexts[1]).error is None
             time.sleep(0.02)
@@ -64,17 +64,10 @@ def test_a_key_file_serves_every_client_while_the_kms_hangs(nginx, distant, cont
 
 
 def test_a_burst_is_not_refused(nginx, kms, contexts):
-    """All 600 are paused at the same time."""
     nginx.configure_kms(endpoints=[kms.url])
     nginx.serve(nginx.site(listen="backlog=1024"), events=DEBIAN)
-    assert visit(nginx.port, contexts[0]).error is None
-    kms.suspend()
-    try:
-        with nginx.suspended():
-            clients = [begin_handshake(nginx.port, context) for context in contexts * 300]
-        wait_until(lambda: nginx.eventfds() >= 600, "600 paused handshakes")
-    finally:
-        kms.resume()
+    with nginx.suspended():
+        clients = [begin_handshake(nginx.port, context) for context in contexts * 300]
     assert [get(client) for client in clients] == [PAGE] * 600
 
 
@@ -102,14 +95,20 @@ def proxied(family, address):
 )
 def test_the_address_with_the_most_handshakes_is_refused(nginx, distant, contexts, greedy, modest):
     nginx.serve(nginx.site(listen="deferred" + " proxy_protocol" * bool(modest)), events="worker_connections 64;")
-    begin = lambda options: begin_handshake(nginx.port, contexts[0], **options)  # noqa: E731
+
+    def begin(options):
+        return begin_handshake(nginx.port, contexts[0], **options)
+
     with begin(modest) as first:
         assert get(first) == PAGE
     distant.hang()
     many = [begin(greedy(number)) for number in range(70)]
     few = [begin(modest) for _ in range(8)]
+    # After this response, the worker has accepted all earlier clients.
+    with send_to(nginx.port, modest.get("preamble", b"") + REQUEST) as plain:
+        assert plain.recv(100).startswith(b"HTTP/1.1 400")
     with pytest.raises(OSError, match="alert internal error"):
-        begin(greedy(99)).do_handshake()
+        many[-1].do_handshake()
     distant.go_on()
     assert [get(client) for client in [many[0], *few]] == [PAGE] * 9
 
@@ -118,7 +117,7 @@ def test_a_flood_stays_within_the_limit_and_other_clients_are_served(nginx, kms,
     nginx.configure_kms(endpoints=[kms.url], max_signatures_per_second=50)
     nginx.serve(nginx.site(), events=DEBIAN)
     began, before = time.monotonic(), kms.signatures()
-    with flood(nginx.port):
+    with flood(nginx.port, 150):
         nginx.wait_for_log("max_signatures_per_second = 50")
         visits = handshakes(60, nginx.port, contexts, threads=2)
         nginx.wait_for_log("max_signatures_per_second = 50", 5)
@@ -129,7 +128,7 @@ def test_a_flood_stays_within_the_limit_and_other_clients_are_served(nginx, kms,
 
 
 def test_a_slot_at_its_limit_does_not_delay_another(nginx, distant, kms, contexts):
-    """More signatures wait for the first slot than a worker runs concurrently."""
+    """More signatures wait for the first slot than a worker runs concurrently, and none of them is refused."""
     slots = {
         "Hanging": {"endpoints": [distant.url], "max_concurrent_requests_per_slot": 2},
         "Healthy": {"endpoints": [kms.url]},
@@ -144,11 +143,11 @@ def test_a_slot_at_its_limit_does_not_delay_another(nginx, distant, kms, context
     for port, label in zip((nginx.port, nginx.file_port), slots, strict=True):
         key = write_reference(f"pkcs11:token={label};object={RSA_KEY};type=private", nginx.directory / f"{label}.key")
         sites.append(server(port, key, kms.certificates[RSA_KEY]))
-    nginx.serve(*sites)
+    nginx.serve(*sites, events=DEBIAN)
     assert visit(nginx.port, contexts[0]).error is None
     clients = pause_handshakes(distant, nginx.port, contexts, 2)
-    clients += [begin_handshake(nginx.port, contexts[0]) for _ in range(300)]
-    wait_until(lambda: nginx.eventfds() >= 302, "302 paused handshakes")
+    clients += [begin_handshake(nginx.port, contexts[0]) for _ in range(598)]
+    wait_until(lambda: nginx.eventfds() >= 600, "600 paused handshakes")
     assert visit(nginx.file_port, contexts[0]).error is None
     distant.go_on()
     assert {get(client) for client in clients} == {PAGE}

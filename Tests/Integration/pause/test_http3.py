@@ -157,6 +157,7 @@ def test_a_reload_closes_paused_handshakes_immediately(nginx, distant, pause, lo
     distant.pass_new()
     nginx.send_signal(signal.SIGHUP)
     nginx.wait_for_log(f"worker process {worker} exited with code 0")
-    assert [error_of(one.handshake) for one in clients] == [0] * 4
+    # NGINX 1.26 sends the code NO_ERROR, and 1.30 INTERNAL_ERROR. Neither is a TLS alert.
+    assert {error_of(one.handshake) for one in clients} <= {0, 1}
     distant.go_on()
     assert load() == PAGE

@@ -1,14 +1,20 @@
-"""Continuous handshakes while NGINX reloads, two KMS nodes restart and hang, and other clients reset."""
+"""Continuous handshakes while NGINX reloads, two KMS nodes restart and hang, and other clients leave.
+
+They use TCP, upstream keys, and HTTP/3 if this NGINX has it.
+"""
 
 import os
 import re
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
 
-from clients.tls_client import Traffic, begin_handshake, reset, visit
+from clients.quic_client import QuicClient, fetch
+from clients.tls_client import REQUEST, Traffic, begin_handshake, reset, send_to, visit
 from kms import RSA_KEY
-from processes import open_files, own_kib, run, wait_until
+from processes import free_port, open_files, output_of, own_kib, run, wait_until
+from services.custom_nginx import PAGE
 from services.distant_kms import DistantKMS
 
 pytestmark = pytest.mark.slow
@@ -26,13 +32,22 @@ class LongRun:
         self.nginx, self.relays, self.contexts = nginx, relays, contexts
         self.clients, self.step, self.failover = clients, step, failover
         self.traffic = Traffic(nginx.port, contexts, threads=clients)
+        self.has_quic = "http_v3_module" in output_of(run("nginx", "-V"))
+        self.proxy_port = free_port()
+        self.other_requests = self.cancellations = 0
 
     def __enter__(self):
         nginx = self.nginx
         endpoints = [relay.url for relay in self.relays.values()]
         nginx.configure_kms(endpoints=endpoints, failover_timeout_millis=self.failover * 1000)
         rsa_key, rsa_certificate = nginx.kms_key(RSA_KEY)
-        nginx.serve(nginx.site(f"ssl_certificate {rsa_certificate}; ssl_certificate_key {rsa_key};"))
+        site = nginx.quic_site if self.has_quic else nginx.site
+        proxy = f"location / {{ proxy_pass https://127.0.0.1:{nginx.file_port}; {nginx.upstream_key()} }}"
+        nginx.serve(
+            site(f"ssl_certificate {rsa_certificate}; ssl_certificate_key {rsa_key};"),
+            f"server {{ listen 127.0.0.1:{self.proxy_port}; {proxy} }}",
+            nginx.upstream_site(),
+        )
         # The TLS 1.2 client uses the RSA key, and the TLS 1.3 client the P-256 key.
         self.contexts[0].set_ciphers("ECDHE+aRSA")
         # Under valgrind, the first connection to the KMS can exceed the connect timeout.
@@ -49,6 +64,26 @@ class LongRun:
         enough = len(self.traffic.visits) + self.step
         wait_until(lambda: len(self.traffic.visits) >= enough or unless(), "more handshakes", timeout=300, interval=0.1)
 
+    def other_request(self, number):
+        """HTTP/3 and an upstream key, in turn. Another client leaves meanwhile."""
+        if self.has_quic and number % 2:
+            self.quic_client().close()
+            return fetch(self.nginx.port, self.nginx.authority.certificate)
+        reset(begin_handshake(self.nginx.port, self.contexts[0]))
+        with send_to(self.proxy_port, REQUEST) as client, client.makefile() as response:
+            return response.read()
+
+    def quic_client(self):
+        return QuicClient(self.nginx.port, self.nginx.authority.certificate).send()
+
+    def add_other_requests(self):
+        """They run between reloads, because a reload closes HTTP/3 connections."""
+        count = max(4, self.step // 4)
+        with ThreadPoolExecutor(self.clients // 2) as pool:
+            assert all(PAGE in response for response in pool.map(self.other_request, range(count)))
+        self.other_requests += count
+        self.cancellations += count
+
     def reload(self):
         self.nginx.reload(by_signal=True)
         self.proceed()
@@ -57,6 +92,7 @@ class LongRun:
         """The restart of one node moves all requests to the other one, which then hangs."""
         for node, other in zip(self.relays, reversed(self.relays.values()), strict=True):
             node.stop()
+            self.add_other_requests()
             self.proceed()
             node.start()
             self.hang(other, healthy=self.relays[node])
@@ -77,13 +113,22 @@ class LongRun:
 
     def reset_paused_handshakes(self):
         """No node responds. A worker that blocks has at most one request at each."""
-        leaving = [begin_handshake(self.nginx.port, self.contexts[number % 2]) for number in range(self.clients)]
+        count = self.clients // 2
+        over_tcp = [begin_handshake(self.nginx.port, self.contexts[number % 2]) for number in range(count)]
+        over_tcp += [send_to(self.proxy_port, REQUEST) for _ in range(count)]
+        over_quic = [self.quic_client() for _ in range(count * self.has_quic)]
+        leaving = len(over_tcp) + len(over_quic)
         wait_until(
-            lambda: sum(len(relay.held) for relay in self.relays.values()) >= 2 * self.clients,
+            lambda: sum(len(relay.held) for relay in self.relays.values()) >= self.clients + leaving,
             "a concurrent signature of each client",
         )
-        for client in leaving:
+        for client in over_quic[::2]:
+            client.send_out_of_turn(500)
+        for client in over_quic:
+            client.close()
+        for client in over_tcp:
             reset(client)
+        self.cancellations += leaving
 
     def usage(self, pid):
         """Memory in KiB and descriptors, while no client is connected."""
@@ -122,11 +167,12 @@ def test_no_handshake_fails_and_nothing_grows(nginx, relays, contexts, bound):
             long_run.disturb_nodes()
             of_worker.append(long_run.usage(worker))
     print(f"{len(long_run.traffic.visits):,} handshakes; KiB and descriptors: master {of_master}, worker {of_worker}")
+    print(f"{long_run.other_requests:,} with HTTP/3 or an upstream key; {long_run.cancellations:,} clients left")
     assert long_run.failures() == []
     assert nginx.workers() == [worker]
     # Each client that stays or leaves can cause a connection to each node: one descriptor and 100 KiB. The master can
     # connect to each node, too. It does not pause, so libcurl takes up to three descriptors for that.
-    for usage, spare in ((of_master, 6), (of_worker, 4 * clients)):
+    for usage, spare in ((of_master, 6), (of_worker, 5 * clients)):
         memory, descriptors = zip(*usage, strict=True)
         assert max(descriptors) <= descriptors[0] + spare
         bound(max(memory) - memory[0], 1024 + 100 * spare, "growth in KiB")
