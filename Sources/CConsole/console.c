@@ -103,6 +103,12 @@ static const unsigned char keys_certify_js[] = {
 static const unsigned char keys_lastuse_js[] = {
 #embed "Files/keys/lastuse.js"
 };
+static const unsigned char keys_names_js[] = {
+#embed "Files/keys/names.js"
+};
+static const unsigned char keys_nginx_js[] = {
+#embed "Files/keys/nginx.js"
+};
 static const unsigned char keys_retire_js[] = {
 #embed "Files/keys/retire.js"
 };
@@ -182,6 +188,8 @@ static const struct console_file files[] = {
     FILE("audit/totals.js", audit_totals_js),
     FILE("keys/certify.js", keys_certify_js),
     FILE("keys/lastuse.js", keys_lastuse_js),
+    FILE("keys/names.js", keys_names_js),
+    FILE("keys/nginx.js", keys_nginx_js),
     FILE("keys/retire.js", keys_retire_js),
     FILE("pages/app.js", pages_app_js),
     FILE("pages/approvals.js", pages_approvals_js),

@@ -42,6 +42,9 @@ export async function keyIdentifier(der) {
   return new Uint8Array(await crypto.subtle.digest("SHA-1", bits.content.slice(1)));
 }
 
+/** @param {string} label @param {string} content  in Base64 */
+export const pem = (label, content) => `-----BEGIN ${label}-----\n${content.match(/.{1,64}/g)?.join("\n")}\n-----END ${label}-----\n`;
+
 /** @param {Uint8Array} content */
 const hex = (content) => Array.from(content, (byte) => byte.toString(16).padStart(2, "0")).join("");
 

@@ -7,7 +7,7 @@ import { ask, base64, utf8 } from "./api.js";
 import { dialog } from "./dialog.js";
 import { h, icon } from "./dom.js";
 import { save } from "./export.js";
-import { code, copyButton, field, select } from "./parts.js";
+import { code, copyButton, field, select, tabs } from "./parts.js";
 import { user } from "./session.js";
 
 /** @typedef {{ app_id: string, name: string }} App */
@@ -44,8 +44,12 @@ export async function showKey(app, title, closed) {
       copyButton("COPY API KEY", () => key, "primary"),
       h("button", { type: "button", click: () => save("api-key", key) }, icon("save"), "Save as api-key"))),
     h("details", {}, h("summary", {}, "Next, on the web server"),
-      h("p", { class: "quiet" }, "Save the key as /etc/kms-pkcs11/api-key. Then configure the module and OpenSSL:"),
-      code(settings), code(openssl)),
+      h("p", { class: "quiet" }, "Save the key as /etc/kms-pkcs11/api-key with mode 0600, and copy the KMS's ca.pem to the same directory."),
+      tabs("NGINX setup", {
+        "Key reference": [code(`${settings}api_key = "file:/etc/kms-pkcs11/api-key"\n`),
+          h("p", { class: "quiet" }, "Then install the NGINX module, and download the key reference from the key's page.")],
+        libp11: [code(settings), code(openssl)],
+      })),
   ], { action: "I have saved it", cancel: null, once: true, submit() {}, closed });
   /** @type {HTMLElement | null} */ (element.querySelector(".secret button"))?.focus();
 }

@@ -101,6 +101,18 @@ export const segments = (legend, name, options, selected, change) =>
     h("label", {}, h("input", { type: "radio", name, value, checked: value === selected, change: () => change?.(value) }),
       h("span", {}, text))));
 
+/**
+ * Alternative contents by title. The first is shown initially.
+ * @param {string} legend
+ * @param {Record<string, Child[]>} contents
+ */
+export function tabs(legend, contents) {
+  const titles = Object.keys(contents);
+  const shown = h("div", {}, ...contents[titles[0]]);
+  return h("div", { class: "tabs" },
+    segments(legend, `tabs-${++fields}`, titles.map((title) => [title, title]), titles[0], (title) => put(shown, ...contents[title])), shown);
+}
+
 // MARK: Copying
 
 /**

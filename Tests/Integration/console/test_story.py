@@ -49,6 +49,7 @@ def test_from_an_empty_kms_to_a_served_page(browser, binaries, authority, tmp_pa
         expect(page.get_by_role("heading", name=f"{NAME}-key")).to_be_visible()
         expect(page.locator(".facts")).to_contain_text("never")
 
+        page.get_by_role("radio", name="libp11").check()
         line = re.search(r"ssl_certificate_key (\S+);", visitor.copy("Copy nginx configuration"))[1]
         nginx = recipe(binaries, kms, tmp_path, pin=api_key)
         nginx.configure(rsa=(line, certificate))

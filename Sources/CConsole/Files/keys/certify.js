@@ -104,14 +104,27 @@ function parse(der) {
   }
 }
 
+/**
+ * The checkbox that adds APPMANAGEABLE to the form's `uses`.
+ * @param {boolean} checked
+ */
+export const renewalField = (checked) => h("fieldset", { class: "field" }, h("legend", {}, "Renewal"),
+  h("div", { class: "checks" }, h("label", { class: "check" }, h("input", { type: "checkbox", name: "uses", value: "APPMANAGEABLE", checked }), "Allow automatic renewal")),
+  h("small", {}, "Adds APPMANAGEABLE: apps can replace, change or delete the object if they have that permission. You cannot add it later."));
+
 /** @param {SecurityObject} key */
 export async function importCertificate(key) {
   const previous = (await previousCertificate(key))?.object;
   const file = keyFile();
+  // A replacement keeps the operations of the current certificate.
+  const renewal = renewalField(key.key_ops.includes("APPMANAGEABLE"));
+  renewal.hidden = Boolean(previous);
   dialog(`Import a certificate for “${key.name}”`, [
     h("p", {}, "Choose the certificate, with its intermediate certificates if it has any."), file.element,
-    field("Certificate name", h("input", { name: "name", value: previous?.name ?? `${key.name}-cert`, required: true, spellcheck: "false" }),
+    field("Certificate name", h("input", { name: "name", value: previous?.name ?? `${key.name}-cert`, required: true, spellcheck: "false",
+      input: (event) => { renewal.hidden = event.target.value === previous?.name; } }),
       previous && "If you keep this name, the new certificate replaces the current one."),
+    renewal,
   ], { action: "Import", async submit(form) {
     const chain = (file.certificates().length ? file.certificates() : [file.value("CERTIFICATE")]).map(parse);
     const leaf = chain.find(({ publicKey }) => base64(publicKey) === key.pub_key);
@@ -120,7 +133,7 @@ export async function importCertificate(key) {
     const replaced = previous?.name === form.get("name") ? previous : undefined;
     const body = { name: form.get("name"), obj_type: "CERTIFICATE", value: base64(leaf.der),
       custom_metadata: metadata(key, chain.filter((one) => one !== leaf).map(({ der }) => der), replaced) };
-    const operations = ["VERIFY", "EXPORT", ...key.key_ops.filter((one) => one === "APPMANAGEABLE")];
+    const operations = ["VERIFY", "EXPORT", ...form.getAll("uses")];
     if (replaced) await ask("POST", "/crypto/v1/keys/rekey", { body: { ...body, deactivate_rotated_key: true } });
     else await ask("PUT", "/crypto/v1/keys", { body: { ...body, group_id: key.group_id, key_ops: operations } });
     notify("The certificate was imported. Next, install it on your web servers.");

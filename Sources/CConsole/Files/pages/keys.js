@@ -33,6 +33,7 @@ import { listing } from "../table.js";
  * @property {{ date: string }} [scheduled_deletion]
  * @property {string} [value]
  * @property {string} [pub_key]
+ * @property {{ signature_policy?: { padding?: { PSS?: { mgf?: { mgf1?: { hash?: string } } } } }[] }} [rsa]
  * @property {Record<string, string>} [custom_metadata]
  * @property {{ app?: string, user?: string }} [creator]
  * @property {{ replacement?: string, replaced?: string, copiedFrom?: string, parent?: string, wrappingKey?: string }} [links]

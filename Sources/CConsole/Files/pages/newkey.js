@@ -6,6 +6,7 @@ import { stamp } from "../dates.js";
 import { complaint } from "../dialog.js";
 import { h, put } from "../dom.js";
 import { keyFile } from "../keyfile.js";
+import { renewalField } from "../keys/certify.js";
 import { backTo, emptyPage, field, heading, notify, segments, select, view } from "../parts.js";
 import { isAdministrator, missingRole, ownGroups } from "../people.js";
 import { groupPicker } from "../picker.js";
@@ -53,6 +54,7 @@ export async function newKey({ query }) {
   const sizeField = field("Size", size);
   const sizeLabel = /** @type {HTMLElement} */ (sizeField.querySelector("label"));
   const checks = h("div", { class: "checks" });
+  const renewal = renewalField(false);
   const certificateName = h("input", { autocomplete: "off", spellcheck: "false" });
   const certificateField = field("Certificate name", certificateName,
     "The file also contains a certificate. Leave this empty to import only the key.");
@@ -83,6 +85,7 @@ export async function newKey({ query }) {
 
   function shape() {
     sizeField.hidden = isImport || !sizes[type.value];
+    renewal.hidden = renewal.disabled = !["RSA", "EC", "CERTIFICATE"].includes(type.value);
     put(sizeLabel, type.value === "EC" ? "Curve" : "Size");
     put(size, ...(sizes[type.value] ?? []).map(([value, text]) => h("option", { value }, text)));
     shapeUses();
@@ -107,7 +110,7 @@ export async function newKey({ query }) {
       const object = await ask(isImport ? "PUT" : "POST", "/crypto/v1/keys", { body: { ...common, ...value, name: name.value,
         obj_type: type.value, key_ops: new FormData(form).getAll("uses") } });
       const other = isImport && file.certificate();
-      if (other && certificateName.value) await addCertificate(certificateName.value, common.group_id, other, object.pub_key);
+      if (other && certificateName.value) await addCertificate(certificateName.value, other, object);
       const keys = isImport ? file.keys() : 1;
       if (keys > 1) notify(`“${object.name}” was created. The file has ${keys} private keys, and only the first was imported.`, "bad");
       else notify(`“${object.name}” was created.`);
@@ -130,6 +133,7 @@ export async function newKey({ query }) {
     file.element, certificateField, group.element,
     h("fieldset", { class: "field" }, h("legend", {}, "Key operations"), checks,
       h("small", {}, "Without EXPORT, the key can never be exported from the KMS.")),
+    renewal,
     field("Expires", ends, "From this date on, the key cannot sign or encrypt. Leave empty for no expiry."),
     problem, h("footer", {}, h("a", { class: "button", href: "#/keys" }, "Cancel"), button));
   turn(isImport ? "import" : "generate");
@@ -139,16 +143,16 @@ export async function newKey({ query }) {
 /**
  * The key is in the KMS by now, so a refusal does not undo it.
  * @param {string} name
- * @param {string} group
  * @param {Uint8Array} der
- * @param {string} [publicKey]  of the key, as it stands in its certificate
+ * @param {import("./keys.js").SecurityObject} key
  */
-async function addCertificate(name, group, der, publicKey) {
+async function addCertificate(name, der, { group_id: group, pub_key: publicKey, key_ops: operations }) {
   if (publicKey && base64(certificate(der).publicKey) !== publicKey) {
     return notify("The certificate in the file belongs to another key, so it was not imported.", "bad");
   }
   try {
-    await ask("PUT", "/crypto/v1/keys", { body: { name, group_id: group, obj_type: "CERTIFICATE", value: base64(der), key_ops: ["VERIFY", "EXPORT"] } });
+    await ask("PUT", "/crypto/v1/keys", { body: { name, group_id: group, obj_type: "CERTIFICATE", value: base64(der),
+      key_ops: ["VERIFY", "EXPORT", ...operations.filter((one) => one === "APPMANAGEABLE")] } });
   } catch (error) {
     notify(`The certificate of ${certificate(der).subject} was not imported: ${/** @type {Error} */ (error).message}`, "bad");
   }

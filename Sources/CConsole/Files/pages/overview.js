@@ -40,7 +40,7 @@ function steps({ apps, objects, isUsed }) {
       "An app represents a client that uses keys, such as your web server. It gets an API key and a group.", "#/apps", "Apps"),
     step(objects > 0, "Import the TLS key", "Or generate a new key. Put it in the app's group. The key stays in the KMS.",
       "#/keys/new", "New security object"),
-    step(isUsed, "Configure NGINX", "Copy the configuration from the key's page. Usage appears here after the first handshake.",
+    step(isUsed, "Configure NGINX", "Get the key reference and the configuration from the key's page. Usage appears here after the first handshake.",
       "#/keys", "Security Objects")));
 }
 
