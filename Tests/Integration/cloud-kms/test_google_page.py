@@ -60,11 +60,11 @@ def follow_setup(slot, authority, algorithm: str | None = None):
 def site(slot, nginx_module):
     """Configures NGINX as in step 6, with additional lines in the server block."""
     shutil.copy(slot.binaries.module.with_name("libkms_openssl.so"), slot.folder / "kms.so")
-    nginx = CustomNginx(slot.folder / "nginx", slot.env | {"OPENSSL_ENGINES": str(slot.folder)}, nginx_module)
+    nginx = CustomNginx(slot.folder / "nginx", slot.env | {"OPENSSL_MODULES": str(slot.folder)}, nginx_module)
 
     def configure(lines: str = "") -> CustomNginx:
         server = example(slot, "server {").replace("443 ssl;", f"127.0.0.1:{nginx.port} ssl; {lines}")
-        return nginx.configure(example(slot, "ssl_engine") + http(server), workers=2)
+        return nginx.configure(http(server), workers=2)
 
     return configure
 

@@ -35,7 +35,8 @@ def checked_run(root, environment) -> str:
         for version in ("TLSv1.2", "TLSv1.3"):
             assert f"Hello from app.aserracorp.com over {version}." in part
     served = (root / DIRECTORY / "nginx/nginx.conf").read_text()
-    assert "ssl_engine kms;" in served and "ssl_certificate_key engine:" not in served
+    assert ("ssl_engine kms;" in served) != ("\nload_module" in served)
+    assert "ssl_certificate_key engine:" not in served
     assert not is_listening(int(environment["PORT"])), "NGINX was left running"
     assert run("pgrep", "-f", f"{DIRECTORY}/kms", check=False).returncode == 1, "kmsd was left running"
     return text
@@ -47,13 +48,13 @@ def test_twice_in_a_row_with_and_without_the_nginx_module(root, environment, tmp
     text = checked_run(root, environment)
     overlap = dict(re.findall(r"(\w+) the NGINX module: +\d+ handshakes per second \(.*KMS: (\d+)\)", text))
     assert int(overlap["Without"]) == 1 and int(overlap["With"]) > 1, text
-    assert "load_module" in served.read_text()
+    assert "\nload_module" in served.read_text()
     relay = re.search(r"\$ (\S+/relay.py \d+ 50)\n", text)[1]
     assert run("pgrep", "-f", relay, check=False).returncode == 1, "the relay was left running"
 
     text = checked_run(root, environment | {"KMS_PKCS11_NGINX_BUILDS": str(tmp_path)})
     assert "The NGINX module was not built" in text and "handshakes per second" not in text
-    assert "load_module" not in served.read_text()
+    assert "\nload_module" not in served.read_text()
 
 
 @pytest.mark.slow

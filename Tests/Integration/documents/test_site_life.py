@@ -8,7 +8,7 @@ import pytest
 
 from clients.tls_client import Traffic, both_versions, connect
 from isolated_host import IsolatedHost
-from pages import FOLDER, examples
+from pages import FOLDER, blocks, examples
 from processes import wait_until
 from services.openbao import PROGRAM
 from services.pebble import Pebble
@@ -91,6 +91,49 @@ def test_renewal(reader, pebble):
     reader.shell("systemctl stop kms-renew@www.timer")
     values = reader.shell(f"cat {folder}/*-www.prom")
     assert 'kms_renewal_success{key="www"} 1' in values and 'kms_deploy_success{key="www"} 1' in values
+
+
+def add_shop(reader):
+    """A second site with all that renewal.md sets up. Its certificate is self-signed, and not due for renewal."""
+    tls = "ssl_certificate /etc/nginx/kms-shop.pem; ssl_certificate_key /etc/nginx/kms-shop.pem;"
+    reader.shell(f"""
+        openssl req -x509 -newkey rsa:2048 -noenc -subj /CN=shop -addext subjectAltName=DNS:shop.example.com \
+            -addext basicConstraints=CA:FALSE -keyout shop.key -out shop.crt
+        kmsctl key import shop --file shop.key --group web --manageable
+        kmsctl cert import shop-cert --file shop.crt --group web --manageable
+        for job in renew deploy; do
+            sed 's/www/shop/g; s/--force//' /etc/kms-pkcs11/$job/www.conf >/etc/kms-pkcs11/$job/shop.conf
+            systemctl start kms-$job@shop
+            systemctl enable --now kms-$job@shop.timer
+        done
+        echo 'server {{ listen 443 ssl; server_name shop.example.com; {tls} }}' >/etc/nginx/conf.d/shop.conf
+        sed -i 's/443 ssl;/443 ssl default_server;/' /etc/nginx/conf.d/www.conf
+        systemctl restart nginx
+    """)
+
+
+def test_a_missing_key_costs_only_its_site(reader, pebble):
+    add_shop(reader)
+    first = wait_until_served(reader, pebble)
+    reader.shell("kmsctl key delete shop --yes; nginx -t")
+    assert 'kms-shop.pem: the app sees no key "shop"' in reader.shell("! kmsctl doctor")
+    # With another credential, doctor may be testing another program.
+    assert "kms-shop.pem: the app sees no" in reader.shell("kmsctl doctor --api-key-file /etc/kms-pkcs11/renewal-key")
+    deploy = ("kmsctl", "agent", "deploy", "shop", "--output", "/etc/nginx/kms-shop.pem")
+    assert reader.machine(*deploy, check=False).returncode == 66
+    reader.shell("systemctl start kms-renew@www")
+    wait_until(lambda: wait_until_served(reader, pebble) != first, "the other site's new certificate")
+    reader.shell("kmsctl key import shop --file shop.key --group web; kmsctl doctor")
+
+
+def test_removing_a_site(reader, pebble):
+    steps = "".join(block.text for block in blocks(FOLDER / "nginx.md") if block.section == "Remove a site")
+    files = ("find", "/etc/nginx", "/etc/kms-pkcs11", "/etc/systemd", "/var/lib/prometheus", "-name", "*shop*")
+    assert len(reader.machine(*files).stdout.split()) == 8
+    with constant_handshakes(reader, pebble):
+        reader.shell(steps.replace("key delete", "key delete --yes"))
+    assert reader.machine(*files).stdout == b""
+    assert "shop" not in reader.shell("kmsctl key list; systemctl list-timers; kmsctl doctor; nginx -t")
 
 
 def start_nodes(reader, steps):

@@ -40,10 +40,10 @@ def test_setup(vault, slot, binaries, nginx_module, authority, tmp_path, pauses)
     (tmp_path / "www.crt").symlink_to(authority.issue(vault.public_key_file(key), key.version))
     (tmp_path / "kms.so").symlink_to(binaries.module.with_name("libkms_openssl.so"))
 
-    env = slot.environment() | {"OPENSSL_ENGINES": str(tmp_path)}
+    env = slot.environment() | {"OPENSSL_MODULES" if pauses else "OPENSSL_ENGINES": str(tmp_path)}
     nginx = CustomNginx(tmp_path / "nginx", env, nginx_module if pauses else None)
     site = block("# /etc/nginx/conf.d").replace("443", f"127.0.0.1:{nginx.port}").replace("/etc/nginx", str(tmp_path))
-    nginx.configure(block("# /etc/nginx/modules-enabled") + http(site), workers=2)
+    nginx.configure(("" if pauses else "ssl_engine kms;") + http(site), workers=2)
     vault.api.calls.clear()
     nginx.test()
     assert len(vault.api.calls) <= 3

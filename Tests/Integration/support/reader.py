@@ -89,12 +89,11 @@ class Reader(Operator):
         run("openssl", "pkcs12", *pfx, "-out", self.site / "site.pfx")
 
     def install_for_nginx(self):
-        """What the packages add to `make install`: the link for `ssl_engine kms;`, and the NGINX module."""
+        """What the packages add to `make install`: the NGINX module."""
         version = output_of(self.machine("nginx", "-v")).strip().rpartition("/")[2]
         module = "/usr/local/lib/ngx_kms_pause_module.so"
         self.machine.write(module, (ROOT / ".build/nginx" / version / Path(module).name).read_bytes())
         self.machine.write("/etc/nginx/modules-enabled/50-mod-kms-pause.conf", f"load_module {module};\n")
-        self.shell("ln -s /usr/lib/kms-pkcs11/kms_openssl.so $(openssl info -enginesdir)/kms.so")
 
     def follow(self, page: str, **environment: str) -> str:
         """Does all that a page says, in its order, in a folder with the site's files."""
