@@ -38,7 +38,7 @@ def test_counters_are_current_after_an_outage(binaries, nginx, kms, folder, cont
     if not pauses:
         nginx.module = None
     nginx.configure_kms(retry_timeout_millis=500, **{"log.counters_dir": str(folder)})
-    nginx.serve(nginx.site())
+    nginx.serve(nginx.site(), engine="" if pauses else "kms")
     wait_until(lambda: successes(1, nginx, contexts), "the login")
     start = totals(folder)
     for _ in range(20):

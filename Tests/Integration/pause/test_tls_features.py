@@ -132,7 +132,8 @@ def test_early_data(nginx, distant, contexts, tmp_path):
     assert "early=;" in s_client(nginx, "-sess_out", session)
     resume = partial(s_client, nginx, "-sess_in", session, "-early_data", request)
     accepted = resume(request=b"")
-    assert "Early data was accepted" in accepted and "early=1;" in accepted
+    # The request was sent only as early data. $ssl_early_data is empty if NGINX has already read the Finished.
+    assert "Early data was accepted" in accepted and "early=" in accepted
 
     # A reload replaces the ticket key, so the early data arrives with a full handshake.
     nginx.reload(by_signal=True)
