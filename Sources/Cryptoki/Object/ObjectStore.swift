@@ -23,6 +23,8 @@ final class ObjectStore: Sendable {
     private let advice = ListingAdvice()
     /// The unsupported keys that the log has named.
     private let reported: Locked<Set<KeyID>> = Locked([])
+    /// The earliest time of each key's next `recheck`.
+    private let rechecks: Locked<[KeyID: Deadline]> = Locked([:])
     private let generation: UInt64 = Gate.generation
     private var hasVersionIDs: Bool { backend.capabilities.contains(.versionIDs) }
 
@@ -102,14 +104,34 @@ final class ObjectStore: Sendable {
         return former.compactMap { current($0, login: login) }.filter(template.without(CKA_LABEL).matches)
     }
 
+    /// Reads a disabled or inactive key again, at most every 5 seconds. A server keeps its handles and never repeats
+    /// its search, so it would not notice otherwise that the key is usable again.
+    func recheck(_ old: Object, login: Login) -> Object {
+        let time = now()
+        let isDue = rechecks.withLock { rechecks in
+            guard rechecks[old.keyID]?.remaining(at: time) ?? 0 == 0 else { return false }
+            rechecks[old.keyID] = Deadline(milliseconds: 5_000, since: time)
+            return true
+        }
+        guard isDue, let faces = try? describe(old.keyID, login: login),
+            let new = faces.first(where: { $0.handle == old.handle }), new.fingerprint != old.fingerprint
+        else { return old }
+        insert(faces, of: old.keyID)
+        return new
+    }
+
+    private func describe(_ key: KeyID, login: Login) throws(BackendError) -> [Object] {
+        let description = try login.renewing(deadline) { () throws(BackendError) in
+            try backend.describe(key, deadline: deadline)
+        }
+        return ObjectFactory.objects(ObjectSource(slotID: slotID, description: description, context: context))
+    }
+
     /// The object as it is now, under its new label; nil if the KMS no longer has it.
     private func current(_ old: Object, login: Login) -> Object? {
         var current = old
         do throws(BackendError) {
-            let description = try login.renewing(deadline) { () throws(BackendError) in
-                try backend.describe(old.keyID, deadline: deadline)
-            }
-            let faces = ObjectFactory.objects(ObjectSource(slotID: slotID, description: description, context: context))
+            let faces = try describe(old.keyID, login: login)
             guard let face = faces.first(where: { $0.objectClass == old.objectClass }) else { return nil }
             current = face
         } catch {

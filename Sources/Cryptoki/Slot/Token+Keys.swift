@@ -16,7 +16,8 @@ extension Token {
         _ handle: CK_OBJECT_HANDLE, for usage: CK_ATTRIBUTE_TYPE, _ classes: [CK_OBJECT_CLASS],
         _ row: MechanismTable.Row
     ) throws(CKError) -> KeyInUse {
-        let object = try object(handle, or: CKR_KEY_HANDLE_INVALID)
+        var object = try object(handle, or: CKR_KEY_HANDLE_INVALID)
+        if object.isToken, object.key?.obstacle(to: usage) != nil { object = store.recheck(object, login: login) }
         guard let facts = object.key, classes.contains(object.objectClass) else {
             throw CKError(object.key == nil ? CKR_KEY_HANDLE_INVALID : CKR_KEY_TYPE_INCONSISTENT)
         }
