@@ -55,6 +55,16 @@ struct kms_loading {
      * Processes can compare it. It needs no request.
      */
     CK_RV (*get_identity)(CK_SLOT_ID slot, CK_BYTE *digest);
+    /*
+     * Writes two digests of KMS_IDENTITY_SIZE bytes: of the configuration file as the module has read it, and as it is
+     * now. Both are zero without a file.
+     */
+    CK_RV (*get_settings)(CK_BYTE *loaded, CK_BYTE *current);
+    /*
+     * Returns CK_TRUE if the KMS denies a test signature with this active key, given as a DER SubjectPublicKeyInfo.
+     * After each `refresh`, only a few keys are tested, and only those that a search has found.
+     */
+    CK_BBOOL (*is_denied)(CK_SLOT_ID slot, const CK_BYTE *public_key, CK_ULONG length);
 };
 
 #endif

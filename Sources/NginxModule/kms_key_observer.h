@@ -11,10 +11,13 @@
 
 enum { KMS_DIGEST_SIZE = 32 };
 
-/* A key whose reference contains its public key. The texts are valid only during the call. */
+/* A key whose reference contains its public key. The pointers are valid only during the call. */
 struct kms_observed_key {
     const char *label;
     const char *slot_label;
+    unsigned long slot;
+    const unsigned char *public_key;
+    unsigned long public_key_length;
     /* The KMS accepts the credential, but does not show the key. */
     int is_missing;
     /* A digest of the public key. */
@@ -34,6 +37,9 @@ struct kms_key_observation {
     void (*observe)(kms_key_observer *observer, void *data);
     /* Whether this process has loaded a KMS key, or has tried to. */
     int (*is_in_use)(void);
+    /* The following functions are available after an observer has seen a key. kms_loading.h describes them. */
+    int (*get_settings)(unsigned char *loaded, unsigned char *current);
+    int (*is_denied)(const struct kms_observed_key *key);
 };
 
 #endif

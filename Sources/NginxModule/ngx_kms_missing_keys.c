@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Decides whether NGINX accepts a configuration with keys that the KMS does not show.
+ * Decides whether NGINX accepts a configuration with keys that the KMS does not show, or denies to the app.
  *
  * A KMS gives the same response for a deleted key and for the wrong app. Only the running configuration tells them
  * apart: if it has the same key with the same app, the site fails already, and a reload breaks nothing. `nginx -t` is
  * another process, so the master lists its keys in a state file beside the PID file. That file is a series of digests:
- * `access` for a key that the KMS showed, and `key` for a missing one, which no other app can break.
+ * first that of kms-pkcs11.conf, which doctor also reads. Then `access` for each key that the KMS showed, and `key` for
+ * a missing one, which no other app can break.
  */
 #include "ngx_kms_missing_keys.h"
 
@@ -29,7 +30,9 @@ int ngx_kms_missing_keys_collect(void *data, const struct kms_observed_key *key)
     struct kms_observed_key copy = *key;
     copy.label = join(keys->pool, key->label, "");
     copy.slot_label = join(keys->pool, key->slot_label, "");
-    struct kms_observed_key *added = copy.label != NULL && copy.slot_label != NULL ? ngx_array_push(keys) : NULL;
+    copy.public_key = ngx_pstrdup(keys->pool, &(ngx_str_t){key->public_key_length, (u_char *)key->public_key});
+    int is_copied = copy.label != NULL && copy.slot_label != NULL && copy.public_key != NULL;
+    struct kms_observed_key *added = is_copied ? ngx_array_push(keys) : NULL;
     if (added != NULL) *added = copy;
     return added != NULL;
 }
@@ -67,11 +70,11 @@ static int contains(ngx_str_t state, const unsigned char *digest) {
 }
 
 /* A missing or partial file only makes the next check stricter. */
-static void write_state(ngx_log_t *log, const char *path, const ngx_array_t *keys) {
+static void write_state(ngx_log_t *log, const char *path, const u_char *settings, const ngx_array_t *keys) {
     unlink(path);
     if (keys->nelts == 0) return;
     int file = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    int is_written = file != -1;
+    int is_written = file != -1 && write(file, settings, KMS_DIGEST_SIZE) == KMS_DIGEST_SIZE;
     const struct kms_observed_key *key = keys->elts;
     for (ngx_uint_t index = 0; is_written && index < keys->nelts; index++, key++) {
         is_written = write(file, key->is_missing ? key->key : key->access, KMS_DIGEST_SIZE) == KMS_DIGEST_SIZE;
@@ -84,18 +87,37 @@ static void write_state(ngx_log_t *log, const char *path, const ngx_array_t *key
     if (file != -1) close(file);
 }
 
-ngx_int_t ngx_kms_missing_keys_check(ngx_cycle_t *cycle, const ngx_array_t *keys) {
+ngx_int_t ngx_kms_missing_keys_check(
+    ngx_cycle_t *cycle, const ngx_array_t *keys, const struct kms_key_observation *provider) {
     const ngx_core_conf_t *core = (ngx_core_conf_t *)ngx_get_conf(cycle->conf_ctx, ngx_core_module);
     const char *path = join(cycle->pool, core->pid.data, ".kms");
     if (path == NULL) return NGX_ERROR;
     int is_running = is_nginx_running(cycle, (char *)core->pid.data);
     ngx_str_t state = read_file(cycle->pool, path, MAX_STATE_SIZE);
+    int is_master = !ngx_test_config && ngx_process != NGX_PROCESS_SIGNALLER;
+
+    u_char loaded[KMS_DIGEST_SIZE] = {0}, current[KMS_DIGEST_SIZE];
+    int has_settings = keys->nelts > 0 && provider->get_settings(loaded, current);
+    int is_new_master = is_master && ngx_is_init_cycle(cycle->old_cycle);
+    if (has_settings && is_running && !is_new_master && state.len > 0 && !contains(state, current)) {
+        ngx_log_error(
+            NGX_KMS_LOG_WARN, cycle->log, 0,
+            "kms_pause: kms-pkcs11.conf has changed since NGINX started, and a reload does not apply it; restart NGINX");
+    }
 
     ngx_int_t result = NGX_OK;
     const struct kms_observed_key *key = keys->elts;
     for (ngx_uint_t index = 0; index < keys->nelts; index++, key++) {
-        if (!key->is_missing) continue;
         int is_accepted = !is_running || contains(state, key->access) || contains(state, key->key);
+        if (!key->is_missing) {
+            if (is_accepted || !provider->is_denied(key)) continue;
+            ngx_log_error(
+                NGX_LOG_EMERG, cycle->log, 0,
+                "kms_pause: the KMS does not let slot \"%s\" sign with the key \"%s\"; use the right credential, or"
+                " give it the permission to sign",
+                key->slot_label, key->label);
+            return NGX_ERROR;
+        }
         ngx_uint_t level = is_accepted ? NGX_KMS_LOG_WARN : NGX_LOG_EMERG;
         ngx_log_error(
             level, cycle->log, 0,
@@ -107,7 +129,6 @@ ngx_int_t ngx_kms_missing_keys_check(ngx_cycle_t *cycle, const ngx_array_t *keys
                           " NGINX; undo that change, give the app access to the key");
         if (!is_accepted) result = NGX_ERROR;
     }
-    int is_master = !ngx_test_config && ngx_process != NGX_PROCESS_SIGNALLER;
-    if (result == NGX_OK && is_master) write_state(cycle->log, path, keys);
+    if (result == NGX_OK && is_master) write_state(cycle->log, path, loaded, keys);
     return result;
 }

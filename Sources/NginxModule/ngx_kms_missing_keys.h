@@ -11,6 +11,7 @@
 kms_key_observer ngx_kms_missing_keys_collect;
 
 /* Logs each missing key. Returns NGX_ERROR if the configuration could break a site of the running NGINX. */
-ngx_int_t ngx_kms_missing_keys_check(ngx_cycle_t *cycle, const ngx_array_t *keys);
+ngx_int_t ngx_kms_missing_keys_check(
+    ngx_cycle_t *cycle, const ngx_array_t *keys, const struct kms_key_observation *provider);
 
 #endif

@@ -109,6 +109,7 @@ ngx_int_t ngx_kms_provider_load(ngx_cycle_t *cycle) {
 ngx_int_t ngx_kms_provider_check(ngx_cycle_t *cycle) {
     ngx_array_t *loaded = keys;
     if (loaded == NULL) return NGX_OK;
+    ngx_int_t result = ngx_kms_missing_keys_check(cycle, loaded, observation);
     stop_observing(loaded);
-    return ngx_kms_missing_keys_check(cycle, loaded);
+    return result;
 }

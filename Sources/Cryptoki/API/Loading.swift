@@ -9,7 +9,7 @@ internal import KMSSupport
 /// A constant that callers keep for the life of the process, like `functionList`.
 private nonisolated(unsafe) var loading = kms_loading(
     version: CK_VERSION(major: 1, minor: 1), can_postpone: canPostpone, refresh: refreshSlot,
-    get_identity: getSlotIdentity)
+    get_identity: getSlotIdentity, get_settings: getSettings, is_denied: isSigningDenied)
 
 extension FunctionTables {
     static var loading: UnsafeMutablePointer<kms_loading> { withUnsafeMutablePointer(to: &Cryptoki.loading) { $0 } }
@@ -48,6 +48,27 @@ func getSlotIdentity(slot: CK_SLOT_ID, digest: UnsafeMutablePointer<CK_BYTE>?) -
         else { throw CKError(CKR_FUNCTION_FAILED) }
         digest.update(from: bytes, count: bytes.count)
     }
+}
+
+@c(kms_loading_get_settings)
+func getSettings(loaded: UnsafeMutablePointer<CK_BYTE>?, current: UnsafeMutablePointer<CK_BYTE>?) -> CK_RV {
+    entry("get_settings") { library throws(CKError) in
+        guard let loaded, let current, let old = library.settingsDigest else { throw CKError(CKR_ARGUMENTS_BAD) }
+        let new = SettingsDigest(ofFile: old.path, in: library.context)
+        loaded.update(from: old.bytes, count: old.bytes.count)
+        current.update(from: new.bytes, count: new.bytes.count)
+    }
+}
+
+@c(kms_loading_is_denied)
+func isSigningDenied(slot: CK_SLOT_ID, publicKey: UnsafePointer<CK_BYTE>?, length: CK_ULONG) -> CK_BBOOL {
+    var isDenied = false
+    _ = entry("is_denied") { library throws(CKError) in
+        guard let publicKey, length <= 1 << 16 else { throw CKError(CKR_ARGUMENTS_BAD) }
+        let token = try library.token(slot)
+        isDenied = token.keyLoader.isDenied(Array(UnsafeBufferPointer(start: publicKey, count: Int(length))), on: token)
+    }
+    return isDenied ? 1 : 0
 }
 
 extension KeyLoader.Load {

@@ -28,6 +28,7 @@ final class Library: Sendable {
         var slots: [Slot]?
         /// By the labels of the slots.
         var identities: [String: SlotIdentity] = [:]
+        var settingsDigest: SettingsDigest?
         var sessions: [CK_SESSION_HANDLE: Session] = [:]
         var nextHandle: CK_SESSION_HANDLE = 1
     }
@@ -116,6 +117,8 @@ final class Library: Sendable {
         LogSink(configuration.log).install()
         for warning in configuration.warnings { Log.warning(warning) }
         BackendTable.warmUp(configuration.slots.map(\.backend))
+        let digest = SettingsDigest(ofFile: configuration.source, in: context)
+        state.withLock { $0.settingsDigest = digest }
         var slots: [Slot] = []
         for settings in configuration.slots {
             let identity = SlotIdentity(of: settings, in: configuration)
@@ -147,6 +150,8 @@ final class Library: Sendable {
         guard let token = try slot(id).token else { throw CKError(CKR_TOKEN_NOT_PRESENT) }
         return token
     }
+
+    var settingsDigest: SettingsDigest? { state.withLock { $0.settingsDigest } }
 
     func identity(of token: Token) -> SlotIdentity? { state.withLock { $0.identities[token.label] } }
 

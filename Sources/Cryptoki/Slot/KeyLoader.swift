@@ -2,7 +2,9 @@
 internal import CPKCS11
 package import KMSBackend
 internal import KMSClient
+internal import KMSModel
 internal import KMSSupport
+internal import OpenSSLCrypto
 
 /// Decides which searches a program can postpone while it loads its private keys (`Include/kms_loading.h`).
 ///
@@ -41,6 +43,7 @@ package final class KeyLoader: Sendable {
         var hasLatest = false
         var isOutage = false
         var hasWarned = false
+        var testSignatures = 0
 
         /// A server forks its workers when it has read its configuration.
         var hasForked: Bool { forks != Gate.forks || generation != Gate.generation }
@@ -113,6 +116,31 @@ package final class KeyLoader: Sendable {
             batch.isSearching = true
         }
         return nil
+    }
+
+    /// Whether the credential lacks the permission to sign with a key that it sees. Only a signature shows that.
+    func isDenied(_ publicKey: [UInt8], on token: Token) -> Bool {
+        guard !isOutage(token), let object = token.store.key(withPublicKey: publicKey), let key = object.key,
+            key.isEnabled, key.state == .active,
+            let algorithm = key.binding?.signingAlgorithm ?? KeyFamily(key.type, key.curve)?.row.signatures.first
+        else { return false }
+        let isTested = update { batch in
+            batch.testSignatures += 1
+            return batch.testSignatures <= KeyLoader.maxSingleSearches
+        }
+        guard isTested == true else { return false }
+        do {
+            try PublicKey(subjectPublicKeyInfo: publicKey, in: token.context)
+                .signature(of: Random.bytes(32, in: token.context), algorithm) {
+                    try token.backend.sign($0, with: $1, key: object.keyID, deadline: token.deadline())
+                }
+            return false
+        } catch {
+            guard let error = error as? BackendError else { return false }
+            token.login.noteFailure(error)
+            Log.warning("a test signature with the key \"\(object.label)\" failed: \(error.message)")
+            return error.kind == .forbidden
+        }
     }
 
     private static func note(_ load: Load, in state: inout State) -> (isNewBatch: Bool, needsLatest: Bool) {

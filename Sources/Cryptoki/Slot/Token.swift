@@ -26,7 +26,7 @@ package final class Token: Sendable {
     let publicKeys: PublicKeyCache = PublicKeyCache()
     /// Where the keys live that a session generates.
     let sessionKeyResidence: Residence
-    private let keyLoader = KeyLoader()
+    let keyLoader = KeyLoader()
     private let taskLogins = SingleFlight<Int, CKError>()
     /// Said once.
     private let hasAdvised = Atomic(false)

@@ -18,7 +18,15 @@ static void observe(kms_key_observer *observer, void *data) {
     current = (struct observation){.observer = observer, .data = data};
 }
 
-const struct kms_key_observation key_observation = {observe, module_is_loaded};
+static int get_settings(unsigned char *loaded, unsigned char *now) {
+    return module_loading()->get_settings(loaded, now) == CKR_OK;
+}
+
+static int is_denied(const struct kms_observed_key *key) {
+    return module_loading()->is_denied(key->slot, key->public_key, key->public_key_length);
+}
+
+const struct kms_key_observation key_observation = {observe, module_is_loaded, get_settings, is_denied};
 
 /* NULL without an observer, or if the module is too old. Keys then load as in any other program. */
 static const struct kms_loading *observed_module(void) {
@@ -50,6 +58,9 @@ struct token_status observer_report(
     struct kms_observed_key key = {
         .label = name->label != NULL ? name->label : "(no name)",
         .slot_label = name->token != NULL ? name->token : "(any)",
+        .slot = slots[count - 1],
+        .public_key = name->public_key,
+        .public_key_length = name->public_key_length,
         .is_missing = is_missing};
     int is_done = hash(provider, name->public_key, name->public_key_length, key.key);
     memcpy(key.access, key.key, KMS_DIGEST_SIZE);

@@ -99,7 +99,8 @@ static int explain_missing_slot(const struct provider *provider, const struct ke
     return raise_error(
         provider, ERROR_KEY, "no slot of the module has the label \"%.64s\"; %s", name->token,
         name->is_for_engine ? "`kmsctl key show NAME` prints the key's URI"
-                            : "recreate the key reference with `kmsctl key reference NAME`");
+                            : "restart the program if the slot is new, or recreate the key reference with"
+                              " `kmsctl key reference NAME`");
 }
 
 int token_status_explain(const struct provider *provider, const struct key_name *name, struct token_status status) {

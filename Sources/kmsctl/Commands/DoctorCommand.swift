@@ -91,6 +91,7 @@ struct DoctorCommand: ParsableCommand {
         }
         for target in plan.targets { diagnosis.nodes(of: target, keys: keys) }
         if let folder = plan.countersDirectory { diagnosis.counters(folder, nginx: nginx) }
+        if let nginx { diagnosis.nginxRestart(nginx, settingsFile: plan.source) }
     }
 }
 

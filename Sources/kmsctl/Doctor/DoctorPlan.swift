@@ -15,6 +15,7 @@ struct DoctorPlan {
     private(set) var notes: [String] = []
     private(set) var warnings: [Warning] = []
     let countersDirectory: String?
+    let source: String
 
     init(_ options: ConnectionOptions) throws(Diagnosis.Failure) {
         let configuration: Configuration
@@ -26,6 +27,7 @@ struct DoctorPlan {
                 remedy: "Correct the configuration; kms-pkcs11.conf(5) explains every setting.")
         }
         countersDirectory = configuration.log.countersDirectory
+        source = configuration.source
         notes = ["read from \(configuration.source)"]
         do {
             try resolve(options, configuration.slots)

@@ -11,6 +11,7 @@ from clients.reference_pem import reference_uri, write_reference
 from kms import P256_KEY, RSA_KEY
 from processes import output_of, run
 from services.custom_nginx import http, server
+from services.reloading import check
 
 
 @pytest.fixture
@@ -44,6 +45,17 @@ def test_recommended_set_up(doctor, nginx):
     nginx.configure(f"# load_module ngx_kms_pause_module.so;\n{http(nginx.site())}")
     steps = doctor()
     assert state_of(steps, "does not load") == state_of(steps, "no provider is loaded") == "warning"
+
+
+@pytest.mark.slow
+def test_changed_settings_need_a_restart(doctor, nginx):
+    nginx.serve(nginx.site(), main=nginx.keep_environment())
+    nginx.configure_kms(max_signatures_per_second=50)
+    nginx.reload(by_signal=True)
+    assert "restart NGINX" in nginx.error_log() and "restart NGINX" in check(nginx)
+    assert state_of(doctor(), "does not use the current settings") == "warning"
+    nginx.replace_binary()
+    assert check(nginx) == "" and {state for state, _ in doctor()} == {"ok"}
 
 
 def test_nginx_loads_the_keys_and_the_site_is_untouched(doctor, nginx):

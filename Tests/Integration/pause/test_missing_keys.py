@@ -70,6 +70,34 @@ def test_the_wrong_app(nginx, kms, group, sees_some):
 
 
 @slow
+def test_an_app_that_cannot_sign(nginx, kms):
+    install_new_app(nginx)
+    nginx.serve(nginx.site())
+    before = kms.signatures()
+    nginx.reload()
+    assert kms.signatures() == before
+    kms.run_kmsctl("app", "create", "monitor", "--group", f"{kms.group}=VERIFY")
+    kms.run_kmsctl("app", "show-key", "monitor", "--output", api_key_file(nginx))
+    for _ in range(2):
+        assert_reload_fails(nginx, f'sign with the key "{P256_KEY}"')
+    install_new_app(nginx)
+    nginx.reload()
+    assert failures(nginx) == []
+
+
+@slow
+@pytest.mark.parametrize(("block", "undo"), [(["disable"], "enable"), (["delete", "--after", "7d"], "restore")])
+def test_a_key_that_was_disabled_at_the_start_recovers(nginx, kms, block, undo):
+    name = new_key(nginx)
+    site = nginx.site(key=name)
+    kms.run_kmsctl("key", *block, name, "--yes")
+    nginx.serve(site)
+    assert len(failures(nginx)) == 2
+    kms.run_kmsctl("key", undo, name)
+    wait_until(lambda: failures(nginx) == [], "the recovery")
+
+
+@slow
 def test_credentials_change_while_a_key_is_missing(nginx, kms):
     app, name = install_new_app(nginx), new_key(nginx)
     nginx.serve(nginx.site(), server(nginx.file_port, *nginx.kms_key(name)), main=nginx.keep_environment())
