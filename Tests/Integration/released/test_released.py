@@ -118,9 +118,15 @@ def test_commands_need_no_earlier_start(binaries, old, release, tmp_path):
     commands = {word for word in offered if word[0] != "-"} - tested_above - {"init", "help"}
     assert "rotate-master-key" in commands
     environment = clean_environment(KMSD_NEW_PASSPHRASE="a rather long passphrase")
+    member = ["--user", "member@example.org"]
+    options = {
+        "allow-export": ["--key", "aes"],
+        "reset-password": [*member, "--password-file", old.password_file],
+        "reset-totp": member,
+    }
     for command in sorted(commands):
         data = shutil.copytree(old.data, tmp_path / command)
-        result = run(binaries.kmsd, command, "--data", data, env=environment, check=False)
+        result = run(binaries.kmsd, command, "--data", data, *options.get(command, []), env=environment, check=False)
         # The recorded keys have no passphrase. That is noticed after the directory was opened.
         assert result.returncode == 0 or "has no passphrase" in output_of(result), output_of(result)
         run(binaries.kmsd, "verify", "--data", data)
