@@ -12,6 +12,12 @@ package protocol KeyAdministration: Sendable {
     /// Fails if the KMS does not support the key's type or name. It sends no request.
     func check(_ specification: KeySpecification) throws(BackendError)
 
+    /// Tests as much of an import as the KMS allows without the key's value. It creates no key.
+    func prepareImport(_ specification: KeySpecification, deadline: Deadline) throws(BackendError)
+
+    /// The name of the key that has this version; nil if the text names no version.
+    func keyName(ofVersion text: String) -> String?
+
     /// The KMS's ID of a key with all its versions, even if it is disabled; nil if there is no such key.
     func wholeKey(named name: String, deadline: Deadline) throws(BackendError) -> String?
 

@@ -14,6 +14,16 @@ extension AWSKMS: KeyAdministration {
         _ = try AWSKMS.spec(for: specification, doing: "unsupported key type")
     }
 
+    package func prepareImport(_ specification: KeySpecification, deadline: Deadline) throws(BackendError) {
+        try AWSKMS.checkImport(of: specification.type, doing: "import a key")
+        guard let name = specification.name, AWSKeyName.isAlias(name),
+            try wholeKey(named: name, deadline: deadline) != nil
+        else { return }
+        throw BackendError(.conflict, "another key has the alias \"\(name)\"", remedy: "Choose another name.")
+    }
+
+    package func keyName(ofVersion text: String) -> String? { nil }
+
     package func wholeKey(named name: String, deadline: Deadline) throws(BackendError) -> String? {
         guard AWSKeyName.isAlias(name) || name.hasPrefix("arn:") else { return try key(tagged: name, deadline) }
         let query = try AWSKeyQuery(entry: name, region: region)

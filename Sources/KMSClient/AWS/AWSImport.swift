@@ -12,16 +12,7 @@ extension AWSKMS {
         let doing = "import a key"
         // The other side's public key of an agreement.
         if specification.isTransient, specification.type == .ec { return guests.take(in: value, as: specification) }
-        switch specification.type {
-        case .rsa, .ec, .hmac, .secret: break
-        case .mldsa:
-            throw BackendError(
-                .unsupported, "\(doing): AWS KMS does not import ML-DSA keys", remedy: "Generate the key there.")
-        default:
-            throw BackendError(
-                .unsupported,
-                "\(doing): AWS KMS stores RSA, EC and HMAC keys, not \(specification.type.rawValue) objects")
-        }
+        try AWSKMS.checkImport(of: specification.type, doing: doing)
         let material = try material(specification, value, doing: doing)
         return try create(specification, origin: "EXTERNAL", doing: doing, deadline: deadline) {
             (id, deadline) throws(BackendError) in
@@ -43,6 +34,19 @@ extension AWSKMS {
                 body.add("EncryptedKeyMaterial", base64: wrapped)
                 body.add("ExpirationModel", "KEY_MATERIAL_DOES_NOT_EXPIRE")
             }
+        }
+    }
+
+    static func checkImport(of type: ObjectType, doing: String) throws(BackendError) {
+        switch type {
+        case .rsa, .ec, .hmac, .secret: break
+        case .mldsa:
+            throw BackendError(
+                .unsupported, "\(doing): AWS KMS does not import ML-DSA keys", remedy: "Generate the key there.")
+        default:
+            throw BackendError(
+                .unsupported,
+                "\(doing): AWS KMS stores RSA, EC and HMAC keys, not \(type.rawValue) objects")
         }
     }
 

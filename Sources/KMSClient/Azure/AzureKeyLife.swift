@@ -69,6 +69,10 @@ extension AzureKeyVault {
         return created(try description(of: session.call(call, fields: body, deadline: deadline)))
     }
 
+    func prepareImport(_ specification: KeySpecification, deadline: Deadline) throws(BackendError) {
+        _ = try freeName(for: specification, deadline)
+    }
+
     /// Azure takes the private key as a JSON Web Key, protected only by TLS.
     func importKey(_ specification: KeySpecification, value: Secret, deadline: Deadline) throws(BackendError)
         -> KeyDescription

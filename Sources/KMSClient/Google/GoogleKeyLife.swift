@@ -78,6 +78,20 @@ extension GoogleKMS {
 
     // MARK: Import
 
+    func prepareImport(_ specification: KeySpecification, deadline: Deadline) throws(BackendError) {
+        let name = try newName(for: specification, doing: "import a key")
+        let isFree = try BackendError.ignoring(.notFound) { () throws(BackendError) in try isEmpty(name, deadline) }
+        guard isFree != false else {
+            throw BackendError(.conflict, "the key \"\(name)\" already exists", remedy: "Choose another name.")
+        }
+        _ = try importJob(deadline)
+    }
+
+    /// Whether no version of the key ever had a value.
+    private func isEmpty(_ name: String, _ deadline: Deadline) throws(BackendError) -> Bool {
+        try listVersions(of: name, deadline).allSatisfy { $0.resource.state == "IMPORT_FAILED" }
+    }
+
     func importKey(_ specification: KeySpecification, value: Secret, deadline: Deadline) throws(BackendError)
         -> KeyDescription
     {
@@ -95,9 +109,7 @@ extension GoogleKMS {
             try createKey(name, algorithm, isEmpty: true, deadline)
         } catch {
             // A name cannot be freed, so an import continues with the key that a failed one has left.
-            guard error.kind == .conflict,
-                try listVersions(of: name, deadline).allSatisfy({ $0.resource.state == "IMPORT_FAILED" })
-            else { throw error }
+            guard error.kind == .conflict, try isEmpty(name, deadline) else { throw error }
         }
         var body = JSONText()
         body.add("algorithm", algorithm.name)

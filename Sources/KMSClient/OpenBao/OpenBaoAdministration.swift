@@ -24,6 +24,8 @@ extension OpenBaoTransit: KeyAdministration {
         }
     }
 
+    package func keyName(ofVersion text: String) -> String? { OpenBaoKeyID(text)?.name }
+
     package func wholeKey(named name: String, deadline: Deadline) throws(BackendError) -> String? {
         if let id = OpenBaoKeyID(name) {
             throw BackendError(

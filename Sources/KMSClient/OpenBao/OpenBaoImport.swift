@@ -19,9 +19,7 @@ extension OpenBaoTransit {
         // For its first import the KMS makes an RSA key of 4096 bits, which may take a while. That costs the import itself no
         // time.
         let began = Deadline.now
-        let answer = try call(
-            "wrapping_key", method: .get, as: OpenBaoWrappingKey.self, doing: doing,
-            deadline: Deadline(milliseconds: 60_000))
+        let answer = try wrappingKey(doing: doing)
         let deadline = deadline.postponed(since: began)
         let context = try libraryContext(doing: doing)
         var body = JSONText()
@@ -42,6 +40,28 @@ extension OpenBaoTransit {
         }
         try order("keys/\(name)/import", body, doing: doing, deadline: deadline)
         return try made(name, doing: doing, deadline: deadline)
+    }
+
+    package func prepareImport(_ specification: KeySpecification, deadline: Deadline) throws(BackendError) {
+        struct Granted: Decodable { var capabilities: [String] }
+        let doing = "import a key"
+        let needed = path.inPolicy("keys/\(try freeName(for: specification, doing: doing, deadline: deadline))/import")
+        // A token without the default policy cannot read its capabilities.
+        let granted = try BackendError.ignoring(.forbidden) { () throws(BackendError) -> OpenBaoAnswer<Granted> in
+            var body = JSONText()
+            body.add("paths", [needed])
+            return try session.call(KMSCall(path: path.ownCapabilities, doing: doing), fields: body, deadline: deadline)
+        }
+        guard granted?.data.capabilities.contains(where: { $0 == "update" || $0 == "root" }) != false else {
+            throw BackendError(.forbidden, "\(doing): the token lacks the capability update on \(needed)")
+        }
+        _ = try wrappingKey(doing: doing)
+    }
+
+    private func wrappingKey(doing: String) throws(BackendError) -> OpenBaoWrappingKey {
+        try call(
+            "wrapping_key", method: .get, as: OpenBaoWrappingKey.self, doing: doing,
+            deadline: Deadline(milliseconds: 60_000))
     }
 
     /// PEM, if that is what somebody brings; nil: it is a private or a secret key.

@@ -20,6 +20,13 @@ struct OpenBaoPath: Sendable {
 
     func ownToken(_ verb: String) -> String { root + "auth/token/\(verb)-self" }
 
+    var ownCapabilities: String { root + "sys/capabilities-self" }
+
+    /// A path of the secrets engine as policies name it.
+    func inPolicy(_ path: String) -> String {
+        String(decoding: PercentCoding.decode(String(mount.dropFirst(root.count))) ?? [], as: UTF8.self) + path
+    }
+
     /// Slashes stay.
     private static func encode(_ path: String) -> String {
         path.split(separator: "/").map { PercentCoding.encode($0.utf8) }.joined(separator: "/")

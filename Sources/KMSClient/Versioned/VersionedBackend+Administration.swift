@@ -4,7 +4,8 @@ package import KMSSupport
 
 /// A backend that disables each version of a key separately.
 package protocol VersionStates {
-    func disabledVersions(of wholeKey: String, deadline: Deadline) throws(BackendError) -> [String]
+    /// All versions of a key, the newest last.
+    func versionStates(of name: String, deadline: Deadline) throws(BackendError) -> [(id: String, isEnabled: Bool)]
 }
 
 extension VersionedBackend {
@@ -48,15 +49,19 @@ extension VersionedBackend {
 
     /// Enables only the newest version, because older ones may have been disabled for a reason.
     func setEnabled(_ isEnabled: Bool, wholeKey: String, deadline: Deadline) throws(BackendError) {
+        let wanted = try id(of: KeyID(wholeKey))
+        guard wanted.version == nil else { return try setEnabled(isEnabled, version: wanted, deadline: deadline) }
         let versions = try selected(wholeKey, deadline)
         for version in versions.suffix(isEnabled ? 1 : versions.count) where version.isEnabled != isEnabled {
             try setEnabled(isEnabled, version: version.id, deadline: deadline)
         }
     }
 
-    func disabledVersions(of wholeKey: String, deadline: Deadline) throws(BackendError) -> [String] {
-        try selected(wholeKey, deadline).filter { !$0.isEnabled }.map(\.id.text)
+    func versionStates(of name: String, deadline: Deadline) throws(BackendError) -> [(id: String, isEnabled: Bool)] {
+        try selected(name, deadline).map { ($0.id.text, $0.isEnabled) }
     }
+
+    func keyName(ofVersion text: String) -> String? { parse(text).flatMap { $0.version == nil ? nil : $0.name } }
 
     /// Returns the key's name, and fails for `NAME/VERSION`.
     func name(ofWholeKey text: String) throws(BackendError) -> String {

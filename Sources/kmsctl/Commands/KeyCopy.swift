@@ -2,6 +2,8 @@
 import ArgumentParser
 import CommandSupport
 import FortanixAPI
+import Glibc
+import KMSClient
 
 struct KeyCopy: ParsableCommand {
     static var configuration: CommandConfiguration {
@@ -11,7 +13,8 @@ struct KeyCopy: ParsableCommand {
             discussion: """
                 The global options select the source. Each key is exported into memory, sent to the destination, \
                 and verified there. Nothing is deleted or overwritten, so you can repeat the command. For a key \
-                without EXPORT, first run `kmsd allow-export` on kmsd's machine.
+                without EXPORT, first run `kmsd allow-export` on kmsd's machine. If a key needs approval, the \
+                command requests it; run the command again after the vote.
                 """)
     }
 
@@ -32,6 +35,8 @@ struct KeyCopy: ParsableCommand {
     var exportable: Bool = false
     @Flag(help: "Report what would be copied, without exporting or creating anything.")
     var dryRun: Bool = false
+    @Flag(help: "Submit a new approval request for each key whose request was denied.")
+    var requestAgain: Bool = false
 
     func validate() throws {
         guard names.isEmpty != (group == nil) else { throw ValidationError("Specify either key names or --group.") }
@@ -56,6 +61,20 @@ struct KeyCopy: ParsableCommand {
         if padding.padding != nil, (destination.kms as? OtherKMS)?.hasFixedAlgorithms == false {
             throw CommandFailure(.input, "the destination cannot limit a key to one padding", remedy: "Omit --padding.")
         }
-        try KeyTransfer(self, from: source, to: destination).run()
+        let selection = try CopySelection(names: names, group: group, newName: toName, from: source)
+        let place = target.endpoint.text + target.slot.inKeyLocation + (toGroup.map { ", group \"\($0)\"" } ?? "")
+        let settings = KeyTransfer.Settings(
+            place: "slot \"\(target.slot.label)\" at \(place)", padding: padding.binding, keepsExport: exportable,
+            isDryRun: dryRun, requestsAgain: requestAgain, shouldRetry: asksToRetry)
+        var report = CopyReport(total: selection.items.count, asJSON: options.json, isDryRun: dryRun)
+        try KeyTransfer(selection, from: source, to: destination, settings).run { try report.add($0, $1) }
+        try report.finish()
+    }
+
+    private func asksToRetry(after failure: CommandFailure) -> Bool {
+        guard isatty(STDIN_FILENO) == 1 else { return false }
+        Output.report(failure, asJSON: false)
+        let question = "The key is still in memory, and a later run needs a new approval. Retry the import?"
+        return (try? Confirmation(verb: "store").ask(question)) != nil
     }
 }

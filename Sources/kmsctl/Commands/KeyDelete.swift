@@ -12,6 +12,7 @@ struct KeyDelete: ParsableCommand {
     @OptionGroup var options: ConnectionOptions
     @Argument(help: ArgumentHelp("Names or key IDs (kid) of the objects.", valueName: "name"))
     var names: [String]
+    @OptionGroup var versions: VersionsOption
     @OptionGroup var deletion: DeletionOptions
     @Option(
         help: ArgumentHelp(
@@ -25,37 +26,23 @@ struct KeyDelete: ParsableCommand {
     }
 
     func run() throws {
-        if let after { return try schedule(after: after.seconds) }
-        // All of them first: a mistyped name deletes nothing.
-        try options.withKeyManager { kms in try deletion.delete(try names.map(kms.deletion), kms, options) }
-    }
-
-    private func schedule(after seconds: Int64) throws {
+        guard let seconds = after?.seconds else {
+            return try options.withKeyManager { try run(.delete, in: $0, when: " for ever") }
+        }
         let client = try AdminClient.connect(options)
         defer { client.close() }
         try client.requireKmsd(for: "key delete --after", remedy: "Disable the key now, and delete it later.")
-        var seen: Set<String> = []
-        let keys = try names.map(client.deletion).filter { seen.insert($0.id).inserted }
-        for key in keys where try client.key(key.id).scheduledDeletion != nil {
-            throw CommandFailure(
-                .refused, "\"\(key.name)\" is already scheduled for deletion, so nothing was changed",
-                remedy: "To change its date, run `kmsctl key restore` first.")
-        }
-        try deletion.confirm(keys, when: " in \(DurationOption.text(seconds: seconds)), and disable now", options)
-        for key in keys {
-            let view = client.view(
-                try client.send(
-                    .post, "\(key.path)/\(AdminClient.escaped(key.id))/scheduled_deletion",
-                    body: ["delay_seconds": seconds], doing: "scheduling the deletion of \"\(key.name)\"",
-                    as: Sobject.self))
-            if options.json, keys.count > 1 {
-                try Output.line(view)
-                continue
+        let when = " in \(DurationOption.text(seconds: seconds)), and disable now"
+        try run(.scheduleDeletion(seconds: seconds), in: client, when: when)
+    }
+
+    private func run(_ change: KeyChange, in kms: any KeyManager, when: String) throws {
+        try versions.run(change, keys: names, in: kms, asJSON: options.json) { keys in
+            let things = try keys.map { key in
+                let notice = try kms.deletionNotice(of: key)
+                return Deletion(kind: "key", id: key.id, name: key.name, path: "", idKey: "kid", notice: notice)
             }
-            try Output.show(view, asJSON: options.json) {
-                Output.printable("Key \(key.name) is disabled, and will be deleted at \(view.deletion_date ?? "-").")
-                    + " To undo this, run `kmsctl key restore \(Output.printable(key.id))`."
-            }
+            try deletion.confirm(things, when: when, options)
         }
     }
 }
@@ -66,17 +53,12 @@ struct KeyRestore: ParsableCommand {
     }
 
     @OptionGroup var key: KeyCommand.NamedKey
+    @OptionGroup var versions: VersionsOption
 
     func run() throws {
         let client = try AdminClient.connect(key.options)
         defer { client.close() }
         try client.requireKmsd(for: "key restore", remedy: "To enable a key, run `kmsctl key enable`.")
-        let restored = try client.send(
-            .delete, client.path(of: try client.key(key.name)) + "/scheduled_deletion",
-            doing: "restoring \"\(key.name)\"",
-            as: Sobject.self)
-        try Output.show(client.view(restored), asJSON: key.options.json) {
-            Output.printable("Restored key \(key.name). It is \(restored.enabled ? "enabled" : "still disabled").")
-        }
+        try versions.run(.restore, keys: [key.name], in: client, asJSON: key.options.json)
     }
 }

@@ -10,14 +10,6 @@ extension KeyCommand {
         @OptionGroup var options: ConnectionOptions
         @Argument(help: "Name or key ID (kid) of the key.")
         var name: String
-
-        func setEnabled(_ isEnabled: Bool) throws {
-            let kid = try options.withKeyManager { try $0.setEnabled(isEnabled, key: name) }
-            let result: [String: JSONValue] = ["kid": .text(kid), "name": .text(name), "enabled": .flag(isEnabled)]
-            try Output.show(result, asJSON: options.json) {
-                Output.printable("\(isEnabled ? "Enabled" : "Disabled") key \(name) (\(kid)).")
-            }
-        }
     }
 
     /// The question before a change that can interrupt a site. Scripts are not asked.
@@ -25,25 +17,32 @@ extension KeyCommand {
         @Flag(name: .shortAndLong, help: "Do not ask for confirmation on a terminal.")
         var yes: Bool = false
 
-        func confirm(_ verb: String, _ key: NamedKey) throws {
-            guard !yes, isatty(STDIN_FILENO) == 1 else { return }
-            let lastUse = try key.options.withKeyManager { try ($0 as? AdminClient)?.deletion(ofKey: key.name).notice }
-            if let lastUse { Output.note(lastUse) }
-            try Confirmation(verb: verb.lowercased()).ask("\(verb) key \(key.name)?")
+        var isShown: Bool { !yes && isatty(STDIN_FILENO) == 1 }
+
+        func confirm(_ verb: String, _ keys: [KeyTarget], in kms: any KeyManager) throws {
+            guard isShown else { return }
+            for key in keys {
+                if let lastUse = try (kms as? AdminClient)?.usageNotice(of: key) { Output.note(lastUse) }
+            }
+            try Confirmation(verb: verb.lowercased()).ask("\(verb) key \(keys.map(\.name).joined(separator: ", "))?")
         }
     }
 
     struct Disable: ParsableCommand {
         static var configuration: CommandConfiguration {
-            .init(abstract: "Block all use of a key until it is enabled.")
+            .init(abstract: "Block the use of a key until it is enabled. Lists the versions that stay usable.")
         }
 
         @OptionGroup var key: NamedKey
+        @OptionGroup var versions: VersionsOption
         @OptionGroup var prompt: Prompt
 
         func run() throws {
-            try prompt.confirm("Disable", key)
-            try key.setEnabled(false)
+            try key.options.withKeyManager { kms in
+                try versions.run(.disable, keys: [key.name], in: kms, asJSON: key.options.json) {
+                    try prompt.confirm("Disable", $0, in: kms)
+                }
+            }
         }
     }
 
@@ -51,8 +50,13 @@ extension KeyCommand {
         static var configuration: CommandConfiguration { .init(abstract: "Enable a disabled key.") }
 
         @OptionGroup var key: NamedKey
+        @OptionGroup var versions: VersionsOption
 
-        func run() throws { try key.setEnabled(true) }
+        func run() throws {
+            try key.options.withKeyManager {
+                try versions.run(.enable, keys: [key.name], in: $0, asJSON: key.options.json)
+            }
+        }
     }
 
     struct Rotate: ParsableCommand {
@@ -67,8 +71,13 @@ extension KeyCommand {
         @OptionGroup var prompt: Prompt
 
         func run() throws {
-            try prompt.confirm("Rotate", key)
-            let view = try key.options.withKeyManager { $0.view(try $0.rotate(key: key.name)) }
+            let view = try key.options.withKeyManager { kms in
+                if prompt.isShown {
+                    let target = KeyTarget(id: try kms.key(key.name).keyID.text, name: key.name)
+                    try prompt.confirm("Rotate", [target], in: kms)
+                }
+                return kms.view(try kms.rotate(key: key.name))
+            }
             try Output.show(view, asJSON: key.options.json) { view.text }
             guard view.isPrivate, !key.options.json else { return }
             Output.note("the new key needs its own certificate: run `kmsctl cert renew` or `kmsctl cert request`")
@@ -83,6 +92,7 @@ extension KeyCommand {
         }
 
         @OptionGroup var key: NamedKey
+        @OptionGroup var versions: VersionsOption
         @Flag(help: "Mark the key as compromised instead of deactivated.")
         var compromised: Bool = false
         @Flag(name: .shortAndLong, help: "Revoke without confirmation. Required if standard input is not a terminal.")
@@ -93,15 +103,10 @@ extension KeyCommand {
         func run() throws {
             let client = try AdminClient.connect(key.options)
             defer { client.close() }
-            let object = try client.key(key.name)
-            if !yes { try Confirmation(verb: "revoke").ask("Revoke key \(key.name) permanently?") }
-            try client.send(
-                .post, client.path(of: object) + "/revoke",
-                body: ["code": compromised ? "KeyCompromise" : "CessationOfOperation"],
-                doing: "revoking \"\(key.name)\"")
-            let view = client.view(try client.key(object.kid ?? key.name))
-            try Output.show(view, asJSON: key.options.json) {
-                Output.printable("Revoked key \(key.name). To replace it, run `kmsctl key rotate`.")
+            let change = KeyChange.revoke(isCompromised: compromised)
+            try versions.run(change, keys: [key.name], in: client, asJSON: key.options.json) { keys in
+                let names = keys.map(\.name).joined(separator: ", ")
+                if !yes { try Confirmation(verb: "revoke").ask("Revoke key \(names) permanently?") }
             }
         }
     }

@@ -101,7 +101,7 @@ extension AdminClient {
         }
     }
 
-    private func info(_ descriptor: SobjectDescriptor) throws -> Sobject {
+    func info(_ descriptor: SobjectDescriptor) throws -> Sobject {
         try send(.post, "/crypto/v1/keys/info", body: descriptor, doing: "looking up the key", as: Sobject.self)
     }
 

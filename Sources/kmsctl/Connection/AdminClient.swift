@@ -25,6 +25,8 @@ final class AdminClient {
     private var authorization: Secret?
     private lazy var tokens = TokenLabels(target)
     private var knownAsKmsd: Bool?
+    /// Whether the last request was refused because it needs approval.
+    private var lacksApproval = false
     let names = NameBook()
 
     init(_ target: Target, options: ConnectionOptions) throws {
@@ -102,6 +104,16 @@ final class AdminClient {
             .refused, "only kmsd supports \(feature), and \(node) does not identify itself as kmsd", remedy: remedy)
     }
 
+    /// Returns nil if a request of `body` needs approval.
+    func unlessApprovalIsNeeded<Result>(_ body: () throws -> Result) throws -> Result? {
+        lacksApproval = false
+        do {
+            return try body()
+        } catch is CommandFailure where lacksApproval {
+            return nil
+        }
+    }
+
     func view(_ key: Sobject) -> KeyView {
         KeyView(
             key, token: tokens.label(of: key, self), isOnlyToken: !tokens.areSeveral,
@@ -144,6 +156,7 @@ final class AdminClient {
     private func perform(
         _ method: HTTPRequest.Method, _ path: String, body: [UInt8]?, doing: String
     ) throws -> HTTPResponse {
+        lacksApproval = false
         // The body of a login is a code, which works only once.
         let request = HTTPRequest(
             method, path, authorization: authorization, body: body,
@@ -184,6 +197,7 @@ final class AdminClient {
             return .notLoggedIn("the session is from \(session.endpoint), and is not valid at \(node)")
         case (401, _): return CommandFailure(.unauthenticated, message, remedy: "Check the credential.")
         case (403, _) where refusal == .approvalRequired:
+            lacksApproval = true
             return CommandFailure(
                 .refused, message,
                 remedy: "Request approval: kmsctl approval request \(request.method.rawValue) \(request.path)"

@@ -38,6 +38,12 @@ final class BackendDestination: CopyDestination {
         try other.administer { try $0.check(KeySpecification(storable(request))) }
     }
 
+    func prepare(_ request: SobjectRequest) throws {
+        try other.administer { try $0.prepareImport(KeySpecification(storable(request)), deadline: other.deadline) }
+    }
+
+    func test(_ body: () throws -> Bool?) throws -> Bool? { try body() }
+
     func create(_ request: SobjectRequest, value: Secret, isSecret: Bool) throws -> Sobject {
         Sobject(try other.importKey(storable(request), value: value))
     }

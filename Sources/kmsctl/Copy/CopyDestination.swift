@@ -18,6 +18,12 @@ protocol CopyDestination: AnyObject {
     /// Fails if the KMS cannot store such an object. It sends no request.
     func check(_ request: SobjectRequest) throws
 
+    /// Tests as much of `create` as is possible without the value. It stores no object.
+    func prepare(_ request: SobjectRequest) throws
+
+    /// Runs a test with a copy. Returns nil if using the copy needs approval.
+    func test(_ body: () throws -> Bool?) throws -> Bool?
+
     /// - Parameter isSecret: the value must travel wrapped.
     func create(_ request: SobjectRequest, value: Secret, isSecret: Bool) throws -> Sobject
 

@@ -26,6 +26,18 @@ final class FortanixDestination: CopyDestination {
 
     func check(_ request: SobjectRequest) {}
 
+    /// The transport key needs the same permissions as a copy.
+    func prepare(_ request: SobjectRequest) throws {
+        _ = try transportKey()
+        guard let type = request.objType, ParameterSet.of(type, bits: request.keySize) != nil else { return }
+        var trial = SobjectRequest()
+        (trial.groupID, trial.transient, trial.objType) = (group, true, type)
+        trial.keySize = request.keySize
+        _ = try client.generate(trial)
+    }
+
+    func test(_ body: () throws -> Bool?) throws -> Bool? { try client.unlessApprovalIsNeeded(body) ?? nil }
+
     func create(_ request: SobjectRequest, value: Secret, isSecret: Bool) throws -> Sobject {
         var request = request
         request.groupID = group
@@ -36,10 +48,19 @@ final class FortanixDestination: CopyDestination {
             return try client.withValue(try client.create(request))
         }
         let context = try ToolContext.get()
-        let transport = try self.transport ?? newTransportKey(context)
-        self.transport = transport
+        let transport = try transportKey()
         let wrapped = try SymmetricCipher.encrypt(value, .aes, .kwp, key: transport.value, iv: [], in: context)
         return try unwrap(wrapped.ciphertext, with: transport.key, .symmetric(.kwp), as: request)
+    }
+
+    private func transportKey() throws -> (value: Secret, key: Sobject) {
+        transport = try transport ?? client.unlessApprovalIsNeeded { try newTransportKey(try ToolContext.get()) }
+        guard let transport else {
+            throw CommandFailure(
+                .refused, "the destination group needs approval for imports",
+                remedy: "Use --to-group with a group that has no approval policy, and set the policy afterwards.")
+        }
+        return transport
     }
 
     /// A transient RSA key of the KMS wraps the AES key. Both end with the session.

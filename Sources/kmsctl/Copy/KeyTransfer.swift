@@ -7,133 +7,193 @@ import OpenSSLCrypto
 
 /// One run of `kmsctl key copy`. It keeps no state: a repeated run verifies what is there, and copies the rest.
 final class KeyTransfer {
-    private enum Status: String, CaseIterable {
+    enum Status: String, CaseIterable {
         case copied, present, skipped, failed
         case wouldCopy = "would_copy"
-
-        var text: String { self == .wouldCopy ? "would be copied" : self == .present ? "already present" : rawValue }
+        case needsApproval = "needs_approval"
     }
 
-    private typealias Outcome = (status: Status, detail: String?)
+    struct Outcome {
+        var status: Status
+        var detail: String?
+        /// The ID of the approval request that the copy waits for.
+        var requestID: String?
 
-    private let command: KeyCopy
+        init(_ status: Status, _ detail: String?, requestID: String? = nil) {
+            (self.status, self.detail, self.requestID) = (status, detail, requestID)
+        }
+    }
+
+    struct Settings {
+        /// The destination, as approvers read it.
+        var place: String
+        var padding: AlgorithmBinding?
+        var keepsExport: Bool
+        var isDryRun: Bool
+        /// Whether a denied approval is requested again.
+        var requestsAgain: Bool
+        /// Decides whether to retry a failed import, while the key of a used approval is still in memory.
+        var shouldRetry: (CommandFailure) -> Bool
+    }
+
+    private let selection: CopySelection
+    private let settings: Settings
     private let source: AdminClient
     private let destination: any CopyDestination
-    /// The source's active certificates. The one that expires last is first, because a key version holds only one.
-    private let certificates: [(object: Sobject, chain: CertificateChain)]
+    private let approvals: ExportApprovals
     /// The destination names of the private keys that this run has handled, by their public keys.
     private var keyNames: [[UInt8]: [String]] = [:]
-    private let chains: [String?: CertificateChain]
+    /// The public keys of the private keys that wait for approval.
+    private var waiting: Set<[UInt8]> = []
 
-    init(_ command: KeyCopy, from source: AdminClient, to destination: any CopyDestination) throws {
-        (self.command, self.source, self.destination) = (command, source, destination)
-        let objects = try source.allCertificates().filter(\.isUsable).map(source.withValue)
-        let authorities = objects.compactMap(\.certificate).filter(\.isAuthority)
-        certificates = objects.compactMap { object in
-            (try? CertificateChain(value: object.value, metadata: object.customMetadata, candidates: authorities))
-                .map { (object: object, chain: $0) }
-        }.sorted { $0.chain.expiry > $1.chain.expiry }
-        chains = Dictionary(certificates.map { ($0.object.kid, $0.chain) }) { first, _ in first }
+    init(
+        _ selection: CopySelection, from source: AdminClient, to destination: any CopyDestination, _ settings: Settings
+    ) {
+        (self.selection, self.source, self.destination, self.settings) = (selection, source, destination, settings)
+        approvals = ExportApprovals(source)
     }
 
-    func run() throws {
-        let objects = try selection()
-        var counts: [Status: Int] = [:]
-        for (index, object) in objects.enumerated() {
+    /// Copies each item, and reports its outcome immediately.
+    func run(report: (CopySelection.Item, Outcome) throws -> Void) throws {
+        for item in selection.items {
             let outcome: Outcome
             do {
-                outcome = try copy(object)
-            } catch let failure as CommandFailure where ![.unreachable, .unauthenticated].contains(failure.code) {
-                outcome = (.failed, failure.sentence)
+                outcome = try copy(item)
+            } catch let failure as CommandFailure where !failure.endsRun {
+                outcome = Outcome(.failed, failure.sentence)
             } catch var failure as CommandFailure {
-                failure.message += "; stopped at \"\(object.name ?? "")\", so run the command again to continue"
+                failure.message += "; stopped at \"\(item.object.name ?? "")\", so run the command again to continue"
                 throw failure
             }
-            counts[outcome.status, default: 0] += 1
-            if command.options.json {
-                try Output.line(["name": object.name, "status": outcome.status.rawValue, "detail": outcome.detail])
-            } else {
-                let parts = [object.name, outcome.status.text, outcome.detail].compactMap(\.self)
-                Output.print(Output.printable("[\(index + 1)/\(objects.count)] " + parts.joined(separator: ": ")))
-            }
-        }
-        let summary = Status.allCases.compactMap { status in counts[status].map { "\($0) \(status.text)" } }
-            .joined(separator: ", ")
-        guard counts[.failed] == nil else {
-            throw CommandFailure(.refused, summary, remedy: "Fix the failures above, and run the command again.")
-        }
-        if !command.options.json { Output.print(summary.isEmpty ? "The group is empty." : summary + ".") }
-    }
-
-    /// The selected keys, then their certificates and the selected ones.
-    private func selection() throws -> [Sobject] {
-        let chosen =
-            try command.group.map { try source.allByName(Sobject.self, where: [("group_id", try source.groupID($0))]) }
-            ?? command.names.map { try source.key($0) }
-        let publicKeys = Set(chosen.filter(\.isPrivateKey).compactMap(\.publicKeyInfo))
-        // Anyone can import a certificate for a key into another group.
-        let groups = Set(chosen.map(\.groupID))
-        let own = certificates.filter {
-            publicKeys.contains($0.chain.publicKeyInfo) && groups.contains($0.object.groupID)
-        }
-        var seen: Set<String?> = []
-        return (chosen.filter { $0.objType != .certificate } + own.map(\.object) + chosen).filter {
-            seen.insert($0.kid).inserted
+            try report(item, outcome)
         }
     }
 
-    private func copy(_ object: Sobject) throws -> Outcome {
-        let isNamed = command.group == nil
-        guard object.isUsable else { return (isNamed ? .failed : .skipped, "it is disabled or not active") }
-        guard object.links?.replacement == nil || isNamed else {
-            return (.skipped, "a rotation replaced it; to copy it, specify its name and --to-name")
+    private func copy(_ item: CopySelection.Item) throws -> Outcome {
+        let object = item.object
+        guard object.isUsable else { return Outcome(item.isNamed ? .failed : .skipped, "it is disabled or not active") }
+        guard !item.isReplaced || selection.served.contains(object.kid) else {
+            return Outcome(
+                .skipped, "a rotation replaced it; if it is still in use, copy \(object.keyID.text) with --to-name")
         }
-        let isCertificate = object.objType == .certificate
-        if isCertificate, !destination.hasCertificateObjects { return try attach(object) }
-        let name = newName(of: object) ?? object.name ?? ""
-        let outcome = try copy(try source.withValue(object), as: name)
-        if object.isPrivateKey, let info = object.publicKeyInfo { keyNames[info, default: []].append(name) }
+        if object.objType == .certificate, !destination.hasCertificateObjects { return try attach(object) }
+        var outcome = try copy(try source.withValue(object), as: item.name)
+        if item.isReplaced {
+            let reason = "this older version has a valid certificate, and its copy is named \"\(item.name)\""
+            outcome.detail = [outcome.detail, reason].compactMap(\.self).joined(separator: "; ")
+        }
+        guard object.isPrivateKey, let info = object.publicKeyInfo else { return outcome }
+        if outcome.status == .needsApproval {
+            waiting.insert(info)
+        } else {
+            keyNames[info, default: []].append(item.name)
+        }
         return outcome
-    }
-
-    /// With --to-name, KEY-cert follows its key, because renewal finds it by that name.
-    private func newName(of object: Sobject) -> String? {
-        guard let new = command.toName, let old = command.names.first else { return nil }
-        if object.objType != .certificate || object.name == old || object.kid == old { return new }
-        return object.name == source.certificateName(ofKey: old) ? source.certificateName(ofKey: new) : nil
     }
 
     private func copy(_ object: Sobject, as name: String) throws -> Outcome {
         var request = request(for: object, name: name)
-        if object.objType == .rsa, object.keyOps.contains(.sign) { try command.padding.apply(to: &request) }
+        if object.objType == .rsa, object.keyOps.contains(.sign), let padding = settings.padding {
+            request.rsa = request.rsa ?? RSAOptions()
+            request.rsa?.binding = padding
+        }
         if let existing = try destination.object(named: name) {
             let detail = try verify(existing, is: object, value: nil)
-            if command.padding.padding != nil, let binding = existing.rsa?.binding,
+            if settings.padding != nil, let binding = existing.rsa?.binding,
                 binding.scheme != request.rsa?.binding?.scheme ?? binding.scheme
             {
                 throw CommandFailure(
                     .refused, "the copy exists, but allows only \(binding.scheme.rawValue)",
                     remedy: "Use --to-name for a second copy.")
             }
-            return (.present, detail)
+            return Outcome(.present, detail)
         }
         try destination.check(request)
         let publicValue = object.objType == .certificate ? object.value : object.publicOnly ? object.pubKey : nil
         guard publicValue != nil || object.keyOps.contains(.export) else {
             throw CommandFailure(.refused, "it is not exportable", remedy: "Run `kmsd allow-export` on kmsd's machine.")
         }
-        guard !command.dryRun else {
-            // Support depends on the KMS's version and its OpenSSL, and only an import would show it.
-            let set = ParameterSet.of(object.objType, bits: object.keySize)
-            return (.wouldCopy, set.map { "only if the destination supports \($0.name), which a dry run cannot test" })
-        }
-        let value = try publicValue.map { Secret($0) } ?? source.export(object.descriptor(name))
-        let copy = try destination.create(request, value: value, isSecret: publicValue == nil)
-        if let binding = copy.rsa?.binding, binding.nginxDirectives != nil {
-            Output.note("\(name): \(binding.explanation)")
-        }
-        return (.copied, try verify(copy, is: object, value: value))
+        guard !settings.isDryRun else { return try predict(object, request) }
+        let value =
+            try publicValue.map { Secret($0) }
+            ?? source.unlessApprovalIsNeeded { try source.export(object.descriptor(name)) }
+        guard let value else { return try copyWithApproval(object, request) }
+        return try finish(try destination.create(request, value: value, isSecret: publicValue == nil), object, value)
     }
+
+    private func finish(_ copy: Sobject, _ original: Sobject, _ value: Secret) throws -> Outcome {
+        if let binding = copy.rsa?.binding, binding.nginxDirectives != nil {
+            Output.note("\(copy.name ?? ""): \(binding.explanation)")
+        }
+        return Outcome(.copied, try verify(copy, is: original, value: value))
+    }
+
+    /// The outcome of a dry run.
+    private func predict(_ object: Sobject, _ request: SobjectRequest) throws -> Outcome {
+        var notes: [String] = []
+        let isGuarded = object.isSecret ? try approvals.isGuarded(object) : false
+        if isGuarded != false, let approval = try approval(for: object, request) {
+            guard approval.isApproved else { return pending(approval) }
+            notes.append("request \(approval.request_id) is approved")
+        } else if isGuarded == true {
+            return Outcome(.needsApproval, "its group has an approval policy; without --dry-run, kmsctl requests it")
+        } else if isGuarded == nil {
+            notes.append("unless it needs approval; you cannot read its group's policy")
+        }
+        // Support depends on the KMS's version and its OpenSSL, and only an import would show it.
+        if let set = ParameterSet.of(object.objType, bits: object.keySize) {
+            notes.append("only if the destination supports \(set.name), which a dry run cannot test")
+        }
+        return Outcome(.wouldCopy, notes.isEmpty ? nil : notes.joined(separator: "; "))
+    }
+
+    // MARK: Approval
+
+    private func copyWithApproval(_ object: Sobject, _ request: SobjectRequest) throws -> Outcome {
+        let existing = try approval(for: object, request)
+        // The key is delivered once, so a failure after that needs a new vote.
+        try destination.prepare(request)
+        let approval = try existing ?? approvals.create(object, purpose: purpose(of: request))
+        guard approval.isApproved, let value = try approvals.consume(approval) else {
+            return pending(approval, isNew: existing == nil)
+        }
+        while true {
+            let copy: Sobject
+            do {
+                copy = try destination.create(request, value: value, isSecret: true)
+            } catch var failure as CommandFailure {
+                if settings.shouldRetry(failure) { continue }
+                failure.message += "; the approval is used up, and the next run requests a new one"
+                throw failure
+            }
+            return try finish(copy, object, value)
+        }
+    }
+
+    /// The pending or approved request for this copy. It fails after a denial.
+    private func approval(for object: Sobject, _ request: SobjectRequest) throws -> ExportApprovals.Request? {
+        let found = try approvals.find(object, purpose: purpose(of: request))
+        guard let denied = found, denied.isDenied else { return found }
+        guard settings.requestsAgain else {
+            throw CommandFailure(
+                .refused, "approval request \(denied.request_id) was denied",
+                remedy: "To submit a new request, add --request-again.")
+        }
+        return nil
+    }
+
+    private func purpose(of request: SobjectRequest) -> String {
+        "kmsctl key copy to \(settings.place), as \"\(request.name ?? "")\", "
+            + (request.keyOps?.contains(.export) == true ? "exportable" : "not exportable")
+    }
+
+    private func pending(_ approval: ExportApprovals.Request, isNew: Bool = false) -> Outcome {
+        let id = approval.request_id
+        let detail = "\(isNew ? "created" : "pending") request \(id), which expires at \(approval.expiry.rfc3339)"
+        return Outcome(.needsApproval, detail, requestID: id)
+    }
+
+    // MARK: The copy
 
     private func request(for object: Sobject, name: String) -> SobjectRequest {
         var request = SobjectRequest()
@@ -141,7 +201,7 @@ final class KeyTransfer {
         (request.keySize, request.ellipticCurve, request.rsa) = (object.keySize, object.ellipticCurve, object.rsa)
         (request.customMetadata, request.deactivationDate) = (object.customMetadata, object.deactivationDate)
         // Export is the only way to read an opaque object or a secret.
-        let keepsExport = command.exportable || [.opaque, .secret].contains(object.objType)
+        let keepsExport = settings.keepsExport || [.opaque, .secret].contains(object.objType)
         request.keyOps = KeyOperations(object.keyOps.values.subtracting(keepsExport ? [] : [.export]))
         return request
     }
@@ -160,17 +220,21 @@ final class KeyTransfer {
         }
         if let info = original.publicKeyInfo {
             guard copy.publicKeyInfo == info, copy.isPrivateKey || original.publicOnly else { throw conflict }
-            guard original.isPrivateKey, original.keyOps.contains(.sign), !command.dryRun else {
+            guard original.isPrivateKey, original.keyOps.contains(.sign), !settings.isDryRun else {
                 return "same public key"
             }
-            return try destination.kms.testSignature(with: copy) ? "verified by a signature" : "same public key"
+            guard let isVerified = try destination.test({ try destination.kms.testSignature(with: copy) }) else {
+                return "same public key; a test signature would need approval"
+            }
+            return isVerified ? "verified by a signature" : "same public key"
         }
         if let checkValue = copy.kcv, let wanted = original.kcv {
             guard checkValue.lowercased() == wanted.lowercased() else { throw conflict }
             return "same check value"
         }
-        guard !command.dryRun, original.keyOps.contains(.export),
-            let isSame = try destination.matches(copy, value: try value ?? source.export(original.descriptor("")))
+        guard !settings.isDryRun, original.keyOps.contains(.export),
+            let value = try value ?? source.unlessApprovalIsNeeded({ try source.export(original.descriptor("")) }),
+            let isSame = try destination.test({ try destination.matches(copy, value: value) })
         else { return "not verified" }
         guard isSame else { throw conflict }
         return "verified by a test operation"
@@ -180,23 +244,27 @@ final class KeyTransfer {
     private func attach(_ object: Sobject) throws -> Outcome {
         let kms = destination.kms
         guard kms.certificateName(ofKey: "") != nil else {
-            return (.skipped, "kmsctl stores no certificates in the destination")
+            return Outcome(.skipped, "kmsctl stores no certificates in the destination")
         }
-        guard let chain = chains[object.kid], let names = keyNames[chain.publicKeyInfo] else {
-            return (.skipped, "the destination stores a certificate only with its key")
+        let chain = selection.chains[object.kid]
+        if let chain, waiting.contains(chain.publicKeyInfo) {
+            return Outcome(.needsApproval, "it is copied with its key")
+        }
+        guard let chain, let names = keyNames[chain.publicKeyInfo] else {
+            return Outcome(.skipped, "the destination stores a certificate only with its key")
         }
         let stored = try names.map { (name: $0, chain: try kms.chain(ofKey: $0)) }
         let lacking = stored.filter { $0.chain == nil }
         guard !lacking.isEmpty else {
             let isSame = stored.contains { $0.chain?.leaf.der == chain.leaf.der }
-            return isSame ? (.present, "same content") : (.skipped, "its key has another certificate")
+            return isSame ? Outcome(.present, "same content") : Outcome(.skipped, "its key has another certificate")
         }
-        guard !command.dryRun else { return (.wouldCopy, nil) }
+        guard !settings.isDryRun else { return Outcome(.wouldCopy, nil) }
         for key in lacking {
             var request = try chain.material()
             request.name = key.name
             _ = try kms.store(certificate: request, replacing: false)
         }
-        return (.copied, "stored with its key")
+        return Outcome(.copied, "stored with its key")
     }
 }

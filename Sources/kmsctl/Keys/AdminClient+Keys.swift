@@ -18,17 +18,6 @@ extension AdminClient: KeyManager {
         return try send(.post, "/crypto/v1/keys", body: request, doing: doing, as: Sobject.self)
     }
 
-    func setEnabled(_ isEnabled: Bool, key name: String) throws -> String {
-        let key = try key(name)
-        var change = SobjectRequest()
-        change.enabled = isEnabled
-        try send(.patch, path(of: key), body: change, doing: "\(isEnabled ? "enabling" : "disabling") \"\(name)\"")
-        if isEnabled, let state = key.state, state != .active {
-            Output.note("\"\(name)\" still cannot sign or encrypt, because its state is \(state.rawValue)")
-        }
-        return key.kid ?? name
-    }
-
     func rotate(key name: String) throws -> Sobject {
         try rekey(try key(name), RekeyRequest(object: SobjectRequest()), doing: "rotating \"\(name)\"")
     }
@@ -56,7 +45,9 @@ extension AdminClient: KeyManager {
         return Array(try send(.post, "/crypto/v1/sign", body: request, doing: doing, as: SignResponse.self).signature)
     }
 
-    func path(of key: Sobject) -> String { "/crypto/v1/keys/\(Self.escaped(key.kid ?? ""))" }
+    func path(of key: Sobject) -> String { path(ofKey: key.keyID.text) }
+
+    func path(ofKey kid: String) -> String { "/crypto/v1/keys/\(Self.escaped(kid))" }
 
     // MARK: Deletion
 
@@ -65,18 +56,16 @@ extension AdminClient: KeyManager {
         try send(.delete, path, doing: "deleting \(thing.kind) \"\(thing.name)\"")
     }
 
-    func deletion(ofKey name: String) throws -> Deletion {
-        let key = try key(name)
-        guard let kid = key.kid else { throw CommandFailure(.refused, "\"\(name)\" has no kid") }
-        var thing = Deletion(kind: "key", id: kid, name: key.name ?? kid, path: "/crypto/v1/keys", idKey: "kid")
+    func deletionNotice(of key: KeyTarget) throws -> String? { try usageNotice(of: key) }
+
+    /// Says when the key was last used; nil if it never was.
+    func usageNotice(of key: KeyTarget) throws -> String? {
         // The audit log also has the import, which is no use. Once it is read, the KMS has counted all uses.
-        let recorded = lastUse(of: kid)
-        let counted = try self.key(kid).lastusedAt
+        let recorded = lastUse(of: key.id)
+        let counted = try info(SobjectDescriptor(kid: key.id)).lastusedAt
         // The count outlives records that have left for archives.
-        if counted?.seconds != 0, let use = recorded ?? counted.map(Self.ago) {
-            thing.notice = "\"\(thing.name)\" was last used \(use)"
-        }
-        return thing
+        guard counted?.seconds != 0, let use = recorded ?? counted.map(Self.ago) else { return nil }
+        return "\"\(key.name)\" was last used \(use)"
     }
 
     /// nil: never, or the audit log is not for this user.

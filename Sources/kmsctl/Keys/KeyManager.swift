@@ -18,16 +18,17 @@ protocol KeyManager: AgentKMS {
     /// Imports a key and its certificate.
     func create(_ key: SobjectRequest, with certificate: SobjectRequest) throws -> (key: Sobject, certificate: Sobject)
 
-    /// Returns the key's ID.
-    func setEnabled(_ isEnabled: Bool, key name: String) throws -> String
-
     /// Generates a key that takes over the name. The old key stays usable.
     func rotate(key name: String) throws -> Sobject
 
-    /// Describes what deleting the key would do.
-    func deletion(ofKey name: String) throws -> Deletion
+    /// Finds what a change would affect and leave out. It changes nothing, so a mistyped name does no harm.
+    func plans(for change: KeyChange, keys names: [String], allVersions: Bool) throws -> [KeyChangePlan]
 
-    func delete(_ thing: Deletion) throws
+    /// What the operator should know before deleting the key.
+    func deletionNotice(of key: KeyTarget) throws -> String?
+
+    /// Returns the key's new state, if the KMS reports it.
+    func apply(_ change: KeyChange, to key: KeyTarget) throws -> Sobject?
 
     /// Signs a digest, or the message itself if the algorithm has no hash.
     func sign(_ input: [UInt8], with algorithm: SigningAlgorithm, key: Sobject) throws -> [UInt8]
@@ -65,6 +66,8 @@ extension ConnectionOptions {
 
 extension Sobject {
     var isUsable: Bool { enabled && state ?? .active == .active }
+
+    var isSecret: Bool { !publicOnly && objType != .certificate }
 
     var isPrivateKey: Bool { objType.isAsymmetric && !publicOnly }
 }

@@ -48,19 +48,6 @@ extension OtherKMS: KeyManager {
         return Sobject(key)
     }
 
-    func setEnabled(_ isEnabled: Bool, key name: String) throws -> String {
-        let id = try wholeKey(name)
-        try administer { try $0.setEnabled(isEnabled, wholeKey: id, deadline: deadline) }
-        if isEnabled, let older = try? (backend as? any VersionStates)?.disabledVersions(of: id, deadline: deadline),
-            !older.isEmpty
-        {
-            Output.note(
-                "these versions stay disabled; if a key reference uses one, enable it too: "
-                    + older.suffix(20).joined(separator: ", "))
-        }
-        return id
-    }
-
     func rotate(key name: String) throws -> Sobject {
         guard try existing(name)?.enabled != false else {
             throw CommandFailure(.refused, "this KMS cannot rotate a disabled key", remedy: "Enable it first.")
@@ -68,13 +55,39 @@ extension OtherKMS: KeyManager {
         return Sobject(try administer { try $0.rotate(wholeKey: try wholeKey(name), deadline: deadline) })
     }
 
-    func deletion(ofKey name: String) throws -> Deletion {
-        let id = try wholeKey(name)
-        let notice = backend.administration?.deletionNotice(wholeKey: id)
-        return Deletion(kind: "key", id: id, name: name, path: "", idKey: "kid", notice: notice)
+    func plans(for change: KeyChange, keys names: [String], allVersions: Bool) throws -> [KeyChangePlan] {
+        let keyName = { (text: String) in self.backend.administration?.keyName(ofVersion: text) ?? text }
+        var selected: Set<String> = []
+        let keys = try names.map { allVersions ? keyName($0) : $0 }.map { KeyTarget(id: try wholeKey($0), name: $0) }
+            .filter { selected.insert($0.id).inserted }
+        return try keys.map { key in
+            let name = keyName(key.id)
+            // A key's name stops all its versions.
+            guard let states = backend as? any VersionStates, !change.stopsKey || !selected.contains(name) else {
+                return KeyChangePlan(targets: [key])
+            }
+            // A key's name enables only its newest version.
+            let others = try perform { try states.versionStates(of: name, deadline: deadline) }
+                .dropLast(key.id == name ? 1 : 0)
+                .filter { $0.isEnabled == change.stopsKey && selected.insert($0.id).inserted }.map(\.id)
+            if allVersions { return KeyChangePlan(targets: others.map { KeyTarget(id: $0, name: $0) } + [key]) }
+            return KeyChangePlan(
+                targets: [key], remaining: others.map { RemainingKey(kid: $0, name: $0, relation: .version) })
+        }
     }
 
-    func delete(_ thing: Deletion) throws { try administer { try $0.delete(wholeKey: thing.id, deadline: deadline) } }
+    func deletionNotice(of key: KeyTarget) -> String? { backend.administration?.deletionNotice(wholeKey: key.id) }
+
+    func apply(_ change: KeyChange, to key: KeyTarget) throws -> Sobject? {
+        switch change {
+        case .disable, .enable:
+            try administer { try $0.setEnabled(change == .enable, wholeKey: key.id, deadline: deadline) }
+        case .delete: try administer { try $0.delete(wholeKey: key.id, deadline: deadline) }
+        case .revoke, .scheduleDeletion, .restore:
+            throw CommandFailure(.refused, "this KMS does not support the change", remedy: "Use `kmsctl key disable`.")
+        }
+        return nil
+    }
 
     func sign(_ input: [UInt8], with algorithm: SigningAlgorithm, key: Sobject) throws -> [UInt8] {
         try perform { try backend.sign(input, with: algorithm, key: key.keyID, deadline: deadline) }

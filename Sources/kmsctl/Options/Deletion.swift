@@ -37,20 +37,14 @@ struct DeletionOptions: ParsableArguments {
         try Confirmation(verb: "delete").ask("Delete \(things.map(\.label).joined(separator: ", "))\(when)?")
     }
 
-    func delete(_ things: [Deletion], _ client: any KeyManager, _ options: ConnectionOptions) throws {
+    func delete(_ things: [Deletion], _ client: AdminClient, _ options: ConnectionOptions) throws {
         try confirm(things, when: things.contains(where: \.isForEver) ? " for ever" : "", options)
-        for thing in things { try delete(thing, isOnly: things.count == 1, client, options) }
-    }
-
-    private func delete(
-        _ thing: Deletion, isOnly: Bool, _ client: any KeyManager, _ options: ConnectionOptions
-    ) throws {
-        try client.delete(thing)
-        let result: [String: JSONValue] = [
-            thing.idKey: .text(thing.id), thing.nameKey: .text(thing.name), "deleted": .flag(true),
-        ]
-        // Of several, each on a line, so that a failure leaves no doubt about those before it.
-        if options.json, !isOnly { return try Output.line(result) }
-        try Output.show(result, asJSON: options.json) { "Deleted \(thing.label)." }
+        for thing in things {
+            try client.delete(thing)
+            let result: [String: JSONValue] = [
+                thing.idKey: .text(thing.id), thing.nameKey: .text(thing.name), "deleted": .flag(true),
+            ]
+            try Output.show(result, asJSON: options.json) { "Deleted \(thing.label)." }
+        }
     }
 }

@@ -10,12 +10,14 @@ struct PaddingOption: ParsableArguments {
     @Option(help: "Allow only this signature padding for an RSA key. Default: both, or pss with Google Cloud KMS.")
     var padding: Padding?
 
+    var binding: AlgorithmBinding? { padding.map { AlgorithmBinding($0 == .pss ? .pss : .pkcs1, nil) } }
+
     func apply(to request: inout SobjectRequest) throws {
-        guard let padding else { return }
+        guard let binding else { return }
         guard request.objType == .rsa, request.keyOps?.contains(.sign) == true else {
             throw ValidationError("--padding is for RSA keys that sign.")
         }
         request.rsa = request.rsa ?? RSAOptions()
-        request.rsa?.binding = AlgorithmBinding(padding == .pss ? .pss : .pkcs1, nil)
+        request.rsa?.binding = binding
     }
 }

@@ -241,7 +241,30 @@ def test_a_version_that_stays_disabled_is_named(kmsctl, name, binaries, backend,
     kmsctl("key", "reference", name, "--output", tmp_path / "www.key")
     kmsctl("key", "rotate", name)
     kmsctl("key", "disable", name)
-    assert f"enable it too: {old}" in kmsctl("key", "enable", name)
+    assert f"still disabled:\n  {old}" in kmsctl("key", "enable", name)
     server = Manager(binaries, backend, tmp_path / "server", keys=[name], **full_access(backend))
     result = run(binaries.kmsctl, "doctor", "--key-file", tmp_path / "www.key", env=server.env, check=False)
     assert result.returncode != 0 and "disabled" in output_of(result).replace(str(tmp_path), "").lower()
+
+
+def test_all_versions(kmsctl, name):
+    def signing() -> list[str]:
+        commands = {kid: kmsctl.command("cert", "request", kid, "--domain", HOST) for kid in versions}
+        return [kid for kid, command in commands.items() if run(*command, env=kmsctl.env, check=False).returncode == 0]
+
+    versions = [kmsctl.json("key", "generate", name, "--type", "ec", *kmsctl.manageable)["kid"]]
+    if kmsctl.kind != "aws":
+        versions += [kmsctl.json("key", "rotate", name)["kid"] for _ in range(3)]
+    if kmsctl.kind in ("fortanix", "google"):
+        left = kmsctl.json("key", "delete", versions.pop(1), "--yes")["remaining"]
+        assert {key["kid"] for key in left} == set(versions)
+    if kmsctl.kind in VERSIONED:
+        left = kmsctl.json("key", "disable", versions[1])["remaining"]
+        assert {key["kid"] for key in left} == set(signing()) == set(versions) - {versions[1]}
+    if kmsctl.kind != "vault":
+        kmsctl("key", "disable", versions[0], "--all-versions")
+        assert signing() == []
+        kmsctl("key", "enable", name, "--all-versions")
+    assert signing() == versions
+    kmsctl("key", "delete", versions[0], "--all-versions", "--yes")
+    assert signing() == []

@@ -6,11 +6,13 @@ import subprocess
 import uuid
 
 import pytest
+from cryptography.hazmat.primitives.asymmetric.ec import ECDSA
+from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.serialization import Encoding
 from managed import CLOUDS, Manager, full_access, kind, pem, supported
 
 from certificates import HOST
-from kms import toml
+from kms import toml, write_configuration
 from kmsd_api import sum_metric
 from processes import clean_environment, output_of, run
 from tls_material import key_der, make_ca, make_key, written
@@ -167,3 +169,47 @@ def test_a_copy_with_another_padding_is_not_accepted(move):
     move.add("key generate", "rsa", "--type", "rsa", "--exportable")
     assert move.copy_group()["rsa"][0] == "copied"
     assert "only PSS" in move.copy_group("--padding", "pkcs1", code=1)["rsa"][1]
+
+
+def test_a_key_that_needs_approval(move, kms, backend):
+    move.add("key generate", "ca", "--type", "ec", "--exportable")
+    kms.run_kmsctl("group", "update", move.group, "--approver", kms.admin)
+    assert move.copy_group(code=1)["ca"][0] == "needs_approval"
+    (request,) = (one for one in kms.json("approval", "list") if move.group in one["description"])
+    kms.run_kmsctl("approval", "approve", request["request_id"])
+    if kind(backend) in ("openbao", "vault"):
+        policy = 'path "transit/*" { capabilities = ["read", "list"] }'
+        backend.server.ask("PUT", "sys/policies/acl/copy", {"policy": policy})
+        _, created = backend.server.send("POST", "auth/token/create", {"policies": ["copy"]}, backend.server.root)
+        move.configure(api_key=created["auth"]["client_token"])
+        assert f"update on transit/keys/{move.name('ca')}/import" in move.copy_group(code=1)["ca"][1]
+        backend.server.ask("PUT", "sys/policies/acl/copy", {"policy": policy.replace('"list"', '"list", "update"')})
+    assert move.copy_group() == {"ca": ("copied", "verified by a signature")}
+
+
+@pytest.mark.parametrize("selection", ["group", pytest.param("key", marks=pytest.mark.slow)])
+def test_the_version_that_the_site_serves_moves_too(move, kms, backend, tmp_path, selection):
+    key, name = make_key(), move.name("www")
+    chain = written(tmp_path / "chain.pem", pem(make_ca().issue(HOST, key)))
+    move.add("key import", "www", "--file", written(tmp_path / "k.pem", key_der(key, Encoding.PEM)), "--exportable")
+    move.add("cert import", "www-cert", "--file", chain)
+    served = f"{name}-{kms.json('key', 'show', name)['kid'][:8]}"
+    site = write_configuration(tmp_path / "site.conf", kms.ca_file, label="Backend", api_endpoint=kms.url)
+    kms.run_kmsctl("key", "reference", name, "--output", tmp_path / "www.key", KMS_PKCS11_CONF=str(site))
+    unused = kms.json("key", "rotate", name)["kid"]
+    kms.run_kmsctl("key", "rotate", name)
+    for options, status in ((["--dry-run"], "would_copy"), ([], "copied"), ([], "present")):
+        rows = move.copy_group(*options) if selection == "group" else move.copy(name, *options)
+        assert rows.pop("www")[0] == status
+        assert rows.pop("www-cert")[0] == ("skipped" if kind(backend) in CLOUDS else status)
+        older = dict(rows.values())
+        assert served in older[status] and unused in older["skipped"]
+    assert move.destination.public_key(served) == key.public_key() != move.destination.public_key(name)
+    providers = ["-provider", "default", "-provider", kms.binaries.module.with_name("libkms_openssl.so")]
+    env = move.destination.env | {"KMS_PKCS11_MODULE": str(kms.binaries.module)}
+    signature = run("openssl", "dgst", *providers, "-sha256", "-sign", tmp_path / "www.key", chain, env=env).stdout
+    key.public_key().verify(signature, chain.read_bytes(), ECDSA(SHA256()))
+    options = ["--test-command", "true", "--reload-command", "true"]
+    options += ["--chain-file", chain] if kind(backend) in CLOUDS else []
+    move.destination("agent", "deploy", served, "--output", tmp_path / "site.pem", *options)
+    assert (tmp_path / "site.pem").read_bytes().endswith(chain.read_bytes())

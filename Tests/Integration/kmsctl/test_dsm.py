@@ -47,16 +47,16 @@ key import e --type hmac --no-hex --file {folder}/hex --group shop
 cert import f --file {folder}/ca.pfx --passphrase-file {password} --manageable --group shop --id 02 --description d
 cert import f --file {folder}/ca.pem --replace
 cert request b --domain a.example --output {folder}/csr
-key disable a --yes
-key enable a
+key disable a --yes --all-versions
+key enable a --all-versions
 key rotate a --yes
-key revoke d --compromised --yes
+key revoke d --compromised --yes --all-versions
 key list --group shop
 key show a
 key reference a --output {folder}/reference
 key delete a --after 7d --yes
-key restore a
-key delete a --yes
+key restore a --all-versions
+key delete a --yes --all-versions
 plugin install x509-ca --name second-ca --group web --description d
 plugin list
 plugin invoke ca --input {folder}/input

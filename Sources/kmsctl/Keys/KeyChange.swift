@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import FortanixAPI
+import KMSModel
+
+/// A change that stops a key, or undoes that.
+enum KeyChange: Equatable {
+    case disable, enable, delete, restore
+    case revoke(isCompromised: Bool)
+    case scheduleDeletion(seconds: Int64)
+
+    var stopsKey: Bool { self != .enable && self != .restore }
+
+    /// Whether the change would have an effect on this version.
+    func alters(_ key: Sobject) -> Bool {
+        switch self {
+        case .disable: key.enabled && key.state != .destroyed
+        case .enable: !key.enabled && key.state != .destroyed && key.scheduledDeletion == nil
+        case .delete: true
+        case .restore: key.scheduledDeletion != nil
+        case .scheduleDeletion: key.scheduledDeletion == nil
+        case .revoke(let isCompromised):
+            key.state != .compromised && key.state != .destroyed && (isCompromised || key.state != .deactivated)
+        }
+    }
+
+    /// Whether the operator must learn that the change leaves out this related key.
+    func misses(_ key: Sobject) -> Bool {
+        guard stopsKey else { return self == .enable ? !key.enabled : alters(key) }
+        return key.isSecret && (key.isUsable || key.enabled && key.state == .preActive)
+    }
+}
+
+/// A key or one of its versions.
+struct KeyTarget {
+    var id: String
+    var name: String
+
+    var label: String { id == name ? id : "\(name) (\(id))" }
+}
+
+/// A key that a change has left out.
+struct RemainingKey: Encodable {
+    enum Relation: String, Encodable {
+        case version, copy
+        /// No link leads to it, but its name or a broken link fits.
+        case possibleVersion = "possible_version"
+        /// A link leads to it, but the caller cannot read it.
+        case unknown
+    }
+
+    var kid: String
+    var name: String?
+    var relation: Relation
+}
+
+/// What a change does to one key and its versions.
+struct KeyChangePlan {
+    var targets: [KeyTarget]
+    var remaining: [RemainingKey] = []
+}
+
+struct KeyChangeResult {
+    /// The changed targets, with their new state if the KMS returns it.
+    var changed: [(target: KeyTarget, object: Sobject?)] = []
+    var failed: [(target: KeyTarget, failure: CommandFailure)] = []
+    /// The plan's remaining keys, and the targets that failed.
+    var remaining: [RemainingKey]
+}
+
+extension KeyManager {
+    /// Continues after a refusal, because in an incident every stopped version matters.
+    func apply(_ change: KeyChange, following plan: KeyChangePlan) throws -> KeyChangeResult {
+        var result = KeyChangeResult(remaining: plan.remaining)
+        for target in plan.targets {
+            do {
+                if let last = result.failed.last?.failure, last.endsRun { throw last }
+                result.changed.append((target, try apply(change, to: target)))
+            } catch let failure as CommandFailure {
+                result.failed.append((target, failure))
+                result.remaining.append(RemainingKey(kid: target.id, name: target.name, relation: .version))
+            }
+        }
+        return result
+    }
+}
+
+extension CommandFailure {
+    /// Whether requests for other objects would fail too.
+    var endsRun: Bool { code == .unreachable || code == .unauthenticated }
+}
