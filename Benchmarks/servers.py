@@ -102,6 +102,8 @@ class Kmsd(KmsdProcess):
         super().__init__(program, directory / "kmsd", "warning")
         self.environment = dict(os.environ)
         self.initialize()
+        # Growth is measured with more records than the default limit keeps in the database.
+        (self.data / "retention.conf").unlink(missing_ok=True)
         self.start()
         app, secret, _ = self.make_app(self.administrator(), "bench")
         self.api_key = base64.b64encode(f"{app}:{secret}".encode()).decode()

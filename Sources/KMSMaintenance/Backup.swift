@@ -11,6 +11,8 @@ package struct Backup: Sendable {
     package var file: String
     /// An existing file is replaced.
     package var overwrites = false
+    /// Old nightly backups beside the file are deleted if space is short.
+    package var prunes = false
 
     package init(of directory: DataDirectory, to file: String) {
         self.directory = directory
@@ -36,7 +38,17 @@ package struct Backup: Sendable {
     }
 
     /// The file appears under its name when it is whole, has been checked and is on the disk.
-    package func run() throws -> Result {
+    ///
+    /// - Parameter onPrune: called with each deleted backup.
+    package func run(onPrune: (String) -> Void = { _ in }) throws -> Result {
+        var success = false
+        defer { BackupStatus.record(success: success, in: directory) }
+        let result = try create(onPrune)
+        success = true
+        return result
+    }
+
+    private func create(_ onPrune: (String) -> Void) throws -> Result {
         try directory.checkModes()
         let place = try OutputFile.place(file, outsideOf: directory)
         guard overwrites || access(place, F_OK) != 0 else { throw exists }
@@ -48,7 +60,7 @@ package struct Backup: Sendable {
         defer { for suffix in ["-journal", "-wal", "-shm"] { unlink(temporary + suffix) } }
         let result: Result
         do {
-            result = try fill(temporary)
+            result = try fill(temporary, onPrune)
         } catch let error as DatabaseError {
             throw StartError(cannotWrite: "the backup \(file)", error, at: temporary)
         }
@@ -70,16 +82,17 @@ package struct Backup: Sendable {
             .cannotCreate)
     }
 
-    private func fill(_ temporary: String) throws -> Result {
+    private func fill(_ temporary: String, _ onPrune: (String) -> Void) throws -> Result {
         let source = try KMSDatabase.openWithoutTrace(directory.databaseFile)
         defer { try? source.close() }
+        let space = BackupSpace(in: Path.parent(of: temporary), for: directory)
+        if prunes { try prune(space, for: source, onPrune) }
         var configuration = Configuration()
         configuration.label = "kmsd backup"
         let copy = try DatabaseQueue(path: temporary, configuration: configuration)
         // Before the database, so that nothing is missing that leaves the one for the other meanwhile.
         let journal = try JournalFiles(in: directory.path).contents.flatMap { $0 }
-        // A snapshot: whoever writes meanwhile is neither in it nor held up by it.
-        try source.backup(to: copy)
+        try copy.writeWithoutTransaction { db in try snapshot(source, to: db, within: space) }
         try source.close()
         let manifest = Manifest(kmsd: ProductVersion.text, time: Timestamp.now.rfc3339)
         let result = try copy.writeWithoutTransaction { db in
@@ -88,10 +101,8 @@ package struct Backup: Sendable {
             try db.execute(sql: "PRAGMA application_id = \(KMSDatabase.applicationID)")
             try SettingStore.set(.backup, Array(try JSONEncoder().encode(manifest)), in: db)
             try SettingStore.set(.journal, journal, in: db)
-            let problems = try String.fetchAll(db, sql: "PRAGMA integrity_check(1)").filter { $0 != "ok" }
-            if let problem = problems.first {
-                throw StartError("no backup was created, because the database is damaged: \(problem)", .data)
-            }
+            try RetentionFile(in: directory).save(to: db)
+            try checkIntegrity(db)
             return Result(
                 size: 0, objects: try Int.fetchOne(db, sql: "SELECT count(*) FROM sobject") ?? 0,
                 auditRecords: try Int.fetchOne(db, sql: "SELECT count(*) FROM audit") ?? 0)
@@ -103,6 +114,31 @@ package struct Backup: Sendable {
         return Result(
             size: Int(status.st_size), objects: result.objects, auditRecords: result.auditRecords,
             archives: try folder.archives().isEmpty ? nil : folder.path)
+    }
+
+    private func prune(_ space: BackupSpace, for source: DatabaseQueue, _ onPrune: (String) -> Void) throws {
+        let size = try source.read { db in try DatabaseSize(db) }
+        // The margin is for what the server writes during the backup.
+        let bytes = size.pages * size.page * 9 / 8
+        guard space.shortfall(for: bytes) > 0 else { return }
+        // With a damaged database, every old backup may be needed.
+        try source.read(checkIntegrity)
+        try NightlyBackups(space: space).prune(toFit: bytes, onDelete: onPrune)
+    }
+
+    /// Copies one state of the database. Writers are neither in it nor held up by it.
+    private func snapshot(_ source: DatabaseQueue, to copy: Database, within space: BackupSpace) throws {
+        try source.read { db in
+            // This first read fixes the state for all steps.
+            let size = try DatabaseSize(db)
+            try space.check(size.pages * size.page)
+            try db.backup(to: copy, pagesPerStep: 1_024) { try space.check($0.remainingPageCount * size.page) }
+        }
+    }
+
+    private func checkIntegrity(_ db: Database) throws {
+        guard let problem = try String.fetchOne(db, sql: "PRAGMA integrity_check(1)"), problem != "ok" else { return }
+        throw StartError("no backup was created, because the database is damaged: \(problem)", .data)
     }
 
     private func failure(_ number: Int32) -> StartError {

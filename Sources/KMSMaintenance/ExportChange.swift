@@ -15,6 +15,8 @@ package struct ExportChange: Sendable {
     package var keys: [String] = []
     /// Whether to remove EXPORT from the selected keys that got it from this command.
     package var isUndo = false
+    /// Whether to select every key that has EXPORT from this command.
+    package var selectsAll = false
 
     package init(in directory: DataDirectory, masterKey: MasterKeySource) {
         self.directory = directory
@@ -24,7 +26,9 @@ package struct ExportChange: Sendable {
     package struct Result: Sendable {
         package var changed: [ExportStore.Key] = []
         package var unchanged: [ExportStore.Key] = []
-        /// The apps with permission to export any selected key that now has EXPORT.
+        /// The keys outside the selection that have EXPORT from this command.
+        package var stillOpen: [ExportStore.Key] = []
+        /// The apps with permission to export any of these keys that now has EXPORT.
         package var apps: [AppRecord] = []
     }
 
@@ -62,7 +66,9 @@ package struct ExportChange: Sendable {
             try ExportStore.setAllowed(allowed, in: db)
             try chain.append(result.changed.map(event), in: db)
         }
-        let exportable = isUndo ? result.unchanged.filter(\.isExportable) : selection
+        let selected = Set(selection.map(\.kid))
+        result.stillOpen = try ExportStore.stillAllowed(in: db).filter { !selected.contains($0.kid) }
+        let exportable = (isUndo ? result.unchanged.filter(\.isExportable) : selection) + result.stillOpen
         result.apps = try ExportStore.exportingApps(groups: Set(exportable.map(\.group)), in: db)
         return result
     }
@@ -77,6 +83,7 @@ package struct ExportChange: Sendable {
 
     /// The selected keys, each once.
     private func selection(in db: Database) throws -> [ExportStore.Key] {
+        if selectsAll { return try ExportStore.stillAllowed(in: db) }
         let ofGroups = try groups.flatMap { try find(.group, $0, in: db) }
         let named = try keys.flatMap { try find(.key, $0, in: db) }
         var seen: Set<String> = []

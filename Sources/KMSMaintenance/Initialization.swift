@@ -79,7 +79,7 @@ package struct Initialization: Sendable {
             try SettingStore.set(.hosts, Array(names.all.joined(separator: "\n").utf8), in: db)
             try TLSIdentityStore.set(.authority, try authority.identity.sealed(.authority, by: engine), in: db)
             try TLSIdentityStore.set(.server, try server.sealed(.server, by: engine), in: db)
-            _ = try AuditRetention().store(in: db)
+            try RetentionFile(in: directory).create(in: db)
             try AccountStore.insert(account, in: db)
             try UserStore.insert(user, in: db)
             let message = "Account \(account.name.quoted) and administrator \(user.email.quoted) created"

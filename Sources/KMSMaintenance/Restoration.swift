@@ -1,6 +1,7 @@
 internal import FoundationEssentials
 internal import GRDB
 internal import Glibc
+internal import KMSModel
 package import KMSStore
 internal import KMSSupport
 
@@ -28,8 +29,8 @@ package struct Restoration: Sendable {
         package var archives: String?
         /// Directories that an interrupted restore left and that were not removed. They may hold a master key.
         package var leftovers: [String] = []
-        /// The number of overdue deletions that got a new waiting period.
-        package var postponedDeletions: Int = 0
+        /// The scheduled deletions, with their new dates.
+        package var deletions: [DeletionSchedule.Entry] = []
     }
 
     /// - Parameters:
@@ -122,12 +123,12 @@ package struct Restoration: Sendable {
         guard verification.findings == 0 else {
             throw StartError("\(verification.summary) in the backup \(file); nothing was restored", .data)
         }
-        var postponed: [AuditEvent] = []
         let authority = try store.pool.write { db in
             try SettingStore.remove(.backup, in: db)
             try temporary.makeJournal(try SettingStore.value(.journal, in: db) ?? [])
             try SettingStore.remove(.journal, in: db)
-            postponed = try DeletionSchedule.postponeDueObjects(in: db)
+            try RetentionFile(in: temporary).restore(from: db)
+            let postponed = try restartWaitingPeriods(in: db)
             try store.keys.chain.append(
                 [AuditEvent(system: "Restored from a backup of \(manifest.time)")] + postponed, in: db)
             return try TLSIdentityStore.find(.authority, in: db)
@@ -136,6 +137,7 @@ package struct Restoration: Sendable {
             let identity = try ServerIdentity(opening: authority, .authority, by: store.keys.engine)
             try temporary.write(Secret(try identity.certificate.pem()), to: temporary.authorityFile, mode: 0o644)
         }
+        let deletions = try store.pool.read { db in try DeletionSchedule.all(in: db) }
         let link = try store.pool.read { db in try AuditStore.link(in: db) } ?? AuditLink()
         try store.pool.writeWithoutTransaction { db in _ = try db.checkpoint(.truncate) }
         try store.pool.close()
@@ -146,7 +148,16 @@ package struct Restoration: Sendable {
             time: manifest.time, verification: verification,
             masterKeyFile: keyText == nil ? nil : directory.masterKeyFile,
             archives: link.archived.sequence > link.deleted.sequence ? ArchiveFolder(of: directory).path : nil,
-            postponedDeletions: postponed.count)
+            deletions: deletions)
+    }
+
+    /// The backup may have been restored to recover one of these objects, and it lacks later cancellations.
+    private func restartWaitingPeriods(in db: Database) throws -> [AuditEvent] {
+        let now = Timestamp.now.seconds
+        return try DeletionSchedule.all(in: db).compactMap { entry in
+            try DeletionSchedule.postpone(entry, to: Timestamp(seconds: now + entry.fullPeriod), in: db)?
+                .postponementEvent(because: "a backup was restored")
+        }
     }
 
     private func copyDatabase(to temporary: DataDirectory, _ progress: @escaping (String) -> Void) throws {

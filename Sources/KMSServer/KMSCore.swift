@@ -78,7 +78,11 @@ package final class KMSCore: Sendable {
     ) async throws -> Value {
         try await change { [admission] db in
             try admission.check(principal, context, in: db)
-            return try body(db)
+            do {
+                return try body(db)
+            } catch let conflict as PendingNameConflict {
+                throw conflict.error(for: principal)
+            }
         }
     }
 
@@ -121,6 +125,8 @@ package final class KMSCore: Sendable {
 }
 
 extension KMSCore {
+    var directory: DataDirectory { DataDirectory(Path.parent(of: pool.path)) }
+
     /// Opens a data directory, whose modes and lock the caller has seen to.
     ///
     /// - Throws: `StartError` for a missing or wrong master key and a database that does not open.

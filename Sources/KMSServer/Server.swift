@@ -43,7 +43,10 @@ package struct Server: Sendable {
         Request.limitBodies(to: limits.bodyBytes)
         let housekeeping = Housekeeping(core: core, retention: settings.retention, logger: logger)
         await housekeeping.recordLimits()
+        BackupStatus.create(in: directory)
         let certificate = try await CertificateWatch(settings, core: core, logger: logger)
+        let deletions = DeletionWatch(core: core, logger: logger)
+        await deletions.start()
         let bound = Locked<[Place: ListenAddress]>([:])
         let begin: @Sendable (Place, ListenAddress) -> Void = { place, address in
             let all = bound.withLock { bound in
@@ -53,6 +56,7 @@ package struct Server: Sendable {
             guard let all, core.status.phase == .starting else { return }
             let addresses = settings.listen.indices.compactMap { all[.api($0)] }
             tellOfConsole(all[.console(0)] ?? addresses.first, certificate)
+            housekeeping.logLimits()
             started(addresses, core)
             onReady(addresses)
         }
@@ -67,6 +71,7 @@ package struct Server: Sendable {
             async let _ = core.summarizeFailedLoginsRegularly(logger: logger)
             async let _ = core.indexLog()
             async let _ = housekeeping.run()
+            async let _ = deletions.run()
             try await service.run {
                 let new = onReload()
                 await certificate.reload(new)
@@ -75,6 +80,7 @@ package struct Server: Sendable {
                 logger.warning("restart kmsd to apply the new values of \(names.joined(separator: ", "))")
             }
         }
+        await deletions.stop()
         await core.summarizeFailedLogins(logger: logger)
         if await !core.settleAll() {
             logger.warning("copy kmsd.sqlite only together with kmsd.sqlite-wal, which has its latest changes")

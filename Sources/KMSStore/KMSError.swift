@@ -1,5 +1,6 @@
 package import FortanixAPI
 package import HTTPTypes
+internal import KMSModel
 
 /// What the KMS answers when it does not do what was asked: a status and one plain-text sentence, as Fortanix does.
 package struct KMSError: Error, Sendable, Equatable {
@@ -34,6 +35,10 @@ package struct KMSError: Error, Sendable, Equatable {
     package static func conflict(_ message: String) -> KMSError { KMSError(.conflict, message) }
     package static func notFound(_ message: String) -> KMSError { KMSError(.notFound, message) }
     package static func unauthenticated(_ message: String) -> KMSError { KMSError(.unauthorized, message) }
+
+    package static func pending(_ deletion: ScheduledDeletion) -> KMSError {
+        conflict("The object is scheduled for deletion at \(deletion.date.rfc3339); restore it first")
+    }
 
     // Sentences that clients of the real service compare with.
     package static var noSuchObject: KMSError { notFound("sobject does not exist") }

@@ -24,8 +24,15 @@ struct AllowExport: ParsableCommand {
     @Flag(help: "Remove EXPORT from the selected keys that got it from this command.")
     var undo = false
 
+    @Flag(help: "With --undo, select every key that got EXPORT from this command, in any group.")
+    var all = false
+
     func validate() throws {
-        guard !group.isEmpty || !key.isEmpty else { throw ValidationError("select keys with --group or --key") }
+        let hasNames = !group.isEmpty || !key.isEmpty
+        guard hasNames || all else { throw ValidationError("select keys with --group or --key, or use --undo --all") }
+        guard !all || (undo && !hasNames) else {
+            throw ValidationError("--all requires --undo, and cannot be combined with --group or --key")
+        }
     }
 
     func run() throws {
@@ -33,11 +40,14 @@ struct AllowExport: ParsableCommand {
         change.groups = group
         change.keys = key
         change.isUndo = undo
+        change.selectsAll = all
         let result = try change.run()
         for key in result.changed { Output.line((undo ? "EXPORT removed: " : "EXPORT added:   ") + key.name.quoted) }
         for key in result.unchanged where undo && key.isExportable {
             Output.line("EXPORT kept:    \(key.name.quoted) (created exportable)")
         }
+        for key in result.stillOpen { Output.line("still open:     \(key.name.quoted) (\(key.kid))") }
+        if !result.stillOpen.isEmpty { Output.line("to close all:   run this command with --undo --all") }
         Output.line("keys:           \(result.changed.count) changed, \(result.unchanged.count) unchanged")
         for app in result.apps {
             Output.line("can export:     app \(app.name.quoted)" + (app.enabled ? "" : " (disabled)"))

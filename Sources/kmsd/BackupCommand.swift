@@ -14,13 +14,21 @@ struct BackupCommand: ParsableCommand {
     @Flag(help: "Overwrite the backup file if it exists. It must be a regular file outside the data directory.")
     var force = false
 
+    @Flag(
+        help: """
+            If space is short, delete the oldest nightly backups (kmsd-Mon to kmsd-Sun) next to the file. The newest \
+            intact one is always kept.
+            """)
+    var prune = false
+
     @Argument(help: "Path of the backup file to write.")
     var file: String
 
     func run() throws {
         var backup = Backup(of: DataDirectory(data), to: file)
         backup.overwrites = force
-        let result = try backup.run()
+        backup.prunes = prune
+        let result = try backup.run { Output.line("deleted:        \($0), to free up space") }
         Output.line("backup:         \(file) (\(result.size) bytes)")
         Output.line("holds:          \(result.objects) objects, \(result.auditRecords) audit records")
         if let archives = result.archives {

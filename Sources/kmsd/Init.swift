@@ -70,6 +70,10 @@ struct Init: ParsableCommand {
         Output.line("master key:     \(masterKeyPlace(initialization.directory))")
         Output.line("CA certificate: \(initialization.directory.authorityFile) (clients trust this one)")
         Output.line("server names:   \(result.hosts.joined(separator: " "))")
+        Output.line(
+            "audit log:      keeps \(RetentionFile.databaseMegabytes) MB in the database and "
+                + "\(RetentionFile.archiveMegabytes) MB of archives, then deletes the oldest records")
+        Output.line("audit limits:   \(RetentionFile(in: initialization.directory).path) (kmsd.conf overrides them)")
         Output.line("account:        \(account) \(result.accountID)")
         Output.line("administrator:  \(adminEmail.lowercased())")
         if let password = result.generatedPassword { Output.line("password:       \(password.text)") }

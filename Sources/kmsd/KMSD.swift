@@ -13,7 +13,7 @@ struct KMSD: AsyncParsableCommand {
             subcommands: [
                 Init.self, Serve.self, BackupCommand.self, RestoreCommand.self, VerifyCommand.self,
                 RotateMasterKey.self, ChangePassphrase.self, ResetPassword.self, ResetTOTP.self, ArchiveLog.self,
-                AllowExport.self,
+                AllowExport.self, RotateTLSKey.self,
             ])
     }
 

@@ -1,5 +1,6 @@
 import ArgumentParser
 import KMSMaintenance
+import KMSModel
 import KMSStore
 
 struct RestoreCommand: ParsableCommand {
@@ -36,10 +37,10 @@ struct RestoreCommand: ParsableCommand {
         if let archives = result.archives {
             Output.line("not restored:   archives of the audit log; copy them to \(archives)")
         }
-        if result.postponedDeletions > 0 {
-            Output.line(
-                "postponed:      overdue deletions (\(result.postponedDeletions)), by 7 days; see kmsctl key list")
+        for deletion in result.deletions {
+            Output.line("postponed:      the deletion of \(deletion.name.quoted), to \(deletion.date.rfc3339)")
         }
+        if !result.deletions.isEmpty { Output.line("to keep a key:  start kmsd, and run kmsctl key restore NAME") }
         for leftover in result.leftovers {
             Output.line("left over:      \(leftover), from an interrupted restore; it may hold a master key")
         }

@@ -58,6 +58,18 @@ groups:
           severity: warning
         annotations:
           summary: The disk of kmsd on {{ $labels.instance }} is over 90% full. Archive the audit log.
+      - alert: KmsdBackupFailed
+        expr: kmsd_backup_failed == 1
+        labels:
+          severity: warning
+        annotations:
+          summary: The last backup of kmsd on {{ $labels.instance }} failed. Run systemctl status kmsd-backup.
+      - alert: KmsdBackupMissing
+        expr: time() - kmsd_backup_last_success_timestamp_seconds > 36 * 3600
+        labels:
+          severity: warning
+        annotations:
+          summary: kmsd on {{ $labels.instance }} has no backup from the last 36 hours. Check kmsd-backup.timer.
       - alert: KmsdServerCertificateExpiring
         expr: (kmsd_tls_certificate_end_timestamp_seconds > 0) - time() < 10 * 86400
         labels:

@@ -6,13 +6,19 @@ package struct ScheduledDeletion: Codable, Sendable {
     package var date: Timestamp
     /// Whether cancelling the deletion enables the object.
     package var wasEnabled: Bool
+    /// The waiting period that was requested, in seconds. Earlier versions did not store it.
+    package var delay: Int64?
 
     private enum CodingKeys: String, CodingKey {
         case date
         case wasEnabled = "was_enabled"
+        case delay = "delay_seconds"
     }
 
-    package init(date: Timestamp, wasEnabled: Bool) { (self.date, self.wasEnabled) = (date, wasEnabled) }
+    package init(after delay: Int64, wasEnabled: Bool) {
+        date = Timestamp(seconds: Timestamp.now.seconds + delay)
+        (self.delay, self.wasEnabled) = (delay, wasEnabled)
+    }
 
     /// The default waiting period, in seconds.
     package static var defaultDelay: Int64 { 7 * 86_400 }

@@ -3,6 +3,8 @@
 package enum KnownRefusal: String, Sendable, CaseIterable {
     case noSession = "Session does not exist"
     case approvalRequired = "requires approval"
+    /// kmsd only. Its message also matches `nameTaken`, so it is listed first.
+    case nameAwaitsDeletion = "keeps its name until"
     case nameTaken = "already exists"
     /// kmsd only.
     case voteSuspended = "vote is suspended"

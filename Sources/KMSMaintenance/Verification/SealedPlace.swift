@@ -27,8 +27,8 @@ package struct SealedPlace: Sendable {
             case .auditKey: .auditKey
             case .transientKey: .transientKey
             // A new check is written with each master key.
-            case .masterKeyCheck, .masterKeyID, .keyReplacement, .auditLimits, .hosts, .allowedExports, .writeProbe,
-                .backup, .journal, nil:
+            case .masterKeyCheck, .masterKeyID, .keyReplacement, .auditLimits, .hosts, .allowedExports, .retentionFile,
+                .cleanShutdown, .writeProbe, .backup, .journal, nil:
                 nil
             }
         }

@@ -14,6 +14,7 @@ struct MetricsReport {
         addRequests(to: &out)
         addConnections(to: &out)
         try await addCore(to: &out)
+        addBackup(to: &out)
         addProcess(to: &out)
         return out.text
     }
@@ -98,6 +99,14 @@ struct MetricsReport {
             out.add("kmsd_disk_free_bytes", .gauge, "Free space on the data directory's disk.", space.free)
             out.add("kmsd_disk_bytes", .gauge, "Size of the data directory's disk.", space.total)
         }
+    }
+
+    private func addBackup(to out: inout Exposition) {
+        let status = BackupStatus.current(in: core.directory)
+        out.add(
+            "kmsd_backup_last_success_timestamp_seconds", .gauge, "Last successful backup, in Unix time; 0 if none.",
+            status.lastSuccess)
+        out.add("kmsd_backup_failed", .gauge, "1 if the last backup failed.", status.hasFailed ? 1 : 0)
     }
 
     private func addProcess(to out: inout Exposition) {

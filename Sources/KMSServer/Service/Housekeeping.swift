@@ -6,7 +6,7 @@ internal import Logging
 internal import NIOPosix
 
 /// What a server does for its files beside the requests: it watches the disk, makes the main file of the database whole when
-/// nothing happens, carries out scheduled deletions, and moves old audit records to archives.
+/// nothing happens, and moves old audit records to archives.
 struct Housekeeping: Sendable {
     private static var interval: Duration { .seconds(1) }
     /// Between looks at the archives that are there.
@@ -31,14 +31,25 @@ struct Housekeeping: Sendable {
             return retention
         }
         guard new != old else { return }
-        func shown(_ limit: Int?) -> Logger.MetadataValue { .string(AuditRetention.text(limit)) }
-        logger.notice(
-            "the audit log has new limits",
-            metadata: [
-                "keep_days": shown(new.keepDays), "database_megabytes": shown(new.databaseMegabytes),
-                "archive_days": shown(new.archiveDays), "archive_megabytes": shown(new.archiveMegabytes),
-            ])
+        logger.notice("the audit log has new limits", metadata: Housekeeping.metadata(new))
         await recordLimits()
+    }
+
+    func logLimits() {
+        let limits = retention.withLock { $0 }
+        if limits.keepDays == nil, limits.databaseMegabytes == nil {
+            logger.warning("the audit log has no limit, and grows until the disk is full; set audit.database_megabytes")
+        } else {
+            logger.info("audit retention", metadata: Housekeeping.metadata(limits))
+        }
+    }
+
+    private static func metadata(_ limits: AuditRetention) -> Logger.Metadata {
+        func shown(_ limit: Int?) -> Logger.MetadataValue { .string(AuditRetention.text(limit)) }
+        return [
+            "keep_days": shown(limits.keepDays), "database_megabytes": shown(limits.databaseMegabytes),
+            "archive_days": shown(limits.archiveDays), "archive_megabytes": shown(limits.archiveMegabytes),
+        ]
     }
 
     /// Audits changed limits immediately. If that fails, as on a full disk, `archive` retries before it applies them.
@@ -55,8 +66,7 @@ struct Housekeeping: Sendable {
 
     func run() async {
         async let _ = watchFiles()
-        async let _ = forgetHours()
-        async let _ = deleteDueObjects()
+        async let _ = removeExpiredRows()
         await archive()
     }
 
@@ -67,29 +77,10 @@ struct Housekeeping: Sendable {
         }
     }
 
-    private func deleteDueObjects() async {
-        var lastFailure: String?
-        while (try? await Task.sleep(for: Housekeeping.interval)) != nil {
-            do {
-                while try await core.pool.read({ db in try DeletionSchedule.hasDueObjects(in: db) }) {
-                    let deleted: [String] = try await core.changeAll { db in
-                        let events = try DeletionSchedule.deleteDueObjects(in: db)
-                        return (events.compactMap(\.objectID), events)
-                    }
-                    for kid in deleted { core.keys.forget(kid) }
-                }
-                lastFailure = nil
-            } catch {
-                guard !Task.isCancelled, lastFailure != "\(error)" else { continue }
-                lastFailure = "\(error)"
-                logger.warning("cannot carry out scheduled deletions; retrying", metadata: ["reason": "\(error)"])
-            }
-        }
-    }
-
-    /// The tally of uses keeps days for good, and hours for some months.
-    private func forgetHours() async {
+    /// Removes expired approval requests, and hourly usage counts after some months. Daily counts are kept.
+    private func removeExpiredRows() async {
         while !Task.isCancelled {
+            try? await core.pool.write { db in try ApprovalStore.deleteExpired(in: db) }
             var next: Int64? = 0
             while let id = next {
                 // What fails, as on a full disk, is done the next time.
@@ -145,7 +136,6 @@ struct Housekeeping: Sendable {
 
 extension KMSCore {
     var archiver: AuditArchiver {
-        let directory = DataDirectory(Path.parent(of: pool.path))
-        return AuditArchiver(database: pool, chain: chain, folder: ArchiveFolder(of: directory))
+        AuditArchiver(database: pool, chain: chain, folder: ArchiveFolder(of: directory))
     }
 }

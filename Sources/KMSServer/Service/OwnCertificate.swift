@@ -5,7 +5,7 @@ internal import Logging
 internal import NIOSSL
 
 /// The server certificate from the data directory. Its CA issues another one 60 days before its end, and when it shall have
-/// other names.
+/// other names. The key stays the same.
 struct OwnCertificate {
     let core: KMSCore
     /// The setting `tls.names`; empty: the names that `kmsd init` was given.
@@ -41,7 +41,7 @@ struct OwnCertificate {
         guard identity.end < soon || !names.areThose(of: identity) else {
             return identity
         }
-        let renewed = try issuer.issue(for: names)
+        let renewed = try issuer.issue(for: names, existingKey: identity.key)
         let row = try renewed.sealed(.server, by: engine)
         do {
             try await core.pool.write { db in try TLSIdentityStore.set(.server, row, in: db) }

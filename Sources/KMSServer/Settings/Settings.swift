@@ -4,7 +4,8 @@ package import KMSStore
 internal import KMSSupport
 package import Logging
 
-/// What `kmsd serve` is told: flags over environment over file over the environment's defaults over our own.
+/// What `kmsd serve` is told: flags over environment over file over the environment's defaults over the data directory's
+/// retention limits over our own.
 package struct Settings: Sendable {
     /// nil: nobody named one.
     package var data: String?
@@ -46,7 +47,21 @@ package struct Settings: Sendable {
             .environmentDefaults(environment), .defaults,
         ]
         for layer in layers { try layer.check() }
-        return try Settings(layers)
+        let settings = try Settings(layers)
+        guard let retention = settings.data.map({ RetentionFile(in: DataDirectory($0)) }), retention.exists else {
+            return settings
+        }
+        return try Settings(layers + [try retentionLayer(retention.path)])
+    }
+
+    private static func retentionLayer(_ path: String) throws(SettingError) -> SettingLayer {
+        let layer = try fileLayer(path)
+        let limits = AuditRetention().limits.map(\.setting)
+        for (name, origin) in layer.origins where !limits.contains(name) {
+            throw SettingError("\(origin): \(name) is not a retention limit; move it to kmsd.conf")
+        }
+        try layer.check()
+        return layer
     }
 
     private static func fileLayer(_ path: String) throws(SettingError) -> SettingLayer { try SettingsFile(path).layer }

@@ -24,9 +24,13 @@ package struct CertificateAuthority: Sendable {
     }
 
     /// A server certificate for the names; `serve` renews it in time.
-    package func issue(for names: ServerNames, days: Int = 730) throws(CryptoError) -> ServerIdentity {
+    ///
+    /// - Parameter existingKey: the key to certify again, which clients may have pinned; nil generates one.
+    package func issue(
+        for names: ServerNames, existingKey: PrivateKey? = nil, days: Int = 730
+    ) throws(CryptoError) -> ServerIdentity {
         let context = identity.key.context
-        let key = try PrivateKey.generateEC(.nistP256, in: context)
+        let key = if let existingKey { existingKey } else { try PrivateKey.generateEC(.nistP256, in: context) }
         let now = Timestamp.now.seconds
         let certificate = try sign(
             "kmsd", try PublicKey(subjectPublicKeyInfo: try key.subjectPublicKeyInfo(), in: context),

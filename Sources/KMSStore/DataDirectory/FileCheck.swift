@@ -56,9 +56,9 @@ package enum FileCheck {
         return directory
     }
 
-    private static func device(_ path: String) -> dev_t? {
+    package static func device(_ path: String) -> UInt64? {
         var status = stat()
-        return stat(path, &status) == 0 ? status.st_dev : nil
+        return stat(path, &status) == 0 ? UInt64(status.st_dev) : nil
     }
 
     /// Flushes a file, or a directory so that a name that was made or changed in it survives a power cut.

@@ -3,8 +3,8 @@ package import GRDB
 /// The pages of the database.
 package struct DatabaseSize {
     /// In bytes.
-    let page: Int
-    let pages: Int
+    package let page: Int
+    package let pages: Int
     /// Of these, for records to come.
     let free: Int
     /// Whether free ones can be given back to the disk.

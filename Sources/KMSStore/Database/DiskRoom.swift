@@ -103,7 +103,7 @@ package final class DiskRoom: Sendable {
         guard descriptor >= 0 else { return false }
         defer { close(descriptor) }
         guard posix_fallocate(descriptor, 0, off_t(DiskRoom.reserveBytes)) != 0 else { return true }
-        if isNew { unlink(file) } else { ftruncate(descriptor, 0) }
+        if isNew { unlink(file) } else { _ = ftruncate(descriptor, 0) }
         return false
     }
 

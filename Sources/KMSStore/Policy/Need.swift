@@ -22,6 +22,8 @@ extension Policy {
         /// In which the object must be, and enabled; nil: in any.
         var states: States?
         var isChange = false
+        /// The action passes the key or its name to another object, which would outlive a scheduled deletion.
+        var hasSuccessor = false
 
         static var reading: Need { Need(isReading: true) }
 
@@ -31,8 +33,8 @@ extension Policy {
             Need(permission: permission, otherPermission: other, operation: operation, states: states)
         }
 
-        static func change(_ permission: AppPermission) -> Need {
-            Need(permission: .manage, otherPermission: permission, isChange: true)
+        static func change(_ permission: AppPermission, hasSuccessor: Bool = false) -> Need {
+            Need(permission: .manage, otherPermission: permission, isChange: true, hasSuccessor: hasSuccessor)
         }
     }
 
@@ -88,8 +90,8 @@ extension Policy.Action {
         case .delete: .change(.deleteSobjects)
         case .destroy: .change(.destroySobjects)
         case .deletePrivate: .change(.deleteKeyMaterial)
-        case .copy: .change(.copySobjects)
-        case .rotate: .change(.rotateSobjects)
+        case .copy: .change(.copySobjects, hasSuccessor: true)
+        case .rotate: .change(.rotateSobjects, hasSuccessor: true)
         case .updateProfile: .change(.updateSobjectsProfile)
         case .updateKeyOps: .change(.updateKeyOps)
         case .updateEnabledState: .change(.updateSobjectsEnabledState)

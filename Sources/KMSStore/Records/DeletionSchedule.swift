@@ -1,43 +1,74 @@
 // SPDX-License-Identifier: Apache-2.0
 internal import FortanixAPI
 package import GRDB
-internal import KMSModel
+package import KMSModel
 
-/// The objects whose deletion is scheduled.
+/// The objects whose deletion is scheduled. Nothing here reads the clock, because the caller must judge it first.
 package enum DeletionSchedule {
+    package struct Entry: Sendable {
+        package let kid: String
+        package let name: String
+        package fileprivate(set) var date: Timestamp
+        /// The requested waiting period in seconds, but at least the default one.
+        package let fullPeriod: Int64
+        fileprivate let account: String
+        fileprivate let group: String
+
+        fileprivate init(_ row: Row) throws {
+            (kid, name, account, group) = (row["kid"], row["name"], row["acct_id"], row["group_id"])
+            let deletion = try StoredJSON.value(ScheduledDeletion.self, row["deletion"] as String)
+            date = deletion.date
+            fullPeriod = min(
+                max(deletion.delay ?? 0, ScheduledDeletion.defaultDelay), ScheduledDeletion.delays.upperBound)
+        }
+
+        package var deletionEvent: AuditEvent { event("The waiting period ended, and \(name.quoted) was deleted") }
+
+        package func postponementEvent(because reason: String) -> AuditEvent {
+            var warning = event("The deletion of \(name.quoted) was postponed to \(date.rfc3339), because \(reason)")
+            warning.severity = .warning
+            return warning
+        }
+
+        private func event(_ message: String) -> AuditEvent {
+            var event = AuditEvent(system: message)
+            event.acctID = account
+            return event.about(kid, groups: [group])
+        }
+    }
+
     private static var date: String { "json_extract(attributes, '$.scheduled_deletion.date')" }
     private static var scheduled: String { "sobject INDEXED BY sobject_by_deletion WHERE \(date) IS NOT NULL" }
-    private static var due: String { "\(scheduled) AND \(date) <= strftime('%Y%m%dT%H%M%SZ', 'now')" }
+    private static var select: String {
+        "SELECT kid, name, acct_id, group_id, json_extract(attributes, '$.scheduled_deletion') AS deletion"
+    }
 
     /// An SQL condition on a row of `sobject` that does not read its JSON.
     static var isPending: String { "(sobject.rowid IN (SELECT rowid FROM \(scheduled)))" }
 
-    package static func hasDueObjects(in db: Database) throws -> Bool {
-        try Bool.fetchOne(db.cachedStatement(sql: "SELECT EXISTS (SELECT 1 FROM \(due))")) ?? false
+    /// All scheduled deletions, the earliest first.
+    package static func all(in db: Database) throws -> [Entry] {
+        try Row.fetchAll(db, sql: "\(select) FROM \(scheduled) ORDER BY \(date)").map(Entry.init)
     }
 
-    /// Deletes up to 100 objects whose waiting period has ended, and returns an audit event for each.
-    package static func deleteDueObjects(in db: Database) throws -> [AuditEvent] {
-        try Row.fetchAll(db, sql: "SELECT kid, acct_id, group_id, name FROM \(due) LIMIT 100").map { row in
-            try KeyStore.delete(row["kid"], in: db)
-            return event(row) { "The waiting period ended, and \($0) was deleted" }
-        }
+    package static func due(at time: Timestamp, limit: Int, in db: Database) throws -> [Entry] {
+        let statement = try db.cachedStatement(
+            sql: "\(select) FROM \(scheduled) AND \(date) <= strftime('%Y%m%dT%H%M%SZ', ?, 'unixepoch') LIMIT ?")
+        return try Row.fetchAll(statement, arguments: [time.seconds, limit]).map(Entry.init)
     }
 
-    /// Gives overdue objects a new waiting period. A backup may have been restored just to recover one of them.
-    package static func postponeDueObjects(in db: Database) throws -> [AuditEvent] {
-        let date = Timestamp(seconds: Timestamp.now.seconds + ScheduledDeletion.defaultDelay)
-        return try Row.fetchAll(db, sql: "SELECT * FROM \(due)").map { row in
-            var record = try KeyStore.record(row)
-            record.object.scheduledDeletion?.date = date
-            try KeyStore.update(record, in: db)
-            return event(row) { "The overdue deletion of \($0) was postponed to \(date.rfc3339)" }
-        }
-    }
-
-    private static func event(_ row: Row, message: (_ quotedName: String) -> String) -> AuditEvent {
-        var event = AuditEvent(system: message((row["name"] as String).quoted))
-        event.acctID = row["acct_id"]
-        return event.about(row["kid"] as String, groups: [row["group_id"]])
+    /// - Returns: the changed entry; nil if the deletion was cancelled, or is not before `date`.
+    package static func postpone(_ entry: Entry, to date: Timestamp, in db: Database) throws -> Entry? {
+        guard var record = try KeyStore.find(kid: entry.kid, account: entry.account, in: db),
+            let deletion = record.object.scheduledDeletion, deletion.date < date
+        else { return nil }
+        record.object.scheduledDeletion?.date = date
+        // Only the date changes. Writing the whole object would store a state that a wrong clock has caused.
+        try db.execute(
+            sql: "UPDATE sobject SET attributes = json_set(attributes, '$.scheduled_deletion', json(?)) WHERE kid = ?",
+            arguments: [try StoredJSON.text(record.object.scheduledDeletion), entry.kid])
+        var changed = entry
+        changed.date = date
+        return changed
     }
 }

@@ -66,6 +66,12 @@ package enum ExportStore {
         return Set(lines.split(separator: UInt8(ascii: "\n")).map { String(decoding: $0, as: UTF8.self) })
     }
 
+    /// The keys that still have EXPORT from the command, in any group, sorted by name.
+    package static func stillAllowed(in db: Database) throws -> [Key] {
+        try allowed(in: db).flatMap { try keys(of: .key, id: $0, in: db) }.filter(\.isExportable)
+            .sorted { ($0.name, $0.kid) < ($1.name, $1.kid) }
+    }
+
     package static func setAllowed(_ kids: Set<String>, in db: Database) throws {
         guard !kids.isEmpty else { return try SettingStore.remove(.allowedExports, in: db) }
         try SettingStore.set(.allowedExports, Array(kids.joined(separator: "\n").utf8), in: db)

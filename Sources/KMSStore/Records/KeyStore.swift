@@ -16,7 +16,7 @@ package struct KeyRecord: Sendable {
 }
 
 package enum KeyStore {
-    /// - Throws: `KMSError` 409 when the account has an object of that name.
+    /// - Throws: `KMSError` 409 or `PendingNameConflict` when the account has an object of that name.
     package static func insert(_ record: KeyRecord, in db: Database) throws {
         try checkName(record, in: db)
         try db.execute(
@@ -47,8 +47,29 @@ package enum KeyStore {
         try db.execute(sql: "UPDATE sobject SET sealed_value = NULL WHERE kid = ?", arguments: [kid])
     }
 
-    package static func delete(_ kid: String, in db: Database) throws {
+    /// Deletes an object, and links its older and newer version to each other.
+    ///
+    /// - Returns: the IDs whose cached objects are now stale.
+    @discardableResult
+    package static func delete(_ kid: String, in db: Database) throws -> [String] {
+        let links = try Row.fetchOne(
+            db,
+            sql: """
+                SELECT json_extract(attributes, '$.links.replaced'), json_extract(attributes, '$.links.replacement')
+                FROM sobject WHERE kid = ?
+                """, arguments: [kid])
         try db.execute(sql: "DELETE FROM sobject WHERE kid = ?", arguments: [kid])
+        guard let links, let older = links[0] as String?, let newer = links[1] as String?, older != newer else {
+            return [kid]
+        }
+        for (version, link, target) in [(older, "$.links.replacement", newer), (newer, "$.links.replaced", older)] {
+            try db.execute(
+                sql: """
+                    UPDATE sobject SET attributes = json_set(attributes, ?, ?)
+                    WHERE kid = ? AND json_extract(attributes, ?) = ?
+                    """, arguments: [link, target, version, link, kid])
+        }
+        return [kid, older, newer]
     }
 
     package static func find(kid: String, account: String, in db: Database) throws -> KeyRecord? {
@@ -84,7 +105,10 @@ package enum KeyStore {
         let owner = try String.fetchOne(
             db, sql: "SELECT kid FROM sobject WHERE name = ? AND acct_id = ?",
             arguments: [record.object.name, record.object.acctID])
-        guard owner == nil || owner == record.kid else { throw KMSError.objectExists }
+        guard let owner, owner != record.kid else { return }
+        let holder = try find(kid: owner, account: record.object.acctID ?? "", in: db)?.object
+        guard let holder, let deletion = holder.scheduledDeletion else { throw KMSError.objectExists }
+        throw PendingNameConflict(holder: holder, date: deletion.date)
     }
 
     package static func record(_ row: Row) throws -> KeyRecord {

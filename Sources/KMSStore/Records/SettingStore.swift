@@ -20,6 +20,10 @@ package enum SettingStore {
         case backup = "backup"
         /// In backups only: the audit log's journal (`AuditJournal`).
         case journal = "audit-journal"
+        /// In backups only: the content of `RetentionFile`.
+        case retentionFile = "retention-file"
+        /// The last shutdown with postponed deletions (`CleanShutdown`).
+        case cleanShutdown = "clean-shutdown"
         /// Host names and addresses of the server certificate, one a line.
         case hosts = "hosts"
         /// The IDs of the keys that got EXPORT from `kmsd allow-export`, one a line.

@@ -52,8 +52,10 @@ extension KeyStore {
 package struct ObjectDates: Sendable {
     var activation: Timestamp?
     var deactivation: Timestamp?
+    let removesDeactivation: Bool
 
-    package init(_ request: SobjectRequest) {
+    package init(_ request: SobjectRequest, removesDeactivation: Bool = false) {
+        self.removesDeactivation = removesDeactivation
         activation = request.activationDate
         deactivation = request.deactivationDate
     }
@@ -78,6 +80,10 @@ package struct ObjectDates: Sendable {
         try checkOrder(object, now)
     }
 
+    package func changesDeactivation(of object: Sobject) -> Bool {
+        (deactivation != nil || removesDeactivation) && deactivation != object.deactivationDate
+    }
+
     /// Later changes. What has begun stays begun.
     package func change(_ object: inout Sobject) throws(KMSError) {
         let now = Timestamp.now
@@ -87,7 +93,7 @@ package struct ObjectDates: Sendable {
             }
             object.activationDate = activation
         }
-        if let deactivation, deactivation != object.deactivationDate {
+        if changesDeactivation(of: object) {
             guard [.active, .preActive].contains(object.currentState) else {
                 throw .badRequest(
                     "Field \"deactivation_date\" cannot be changed any more: the object is \(object.currentState.rawValue)"

@@ -90,6 +90,7 @@ def test_kmsd(binaries):
         "reset-totp",
         "archive-log",
         "allow-export",
+        "rotate-tls-key",
     )
     help_text = "".join(run(binaries.kmsd, "help", command).stdout.decode() for command in commands)
     options = set(re.findall(r"--[a-z][a-z-]+", help_text)) - {"--help", "--version"}

@@ -35,9 +35,9 @@ def test_changed_limits(new_kms):
         "The setting audit.archive_days was changed from none to 30",
         "The setting audit.keep_days was changed from none to 7",
         "The setting audit.archive_days was changed from 30 to 1",
-        "The setting audit.database_megabytes was changed from none to 200",
+        "The setting audit.database_megabytes was changed from 1000 to 200",
         "The setting audit.archive_days was changed from 1 to none",
-        "The setting audit.archive_megabytes was changed from none to 100",
+        "The setting audit.archive_megabytes was changed from 5000 to 100",
     ]
     assert kms.verify().endswith("all is well")
 

@@ -1,5 +1,7 @@
 """The KMS's own TLS certificate: its names, a new one while the server runs, and its end."""
 
+import base64
+import hashlib
 import re
 import signal
 import socket
@@ -10,6 +12,7 @@ import urllib.request
 import pytest
 
 from certificates import make_rsa_key, public_half
+from kmsd_checks.fake_clock import Clock
 from processes import clean_environment, free_port, output_of, run, wait_until
 
 pytestmark = pytest.mark.slow
@@ -157,3 +160,33 @@ def test_its_end_is_told_before_it_comes(configured, authority, tmp_path):
     kms.stop()
     kms.start()
     assert len(told.findall(kms.log.read_text())) == 4
+
+
+def served_pin(kms) -> str:
+    pem = ssl.get_server_certificate(("127.0.0.1", kms.port)).encode()
+    public = run("openssl", "x509", "-noout", "-pubkey", input=pem).stdout
+    digest = hashlib.sha256(run("openssl", "pkey", "-pubin", "-outform", "DER", input=public).stdout).digest()
+    return "sha256//" + base64.b64encode(digest).decode()
+
+
+def test_only_the_operator_replaces_the_key(configured, tmp_path):
+    kms, clock = configured(), Clock(tmp_path / "clock")
+    kms.environment = clock.environment
+    kms.start()
+    old = served_pin(kms)
+    kms.configuration.write_text('tls.names = "kms.example.com"\n')
+    hang_up(kms, "reloaded the TLS certificate")
+    assert "kms.example.com" in names(kms) and served_pin(kms) == old
+
+    rotate = (kms.program, "rotate-tls-key", "--data", kms.data)
+    assert run(*rotate, check=False).returncode == 69
+    kms.stop()
+    new = re.search(r"sha256//\S+", output_of(run(*rotate)))[0]
+    kms.start()
+    assert names(kms) == LOCAL | {"kms.example.com"} and served_pin(kms) == new != old
+
+    end = end_in_metrics(kms)
+    clock.set(end - 30 * DAY)
+    hang_up(kms, "reloaded the TLS certificate")
+    wait_until(lambda: end_in_metrics(kms) > end + 365 * DAY, "the renewal")
+    assert served_pin(kms) == new and kms.verify().endswith("all is well")

@@ -53,6 +53,8 @@ CASES = [
     case("KmsdOverloaded", "kmsd_requests_refused_total", RECENT, OLD),
     case("KmsdOverloaded", "kmsd_connections_refused_total", RECENT, OLD),
     case("KmsdDiskLow", "kmsd_disk_free_bytes", constant(9), constant(11), {"kmsd_disk_bytes": constant(100)}),
+    case("KmsdBackupFailed", "kmsd_backup_failed", "0x59 1", "1x59 0"),
+    age("KmsdBackupMissing", "kmsd_backup_last_success_timestamp_seconds", 36 * 3600),
     expiry("KmsdServerCertificateExpiring", "kmsd_tls_certificate_end_timestamp_seconds", 10),
     case("KmsdServerCertificateExpiring", "kmsd_tls_certificate_end_timestamp_seconds", constant(1), constant(0)),
     expiry("KmsdStoredCertificateExpiring", "kmsd_stored_certificate_expiry_timestamp_seconds", 10),

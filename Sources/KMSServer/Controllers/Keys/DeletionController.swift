@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 internal import FortanixAPI
 internal import Hummingbird
-internal import KMSModel
 internal import KMSStore
 
-/// Schedules and cancels deletions. `Housekeeping` carries them out.
+/// Schedules and cancels deletions. `DeletionWatch` carries them out.
 ///
 /// The path differs from DSM's `schedule_deletion`, which is for keys in AWS KMS and takes another body.
 struct DeletionController {
@@ -33,8 +32,7 @@ struct DeletionController {
         return try await core.modify(context.kid, "scheduled the deletion of", context, principal) { object, _ in
             try Policy.check(principal, may: .delete, object)
             if let pending = object.scheduledDeletion { throw KMSError.pending(pending) }
-            object.scheduledDeletion = ScheduledDeletion(
-                date: Timestamp(seconds: Timestamp.now.seconds + delay), wasEnabled: object.enabled)
+            object.scheduledDeletion = ScheduledDeletion(after: delay, wasEnabled: object.enabled)
             object.enabled = false
         }
     }
@@ -48,11 +46,5 @@ struct DeletionController {
             object.enabled = pending.wasEnabled
             object.scheduledDeletion = nil
         }
-    }
-}
-
-extension KMSError {
-    static func pending(_ deletion: ScheduledDeletion) -> KMSError {
-        conflict("The object is scheduled for deletion at \(deletion.date.rfc3339); restore it first")
     }
 }

@@ -3,12 +3,27 @@ internal import KMSStore
 
 /// PATCH /crypto/v1/keys/{kid}: which permissions a change needs, and the change itself.
 struct KeyChange: Sendable {
+    /// The request body, in which a null `deactivation_date` differs from a missing one.
+    struct Body: Decodable {
+        let request: SobjectRequest
+        let dates: ObjectDates
+
+        private enum CodingKeys: String, CodingKey { case deactivationDate = "deactivation_date" }
+
+        init(from decoder: any Decoder) throws {
+            request = try SobjectRequest(from: decoder)
+            let hasField = try decoder.container(keyedBy: CodingKeys.self).contains(.deactivationDate)
+            dates = ObjectDates(request, removesDeactivation: hasField && request.deactivationDate == nil)
+        }
+    }
+
     private let request: SobjectRequest
+    private let dates: ObjectDates
     /// The group to move to; nil: none was named.
     let group: String?
 
-    init(_ request: SobjectRequest, group: String?) {
-        self.request = request
+    init(_ body: Body, group: String?) {
+        (request, dates) = (body.request, body.dates)
         self.group = group
     }
 
@@ -21,7 +36,7 @@ struct KeyChange: Sendable {
         if request.rsa != nil { actions.append(.updatePolicies) }
         // Who may say that it begins or ends now may say when.
         if request.activationDate.map({ $0 != object.activationDate }) ?? false { actions.append(.activate) }
-        if request.deactivationDate.map({ $0 != object.deactivationDate }) ?? false { actions.append(.revoke) }
+        if dates.changesDeactivation(of: object) { actions.append(.revoke) }
         if let group, group != object.groupID { actions.append(.move) }
         let touchesProfile = request.name != nil || request.description != nil || request.customMetadata != nil
         if touchesProfile || actions.isEmpty { actions.append(.updateProfile) }
@@ -53,7 +68,7 @@ struct KeyChange: Sendable {
             if let policy = rsa.signaturePolicy { object.rsa?.signaturePolicy = policy }
             if let policy = rsa.encryptionPolicy { object.rsa?.encryptionPolicy = policy }
         }
-        try ObjectDates(request).change(&object)
+        try dates.change(&object)
         if let group { object.groupID = group }
     }
 

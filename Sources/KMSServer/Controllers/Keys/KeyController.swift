@@ -26,7 +26,7 @@ struct KeyController {
         }
         routes.on(.patch, "/crypto/v1/keys/:kid") { request, context, principal in
             try await update(
-                try await request.json(SobjectRequest.self, refusing: RefusedField.ofObjects), context, principal)
+                try await request.json(KeyChange.Body.self, refusing: RefusedField.ofObjects), context, principal)
         }
         routes.on(.delete, "/crypto/v1/keys/:kid") { _, context, principal in try await delete(context, principal) }
         routes.on(.get, "/crypto/v1/keys/:kid/export") { _, context, principal in
@@ -68,12 +68,11 @@ struct KeyController {
         }
     }
 
-    private func update(_ request: SobjectRequest, _ context: KMSContext, _ principal: Principal) async throws
-        -> Response
+    private func update(_ body: KeyChange.Body, _ context: KMSContext, _ principal: Principal) async throws -> Response
     {
-        let wanted = request.groupID?.lowercased()
+        let wanted = body.request.groupID?.lowercased()
         let maker = ObjectMaker(core: core)
-        let change = KeyChange(request, group: wanted == nil ? nil : try await maker.group(wanted, principal))
+        let change = KeyChange(body, group: wanted == nil ? nil : try await maker.group(wanted, principal))
         return try .json(
             try await core.modify(context.kid, "updated", context, principal) { object, _ in
                 for action in change.actions(on: object) { try Policy.check(principal, may: action, object) }
@@ -84,16 +83,16 @@ struct KeyController {
 
     private func delete(_ context: KMSContext, _ principal: Principal) async throws -> Response {
         let kid = context.kid
-        try await core.change(by: principal, context) { db in
+        let stale: [String] = try await core.change(by: principal, context) { db in
             guard let object = try KeyStore.find(kid: kid, account: principal.acctID, in: db)?.object else {
                 throw KMSError.noSuchObject
             }
             try Policy.check(principal, may: .delete, object)
-            try KeyStore.delete(kid, in: db)
+            let changed = try KeyStore.delete(kid, in: db)
             let message = "\(principal.name) deleted \(object.quotedLabel)"
-            return ((), AuditEvent(.administrative, message, by: principal, context).about(object))
+            return (changed, AuditEvent(.administrative, message, by: principal, context).about(object))
         }
-        core.keys.forget(kid)
+        for id in stale { core.keys.forget(id) }
         return .noContent
     }
 

@@ -181,7 +181,6 @@ struct LifeCycleController {
             guard var record = try KeyStore.find(kid: kid, account: principal.acctID, in: db),
                 record.object.name == name
             else { throw KMSError.noSuchObject }
-            if let deletion = record.object.scheduledDeletion { throw KMSError.pending(deletion) }
             let snapshot = try AuditSnapshot(record.object.settled)
             var links = record.object.links ?? ObjectLinks()
             links.replacement = new.kid

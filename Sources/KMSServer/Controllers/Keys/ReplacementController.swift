@@ -60,7 +60,6 @@ struct ReplacementController {
             throw KMSError.noSuchObject
         }
         try Policy.check(principal, may: .rotate, record.object)
-        if let deletion = record.object.scheduledDeletion { throw KMSError.pending(deletion) }
         return record
     }
 

@@ -3,7 +3,7 @@ package import GRDB
 
 /// The database remembers the limits, so that a change is audited even if it comes with a restart.
 extension AuditRetention {
-    private var limits: [(setting: String, value: Int?)] {
+    package var limits: [(setting: String, value: Int?)] {
         [
             ("audit.keep_days", keepDays), ("audit.database_megabytes", databaseMegabytes),
             ("audit.archive_days", archiveDays), ("audit.archive_megabytes", archiveMegabytes),

@@ -68,7 +68,7 @@ struct AuditJournal {
     mutating func probe() throws {
         let size = files[current].size
         try write([UInt8](repeating: 0, count: AuditJournal.probeBytes), to: current)
-        ftruncate(files[current].descriptor, size)
+        _ = ftruncate(files[current].descriptor, size)
         files[current].size = size
     }
 
@@ -77,7 +77,7 @@ struct AuditJournal {
         let written = bytes.withUnsafeBytes { Glibc.write(file.descriptor, $0.baseAddress, $0.count) }
         guard written == bytes.count else {
             let number = written < 0 ? errno : ENOSPC
-            ftruncate(file.descriptor, file.size)
+            _ = ftruncate(file.descriptor, file.size)
             throw DatabaseError(resultCode: AuditJournal.resultCode(number), message: "cannot write the audit journal")
         }
         files[index].size += off_t(written)

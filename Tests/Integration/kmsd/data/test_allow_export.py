@@ -205,3 +205,22 @@ def test_no_request_fails_meanwhile(kms, web, count):
     assert not any(work.refusals.values()), work.refusals
     assert record_count(kms) == len(rounds) * (count + 2)
     work.check()
+
+
+def test_undo_lists_and_closes_keys_that_left_the_group(kms, web):
+    admin = kms.admin_session()
+    other = admin.expect(201, "POST", "/sys/v1/groups", {"name": "other"}).json()["group_id"]
+    moved, deleted = (create(web, name)["kid"] for name in ("moved", "deleted"))
+    create(web, "exportable", key_ops=["SIGN", "EXPORT"])
+    allow_export(kms, "--group", "web")
+    admin.expect(200, "PATCH", f"{KEYS}/{moved}", {"group_id": other})
+    admin.expect(201, "POST", f"{KEYS}/copy", {"key": {"name": "site"}, "name": "copy", "group_id": other})
+    admin.expect(204, "DELETE", f"{KEYS}/{deleted}")
+    lines = allow_export(kms, "--group", "web", "--undo")
+    assert [line.split('"')[1] for line in lines if line.startswith("still open:")] == ["copy", "moved"]
+    allow_export(kms, "--all", status=64)
+    allow_export(kms, "--all", "--undo", "--key", "copy", status=64)
+    assert allow_export(kms, "--undo", "--all")[2] == "keys:           2 changed, 0 unchanged"
+    for name, status in {"site": 403, "moved": 403, "copy": 403, "exportable": 200}.items():
+        export(admin, name, status)
+    admin.close()

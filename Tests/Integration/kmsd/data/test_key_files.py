@@ -137,6 +137,7 @@ COMMANDS = {
     "change-passphrase": change_passphrase,
     "reset-password": lambda site: site.kmsd("reset-password", *site.options),
     "reset-totp": lambda site: site.kmsd("reset-totp", *site.options),
+    "rotate-tls-key": lambda site: site.kmsd("rotate-tls-key", *site.options),
     "archive-log": lambda site: site.kmsd("archive-log", *site.options),
     "allow-export": lambda site: site.kmsd("allow-export", *site.options, "--group", "none", code=66),
 }

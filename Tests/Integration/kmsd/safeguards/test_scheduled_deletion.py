@@ -63,8 +63,8 @@ def test_schedule_restore_and_delete(kms, kid):
     assert "all is well" in kms.verify()
 
 
-def test_a_restore_keeps_the_schedule_and_spares_overdue_keys(kms, kid, tmp_path):
-    later = schedule(kms, RSA_KEY, "2d")
+def test_a_restore_and_a_start_spare_overdue_keys(kms, kid, tmp_path):
+    schedule(kms, RSA_KEY, "2d")
     soon = schedule(kms, P256_KEY, "4s")
     kms.stop(signal.SIGKILL)
     wait_until(lambda: seconds_until(soon) < 0, "the end of the waiting period")
@@ -72,9 +72,9 @@ def test_a_restore_keeps_the_schedule_and_spares_overdue_keys(kms, kid, tmp_path
     twin.start()
     try:
         kms.start()
-        wait_until(lambda: sign(kms, kid) == 404, "the deletion after a restart")
-        assert twin.json("key", "show", RSA_KEY)["deletion_date"] == later
-        assert seconds_until(twin.json("key", "show", P256_KEY)["deletion_date"]) == pytest.approx(WEEK, abs=120)
+        assert seconds_until(kms.json("key", "show", P256_KEY)["deletion_date"]) > 86_400
+        for name in (RSA_KEY, P256_KEY):
+            assert seconds_until(twin.json("key", "show", name)["deletion_date"]) == pytest.approx(WEEK, abs=120)
         assert "was postponed" in history(twin, kid)[-1]
         assert twin.json("key", "restore", P256_KEY)["enabled"]
     finally:
@@ -95,14 +95,28 @@ def test_bad_input_and_related_objects(kms, kid):
     for arguments, code in ((["0s"], 64), (["366d"], 64), (["7"], 64), (["7d", "missing"], 5)):
         assert kms.run_kmsctl("key", "delete", P256_KEY, "--yes", "--after", *arguments, check=False).returncode == code
     assert sign(kms, kid) == 200
+    kms.ask("POST", "/crypto/v1/keys/copy", {"key": {"kid": kid}, "name": "copy"})
     assert seconds_until(kms.ask("POST", path)["scheduled_deletion"]["date"]) == pytest.approx(WEEK, abs=60)
     assert kms.send("POST", path, {"delay_seconds": 1})[0] == 409
-    kms.ask("POST", "/crypto/v1/keys/copy", {"key": {"kid": kid}, "name": "copy"})
+    for fields in ({"name": "second"}, {"transient": True}):
+        assert kms.send("POST", "/crypto/v1/keys/copy", {"key": {"kid": kid}, **fields})[0] == 409
     replacement = {"replaced": {"name": "copy"}, "replaced_new_name": "old", "replacement": {"kid": kid}}
     assert kms.send("POST", "/crypto/v1/keys/replace", replacement)[0] == 409
     for arguments in (["rotate"], ["delete", "--after", "1d", "copy"]):
         assert b"scheduled for deletion" in kms.run_kmsctl("key", *arguments, P256_KEY, "--yes", check=False).stderr
     assert [key["kid"] for key in kms.json("key", "list") if "deletion_date" in key] == [kid]
+
+
+def test_the_name_of_a_pending_key(kms):
+    date = schedule(kms, P256_KEY, "7d")
+    generate = ("key", "generate", "--type", "ec", "--group", kms.group)
+    pending, taken = (kms.run_kmsctl(*generate, name, check=False) for name in (P256_KEY, RSA_KEY))
+    assert pending.returncode == taken.returncode != 0
+    assert date.encode() in pending.stderr and b"cannot see" not in pending.stderr
+    status, text = kms.send("PATCH", f"/crypto/v1/keys/{kms.json('key', 'show', RSA_KEY)['kid']}", {"name": P256_KEY})
+    assert status == 409 and date.encode() in text
+    body, outsider = {"name": P256_KEY, "obj_type": "AES", "key_size": 256}, f"Basic {kms.make_app('other')}"
+    assert kms.send("POST", "/crypto/v1/keys", body, outsider) == (409, b"sobject already exists")
 
 
 def test_kmsctl_asks_on_a_terminal(kms, kid, terminal):
