@@ -585,7 +585,7 @@ paths:
     patch:
       tags: [administration]
       summary: Update a user (administrators only, except for your own name)
-      description: Setting a password or disabling the user terminates the user's sessions. At least one administrator must remain.
+      description: Setting a password or disabling the user terminates the user's sessions. At least one administrator must remain. Setting your own password gets 409; use change_password.
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/UserChange' } } }
@@ -966,7 +966,8 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Id' } ]
     post:
       tags: [approvals]
-      summary: Run an approved request (requester only); later calls return the stored result
+      summary: Run an approved request (requester only)
+      description: A result that holds a secret is delivered once. Later calls return any other result again, until the requester loses a permission for its objects. Otherwise they get 403.
       responses:
         '200':
           description: The operation's response, which may be an error
@@ -1102,6 +1103,7 @@ paths:
         - { name: obj_type, in: query, schema: { $ref: '#/components/schemas/ObjectType' } }
         - { name: group_id, in: query, schema: { $ref: '#/components/schemas/Id' } }
         - { name: creator, in: query, schema: { $ref: '#/components/schemas/Id' } }
+        - { name: fold, in: query, schema: { type: boolean }, description: 'kmsd only. Lists each key once, as its newest version, if any of its versions or certificates matches. A filter with lastused_at tests only the version that was used last. Sort by name (default) or lastused_at, and paginate with `offset`' }
         - { name: show_destroyed, in: query, schema: { type: boolean } }
         - { name: with_metadata, in: query, schema: { type: boolean } }
         - name: filter
@@ -1449,6 +1451,7 @@ paths:
     post:
       tags: [keys]
       summary: Copy a key to a new object
+      description: A key that is pending deletion gets 409.
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/Copying' } } }
@@ -2391,6 +2394,7 @@ components:
         account_role: { type: array, items: { $ref: '#/components/schemas/UserFlag' } }
         groups: { $ref: '#/components/schemas/GroupRoles' }
         totp_enabled: { type: boolean }
+        password_set_by_administrator: { type: boolean, description: True until the user chooses another password; then absent }
         created_at: { $ref: '#/components/schemas/Time' }
     UserPage:
       type: object
@@ -2461,6 +2465,7 @@ components:
         created_at: { $ref: '#/components/schemas/Time' }
         creator: { $ref: '#/components/schemas/Creator' }
         approval_policy: { $ref: '#/components/schemas/ApprovalPolicy' }
+        approvers_with_assigned_password: { type: array, items: { $ref: '#/components/schemas/Id' }, description: 'Approvers whose password an administrator chose; absent if there are none' }
         num_sobj: { allOf: [ { $ref: '#/components/schemas/Count' } ], description: 'Security objects that are not destroyed; only with `with_counts`' }
         num_app: { allOf: [ { $ref: '#/components/schemas/Count' } ], description: 'Apps that the caller sees; only with `with_counts`' }
     GroupPage:
@@ -2736,12 +2741,18 @@ components:
         description: { $ref: '#/components/schemas/Description' }
         expiry: { $ref: '#/components/schemas/Time' }
         started_at: { allOf: [ { $ref: '#/components/schemas/Time' } ], description: When the approved request was run; absent until then }
+        delivered_once: { type: boolean, description: True if the result can be read only once; otherwise absent }
+        approvers_with_assigned_password: { type: array, items: { $ref: '#/components/schemas/Id' }, description: 'Current and proposed approvers whose password an administrator chose; absent if there are none' }
+        names: { type: object, additionalProperties: { type: string }, description: 'Reviewers only. Names by ID: of the reviewers, the deciding groups, and what the request names and the requester can see' }
+        policies: { type: object, additionalProperties: { type: object }, description: Reviewers only. The current approval policies by group ID }
+        current: { type: object, description: Reviewers only. The values that a PATCH would replace }
     ApprovalResult:
       type: object
       required: [status]
       properties:
         status: { type: integer, minimum: 200, maximum: 599, description: HTTP status of the approved operation }
         body: { description: Any JSON value; an error message is a string }
+        delivered_once: { type: boolean, description: True if the result holds a secret and was not stored; otherwise absent }
     PluginSource:
       type: object
       description: "Source code or a built-in plugin's name. Code can be invoked only if it contains the line `-- kmsd: native NAME`."
@@ -2857,7 +2868,7 @@ components:
         custom_metadata: { $ref: '#/components/schemas/CustomMetadata' }
         enabled: { type: boolean }
         activation_date: { allOf: [ { $ref: '#/components/schemas/Time' } ], description: The object is PreActive until this time. Can be changed only while PreActive. }
-        deactivation_date: { allOf: [ { $ref: '#/components/schemas/Time' } ], description: When the object becomes Deactivated. Must be in the future and after activation_date. }
+        deactivation_date: { type: string, nullable: true, pattern: '^[0-9]{8}T[0-9]{6}Z$', example: 20260102T030405Z, description: When the object becomes Deactivated. Must be in the future and after activation_date. In a PATCH null removes it. }
         rsa: { $ref: '#/components/schemas/RSAOptions' }
     ObjectChange:
       allOf: [ { $ref: '#/components/schemas/ObjectFields' } ]
@@ -2934,6 +2945,8 @@ components:
           properties:
             date: { $ref: '#/components/schemas/Time' }
             was_enabled: { type: boolean, description: Cancelling the deletion enables the object }
+            delay_seconds: { type: integer, description: The requested waiting period }
+        folded: { type: object, description: 'With `fold`: `versions` and `certificates` (IDs, newest first), `lastused_at` of any version, and the current `certificate` (kid, name, ends, and the ID of its `key`)' }
         destruction_date: { $ref: '#/components/schemas/Time' }
         custom_metadata: { $ref: '#/components/schemas/CustomMetadata' }
         rsa: { $ref: '#/components/schemas/RSAOptions' }

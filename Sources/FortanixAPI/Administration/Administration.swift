@@ -89,6 +89,8 @@ package struct Group: Codable, Sendable {
     /// How many objects and apps of the group the caller sees. Only where `with_counts` asks for it.
     package var numSobj: Int?
     package var numApp: Int?
+    /// kmsd only: the IDs of the approvers whose password an administrator chose.
+    package var approversWithAssignedPassword: [String]?
 
     package enum CodingKeys: String, CodingKey {
         case groupID = "group_id"
@@ -99,6 +101,7 @@ package struct Group: Codable, Sendable {
         case approvalPolicy = "approval_policy"
         case numSobj = "num_sobj"
         case numApp = "num_app"
+        case approversWithAssignedPassword = "approvers_with_assigned_password"
     }
 
     package init(groupID: String, name: String, description: String?, acctID: String, createdAt: Timestamp?) {

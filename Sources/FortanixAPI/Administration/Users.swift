@@ -25,6 +25,8 @@ package struct User: Codable, Sendable {
     package var createdAt: Timestamp?
     /// kmsd only.
     package var totpEnabled: Bool?
+    /// kmsd only: true or absent.
+    package var passwordSetByAdministrator: Bool?
 
     package enum CodingKeys: String, CodingKey {
         case userID = "user_id"
@@ -35,6 +37,7 @@ package struct User: Codable, Sendable {
         case groups
         case createdAt = "created_at"
         case totpEnabled = "totp_enabled"
+        case passwordSetByAdministrator = "password_set_by_administrator"
     }
 
     package init(userID: String, userEmail: String, accountRole: [String], groups: [String: [String]]) {
@@ -55,6 +58,7 @@ package struct User: Codable, Sendable {
         groups = try container.decodeIfPresent([String: [String]].self, forKey: .groups) ?? [:]
         createdAt = try container.decodeIfPresent(Timestamp.self, forKey: .createdAt)
         totpEnabled = try container.decodeIfPresent(Bool.self, forKey: .totpEnabled)
+        passwordSetByAdministrator = try container.decodeIfPresent(Bool.self, forKey: .passwordSetByAdministrator)
     }
 }
 

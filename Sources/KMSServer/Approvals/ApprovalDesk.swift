@@ -19,12 +19,32 @@ struct ApprovalDesk: Sendable {
         return review
     }
 
-    func answer(_ review: ApprovalReview, in db: Database) throws -> ApprovalResponse {
-        var answer = ApprovalResponse(
-            review.record, body: try body(of: review.record, in: db), reviewers: review.reviewers)
-        answer.requesterName = try ApprovalStore.requesterName(review.record, in: db)
-        answer.startedAt = try ApprovalStore.startTime(review.record.id, in: db)
+    func answer(_ review: ApprovalReview, to principal: Principal, in db: Database) throws -> ApprovalResponse {
+        let record = review.record
+        let startedAt = try ApprovalStore.startTime(record.id, in: db)
+        let isOpen = startedAt == nil && record.status != .denied
+        let isReviewer = review.reviewerIDs.contains(principal.id)
+        let shown = try body(of: record, in: db).map { ApprovalBody.redacted($0, keepingInputs: isOpen && isReviewer) }
+        var answer = ApprovalResponse(record, body: shown, reviewers: review.reviewers)
+        answer.requesterName = try ApprovalStore.requesterName(record, in: db)
+        answer.startedAt = startedAt
+        if isOpen ? ResultKind(record.operation, body: shown) == .secret : record.isResultErased == true {
+            answer.deliveredOnce = true
+        }
+        let details = try ApprovalDetails(review, body: shown, in: db)
+        answer.approversWithAssignedPassword = try details.approversWithAssignedPassword()
+        guard isReviewer else { return answer }
+        answer.names = try details.names()
+        answer.policies = try details.policies()
+        if isOpen { answer.current = try details.currentValues() }
         return answer
+    }
+
+    /// Removes the secrets from the stored body of a request that cannot run any more.
+    func eraseSecrets(ofBody record: ApprovalRecord, in db: Database) throws {
+        guard let body = try body(of: record, in: db) else { return }
+        let json = Secret(try JSONEncoder().encode(ApprovalBody.redacted(body)))
+        try ApprovalStore.setBody(record.id, try core.engine.seal(json, as: .approvalBody(id: record.id)), in: db)
     }
 
     func body(of record: ApprovalRecord, in db: Database) throws -> JSONValue? {

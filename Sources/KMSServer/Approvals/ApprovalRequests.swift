@@ -32,6 +32,13 @@ struct ApprovalResponse: Encodable, Sendable {
     var expiry: Timestamp
     /// When the approved request was run; nil: it was not.
     var startedAt: Timestamp?
+    /// True if the result can be read only once.
+    var deliveredOnce: Bool?
+    var approversWithAssignedPassword: [String]?
+    // Only reviewers get these. See `ApprovalDetails`.
+    var names: [String: String]?
+    var policies: [String: ApprovalPolicy]?
+    var current: [String: JSONValue]?
 
     enum CodingKeys: String, CodingKey {
         case requestID = "request_id"
@@ -41,6 +48,9 @@ struct ApprovalResponse: Encodable, Sendable {
         case acctID = "acct_id"
         case operation, method, body, approvers, denier, status, reviewers, subjects, description, expiry
         case startedAt = "started_at"
+        case deliveredOnce = "delivered_once"
+        case approversWithAssignedPassword = "approvers_with_assigned_password"
+        case names, policies, current
     }
 
     init(_ record: ApprovalRecord, body: JSONValue?, reviewers: [Creator]) {

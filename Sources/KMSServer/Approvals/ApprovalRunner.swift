@@ -3,13 +3,15 @@ internal import FoundationEssentials
 internal import GRDB
 internal import HTTPTypes
 internal import Hummingbird
+internal import KMSModel
 internal import KMSStore
 internal import KMSSupport
 
 /// Runs approved requests.
 ///
-/// Once, when the requester asks for the result: as the requester, with the rights that the requester has then. The
-/// answer is kept, sealed, until the approval request is deleted or expires.
+/// Once, when the requester asks for the result: as the requester, with the rights that the requester has then. A
+/// result that holds a secret is never stored. Any other is kept, sealed, until the approval request is deleted or
+/// expires, and is delivered again while the requester has the same permissions.
 struct ApprovalRunner: Sendable {
     let core: KMSCore
     let inner: InnerRequests
@@ -29,20 +31,11 @@ struct ApprovalRunner: Sendable {
             return ApprovalRunner.response(answer)
         case .refused(let error):
             throw error
-        case .run(let record, let method, let body):
+        case .run(let run):
             var context = context
-            context.approval = record
-            let answer = try await inner.run(method, record.operation, body, authorization, context)
-            let json = Secret(answer.json.finish())
-            let sealed = try core.engine.seal(json, as: .approvalResult(id: id))
-            try await core.change { [context] db in
-                var finished = record
-                if answer.status >= 400 { finished.status = .failed }
-                try ApprovalStore.update(finished, in: db)
-                try ApprovalStore.setResult(id, sealed, in: db)
-                return ((), desk.event("got status \(answer.status) from the approved", finished, context, principal))
-            }
-            return ApprovalRunner.response(json)
+            context.approval = run.record
+            let answer = try await inner.run(run.method, run.record.operation, run.body, authorization, context)
+            return ApprovalRunner.response(try await finish(run, answer, context, principal))
         }
     }
 
@@ -52,8 +45,16 @@ struct ApprovalRunner: Sendable {
             body: .init(byteBuffer: json.withBytes { ByteBuffer(bytes: $0) }))
     }
 
+    private struct Run: Sendable {
+        var record: ApprovalRecord
+        var method: HTTPRequest.Method
+        var body: JSONValue?
+        /// The requester's permissions before the request ran.
+        var permissions: PermissionSnapshot
+    }
+
     private enum Start: Sendable {
-        case run(ApprovalRecord, HTTPRequest.Method, JSONValue?)
+        case run(Run)
         /// With the answer's JSON.
         case finished(Secret)
         case refused(KMSError)
@@ -63,9 +64,20 @@ struct ApprovalRunner: Sendable {
         _ review: ApprovalReview, _ context: KMSContext, _ principal: Principal, in db: Database
     ) throws -> (Start, AuditEvent) {
         var record = review.record
+        guard record.isResultErased != true else {
+            throw KMSError.forbidden(
+                "The result was already delivered and was not kept, because it may hold a secret; request another approval"
+            )
+        }
         if let box = try ApprovalStore.sealedResult(record.id, in: db) {
+            guard let needed = record.resultPermissions, try needed.isStillHeld(by: principal, in: db) else {
+                throw KMSError.forbidden(
+                    "Requested operation is not allowed: you have lost a permission since the request ran, or one of "
+                        + "its objects was restricted or deleted; request another approval")
+            }
             let secret = try core.engine.open(box, as: .approvalResult(id: record.id))
-            let again = desk.event("read again the answer to the approved", record, context, principal)
+            var again = desk.event("read again the answer to the approved", record, context, principal)
+            again.uses = try deliveries("read again the result", record, needed.subjects, context, principal, in: db)
             return (.finished(secret), again)
         }
         guard record.status == .approved, let method = HTTPRequest.Method(record.method) else {
@@ -85,6 +97,66 @@ struct ApprovalRunner: Sendable {
                     + "approval")
         }
         let body = try desk.body(of: record, in: db)
-        return (.run(record, method, body), desk.event("started the approved", record, context, principal))
+        try desk.eraseSecrets(ofBody: record, in: db)
+        let permissions = try PermissionSnapshot(of: principal, on: subjects(record, body, principal, in: db), in: db)
+        let run = Run(record: record, method: method, body: body, permissions: permissions)
+        return (.run(run), desk.event("started the approved", record, context, principal))
+    }
+
+    /// Records the outcome, and returns the JSON to deliver.
+    private func finish(
+        _ run: Run, _ answer: InnerRequests.Answer, _ context: KMSContext, _ principal: Principal
+    ) async throws -> Secret {
+        let kind: ResultKind = answer.status >= 400 ? .use : ResultKind(run.record.operation, body: run.body)
+        var output: JSONValue?
+        // The output names the keys that were used or created. Elsewhere, a "name" is not that of a key.
+        if kind != .secret, run.record.operation.hasPrefix("/crypto/"), case .json(let bytes) = answer.body {
+            output = try JSONDecoder().decode(JSONValue.self, from: Data(bytes))
+        }
+        var text = answer.json
+        if kind == .secret { text.add("delivered_once", raw: Array("true".utf8)) }
+        let json = Secret(text.finish())
+        try await core.change { [output] db in
+            var record = run.record
+            if answer.status >= 400 { record.status = .failed }
+            let used = try run.permissions.subjects.union(subjects(record, output, principal, in: db))
+            if kind == .secret {
+                record.isResultErased = true
+            } else {
+                var needed = try PermissionSnapshot(of: principal, on: used, in: db)
+                // A change can itself restrict or delete its object.
+                needed.add(kind == .change ? run.permissions.roles : run.permissions)
+                record.resultPermissions = needed
+                try ApprovalStore.setResult(
+                    record.id, core.engine.seal(json, as: .approvalResult(id: record.id)), in: db)
+            }
+            try ApprovalStore.update(record, in: db)
+            var event = desk.event("got status \(answer.status) from the approved", record, context, principal)
+            let verb = kind == .secret ? "received the secret result" : "received the result"
+            event.uses = try deliveries(verb, record, used, context, principal, in: db)
+            return ((), event)
+        }
+        return json
+    }
+
+    /// What the path and a body name now, with the groups. A name can mean another key than when the request was filed.
+    private func subjects(
+        _ record: ApprovalRecord, _ body: JSONValue?, _ principal: Principal, in db: Database
+    ) throws -> Set<ApprovalRecord.Subject> {
+        let draft = ApprovalDraft(operation: record.operation, method: record.method, body: body)
+        let found = try ApprovalSubjects(draft, of: principal, core.guardedGroups, in: db)
+        return found.subjects.union(found.groups.map { ApprovalRecord.Subject(group: $0) })
+    }
+
+    /// The records of a delivery in the history of each key.
+    private func deliveries(
+        _ verb: String, _ record: ApprovalRecord, _ subjects: Set<ApprovalRecord.Subject>, _ context: KMSContext,
+        _ principal: Principal, in db: Database
+    ) throws -> [AuditEvent] {
+        guard record.status != .failed else { return [] }
+        let event = desk.event("\(verb) of approval request \(record.id) for", record, context, principal)
+        return try subjects.compactMap(\.sobject).sorted().compactMap { kid -> AuditEvent? in
+            try KeyStore.find(kid: kid, account: record.acctID, in: db).map { event.about($0.object) }
+        }
     }
 }

@@ -38,6 +38,7 @@ package final class FailedLogins: Sendable {
     package static var maxSummaries: Int { 100 }
 
     private let state = Locked(State())
+    let prompts = CodePrompts()
 
     package init() {}
 

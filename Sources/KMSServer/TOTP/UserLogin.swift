@@ -37,15 +37,28 @@ extension KMSCore {
         // A user without a second factor may send any body.
         let proof = request.hasBody && request.isShort ? try? await request.json(SecondFactorProof.self) : nil
         return try await authenticator.login(user: email, password, context) { user in
+            let prompts = failedLogins.prompts
+            let source = FailedLogins.Source(
+                address: context.clientAddress, actorType: "User", actor: user.id, account: user.acctID)
             if purpose == .session, let ticket = proof?.ticket {
-                return try await Enrollment(core: self, user: user)
+                // A rejected ticket also confirms the password.
+                prompts.add(source)
+                let login = try await Enrollment(core: self, user: user)
                     .confirm(ticket: ticket, code: TypedCode(proof?.code ?? ""), context)
+                prompts.clear(source)
+                return login
             }
             if user.totpID != nil {
-                guard let code = proof?.code, !code.isEmpty else { throw KMSError.codeRequired }
-                return try await throttled(TypedCode(code), of: user)
+                guard let code = proof?.code, !code.isEmpty else {
+                    prompts.add(source)
+                    throw KMSError.codeRequired
+                }
+                let login = try await throttled(TypedCode(code), of: user)
+                prompts.answer(source)
+                return login
             }
             if purpose == .session, try await pool.read({ db in try TOTPStore.isRequired(of: user.id, in: db) }) {
+                prompts.add(source)
                 throw KMSError.enrollmentRequired
             }
             return UserLogin(user: user)

@@ -27,6 +27,8 @@ package enum Migrations {
         migrator.registerMigration(secondRelease, migrate: Migrations.ends)
         migrator.registerMigration("15: second factors", migrate: Migrations.totp)
         migrator.registerMigration("16: index of scheduled deletions", migrate: Migrations.scheduledDeletions)
+        migrator.registerMigration("17: erasure of delivered results", migrate: Migrations.deliveredResults)
+        migrator.registerMigration("18: passwords that administrators chose", migrate: Migrations.passwords)
         return migrator
     }
 

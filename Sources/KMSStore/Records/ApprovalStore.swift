@@ -47,6 +47,10 @@ package struct ApprovalRecord: Codable, Sendable {
     package var denier: Creator?
     package var status = Status.pending
     package var createdAt: Timestamp
+    /// The permissions that the requester must still have to read the stored result.
+    package var resultPermissions: PermissionSnapshot?
+    /// True if the result was delivered and is not stored.
+    package var isResultErased: Bool?
 
     package init(
         id: String, acctID: String, requester: Creator, method: String, operation: String, description: String?,
@@ -115,6 +119,11 @@ package enum ApprovalStore {
     package static func setResult(_ id: String, _ sealed: [UInt8], in db: Database) throws {
         try db.execute(
             sql: "UPDATE approval_request SET sealed_result = ? WHERE request_id = ?", arguments: [Data(sealed), id])
+    }
+
+    package static func setBody(_ id: String, _ sealed: [UInt8], in db: Database) throws {
+        try db.execute(
+            sql: "UPDATE approval_request SET sealed_body = ? WHERE request_id = ?", arguments: [Data(sealed), id])
     }
 
     package static func delete(_ id: String, in db: Database) throws {

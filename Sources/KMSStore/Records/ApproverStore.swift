@@ -11,6 +11,14 @@ package enum ApproverStore {
         }
     }
 
+    /// The users among the IDs whose password an administrator chose; nil if there are none.
+    package static func withAssignedPassword(_ ids: Set<String>, account: String, in db: Database) throws -> [String]? {
+        let found = try ids.filter {
+            try UserStore.find(id: $0, account: account, in: db)?.isPasswordSetByAdministrator ?? false
+        }
+        return found.isEmpty ? nil : found.sorted()
+    }
+
     /// Part of a transaction that has deleted an app or user. Unlike disabling, that cannot be undone, and a group that
     /// needs the approver would be locked for good.
     ///

@@ -8,6 +8,7 @@ package struct UserRecord: Sendable, Equatable {
     package var email: String
     /// scrypt, see `PasswordHash`.
     package var passwordHash: String
+    package var isPasswordSetByAdministrator = false
     package var createdAt: Timestamp
     package var firstName: String?
     package var lastName: String?
@@ -63,6 +64,7 @@ package struct UserRecord: Sendable, Equatable {
         user.lastName = lastName
         user.createdAt = createdAt
         user.totpEnabled = totpID != nil
+        if isPasswordSetByAdministrator { user.passwordSetByAdministrator = true }
         return user
     }
 }

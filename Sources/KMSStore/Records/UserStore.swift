@@ -20,11 +20,13 @@ package enum UserStore {
         guard try find(email: user.email, in: db) == nil else { throw KMSError.conflict("user already exists") }
         try db.execute(
             sql: """
-                INSERT INTO user (user_id, email, password_hash, first_name, last_name, created_at)
-                VALUES (?, ?, ?, ?, ?, ?)
+                INSERT INTO user
+                    (user_id, email, password_hash, first_name, last_name, created_at, password_set_by_administrator)
+                VALUES (?, ?, ?, ?, ?, ?, ?)
                 """,
             arguments: [
                 user.id, user.email, user.passwordHash, user.firstName, user.lastName, user.createdAt.seconds,
+                user.isPasswordSetByAdministrator,
             ])
         try insertMember(user, in: db)
     }
@@ -55,8 +57,10 @@ package enum UserStore {
         if !user.isActive { try ApproverStore.withdrawVotes(of: user.id, account: user.acctID, in: db) }
     }
 
-    package static func setPassword(of id: String, hash: String, in db: Database) throws {
-        try db.execute(sql: "UPDATE user SET password_hash = ? WHERE user_id = ?", arguments: [hash, id])
+    package static func setPassword(of id: String, hash: String, byAdministrator: Bool = true, in db: Database) throws {
+        try db.execute(
+            sql: "UPDATE user SET password_hash = ?, password_set_by_administrator = ? WHERE user_id = ?",
+            arguments: [hash, byAdministrator, id])
     }
 
     /// Ends a membership, and with the last one the user.
@@ -142,6 +146,7 @@ package enum UserStore {
         var user = UserRecord(
             id: row["user_id"], acctID: row["acct_id"], email: row["email"], passwordHash: row["password_hash"],
             createdAt: Timestamp(seconds: row["created_at"]))
+        user.isPasswordSetByAdministrator = row["password_set_by_administrator"] ?? true
         user.firstName = row["first_name"]
         user.lastName = row["last_name"]
         // What cannot be read has the fewest rights.

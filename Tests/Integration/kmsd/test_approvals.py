@@ -358,6 +358,9 @@ def test_a_plugin_uses_no_guarded_key_without_approval(office, tmp_path):
     office.approve(request, office.first, office.second)
     (tmp_path / "leaf").write_text(office.result(request).json()["body"])
     run("openssl", "verify", "-CAfile", tmp_path / "c", tmp_path / "leaf")
+    assert office.result(request).json()["body"] == (tmp_path / "leaf").read_text()
+    office.admin.expect(200, "PATCH", f"/sys/v1/plugins/{plugin}", {"enabled": False})
+    office.result(request, status=403)
 
 
 def test_what_waits_is_sealed_and_survives_a_restart(new_kms, rest_client, canary):

@@ -3,7 +3,9 @@
 record.py has made a folder for each release. Its keys and passwords protect nothing.
 """
 
+import base64
 import json
+import os
 import shutil
 import sqlite3
 from contextlib import closing
@@ -140,3 +142,30 @@ def test_commands_beside_an_older_server_do_not_migrate(binaries, old, release):
     run(binaries.kmsd, "archive-log", "--data", old.data)
     assert old.sql(count) == before
     assert "all is well" in old.verify()
+
+
+def test_the_upgrade_erases_results_and_marks_passwords(old, facts):
+    app = base64.b64decode(facts["api_key"]).decode().partition(":")[0]
+    (account,), sealed = old.sql("SELECT acct_id FROM app"), os.urandom(200)
+    record = {
+        "id": "export", "acctID": account, "requester": {"app": app}, "method": "POST", "status": "APPROVED",
+        "operation": "/crypto/v1/keys/export", "subjects": [], "groups": [], "approvers": [],
+        "createdAt": "20260101T000000Z",
+    }  # fmt: skip
+    with closing(sqlite3.connect(old.data / "kmsd.sqlite")) as database, database:
+        database.execute(
+            "INSERT INTO approval_request (request_id, acct_id, requester, created_at, expiry, status, attributes,"
+            " started_at, sealed_result) VALUES ('export', ?, ?, 1, 1 << 40, 'APPROVED', ?, 1, ?)",
+            (account, app, json.dumps(record), sealed),
+        )
+    old.start()
+    try:
+        status, text = old.send("POST", "/sys/v1/approval_requests/export/result", None, f"Basic {facts['api_key']}")
+        assert status == 403 and b"already delivered" in text
+        marks = {
+            user["user_email"]: user.get("password_set_by_administrator") for user in old.ask("GET", "/sys/v1/users")
+        }
+        assert marks == {old.admin: None, "member@example.org": True}
+    finally:
+        old.stop()
+    assert all(sealed not in file.read_bytes() for file in old.data.glob("kmsd.sqlite*"))

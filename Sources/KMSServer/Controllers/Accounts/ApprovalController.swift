@@ -33,7 +33,7 @@ struct ApprovalController {
             return try .json(
                 try await core.pool.read { db in
                     let review = try desk.review(id, principal, in: db)
-                    return try desk.answer(review, in: db)
+                    return try desk.answer(review, to: principal, in: db)
                 })
         }
         routes.on(.post, path + "/:id/approve") { _, context, principal in
@@ -82,7 +82,7 @@ struct ApprovalController {
             try ApprovalStore.insert(record, sealedBody: sealed, in: db)
             let review = try ApprovalReview(record, in: db)
             let event = desk.event("asked for the approval of", record, context, principal)
-            return (try desk.answer(review, in: db), event)
+            return (try desk.answer(review, to: principal, in: db), event)
         }
         return try .json(answer, status: .created)
     }
@@ -129,7 +129,7 @@ struct ApprovalController {
         return try await .list(of: shown, core.pool) { id, db -> ApprovalResponse? in
             guard let record = try ApprovalStore.find(id: id, account: principal.acctID, in: db) else { return nil }
             let review = try ApprovalReview(record, in: db)
-            return review.isVisible(to: principal) ? try desk.answer(review, in: db) : nil
+            return review.isVisible(to: principal) ? try desk.answer(review, to: principal, in: db) : nil
         }
     }
 
@@ -157,7 +157,8 @@ struct ApprovalController {
             }
             try body(&review, db)
             try ApprovalStore.update(review.record, in: db)
-            return (try desk.answer(review, in: db), desk.event(verb, review.record, context, principal))
+            if review.record.status == .denied { try desk.eraseSecrets(ofBody: review.record, in: db) }
+            return (try desk.answer(review, to: principal, in: db), desk.event(verb, review.record, context, principal))
         }
         return try .json(answer)
     }

@@ -12,8 +12,8 @@ struct GroupController {
         routes.on(.get, "/sys/v1/groups/:id") { request, context, principal in
             let withCounts = try Query(request).flag("with_counts")
             let group = try await core.group(context, principal)
-            guard withCounts else { return try .json(group) }
-            return try .json(try await core.pool.read { db in try counted(group, principal, in: db) })
+            return try .json(
+                try await core.pool.read { db in try shown(group, to: principal, withCounts: withCounts, in: db) })
         }
         routes.on(.post, "/sys/v1/groups") { request, context, principal in
             try Policy.check(principal, may: .createGroup)
@@ -44,12 +44,18 @@ struct GroupController {
             }
         } item: { id, db in
             let group = try GroupStore.find(id: id, account: principal.acctID, in: db)
-            return withCounts ? try group.map { try counted($0, principal, in: db) } : group
+            return try group.map { try shown($0, to: principal, withCounts: withCounts, in: db) }
         }
     }
 
-    private func counted(_ group: Group, _ principal: Principal, in db: Database) throws -> Group {
+    /// The group with the fields that are not stored.
+    private func shown(_ group: Group, to principal: Principal, withCounts: Bool = false, in db: Database) throws
+        -> Group
+    {
         var group = group
+        group.approversWithAssignedPassword = try ApproverStore.withAssignedPassword(
+            group.approvalPolicy?.approvers ?? [], account: group.acctID, in: db)
+        guard withCounts else { return group }
         let count = try GroupStore.count(
             in: group.groupID, account: principal.acctID, Policy.visibleApps(to: principal), in: db)
         group.numSobj = count.objects
@@ -93,7 +99,7 @@ struct GroupController {
             try change.saveConfigurations(of: group.groupID, in: db)
             try core.guardedGroups.update(in: db)
             let event = AuditEvent(.administrative, "Group \(group.name.quoted) created", by: principal, context)
-            return (group, event.about(group.groupID, groups: [group.groupID]))
+            return (try shown(group, to: principal, in: db), event.about(group.groupID, groups: [group.groupID]))
         }
         return try .json(created, status: .created)
     }
@@ -126,7 +132,7 @@ struct GroupController {
             let changes = try AuditSnapshot(group, configured: .group(id), in: db).changes(since: snapshot)
             let message = "Group \(group.name.quoted) updated\(changes)"
             let event = AuditEvent(.administrative, message, by: principal, context)
-            return (group, event.about(group.groupID, groups: [group.groupID]))
+            return (try shown(group, to: principal, in: db), event.about(group.groupID, groups: [group.groupID]))
         }
         return try .json(updated)
     }

@@ -71,7 +71,8 @@ struct OwnUserController {
             guard try UserStore.memberships(of: id, in: db).first?.passwordHash == user.passwordHash else {
                 throw KMSError.wrongCredential
             }
-            try UserStore.setPassword(of: id, hash: hash, in: db)
+            let isStillKnown = user.isPasswordSetByAdministrator && new.equals(Secret(body.currentPassword))
+            try UserStore.setPassword(of: id, hash: hash, byAdministrator: isStillKnown, in: db)
             let message = "User \(user.email.quoted) changed the password"
             return ((), AuditEvent(.administrative, message, by: .user(Shared(user)), context).about(id))
         }

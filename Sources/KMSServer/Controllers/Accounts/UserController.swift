@@ -25,6 +25,11 @@ struct UserController {
             let user = try await user(context, principal)
             let change = try UserChange(try await request.json(UserRequest.self))
             if user.id != principal.id || !change.isPersonal { try Policy.check(principal, may: .changeUsers) }
+            guard user.id != principal.id || change.newPassword == nil else {
+                throw KMSError.conflict(
+                    "Changing your own password needs the current one; use kmsctl password without --user, or "
+                        + "POST /sys/v1/users/change_password")
+            }
             return try await update(user, change, context, principal)
         }
         // The second path is DSM's.
@@ -83,6 +88,7 @@ struct UserController {
             id: newID(), acctID: principal.acctID, email: email,
             passwordHash: try await hash(password, "user_password"),
             createdAt: .now)
+        user.isPasswordSetByAdministrator = true
         user.role = .member
         let created = try await core.change(by: principal, context) { [user] db in
             var user = user
@@ -129,7 +135,7 @@ struct UserController {
             guard var user = try UserStore.find(id: user.id, account: user.acctID, in: db) else {
                 throw KMSError.noSuchUser
             }
-            if change.touchesPerson, user.id != principal.id || hash != nil { try checkOwner(of: user, in: db) }
+            if change.touchesPerson, user.id != principal.id { try checkOwner(of: user, in: db) }
             let snapshot = try AuditSnapshot(user.wire)
             try change.apply(to: &user, in: db)
             try UserStore.update(user, in: db)
@@ -139,6 +145,7 @@ struct UserController {
             }
             let verb = "updated (\(user.flags.joined(separator: " ")))" + (hash == nil ? "" : ", with a new password")
             let changes = try AuditSnapshot(user.wire).changes(since: snapshot)
+            if hash != nil { user.isPasswordSetByAdministrator = true }
             return (user, event(verb + changes, user, context, principal))
         }
         if hash != nil { core.sessions.endAll(of: .user(updated.id)) }

@@ -240,3 +240,17 @@ def test_the_qr_code_on_a_terminal(kms, terminal, tmp_path):
     picture.write_text(f"P1 {len(lines[0]) * 4} {len(rows) * 4}\n" + "".join(f"{row}\n" * 4 for row in rows))
     session.type(Authenticator(scan(picture)).next())
     assert "Logged in" in session.finish()
+
+
+def test_a_prompt_that_no_code_follows_is_recorded(kms, anna):
+    for address in ("127.0.0.1", "127.0.0.2", "127.0.0.2"):
+        assert anna.post(address=address)[0] == 401
+    anna.log_in(code=anna.codes[0])
+    # A shutdown records the prompts that are still waiting.
+    kms.stop()
+    kms.start()
+    (record,) = (
+        hit["_source"] for hit in kms.ask("GET", "/sys/v1/logs")["hits"] if "no code" in hit["_source"]["message"]
+    )
+    assert record["message"] == "Login failed 2 times (correct password, no code)"
+    assert (record["actor_id"], record["client_ip"], record["severity"]) == (anna.id, "127.0.0.2", "WARNING")
