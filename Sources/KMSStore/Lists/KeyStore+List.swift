@@ -49,6 +49,8 @@ package struct KeyQuery: Sendable {
     package var start: String?
     package var limit = ListRange.longestPage
     package var offset = 0
+    /// If set, versions and certificates are listed as part of their key.
+    package var folded: FoldedList?
 
     package init(account: String, groups: [String]?) {
         self.account = account
@@ -62,7 +64,7 @@ extension KeyQuery {
         guard count < limit else { return nil }
         var rest = self
         rest.limit -= count
-        switch sort {
+        switch folded == nil ? sort : .kid {
         case .kid: rest.start = last.kid
         case .name: rest.start = last.name
         case .end, .lastUse:
@@ -71,6 +73,13 @@ extension KeyQuery {
         }
         rest.offset = 0
         return rest
+    }
+
+    /// The query for all objects that the caller can see.
+    func unfiltered(showsDestroyed: Bool) -> KeyQuery {
+        var all = KeyQuery(account: account, groups: groups)
+        all.showsDestroyed = showsDestroyed
+        return all
     }
 
     /// SQLite's word for "no index for this column". It thinks best of the one that gives the order; where metadata
@@ -92,7 +101,7 @@ extension KeyQuery {
     }
 
     /// SQLite has to be told: to it, one index of the account is as good as another.
-    fileprivate var table: String { isOfFacts ? "sobject INDEXED BY sobject_by_facts" : "sobject" }
+    var table: String { isOfFacts ? "sobject INDEXED BY sobject_by_facts" : "sobject" }
 
     /// Whether there are objects to pass over before the page is full. Then their names are found first, by that index.
     fileprivate var findsNamesFirst: Bool {
@@ -106,6 +115,7 @@ extension KeyStore {
     ///
     /// - Parameter body: answers whether it wants another one.
     package static func forEach(_ query: KeyQuery, in db: Database, _ body: (ListedObject) throws -> Bool) throws {
+        if let folded = query.folded { return try folded.forEach(query, in: db, body) }
         let (sql, arguments) = try statement(query)
         let rows = try Row.fetchCursor(db, sql: sql, arguments: arguments)
         while let row = try rows.next(), try body(ListedObject(kid: row[0], name: row[1], json: row[2])) {}
@@ -115,7 +125,7 @@ extension KeyStore {
     /// encode it would take several times as long.
     ///
     /// Stored texts have a backslash before each slash, answers have none.
-    private static var shown: String {
+    static var shown: String {
         """
         '{"lastused_at":"' || strftime('%Y%m%dT%H%M%SZ', ifnull(\(UsageStore.lastUseOfObject), 0), 'unixepoch') || '",'
             || substr(replace(
@@ -147,13 +157,12 @@ extension KeyStore {
 
     /// How many objects the query matches on all pages together, and how many the caller can see at all.
     package static func count(_ query: KeyQuery, in db: Database) throws -> (filtered: Int, total: Int) {
+        if let folded = query.folded { return try folded.count(query, in: db) }
         func count(_ query: KeyQuery) throws -> Int {
             let (sql, arguments) = try countStatement(query)
             return try Int.fetchOne(db, sql: sql, arguments: arguments) ?? 0
         }
-        var all = KeyQuery(account: query.account, groups: query.groups)
-        all.showsDestroyed = query.showsDestroyed
-        return (try count(query), try count(all))
+        return (try count(query), try count(query.unfiltered(showsDestroyed: query.showsDestroyed)))
     }
 
     package static func countStatement(_ query: KeyQuery) throws -> (sql: String, arguments: StatementArguments) {
@@ -161,7 +170,7 @@ extension KeyStore {
         return ("SELECT count(*) FROM \(query.table) WHERE \(condition)", arguments)
     }
 
-    private static func filter(_ query: KeyQuery) throws -> (String, StatementArguments) {
+    static func filter(_ query: KeyQuery) throws -> (String, StatementArguments) {
         let plus = query.plus
         var condition = "\(plus)acct_id = ?"
         var arguments: StatementArguments = [query.account]

@@ -15,7 +15,12 @@ extension KeyQuery {
         objType = try parameters.value("obj_type", as: ObjectType.self)
         (limit, offset) = try parameters.page()
         start = parameters.text("start")
+        if try parameters.flag("fold") { (folded, sort) = (FoldedList(), .name) }
         if let text = parameters.text("sort") { try setSort(text) }
+        guard folded == nil || (start == nil && [.name, .lastUse].contains(sort)) else {
+            throw .badRequest(
+                "Query parameter \"fold\" requires sorting by name or lastused_at, and \"offset\" instead of \"start\"")
+        }
         for (name, value) in parameters.items {
             if name.hasPrefix("custom_metadata.") { customMetadata[String(name.dropFirst(16))] = value }
         }
