@@ -88,6 +88,12 @@ static const unsigned char totp_js[] = {
 static const unsigned char words_js[] = {
 #embed "Files/words.js"
 };
+static const unsigned char approvals_changes_js[] = {
+#embed "Files/approvals/changes.js"
+};
+static const unsigned char approvals_subjects_js[] = {
+#embed "Files/approvals/subjects.js"
+};
 static const unsigned char audit_changes_js[] = {
 #embed "Files/audit/changes.js"
 };
@@ -111,6 +117,12 @@ static const unsigned char keys_nginx_js[] = {
 };
 static const unsigned char keys_retire_js[] = {
 #embed "Files/keys/retire.js"
+};
+static const unsigned char keys_scope_js[] = {
+#embed "Files/keys/scope.js"
+};
+static const unsigned char keys_versions_js[] = {
+#embed "Files/keys/versions.js"
 };
 static const unsigned char pages_app_js[] = {
 #embed "Files/pages/app.js"
@@ -183,6 +195,8 @@ static const struct console_file files[] = {
     FILE("table.js", table_js),
     FILE("totp.js", totp_js),
     FILE("words.js", words_js),
+    FILE("approvals/changes.js", approvals_changes_js),
+    FILE("approvals/subjects.js", approvals_subjects_js),
     FILE("audit/changes.js", audit_changes_js),
     FILE("audit/fold.js", audit_fold_js),
     FILE("audit/totals.js", audit_totals_js),
@@ -191,6 +205,8 @@ static const struct console_file files[] = {
     FILE("keys/names.js", keys_names_js),
     FILE("keys/nginx.js", keys_nginx_js),
     FILE("keys/retire.js", keys_retire_js),
+    FILE("keys/scope.js", keys_scope_js),
+    FILE("keys/versions.js", keys_versions_js),
     FILE("pages/app.js", pages_app_js),
     FILE("pages/approvals.js", pages_approvals_js),
     FILE("pages/apps.js", pages_apps_js),

@@ -26,7 +26,8 @@ export class Refusal extends Error {
     super(inWords(sentence));
     this.sentence = sentence;
     this.status = status;
-    this.request = request;
+    /** An action on several objects adds its other refused requests. */
+    this.requests = [request];
     this.wait = wait;
   }
 

@@ -41,7 +41,7 @@ export async function showKey(app, title, closed) {
     h("p", {}, "This is the API key of ", h("strong", {}, h("bdi", {}, app.name)),
       ". It grants all of the app's permissions, so store it where only the app can read it."),
     h("div", { class: "secret" }, h("code", { tabindex: 0 }, key), h("div", { class: "actions" },
-      copyButton("COPY API KEY", () => key, "primary"),
+      copyButton("Copy API key", () => key, "primary"),
       h("button", { type: "button", click: () => save("api-key", key) }, icon("save"), "Save as api-key"))),
     h("details", {}, h("summary", {}, "Next, on the web server"),
       h("p", { class: "quiet" }, "Save the key as /etc/kms-pkcs11/api-key with mode 0600, and copy the KMS's ca.pem to the same directory."),

@@ -35,7 +35,9 @@ function askForApproval(refusal, asked) {
     h("p", {}, "The group's policy requires approval. Approvers will see the exact request and your reason."),
     field("Reason", h("input", { name: "description", required: true, maxlength: 200, autocomplete: "off" })),
   ], { action: "Submit", async submit(form) {
-    await ask("POST", "/sys/v1/approval_requests", { body: { ...refusal.request, description: form.get("description") } });
+    for (const { requests } = refusal; requests.length > 0; requests.shift()) {
+      await ask("POST", "/sys/v1/approval_requests", { body: { ...requests[0], description: form.get("description") } });
+    }
     notify("Approval requested. Track the request under Approvals.");
     asked?.();
   } });
@@ -85,7 +87,7 @@ export async function attempt(title, act) {
 export function dialog(title, content, { action, danger, cancel = "Cancel", once = false, aside, submit, closed }) {
   const id = `dialog-${++dialogs}`;
   const problem = h("p", { class: "problem", role: "alert" });
-  const button = h("button", { class: danger ? "danger" : cancel ? "primary" : "" }, action);
+  const button = h("button", { class: danger ? "danger" : cancel || aside ? "primary" : "" }, action);
   let isDone = !once;
   const close = () => { element.close(); };
   /** @type {HTMLFormElement} */

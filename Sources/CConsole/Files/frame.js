@@ -29,7 +29,7 @@ const themes = () => segments("Theme", "theme", [["system", "System"], ["light",
 let links = [];
 
 /** Ends the session and leaves nothing of it in the page. */
-async function signOut() {
+export async function signOut() {
   try {
     await ask("DELETE", "/console/session", { authorization: `Bearer ${user()?.token}` });
   } catch (error) {

@@ -8,8 +8,9 @@ import { h } from "./dom.js";
 import { keyFile } from "./keyfile.js";
 import { canRequest } from "./keys/certify.js";
 import { lastUse } from "./keys/lastuse.js";
-import { deleteNow, destroy, scheduleDeletion, toggle } from "./keys/retire.js";
-import { field, notify, segments, select } from "./parts.js";
+import { canRevoke, deleteNow, destroy, noun, revoke, scheduleDeletion, toggle } from "./keys/retire.js";
+import { keyName, versionName } from "./keys/versions.js";
+import { field, notify, segments } from "./parts.js";
 import { isKeyPair } from "./pages/keys.js";
 
 /** @typedef {import("./pages/keys.js").SecurityObject} SecurityObject */
@@ -22,42 +23,32 @@ export function actions(object, again) {
   const path = `/crypto/v1/keys/${object.kid}`;
   const isAlive = !["Destroyed", "Deleted"].includes(object.state ?? "Active");
   const isUsable = ["Active", "PreActive"].includes(object.state ?? "Active");
+  const expiry = time(object.deactivation_date)?.toLocaleDateString("sv") ?? "";
 
   const edit = () => dialog("Edit security object", [
     field("Name", h("input", { name: "name", value: object.name, required: true, spellcheck: "false" }),
       "If you rename the object, update the clients that refer to it by name."),
     field("Description", h("input", { name: "description", value: object.description })),
-    isUsable && field("Expires", h("input", { name: "ends", type: "date", value: time(object.deactivation_date)?.toLocaleDateString("sv") })),
+    isUsable && field("Expires", h("input", { name: "ends", type: "date", value: expiry }),
+      object.obj_type === "CERTIFICATE" ? "Leave empty to use the certificate's own expiry." : "Leave empty for no expiry."),
   ], { action: "Save", async submit(form) {
-    const day = String(form.get("ends") ?? "");
-    const isNewDay = day && day !== time(object.deactivation_date)?.toLocaleDateString("sv");
+    const day = String(form.get("ends") ?? expiry);
     await ask("PATCH", path, { body: { name: form.get("name"), description: form.get("description"),
-      deactivation_date: isNewDay ? stamp(new Date(`${day}T00:00`)) : undefined } });
-    again();
-  } });
-
-  const revoke = async () => dialog(`Revoke “${object.name}”?`, [
-    await lastUse(object),
-    h("p", {}, "A revoked key can no longer sign or encrypt. It can still verify and decrypt."),
-    field("Reason", select({ name: "code" }, [["Superseded", "Superseded"], ["CessationOfOperation", "No longer needed"],
-      ["KeyCompromise", "Key compromised"], ["PrivilegeWithdrawn", "Privilege withdrawn"], ["Unspecified", "Unspecified"]])),
-  ], { action: "Revoke", danger: true, async submit(form) {
-    await ask("POST", `${path}/revoke`, { body: { code: form.get("code") } });
-    notify(`“${object.name}” was revoked.`);
+      deactivation_date: day === expiry ? undefined : day ? stamp(new Date(`${day}T00:00`)) : null } });
     again();
   } });
 
   return [
-    isUsable && !object.scheduled_deletion && actionButton({ title: "Rotate", act: () => rotate(object) }),
+    isUsable && !object.scheduled_deletion && keyName(object) === object.name && actionButton({ title: "Rotate", act: () => rotate(object) }),
     actionButton(toggle(object, again), { class: object.scheduled_deletion && "primary" }),
-    menu(`Actions for ${object.name}`, [
+    menu(`Actions for ${versionName(object)}`, [
       { title: "Edit…", act: edit },
       object.state === "PreActive" && { title: "Activate now", async act() {
         await ask("POST", `${path}/activate`);
         again();
       } },
-      isAlive && object.state !== "Compromised" && { title: "Revoke…", danger: true, act: revoke },
-      isAlive && { title: "Destroy the key…", danger: true, act: () => destroy(object, again) },
+      canRevoke(object) && { title: "Revoke…", danger: true, act: () => revoke(object, again) },
+      isAlive && { title: `Destroy the ${noun(object)}…`, danger: true, act: () => destroy(object, again) },
       object.scheduled_deletion ? { title: "Delete now…", danger: true, act: () => deleteNow(object) }
         : { title: "Delete…", danger: true, act: () => scheduleDeletion(object, again) },
     ]),
@@ -70,21 +61,22 @@ export function actions(object, again) {
  */
 async function rotate(object) {
   const file = keyFile();
+  file.expect(object.obj_type);
   const onlyImport = object.obj_type === "CERTIFICATE" || object.public_only;
   let isImport = Boolean(onlyImport) || ["SECRET", "OPAQUE"].includes(object.obj_type);
   file.element.hidden = !isImport;
   dialog(`Rotate “${object.name}”`, [
     await lastUse(object),
     h("p", {}, "Rotation creates a new object with this name and renames the old one. Clients that select it by name use the new object after a restart or reload.",
-      " Key references keep using the old one."),
+      isKeyPair(object.obj_type) && " Key references keep using the old one."),
     isKeyPair(object.obj_type) && !onlyImport ? h("p", {}, h("strong", {}, "A new key needs a new certificate."),
       " NGINX does not start with the new key and the old certificate. The next step creates a CSR.") : null,
-    isImport ? null : segments("Key source", "way", [["generate", "GENERATE"], ["import", "IMPORT"]], "generate", (way) => {
+    isImport ? null : segments("Key source", "way", [["generate", "Generate"], ["import", "Import"]], "generate", (way) => {
       isImport = way === "import";
       file.element.hidden = !isImport;
     }),
     file.element,
-    h("label", { class: "check" }, h("input", { type: "checkbox", name: "end" }), "Deactivate the old key"),
+    h("label", { class: "check" }, h("input", { type: "checkbox", name: "end" }), `Deactivate the old ${noun(object)}`),
   ], { action: "Rotate", async submit(form) {
     const fresh = await ask("POST", "/crypto/v1/keys/rekey", { body: { name: object.name, deactivate_rotated_key: form.has("end"),
       value: isImport ? base64(file.value(object.obj_type)) : undefined } });

@@ -82,11 +82,14 @@ export function keyFile(chosen) {
   /** @type {Block[]} */
   let pem = [];
   let format = "base64";
+  let isData = false;
   const words = h("span", {}, "Drop the file here, or choose it");
   /** @type {HTMLInputElement} */
   const input = h("input", { type: "file", change: () => take(input.files?.[0]) });
   const formats = segments("Value format", "format", [["base64", "Base64"], ["hex", "Hex"], ["raw", "Raw"]], format,
     (value) => { format = value; });
+  const formatField = h("div", { class: "field", hidden: true }, h("strong", {}, "Value format"), formats,
+    h("small", {}, "Base64 and Hex are decoded. Raw stores the file as it is."));
   /** @type {HTMLElement} */
   const zone = h("div", {
     class: "drop",
@@ -113,9 +116,19 @@ export function keyFile(chosen) {
     } catch {
       pem = [];
     }
+    detectFormat();
+    showFormats();
+    chosen?.({ type: type(), name: file.name.replace(/\.(pem|key|crt|cer|der|p8|txt)$/i, "") });
+  }
+
+  function showFormats() {
+    formatField.hidden = !content || (!isData && (pem.length > 0 || type() !== null));
+    if (formatField.hidden) detectFormat();
+  }
+
+  function detectFormat() {
     format = pem.length || /^[\w+/=\s-]+$/.test(text) ? "base64" : "raw";
     for (const radio of formats.querySelectorAll("input")) radio.checked = radio.value === format;
-    chosen?.({ type: type(), name: file.name.replace(/\.(pem|key|crt|cer|der|p8|txt)$/i, "") });
   }
 
   const privateBlock = () => pem.find(({ label }) => label.endsWith("PRIVATE KEY"));
@@ -136,8 +149,7 @@ export function keyFile(chosen) {
   }
 
   return {
-    element: h("div", { class: "fields" }, h("div", { class: "field" }, h("strong", {}, "Value format"), formats,
-      h("small", {}, "PEM files are Base64. DER files are Raw.")), zone),
+    element: h("div", { class: "fields" }, zone, formatField),
 
     /**
      * @param {string} type  of the security object
@@ -160,6 +172,15 @@ export function keyFile(chosen) {
     },
 
     certificates,
+
+    /**
+     * A secret or opaque object can hold a whole PEM file, so the user chooses its format.
+     * @param {string} objectType
+     */
+    expect(objectType) {
+      isData = ["SECRET", "OPAQUE"].includes(objectType);
+      showFormats();
+    },
 
     /** How many private keys the file has, of which the first is taken. */
     keys: () => pem.filter(({ label }) => label.endsWith("PRIVATE KEY")).length,

@@ -8,7 +8,8 @@ import { onSession, Refusal } from "./api.js";
 import { complaint, leave } from "./dialog.js";
 import { h, put } from "./dom.js";
 import { frame, watchEnd } from "./frame.js";
-import { backTo, heading, view } from "./parts.js";
+import { backTo, heading, notify, view } from "./parts.js";
+import { requireOwnPassword } from "./password.js";
 import { user } from "./session.js";
 import { app } from "./pages/app.js";
 import { apps } from "./pages/apps.js";
@@ -91,10 +92,11 @@ async function show() {
     const text = query.toString();
     history.replaceState(null, "", `#/${path}${text && `?${text}`}`);
   } };
-  main.setAttribute("aria-busy", "true");
   /** @type {Node} */
   let content;
   try {
+    await requireOwnPassword();
+    main.setAttribute("aria-busy", "true");
     content = page ? await page.show(place) : view(heading("Page not found"), h("a", { href: "#/overview" }, "Overview"));
   } catch (error) {
     content = failure(error, path);
@@ -126,6 +128,7 @@ async function start() {
 let signingIn = null;
 onSession.end = () => {
   signingIn ??= signIn("Your session has expired. Sign in to continue.").finally(() => { signingIn = null; });
+  signingIn.then(requireOwnPassword).catch((error) => notify(error.message, "bad"));
   return signingIn;
 };
 

@@ -15,6 +15,7 @@ import { user } from "./session.js";
  * @property {string[]} account_role           role and state
  * @property {Record<string, string[]>} groups roles by the id of the group
  * @property {boolean} [totp_enabled]
+ * @property {boolean} [password_set_by_administrator]
  * @property {string} [created_at]
  */
 
@@ -54,6 +55,9 @@ export function nameOf(names, actor) {
   const id = actor?.user ?? actor?.app ?? "";
   return names.get(id) ?? `${actor?.app ? "App" : "User"} ${id.slice(0, 8)}`;
 }
+
+/** @param {Map<string, string>} names @param {Actor[]} actors */
+export const nameList = (names, actors) => actors.map((actor) => nameOf(names, actor)).join(", ");
 
 /**
  * The names of some users and apps, by their ids.

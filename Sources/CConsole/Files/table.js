@@ -32,7 +32,7 @@ import { onReturn, select } from "./parts.js";
  * @typedef {object} Options
  * @property {string} label
  * @property {Column<Item>[]} columns     the first one names the row
- * @property {(wanted: Wanted) => Promise<{ items: Item[], total: number }>} load
+ * @property {(wanted: Wanted) => Promise<{ items: Item[], total: number, note?: string }>} load  `note` follows the count
  * @property {string} [search]            what can be searched; without, there is no search field
  * @property {Filter[]} [filters]
  * @property {() => Child} empty          for the page when there is nothing at all
@@ -118,8 +118,8 @@ export async function listing(place, { label, columns, load, search, filters = [
   const row = (item) => h("tr", {}, ...columns.map((column, index) =>
     h(index ? "td" : "th", { scope: index ? null : "row", class: `${column.kind ?? ""} ${column.from ?? ""}` }, column.cell(item))));
 
-  /** @param {Item[]} items */
-  function show(items) {
+  /** @param {Item[]} items @param {string} [note] */
+  function show(items, note = "") {
     const from = (page() - 1) * size;
     const focused = document.activeElement;
     const href = focused && body.contains(focused) ? focused.getAttribute("href") : null;
@@ -131,7 +131,7 @@ export async function listing(place, { label, columns, load, search, filters = [
         head.setAttribute("aria-sort", name !== columns[index].sort ? "none" : direction === "desc" ? "descending" : "ascending");
       }
     }
-    put(count, items.length ? `${number.format(from + 1)}–${number.format(from + items.length)} of ${number.format(total)}`
+    put(count, items.length ? `${number.format(from + 1)}–${number.format(from + items.length)} of ${number.format(total)}${note}`
       : total ? `No results on this page (${number.format(total)} in total)` : "");
     previous.hidden = next.hidden = total <= size && page() === 1;
     // They keep the focus at the first and the last page.
@@ -153,7 +153,7 @@ export async function listing(place, { label, columns, load, search, filters = [
       // A slow answer to what was typed before must not replace a newer one.
       if (mine !== turn) return;
       total = answer.total;
-      show(answer.items);
+      show(answer.items, answer.note);
     } catch (error) {
       if (mine !== turn) return;
       put(frame, toolbar, h("p", { class: "problem", role: "alert" }, ...complaint(error)));

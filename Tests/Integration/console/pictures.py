@@ -46,12 +46,12 @@ def fill(kms: KMS, directory: Path):
     admin = kms.ask("GET", f"/sys/v1/users?user_email={kms.admin}")[0]["user_id"]
     policy = {"quorum": {"n": 2, "members": [{"user": admin}, {"user": alice.id}]}}
     kms.ask("PATCH", f"/sys/v1/groups/{payments}", {"approval_policy": policy})
-    for terminal, method, text in zip(
-        terminals, ("DELETE", "PATCH"), ("Replaced by a new one", "Out of order"), strict=True
+    successors = {"quorum": {"n": 1, "members": [{"user": admin}, {"user": bob.id}]}}
+    for operation, change, text in (
+        (f"/crypto/v1/keys/{terminals[0]}", {"enabled": False}, "Out of order"),
+        (f"/sys/v1/groups/{payments}", {"approval_policy": successors}, "Bob takes over from me"),
     ):
-        draft = {"method": method, "operation": f"/crypto/v1/keys/{terminal}", "description": text}
-        if method == "PATCH":
-            draft["body"] = {"enabled": False}  # type: ignore[assignment]
+        draft = {"method": "PATCH", "operation": operation, "body": change, "description": text}
         request = alice.ask("POST", "/sys/v1/approval_requests", draft)["request_id"]
         alice.ask("POST", f"/sys/v1/approval_requests/{request}/approve")
 

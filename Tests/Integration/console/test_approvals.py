@@ -135,3 +135,82 @@ def test_a_member_who_decides_sees_who_asks(browser, kms):
     visitor.go("approvals", "Approvals")
     expect(visitor.page.get_by_role("article", name=f"{kms.admin} asks to delete")).to_be_visible()
     visitor.close()
+
+
+def rows(card) -> dict[str, str]:
+    return dict(zip(card.locator("dt").all_inner_texts(), card.locator("dd").all_inner_texts(), strict=True))
+
+
+@pytest.mark.parametrize("role", ["ACCOUNTADMINISTRATOR", "ACCOUNTMEMBER"])
+def test_a_policy_change_with_names(browser, kms, role):
+    stays, leaves = Person(kms, role), Person(kms, "ACCOUNTMEMBER", keeps_password=True)
+    policy = {"quorum": {"members": [{"user": stays.id}, {"user": leaves.id}]}}
+    group = kms.ask("POST", "/sys/v1/groups", {"name": f"ca-{stays.id[:4]}", "approval_policy": policy})
+    (app,) = [app["app_id"] for app in kms.ask("GET", "/sys/v1/apps") if app["name"] == kms.app]
+    body = {"approval_policy": {"quorum": {"n": 1, "members": [{"user": stays.id.upper()}, {"app": app}]}}}
+    draft = {"method": "PATCH", "operation": f"/sys/v1/groups/{group['group_id']}", "body": body}
+    kms.ask("POST", "/sys/v1/approval_requests", draft)
+    visitor = Visitor(browser, kms)
+    visitor.sign_in(stays.email)
+    visitor.go("approvals", "Approvals")
+    assert rows(visitor.page.get_by_role("article", name=group["name"])) == {
+        "Quorum": "2 of 2 must approve → 1 of 2 must approve",
+        "Approvers removed": f"{leaves.email} (user)",
+        "Approvers added": f"{kms.app} (app)",
+        "Approvers kept": f"{stays.email} (user)",
+    }
+    expect(visitor.page.get_by_text(f"An administrator chose the password of {leaves.email},")).to_be_visible()
+    visitor.inspect("policy-change")
+    visitor.close()
+
+
+def test_every_field_of_a_request_is_shown(visitor, kms, board):
+    key, group = f"/crypto/v1/keys/{board.key['kid']}", f"/sys/v1/groups/{board.group}"
+    nested = {"quorum": {"n": 1, "members": [{"quorum": {"members": [{"user": board.other.id}]}}]}}
+    cases = [
+        ("PATCH", key, {"group_id": kms.group_id}, {"Group": f"board of {board.other.email} → {kms.group}"}),
+        ("PATCH", key, {"enabled": False, "x": [{"y": REASON}]}, {"Enabled": "yes → no", "X": f"(y: {REASON})"}),
+        ("PATCH", key, {"description": kms.group_id}, {"Description": f"none → {kms.group_id}"}),
+        ("PATCH", f"{key}?a=b", [1], {"Parameter a": "b", "Body": "1"}),
+        ("POST", f"{key}/scheduled_deletion", {"delay_seconds": 86_400}, {"Waiting period": "1 day"}),
+        ("POST", "/crypto/v1/sign", {"key": {"kid": board.key["kid"]}}, {"Key": board.key["name"]}),
+        ("PATCH", group, {"approval_policy": {}}, {"Quorum": "2 of 2 must approve → no approval required"}),
+        ("PATCH", group, {"approval_policy": {"quorum": {"members": 1}}}, {"Approval policy": "quorum: (members: 1)"}),
+        ("PATCH", group, {"approval_policy": nested}, {"Quorum": f"1 of (1 of ({board.other.email} (user)))"}),
+    ]
+    expected = {}
+    for method, operation, body, lines in cases:
+        draft = {"method": method, "operation": operation, "body": body}
+        expected[board.other.ask("POST", "/sys/v1/approval_requests", draft)["request_id"]] = lines
+    visitor.go("approvals", "Approvals")
+    for request, lines in expected.items():
+        shown = rows(visitor.page.locator(f"article[id='{request}']"))
+        assert all(shown[title].endswith(text) for title, text in lines.items()), shown
+    visitor.inspect("requests")
+
+
+def test_a_secret_result_is_shown_once(browser, kms):
+    person = Person(kms, "ACCOUNTADMINISTRATOR")
+    app = kms.ask("POST", "/sys/v1/apps", {"name": "voter", "add_groups": [kms.group_id]})["app_id"]
+    operation = f"/sys/v1/apps/{app}/credential"
+    secret = kms.ask("GET", operation)["credential"]["secret"]
+    policy = {"quorum": {"n": 1, "members": [{"user": person.id}, {"app": app}]}}
+    kms.ask("POST", "/sys/v1/groups", {"name": "with a voter", "approval_policy": policy})
+    person.ask("POST", "/sys/v1/approval_requests", {"method": "GET", "operation": operation})
+    visitor = Visitor(browser, kms)
+    visitor.sign_in(person.email)
+    visitor.go("approvals", "Approvals")
+    visitor.click("Approve")
+    expect(visitor.page.get_by_role("article")).to_contain_text("will be shown only once")
+    visitor.click("Run now")
+    dialog = visitor.page.get_by_role("dialog")
+    expect(dialog).to_contain_text("shown only once")
+    visitor.page.keyboard.press("Escape")
+    expect(dialog).to_contain_text(secret)
+    visitor.inspect("secret-result")
+    visitor.click("I have saved it")
+    expect(visitor.page.locator("dialog")).to_have_count(0)
+    expect(visitor.page.get_by_role("article")).to_contain_text("was shown once")
+    expect(visitor.page.get_by_role("button", name="Show response")).to_have_count(0)
+    assert secret not in visitor.page.content()
+    visitor.close()

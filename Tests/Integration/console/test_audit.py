@@ -19,7 +19,7 @@ MARKUP = "<img src=x onerror=document.title='gotcha'>"
 
 @pytest.fixture
 def person(kms) -> Person:
-    return Person(kms, "ACCOUNTMEMBER")
+    return Person(kms, "ACCOUNTMEMBER", keeps_password=True)
 
 
 def rows(page):

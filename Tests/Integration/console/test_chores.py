@@ -1,4 +1,4 @@
-"""An operator's routine tasks. Each takes at most three clicks from the overview, apart from filling in a form."""
+"""An operator's routine tasks. Each takes at most three clicks from the overview, apart from a form or a warning."""
 
 import time
 from contextlib import contextmanager
@@ -45,7 +45,7 @@ def test_app_key_api_key_and_user(visitor, kms):
         page.locator("main header").get_by_role("link", name="New security object").click()
         page.get_by_label("File", exact=True).set_input_files(kms.rsa_private_key)
         expect(page.get_by_label("Name", exact=True)).to_have_value("rsa")
-        visitor.click("IMPORT")
+        visitor.click("Import")
         expect(page.locator("main h1")).to_have_text("rsa")
     with three_clicks(visitor):
         visitor.turn_to("Apps")
@@ -87,28 +87,28 @@ def test_disable_delete_and_restore(visitor, kms):
     sign(kms, "busy")
     with three_clicks(visitor) as page:
         visitor.turn_to("Security Objects")
-        visitor.click("Disable: busy")
+        visitor.act("busy", "Disable")
         expect(page.get_by_role("dialog")).to_contain_text(f"Last used just now by {kms.app}")
         visitor.inspect("disable")
         assert sign(kms, "busy") == {200}
-        visitor.click("Disable")
+    visitor.click("Disable")
     expect(page.get_by_text("“busy” is disabled.")).to_be_visible()
     assert sign(kms, "busy") == {403}
-    visitor.click("Enable: busy")
+    visitor.act("busy", "Enable")
     expect(page.get_by_text("“busy” is enabled.")).to_be_visible()
     with three_clicks(visitor):
         visitor.turn_to("Security Objects")
-        visitor.click("Delete: busy")
+        visitor.act("busy", "Delete")
         expect(page.get_by_role("dialog")).to_contain_text(f"by {kms.app}")
         visitor.inspect("delete")
-        visitor.click("Schedule deletion")
+    visitor.click("Schedule deletion")
     expect(page.get_by_role("cell", name="Pending deletion in 7 days")).to_be_visible()
     due = datetime.fromisoformat(kms.json("key", "show", "busy")["deletion_date"]).timestamp()
     assert due == pytest.approx(time.time() + 7 * 86_400, abs=120) and sign(kms, "busy") == {403}
     with three_clicks(visitor):
         visitor.inspect("overview")
         page.get_by_role("link", name="Review deletions").click()
-        visitor.click("Restore: busy")
+        visitor.act("busy", "Restore")
     expect(page.get_by_text("No results.")).to_be_visible()
     assert sign(kms, "busy") == {200}
 

@@ -114,7 +114,7 @@ def test_everything_works_by_keyboard(browser, kms):
     page.keyboard.type(kms.group)
     tab_to(page, page.get_by_role("button", name="Save", exact=True))
     press(page, "Enter")
-    expect(page.get_by_role("button", name="COPY API KEY")).to_be_focused()
+    expect(page.get_by_role("button", name="Copy API key")).to_be_focused()
     press(page, "Enter")
     expect(page.get_by_role("button", name="Copied")).to_be_focused()
     tab_to(page, page.get_by_role("button", name="I have saved it"))

@@ -114,3 +114,29 @@ def test_a_member_is_told_what_is_missing(browser, kms):
     assert "description" not in kms.ask("GET", f"/sys/v1/groups/{other}")
     visitor.expect_refusals(403)
     visitor.close()
+
+
+def test_approvers_whose_password_an_administrator_chose(visitor, kms):
+    new, settled = Person(kms, "ACCOUNTMEMBER", keeps_password=True), Person(kms, "ACCOUNTMEMBER")
+    group = kms.ask("POST", "/sys/v1/groups", {"name": "root-ca"})["group_id"]
+    page = visitor.page
+    warning = page.get_by_text(f"An administrator chose the password of {new.email}, and could vote")
+    visitor.go(f"groups/{group}", "root-ca")
+    visitor.click("Require approvals")
+    for person in (new, settled):
+        page.get_by_label("Approver").fill(person.email)
+        visitor.click("Add")
+    expect(warning).to_be_visible()
+    visitor.inspect("policy-form")
+    visitor.click("Save")
+    expect(page.get_by_text("2 of 2 must approve")).to_be_visible()
+    expect(warning).to_be_visible()
+    expect(page.get_by_text(f"Approvers: none → {new.email} (user), {settled.email} (user)")).to_be_visible()
+    visitor.inspect("group")
+    kms.ask("POST", "/sys/v1/approval_requests", {"method": "DELETE", "operation": f"/sys/v1/groups/{group}"})
+    visitor.go("approvals", "Approvals")
+    expect(warning).to_be_visible()
+    for place in ("groups", "users"):
+        visitor.go(place, place.title())
+        expect(page.get_by_role("row", name="Password set by an administrator")).to_contain_text(new.email)
+        visitor.inspect(f"{place}-list")

@@ -28,7 +28,7 @@ def bring(visitor, kms):
         expect(page.locator(".drop strong")).to_have_text("some.pem")
         page.get_by_label("Name", exact=True).fill(name)
         page.get_by_label("Group", exact=True).select_option(label=kms.group)
-        page.get_by_role("button", name="IMPORT", exact=True).click()
+        page.get_by_role("button", name="Import", exact=True).click()
         expect(page.locator("main h1")).to_contain_text(name)
         return name
 
@@ -67,3 +67,15 @@ def test_a_foreign_certificate_stays_out(bring, kms, visitor, tmp_path):
     name = bring(key() + foreign)
     expect(visitor.page.get_by_text("The certificate in the file belongs to another key")).to_be_visible()
     kms.run_kmsctl("key", "delete", name, "--yes")
+
+
+def test_the_format_is_asked_only_if_it_is_unclear(visitor):
+    page = visitor.page
+    visitor.go("keys/new", "New security object")
+    choice = page.get_by_role("radio", name="Hex")
+    for content, count in ((b"00" * 16, 1), (key(), 0)):
+        page.get_by_label("File", exact=True).set_input_files({"name": "key", "mimeType": "", "buffer": content})
+        expect(choice).to_have_count(count)
+    visitor.inspect("import")
+    page.get_by_label("Type").select_option("SECRET")
+    expect(choice).to_have_count(1)

@@ -38,10 +38,10 @@ def test_rotation(visitor, kms, make_key):
     new = kms.json("key", "show", name)
     assert new["kid"] != old["kid"] and new["pub_key"] != old["pub_key"]
     expect(page.locator("main h1")).to_have_text(name)
-    page.get_by_role("definition").get_by_role("link", name=name).click()
+    page.get_by_role("region", name="Versions").get_by_role("link").click()
     expect(page.locator("main header")).to_contain_text("Deactivated")
     expect(page).to_have_url(f"{visitor.url}/console/#/keys/{old['kid']}")
-    page.get_by_role("definition").get_by_role("link", name=name, exact=True).click()
+    page.get_by_role("region", name="Versions").get_by_role("link").click()
     expect(page).to_have_url(f"{visitor.url}/console/#/keys/{new['kid']}")
 
 
@@ -83,3 +83,16 @@ def test_what_others_must_approve(visitor, kms, make_key):
     expect(page.get_by_role("dialog")).to_contain_text("Request completed")
     assert kms.json("key", "show", key["name"])["kid"] != key["kid"]
     visitor.expect_refusals(403)
+
+
+def test_an_emptied_expiry_is_removed(visitor, kms, make_key):
+    key = make_key(kms.group_id)
+    path, date = f"/crypto/v1/keys/{key['kid']}", "20900102T030405Z"
+    kms.ask("PATCH", path, {"deactivation_date": date})
+    for field, expiry in (("Description", date), ("Expires", None)):
+        visitor.go(f"keys/{key['kid']}", key["name"])
+        visitor.act(key["name"], "Edit…")
+        visitor.page.get_by_label(field).fill("")
+        visitor.click("Save")
+        expect(visitor.page.locator("dialog")).to_have_count(0)
+        assert kms.ask("GET", path).get("deactivation_date") == expiry

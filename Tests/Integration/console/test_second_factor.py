@@ -10,12 +10,6 @@ from kmsd_checks.people import Person
 pytestmark = pytest.mark.slow
 
 
-def enter_password(visitor, email):
-    visitor.page.get_by_label("Email").fill(email)
-    visitor.page.get_by_label("Password").fill(PASSWORD)
-    visitor.click("Sign in")
-
-
 def enter_code(visitor, code):
     visitor.page.get_by_label("Authentication code").fill(code)
     visitor.page.keyboard.press("Enter")
@@ -36,7 +30,7 @@ def enroll(visitor, tmp_path) -> tuple[Authenticator, list[str]]:
         visitor.click("Download")
     visitor.inspect("recovery-codes")
     visitor.click("I have saved them")
-    expect(page.locator("dialog")).to_have_count(0)
+    expect(page.get_by_role("dialog", name="Recovery codes")).to_have_count(0)
     return app, download.value.path().read_text().split()
 
 
@@ -55,7 +49,7 @@ def test_enrollment_login_recovery_and_replay(browser, kms, tmp_path):
     used = app.code_at(app.step)
     for code in (app.next(), *recovery_codes[:2]):
         visitor.click("Sign out")
-        enter_password(visitor, person.email)
+        visitor.enter_password(person.email)
         expect(page.get_by_label("Authentication code")).to_be_focused()
         enter_code(visitor, used)
         expect(page.get_by_role("alert")).to_contain_text("already used")
@@ -81,7 +75,7 @@ def test_enrollment_login_recovery_and_replay(browser, kms, tmp_path):
 
 
 def test_an_administrator_requires_and_resets_it(browser, kms, tmp_path):
-    boss, member = Person(kms, "ACCOUNTADMINISTRATOR"), Person(kms, "ACCOUNTMEMBER")
+    boss, member = Person(kms, "ACCOUNTADMINISTRATOR"), Person(kms, "ACCOUNTMEMBER", keeps_password=True)
     admin, other = Visitor(browser, kms), Visitor(browser, kms)
     admin.sign_in(boss.email)
     admin.turn_to("Users")
@@ -95,8 +89,9 @@ def test_an_administrator_requires_and_resets_it(browser, kms, tmp_path):
     expect(admin.page.get_by_text("is required in this account")).to_be_visible()
 
     other.page.goto(other.url)
-    enter_password(other, member.email)
+    other.enter_password(member.email)
     enroll(other, tmp_path)
+    other.choose_password(new="my own password")
     other.complete()
     admin.go("users", "Users")
     admin.inspect("users")
@@ -104,7 +99,7 @@ def test_an_administrator_requires_and_resets_it(browser, kms, tmp_path):
     admin.click("Reset")
     expect(admin.page.get_by_role("row").filter(has_text=member.email)).to_contain_text("Off")
     other.turn_to("Apps")
-    enter_password(other, member.email)
+    other.enter_password(member.email, "my own password")
     expect(other.page.get_by_text("Your account requires a second factor.")).to_be_visible()
 
     admin.click("Make it optional")

@@ -63,7 +63,7 @@ def test_a_form_survives_the_end_of_the_session(browser, kms):
     page.get_by_label("Name", exact=True).fill("long-thought-about")
     page.get_by_label("Group", exact=True).select_option(label=kms.group)
     assert status(kms.port, "DELETE", "/console/session", *halves(visitor)) == 204
-    page.get_by_role("button", name="GENERATE", exact=True).click()
+    page.get_by_role("button", name="Generate", exact=True).click()
     expect(page.get_by_text("Your session has expired.")).to_be_visible()
     expect(page.get_by_label("Email")).to_have_value(kms.admin)
     page.get_by_label("Password").fill("wrong")
@@ -127,7 +127,9 @@ def test_an_auditor_is_offered_no_changes(browser, kms):
     user = {"user_email": "auditor@example.com", "user_password": "another horse battery staple"}
     made = kms.ask("POST", "/sys/v1/users", user | {"account_role": ["ACCOUNTAUDITOR"]})
     visitor = Visitor(browser, kms)
-    visitor.sign_in(user["user_email"], user["user_password"])
+    visitor.enter_password(user["user_email"], user["user_password"])
+    visitor.choose_password(user["user_password"])
+    visitor.complete()
     for place, title in (("keys", "Security Objects"), ("apps", "Apps")):
         visitor.go(place, title)
         expect(visitor.page.locator("tbody tr").first).to_be_visible()

@@ -25,7 +25,7 @@ def create_app(visitor, name: str, permissions: str | None = None):
     if permissions:
         page.get_by_label("Permissions").select_option(label=permissions)
     page.get_by_role("button", name="Save", exact=True).click()
-    expect(page.get_by_role("button", name="COPY API KEY")).to_be_visible()
+    expect(page.get_by_role("button", name="Copy API key")).to_be_visible()
 
 
 def app_named(kms, name: str) -> dict:
@@ -130,7 +130,7 @@ def test_automatic_renewal(visitor, kms, authority, tmp_path, is_allowed):
     expect(choice).not_to_be_checked()
     choice.set_checked(is_allowed)
     visitor.inspect("new-key")
-    visitor.click("IMPORT")
+    visitor.click("Import")
 
     visitor.click("Import certificate")
     page.get_by_label("File", exact=True).set_input_files(certificate)

@@ -27,7 +27,24 @@ def test_a_new_user_signs_in_with_what_the_administrator_hands_over(browser, vis
     assert user["groups"] == {group: ["GROUPAUDITOR"]} and "ACCOUNTMEMBER" in user["account_role"]
 
     other = Visitor(browser, kms)
-    other.sign_in(words["Email"], words["Password"])
+    other.enter_password(words["Email"], words["Password"])
+    other.choose_password(words["Password"], words["Password"])
+    expect(other.page.get_by_role("alert")).to_contain_text("same as the current one")
+    other.page.reload()
+    expect(other.page.get_by_label("Current password")).to_be_focused()
+    other.page.keyboard.press("Escape")
+    other.inspect("first-password")
+    other.choose_password(words["Password"])
+    other.complete()
+    assert "password_set_by_administrator" not in kms.ask("GET", f"/sys/v1/users/{user['user_id']}")
+
+    # A reset signs the user out, and the prompt returns.
+    kms.ask("PATCH", f"/sys/v1/users/{user['user_id']}", {"user_password": PASSWORD})
+    other.turn_to("Groups")
+    other.enter_password(words["Email"])
+    other.choose_password()
+    expect(other.page.locator("dialog")).to_have_count(0)
+    other.expect_refusals(401)
     other.go("users", "Users")
     expect(other.page.locator("tbody th")).to_contain_text(["new@example.com"])
     expect(other.page.get_by_role("button", name="New user")).to_have_count(0)
@@ -95,6 +112,7 @@ def test_an_invitation(browser, visitor, kms, stranger):
     other.page.get_by_label("Password").fill(PASSWORD)
     other.page.get_by_role("button", name="Sign in").click()
     other.page.get_by_role("button", name="Test – accept the invitation").click()
+    other.choose_password()
     expect(other.page.get_by_text("You are not in a group yet")).to_be_visible()
     other.close()
     page.reload()
@@ -128,3 +146,13 @@ def test_my_own_password_by_keyboard(browser, kms):
     assert sign_in(kms, person.email, "a better one")
     visitor.expect_refusals(401)
     visitor.close()
+
+
+def test_an_administrator_needs_the_current_password(visitor, kms):
+    visitor.page.set_viewport_size({"width": 390, "height": 844})
+    visitor.go("users", "Users")
+    row = visitor.page.get_by_role("rowheader", name=kms.admin)
+    expect(row.get_by_text("Enabled Administrator · two-factor off")).to_be_visible()
+    visitor.click(f"Actions for {kms.admin}")
+    visitor.page.get_by_role("menuitem", name="password").click()
+    expect(visitor.page.get_by_label("Current password")).to_be_focused()

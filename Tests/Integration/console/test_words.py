@@ -41,16 +41,16 @@ def test_refusals(visitor, kms):
     visitor.go("keys/new?way=generate", "New security object")
     page.get_by_label("Name", exact=True).fill(RSA_KEY)
     page.get_by_label("Group", exact=True).select_option(label=kms.group)
-    page.get_by_role("button", name="GENERATE", exact=True).click()
+    page.get_by_role("button", name="Generate", exact=True).click()
     expect(page.get_by_role("alert")).to_have_text(
         "A security object with this name already exists. Choose another name."
     )
     page.get_by_label("Name", exact=True).fill(" ")
-    page.get_by_role("button", name="GENERATE", exact=True).click()
+    page.get_by_role("button", name="Generate", exact=True).click()
     expect(page.get_by_role("alert")).to_have_text("“Name” is missing or blank.")
     page.get_by_label("Name", exact=True).fill("ended")
     page.get_by_label("Expires").fill("2020-01-01")
-    page.get_by_role("button", name="GENERATE", exact=True).click()
+    page.get_by_role("button", name="Generate", exact=True).click()
     expect(page.get_by_role("alert")).to_have_text(
         "“Expires” must be in the future; revoke the object to deactivate it now."
     )
@@ -65,10 +65,10 @@ def test_the_group_of_a_new_object(visitor, kms, quotes):
     expect(group).to_have_value("")
     name = f"grouped-{secrets.token_hex(4)}"
     page.get_by_label("Name", exact=True).fill(name)
-    page.get_by_role("button", name="GENERATE", exact=True).click()
+    page.get_by_role("button", name="Generate", exact=True).click()
     expect(group).to_be_focused()
     group.select_option(label=quotes)
-    page.get_by_role("button", name="GENERATE", exact=True).click()
+    page.get_by_role("button", name="Generate", exact=True).click()
     expect(page.locator("main h1")).to_have_text(name)
     visitor.go("keys/new", "New security object")
     expect(group.locator("option:checked")).to_have_text(quotes)

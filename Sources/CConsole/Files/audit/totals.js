@@ -1,6 +1,7 @@
 // The key operations of a time range, counted by key and app.
-import { ask, withIds } from "../api.js";
+import { ask } from "../api.js";
 import { h } from "../dom.js";
+import { objectsWithIds, versionName } from "../keys/versions.js";
 import { search } from "../log.js";
 import { name } from "../parts.js";
 import { namesOf } from "../people.js";
@@ -18,8 +19,8 @@ export async function totals(query, address) {
   /** @type {{ items: Total[], pairs: number, count: number }} */
   const { items, pairs, count } = await ask("GET", "/sys/v1/logs/totals", { query: { ...query, action_type: "CRYPTOOPERATION", size: 50 } });
   const [names, objects, { archived }] = await Promise.all([namesOf(items.map(({ actor_id: id }) => ({ app: id, user: id }))),
-    withIds("/crypto/v1/keys", "kid", items.flatMap(({ object_id: id }) => id ?? []), { show_destroyed: true }), search({ ...query, size: 0 })]);
-  for (const object of objects) names.set(object.kid, object.name);
+    objectsWithIds(items.flatMap(({ object_id: id }) => id ?? [])), search({ ...query, size: 0 })]);
+  for (const object of objects) names.set(object.kid, versionName(object));
   /** @param {string} filter @param {string} [id] */
   const link = (filter, id) => (id ? h("a", { href: `#/audit?${new URLSearchParams({ ...Object.fromEntries(address), [filter]: id })}` },
     name(names.get(id) ?? `deleted or hidden (${id.slice(0, 8)})`)) : "–");

@@ -19,11 +19,14 @@ export const unusedFor = (choice) =>
   ({ lastused_at: { $lte: Math.max(0, Math.floor(Date.now() / 1000 - Number(choice) * 86_400) || 0) } });
 
 /**
- * The last use in a list. The age of an unused key tells a new one from a forgotten one.
- * @param {{ lastused_at?: string, created_at: string }} item
+ * The last use of any version, in a list. The age of an unused key tells a new one from a forgotten one.
+ * @param {SecurityObject} object
+ * @param {boolean} showsAge
  */
-export const lastUseCell = ({ lastused_at: last, created_at: created }) =>
-  h("div", {}, when(time(last), "never"), !time(last) && h("small", { class: "detail" }, "created ", when(time(created))));
+export function lastUseCell(object, showsAge) {
+  const last = time((object.folded ?? object).lastused_at);
+  return h("span", {}, when(last, "never"), !last && showsAge && h("span", { class: "quiet" }, ", created ", when(time(object.created_at))));
+}
 
 /**
  * The last five callers, the most recent first.
@@ -44,7 +47,8 @@ export async function lastUse(object) {
   const [last, ...earlier] = await callers(object);
   if (!last) {
     const isPublic = object.obj_type === "CERTIFICATE" || object.public_only;
-    return h("p", { class: "banner" }, isPublic ? "Clients may depend on this object: reading it is not recorded." : "This key was never used.");
+    const noun = object.links?.replaced || object.links?.replacement ? "version" : "key";
+    return h("p", { class: "banner" }, isPublic ? "Clients may depend on this object: reading it is not recorded." : `This ${noun} was never used.`);
   }
   const isRecent = Date.now() - Number(time(last.lastused_at)) < 7 * 86_400_000;
   return h("div", { class: `banner ${isRecent ? "warn" : ""}` }, h("ul", { class: "plain-list" },

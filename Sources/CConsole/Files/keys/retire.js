@@ -1,10 +1,12 @@
-// Disabling and deleting a security object, and undoing both. `changed` updates the page afterwards.
+// Disabling, revoking and deleting a security object, and restoring it. `changed` updates the page afterwards.
 import { ask } from "../api.js";
 import { exact, time } from "../dates.js";
 import { deletion, dialog } from "../dialog.js";
 import { h } from "../dom.js";
-import { field, notify } from "../parts.js";
+import { field, notify, select } from "../parts.js";
 import { lastUse } from "./lastuse.js";
+import { stillUsable, versionScope } from "./scope.js";
+import { otherVersions, versionName } from "./versions.js";
 
 /** @typedef {import("../pages/keys.js").SecurityObject} SecurityObject */
 
@@ -12,24 +14,52 @@ import { lastUse } from "./lastuse.js";
 const path = ({ kid }) => `/crypto/v1/keys/${kid}`;
 
 /** @param {SecurityObject} object */
+export const noun = ({ obj_type: type }) => ({ CERTIFICATE: "certificate", SECRET: "secret", OPAQUE: "value" })[type] ?? "key";
+
+/** @param {SecurityObject} object */
 export const deletionTime = (object) => exact(Number(time(object.scheduled_deletion?.date)));
 
 /** @param {SecurityObject} object @param {boolean} enabled @param {() => unknown} changed */
 async function setEnabled(object, enabled, changed) {
   await ask("PATCH", path(object), { body: { enabled } });
-  notify(`“${object.name}” is ${enabled ? "enabled" : "disabled"}.`);
+  notify(`“${versionName(object)}” is ${enabled ? "enabled" : "disabled"}.`);
   changed();
 }
 
 /** @param {SecurityObject} object @param {() => unknown} changed */
-const disable = async (object, changed) => dialog(`Disable “${object.name}”?`, [
-  await lastUse(object), h("p", {}, "Clients that use it will fail immediately. You can enable it again at any time."),
-], { action: "Disable", danger: true, submit: () => setEnabled(object, false, changed) });
+async function disable(object, changed) {
+  const scope = await versionScope(object, "Disable", (one) => one.enabled && one.state !== "Destroyed");
+  dialog(`Disable “${versionName(object)}”?`, [
+    await lastUse(object), h("p", {}, "Clients that use it will fail immediately. You can enable it again at any time."), scope.element,
+  ], { action: "Disable", danger: true, async submit() {
+    notify(`${await scope.apply((one) => ask("PATCH", path(one), { body: { enabled: false } }))} is disabled.`);
+    changed();
+  } });
+}
+
+/** @param {SecurityObject} object */
+export const canRevoke = ({ state = "Active" }) => !["Destroyed", "Compromised"].includes(state);
+
+/** @param {SecurityObject} object @param {() => unknown} changed */
+export async function revoke(object, changed) {
+  const scope = await versionScope(object, "Revoke", canRevoke);
+  dialog(`Revoke “${versionName(object)}”?`, [
+    await lastUse(object),
+    h("p", {}, object.obj_type === "CERTIFICATE" ? "This deactivates the certificate in the KMS. Clients trust it until it expires or your CA revokes it."
+      : "A revoked key can no longer sign or encrypt. It can still verify and decrypt."),
+    field("Reason", select({ name: "code" }, [["Superseded", "Superseded"], ["CessationOfOperation", "No longer needed"],
+      ["KeyCompromise", "Key compromised"], ["PrivilegeWithdrawn", "Privilege withdrawn"], ["Unspecified", "Unspecified"]])),
+    scope.element,
+  ], { action: "Revoke", danger: true, async submit(form) {
+    notify(`${await scope.apply((one) => ask("POST", `${path(one)}/revoke`, { body: { code: form.get("code") } }))} was revoked.`);
+    changed();
+  } });
+}
 
 /** @param {SecurityObject} object @param {() => unknown} changed */
 async function restore(object, changed) {
   const { enabled } = await ask("DELETE", `${path(object)}/scheduled_deletion`);
-  notify(`“${object.name}” was restored${enabled ? "" : ", and is still disabled"}.`);
+  notify(`“${versionName(object)}” was restored${enabled ? "" : ", and is still disabled"}.`);
   changed();
 }
 
@@ -46,33 +76,46 @@ export function toggle(object, changed) {
 }
 
 /** @param {SecurityObject} object @param {() => unknown} changed */
-export const scheduleDeletion = async (object, changed) => dialog(`Delete “${object.name}”?`, [
-  await lastUse(object),
-  h("p", {}, "It will be disabled immediately, so clients that use it will fail. You can restore it until the waiting period ends.",
-    " After that, it is deleted permanently."),
-  field("Waiting period in days", h("input", { name: "days", type: "number", min: 1, max: 365, value: 7, required: true })),
-], { action: "Schedule deletion", danger: true, async submit(form) {
-  const scheduled = await ask("POST", `${path(object)}/scheduled_deletion`, { body: { delay_seconds: Number(form.get("days")) * 86_400 } });
-  notify(`“${object.name}” will be deleted on ${deletionTime(scheduled)}.`);
-  changed();
-} });
+export async function scheduleDeletion(object, changed) {
+  const scope = await versionScope(object, "Delete", (one) => !one.scheduled_deletion);
+  let scheduled = object;
+  dialog(`Delete “${versionName(object)}”?`, [
+    await lastUse(object),
+    h("p", {}, "It will be disabled immediately, so clients that use it will fail. You can restore it until the waiting period ends.",
+      " After that, it is deleted permanently."),
+    field("Waiting period in days", h("input", { name: "days", type: "number", min: 1, max: 365, value: 7, required: true })),
+    scope.element,
+  ], { action: "Schedule deletion", danger: true, async submit(form) {
+    const subject = await scope.apply(async (one) => {
+      scheduled = await ask("POST", `${path(one)}/scheduled_deletion`, { body: { delay_seconds: Number(form.get("days")) * 86_400 } });
+    });
+    notify(`${subject} will be deleted on ${deletionTime(scheduled)}.`);
+    changed();
+  } });
+}
+
+/**
+ * The notice before a step that cannot be undone. Such a step applies to one version.
+ * @param {SecurityObject} object
+ */
+const finalNotice = async (object) => h("div", { class: "fields" }, await lastUse(object), stillUsable(await otherVersions(object)));
 
 /** @param {SecurityObject} object */
 export const deleteNow = async (object) => deletion({
-  name: object.name, notice: await lastUse(object),
+  name: versionName(object), notice: await finalNotice(object),
   sentence: "This skips the waiting period, and cannot be undone.",
   async remove() {
     await ask("DELETE", path(object));
-    notify(`“${object.name}” was deleted.`);
+    notify(`“${versionName(object)}” was deleted.`);
     location.replace("#/keys");
   },
 });
 
 /** @param {SecurityObject} object @param {() => unknown} changed */
 export const destroy = async (object, changed) => deletion({
-  name: object.name, action: "Destroy", notice: await lastUse(object),
+  name: versionName(object), action: "Destroy", notice: await finalNotice(object),
   instead: object.enabled ? { title: "Disable instead", act: () => setEnabled(object, false, changed) } : undefined,
-  sentence: "This erases the key material immediately, and cannot be undone. The object's name and history are kept.",
+  sentence: `This erases the ${noun(object)} immediately, and cannot be undone. The object's name and history are kept.`,
   async remove() {
     await ask("POST", `${path(object)}/destroy`);
     changed();

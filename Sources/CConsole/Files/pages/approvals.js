@@ -1,16 +1,19 @@
 // Approvals: requests that wait until enough people agree. Each shows exactly what would be done, who has voted, and the
 // next step: to vote, or to run what was approved.
-import { ask, withIds } from "../api.js";
+import { ask } from "../api.js";
+import { changes } from "../approvals/changes.js";
+import { lookUp } from "../approvals/subjects.js";
 import { time, when } from "../dates.js";
 import { deed } from "../deed.js";
 import { attempt, dialog } from "../dialog.js";
 import { h, icon, put } from "../dom.js";
-import { badge, code, emptyPage, heading, name, notify, onReturn, view } from "../parts.js";
-import { nameOf, namesOf } from "../people.js";
-import { votes } from "../policy.js";
+import { badge, banner, code, emptyPage, heading, name, notify, onReturn, view } from "../parts.js";
+import { nameOf } from "../people.js";
+import { inWords, passwordWarning, votes, withAssignedPassword } from "../policy.js";
 import { user as me } from "../session.js";
 
 /** @typedef {import("../people.js").Actor} Actor */
+/** @typedef {import("../approvals/subjects.js").Known} Known */
 
 /**
  * @typedef {object} Request
@@ -29,6 +32,11 @@ import { user as me } from "../session.js";
  * @property {Actor} [denier]
  * @property {Actor[]} reviewers    who may decide
  * @property {{ sobject?: string, group?: string, app?: string, user?: string, plugin?: string }[]} subjects
+ * @property {Record<string, string>} [names]  by ID
+ * @property {Record<string, import("../policy.js").Policy>} [policies]  the current ones, by group
+ * @property {Record<string, unknown>} [current]  the old values of the fields in the body
+ * @property {boolean} [delivered_once]  the response contains a secret
+ * @property {string[]} [approvers_with_assigned_password]
  */
 
 const path = "/sys/v1/approval_requests";
@@ -59,40 +67,14 @@ export async function waiting() {
 }
 
 /**
- * What requests name by ids only.
- * @param {Request[]} requests
+ * The quorum, if one simple policy decides.
+ * @param {Request} request
+ * @param {Known} known
  */
-async function lookUp(requests) {
-  const subjects = requests.flatMap((request) => request.subjects);
-  const actors = requests.flatMap(({ requester, reviewers }) => [requester, ...reviewers]);
-  const [people, objects] = await Promise.all([namesOf([...actors, ...subjects]),
-    withIds("/crypto/v1/keys", "kid", subjects.flatMap(({ sobject }) => sobject ?? []), { show_destroyed: true })]);
-  // Of the others, a plain member knows only who asks.
-  for (const { requester, requester_name: title } of requests) if (title) people.set(requester.user ?? requester.app ?? "", title);
-  /** @type {Map<string, { name: string, group_id: string }>} */
-  const keys = new Map(objects.map((object) => [object.kid, object]));
-  /** @param {Request["subjects"][0]} subject */
-  const groupOf = ({ sobject, group }) => group ?? keys.get(sobject ?? "")?.group_id;
-  /** @type {Map<string, import("./groups.js").Group>} */
-  const groups = new Map((await withIds("/sys/v1/groups", "group_id", subjects.flatMap((subject) => groupOf(subject) ?? [])))
-    .map((group) => [group.group_id, group]));
-  return {
-    /** @param {Actor} actor */
-    nameOf: (actor) => nameOf(people, actor),
-    /** @param {Request["subjects"][0]} subject */
-    subject: ({ sobject, group, app, user, plugin }) => {
-      const title = keys.get(sobject ?? "")?.name ?? groups.get(group ?? "")?.name ?? people.get(app ?? user ?? "");
-      return name(title ?? (sobject || group || app || user || plugin || "").slice(0, 8));
-    },
-    /** @param {Request} request */
-    needed({ subjects }) {
-      const counts = [...new Set(subjects.map(groupOf))].flatMap((id) => {
-        const policy = groups.get(id ?? "")?.approval_policy;
-        return policy ? [votes(policy)] : [];
-      });
-      return counts.length === 1 && counts[0] ? `${counts[0].needed} of ${counts[0].of} must approve` : null;
-    },
-  };
+function quorum({ subjects, policies }, { items }) {
+  const groups = new Set(subjects.map(({ sobject, group }) => group ?? items.get(sobject ?? "")?.group_id));
+  const all = policies ? Object.values(policies) : [...groups].flatMap((id) => items.get(id)?.approval_policy ?? []);
+  return all.length === 1 && votes(all[0]) ? inWords(all[0]) : null;
 }
 
 /** @param {Request} request */
@@ -106,22 +88,25 @@ function state(request) {
 /**
  * Runs the request, or reads its answer again.
  * @param {Request} request
- * @param {() => unknown} done
+ * @param {() => Promise<void>} done
  */
 async function run(request, done) {
-  const { status, body } = await ask("POST", `${path}/${request.request_id}/result`);
-  await done();
+  const { status, body, delivered_once: once } = await ask("POST", `${path}/${request.request_id}/result`);
+  // A failure to reload the list must not lose a response that is delivered once.
+  await done().catch((error) => notify(error.message, "bad"));
   const text = typeof body === "string" ? body : JSON.stringify(body, null, 2);
   if (status < 300 && text === undefined) return notify("Request completed.");
   dialog(status < 300 ? "Request completed" : "The approved request failed", [
-    status < 300 ? h("p", {}, "This response remains available until the request expires:") : h("p", { class: "problem" }, text),
+    status >= 300 ? h("p", { class: "problem" }, text)
+      : once ? banner("This response contains a secret, and is shown only once. Save it now: reading it again needs a new approval.")
+        : h("p", {}, "The KMS responded:"),
     status < 300 && code(text),
-  ], { action: "Close", cancel: null, submit() {} });
+  ], { action: once ? "I have saved it" : "Close", cancel: null, once, submit() {} });
 }
 
 /**
  * @param {Request} request
- * @param {Awaited<ReturnType<typeof lookUp>>} known
+ * @param {Known} known
  * @param {() => Promise<void>} reload
  */
 function card(request, known, reload) {
@@ -139,27 +124,34 @@ function card(request, known, reload) {
     await ask("DELETE", `${path}/${id}`);
     await reload();
   };
-  const subjects = request.subjects.flatMap((subject, index) => [index ? ", " : " ", known.subject(subject)]);
+  const subjects = request.subjects.flatMap(Object.values).flatMap((one, index) => [index ? ", " : " ", name(known.names.get(one) ?? one)]);
   const exact = `${request.method} ${request.operation}${request.body === undefined ? "" : `\n${JSON.stringify(request.body, null, 2)}`}`;
-  const needed = known.needed(request);
+  const needed = quorum(request, known);
+  const isOpen = !request.started_at && status !== "DENIED";
+  const effect = deed(request)?.effect;
   const words = deed(request)?.words ?? `send ${request.method} ${request.operation.split("?")[0]} for`;
   return h("article", { class: "panel request", id, tabindex: -1, "aria-labelledby": `about-${id}` },
-    h("header", {}, h("h2", { id: `about-${id}` }, isMine ? "You ask" : h("span", {}, name(known.nameOf(requester)), " asks"),
+    h("header", {}, h("h2", { id: `about-${id}` }, isMine ? "You ask" : h("span", {}, name(nameOf(known.names, requester)), " asks"),
       ` to ${words}`, ...subjects), state(request)),
     description && h("blockquote", {}, description),
+    isOpen && effect && h("p", {}, effect),
+    isMine && request.delivered_once && h("p", {}, isOpen ? "The response contains a secret, and will be shown only once."
+      : "The response was shown once, and was not kept. To read it again, request a new approval."),
+    changes(request, isOpen, known),
     h("ul", { class: "votes" }, ...reviewers.map((reviewer) => {
       const [kind, ofMe, ofOthers] = approvers.some((one) => isSame(one, reviewer)) ? ["good", "approved", "approved"]
         : isSame(denier, reviewer) ? ["bad", "denied", "denied"]
           : status === "PENDING" ? ["", "have not voted", "has not voted"] : ["", "did not vote", "did not vote"];
-      return h("li", { class: kind }, name(isMe(reviewer) ? "You" : known.nameOf(reviewer)),
+      return h("li", { class: kind }, name(isMe(reviewer) ? "You" : nameOf(known.names, reviewer)),
         h("span", {}, isMe(reviewer) ? ofMe : ofOthers));
     })),
-    h("details", { open: waitsForMe(request) }, h("summary", {}, "Request details"), code(exact)),
+    isOpen && passwordWarning(withAssignedPassword(request), known.names),
+    h("details", {}, h("summary", {}, "Request details"), code(exact)),
     h("footer", {}, h("p", { class: "quiet" }, needed && status === "PENDING" && `${needed}. `, "Requested ", when(time(request.created_at)),
       ", expires ", when(time(request.expiry)), "."),
       h("div", { class: "actions" },
         isMine && !canRun(request) && button(status === "PENDING" ? "Withdraw" : "Delete", withdraw),
-        isMine && status !== "PENDING" && request.started_at && button("Show response", () => run(request, () => {})),
+        isMine && status !== "PENDING" && request.started_at && !request.delivered_once && button("Show response", () => run(request, reload)),
         waitsForMe(request) && button("Deny", decide("deny", "You denied the request."), "danger"),
         waitsForMe(request) && button("Approve", decide("approve", "You approved the request."), "primary"),
         canRun(request) && button("Run now", () => run(request, reload), "primary"))));

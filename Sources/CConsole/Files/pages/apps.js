@@ -103,7 +103,8 @@ export async function apps(place) {
     search: "Search by name",
     filters: [{ name: "group", label: "All groups", options: groups.map((group) => [group.group_id, group.name]) }, unusedFilter],
     columns: [
-      { title: "Name", sort: "name", cell: (/** @type {App} */ app) => h("a", { href: `#/apps/${app.app_id}` }, name(app.name)) },
+      { title: "Name", sort: "name", cell: (/** @type {App} */ app) => h("div", {}, h("a", { href: `#/apps/${app.app_id}` }, name(app.name)),
+        h("small", { class: "narrow" }, "Last used: ", when(time(app.lastused_at), "never"))) },
       { title: "Groups", from: "medium", cell: (app) => name(app.groups.map((id) => names.get(id) ?? id).join(", ")) },
       { title: "State", cell: state },
       { title: "Last used", sort: "lastused_at", from: "medium", cell: (app) => when(time(app.lastused_at), "never") },

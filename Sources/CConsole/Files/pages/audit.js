@@ -5,6 +5,7 @@ import { totals } from "../audit/totals.js";
 import { time, when } from "../dates.js";
 import { h, put } from "../dom.js";
 import { exportMenu } from "../export.js";
+import { objectsWithIds, versionName } from "../keys/versions.js";
 import { liveLog } from "../live.js";
 import { outcome, search, told } from "../log.js";
 import { field, heading, later, name, notify, panel, select, view } from "../parts.js";
@@ -31,7 +32,8 @@ export const records = (some, none, names) => rows("Records", [
  */
 export async function latest(query, none) {
   const { hits, archived } = await search({ ...query, size: 10 });
-  return records(hits, archived ?? none);
+  const approvers = hits.flatMap(({ _source: { message } }) => [...message.matchAll(/\{(user|app) '([\da-f-]{36})'/g)]);
+  return records(hits, archived ?? none, await namesOf(approvers.map(([, kind, id]) => ({ [kind]: id }))));
 }
 
 /** What stands in the address, and what it means to the API. */
@@ -104,9 +106,9 @@ async function all(address) {
  * @param {string} id
  */
 async function subject(id) {
-  const [objects, groups, people] = await Promise.all([withIds("/crypto/v1/keys", "kid", [id], { show_destroyed: true }),
+  const [objects, groups, people] = await Promise.all([objectsWithIds([id]),
     withIds("/sys/v1/groups", "group_id", [id]), namesOf([{ user: id }, { app: id }])]);
-  return objects[0]?.name ?? groups[0]?.name ?? people.get(id) ?? id;
+  return objects.map(versionName)[0] ?? groups[0]?.name ?? people.get(id) ?? id;
 }
 
 /** @param {import("../main.js").Place} place */

@@ -6,7 +6,7 @@ import { attempt, deletion, dialog, menu } from "../dialog.js";
 import { h } from "../dom.js";
 import { backTo, facts, heading, later, name, notify, panel, reloadPage, view } from "../parts.js";
 import { isAdministrator, nameOf, namesOf, rolesInWords } from "../people.js";
-import { approvers, inWords, policyForm } from "../policy.js";
+import { approvers, inWords, passwordWarning, policyForm, withAssignedPassword } from "../policy.js";
 import { mayChange } from "../session.js";
 import { rows } from "../table.js";
 import { latest } from "./audit.js";
@@ -19,7 +19,7 @@ import { appsOf, editGroup, objectsOf } from "./groups.js";
  * @param {() => void} again
  */
 async function changePolicy(group, again) {
-  const form = await policyForm(group.approval_policy);
+  const form = await policyForm(group);
   dialog("Approval policy", [
     h("p", {}, "Using or changing the keys in ", name(group.name), " will require approval from a quorum of these users and apps."),
     form.element,
@@ -71,7 +71,8 @@ export async function group({ id }) {
             const names = await namesOf(all);
             return h("ul", { class: "plain-list" }, ...all.map((actor) => h("li", {}, name(nameOf(names, actor)))));
           })],
-        ]), mayChange() && h("button", { type: "button", class: "small",
+        ]), policy && later(async () => passwordWarning(withAssignedPassword(group), await namesOf(withAssignedPassword(group))), "optional"),
+        mayChange() && h("button", { type: "button", class: "small",
           click: () => attempt("Approval policy", () => changePolicy(group, reloadPage)) },
           policy ? "Edit approval policy" : "Require approvals"))),
       h("div", { class: "stack" },

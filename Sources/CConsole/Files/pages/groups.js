@@ -4,8 +4,8 @@ import { time, when } from "../dates.js";
 import { dialog } from "../dialog.js";
 import { h, icon } from "../dom.js";
 import { emptyPage, field, heading, name, notify, view } from "../parts.js";
-import { isAdministrator } from "../people.js";
-import { inWords } from "../policy.js";
+import { isAdministrator, nameList, namesOf } from "../people.js";
+import { inWords, withAssignedPassword } from "../policy.js";
 import { listing } from "../table.js";
 
 /**
@@ -15,6 +15,7 @@ import { listing } from "../table.js";
  * @property {string} [description]
  * @property {string} [created_at]
  * @property {import("../policy.js").Policy} [approval_policy]
+ * @property {string[]} [approvers_with_assigned_password]
  * @property {number} [num_sobj]  with `with_counts` in the query
  * @property {number} [num_app]   the same
  */
@@ -54,15 +55,19 @@ export async function groups(place) {
     search: "Search by name",
     size: 25,
     columns: [
-      { title: "Name", sort: "name", cell: (/** @type {Group} */ group) => h("div", {},
+      { title: "Name", sort: "name", cell: (/** @type {Group & { assigned: string }} */ group) => h("div", {},
         h("a", { href: `#/groups/${group.group_id}` }, name(group.name)), group.description && h("small", {}, group.description)) },
       { title: "Objects", kind: "number", cell: objectsOf },
       { title: "Apps", kind: "number", cell: appsOf },
-      { title: "Approval", from: "medium", cell: (group) => inWords(group.approval_policy) },
+      { title: "Approval", from: "medium", cell: (group) => h("div", {}, inWords(group.approval_policy),
+        group.assigned && h("small", { class: "detail soon words" }, `Password set by an administrator: ${group.assigned}`)) },
       { title: "Created", from: "wide", cell: (group) => when(time(group.created_at)) },
     ],
-    load: ({ limit, offset, text, sort }) =>
-      page("/sys/v1/groups", { limit, offset, sort, with_counts: true, filter: containing("name", text) }),
+    async load({ limit, offset, text, sort }) {
+      const { items, total } = await page("/sys/v1/groups", { limit, offset, sort, with_counts: true, filter: containing("name", text) });
+      const names = await namesOf(items.flatMap(withAssignedPassword));
+      return { total, items: items.map((group) => ({ ...group, assigned: nameList(names, withAssignedPassword(group)) })) };
+    },
     empty: () => emptyPage("groups", "No groups yet",
       "A group contains related keys and the apps that can use them. Create one for each purpose, such as web.", add()),
   });

@@ -11,8 +11,11 @@ import { canRequest, certificateOf, createCSR, importCertificate, previousCertif
 import { callers, usedBy } from "../keys/lastuse.js";
 import { nginxPanel } from "../keys/nginx.js";
 import { deletionTime } from "../keys/retire.js";
-import { backTo, banner, facts, heading, later, name, panel, reloadPage, view } from "../parts.js";
+import { stillUsable } from "../keys/scope.js";
+import { family, isOlder, isUsable, keyName, otherVersions, versionDate, versionName } from "../keys/versions.js";
+import { backTo, badge, banner, facts, heading, later, name, panel, reloadPage, view } from "../parts.js";
 import { mayChange } from "../session.js";
+import { rows } from "../table.js";
 import { latest } from "./audit.js";
 import { ending, isKeyPair, kind, state } from "./keys.js";
 
@@ -23,8 +26,7 @@ const isPrivate = ({ obj_type: type, public_only: isPublic, state: now }) =>
   isKeyPair(type) && !isPublic && now !== "Destroyed";
 
 /** @type {[keyof NonNullable<SecurityObject["links"]>, string][]} */
-const relations = [["replaced", "Older version"], ["replacement", "Newer version"], ["copiedFrom", "Copy of"], ["parent", "Derived from"],
-  ["wrappingKey", "Unwrapped with"]];
+const relations = [["copiedFrom", "Copy of"], ["parent", "Derived from"], ["wrappingKey", "Unwrapped with"]];
 
 /**
  * Links to related objects, by their names.
@@ -34,7 +36,7 @@ const relations = [["replaced", "Older version"], ["replacement", "Newer version
 const related = ({ links = {} }) => Promise.all(relations.flatMap(([link, title]) => {
   const kid = links[link];
   return kid ? [ask("GET", `/crypto/v1/keys/${kid}`).then(
-    (other) => /** @type {[string, import("../dom.js").Child]} */ ([title, h("a", { href: `#/keys/${kid}` }, name(other.name))]),
+    (other) => /** @type {[string, import("../dom.js").Child]} */ ([title, h("a", { href: `#/keys/${kid}` }, name(versionName(other)))]),
     () => /** @type {[string, import("../dom.js").Child]} */ ([title, "deleted"]))] : [];
 }));
 
@@ -56,12 +58,13 @@ async function details(object) {
     ["Key operations", object.key_ops.join(", ") || "none"],
     ["Expires", object.deactivation_date ? when(time(object.deactivation_date)) : null],
     ["Certificate", own && h("span", {}, own.object === object ? `${own.subject}, issued by ${own.issuer}, `
-      : h("span", {}, h("a", { href: `#/keys/${own.object.kid}` }, name(own.object.name)), ", "),
+      : h("span", {}, h("a", { href: `#/keys/${own.object.kid}` }, name(versionName(own.object))), ", "),
     own.end > new Date() ? "expires " : "expired ", ending(own.end))],
     ["DNS names", own?.names.length ? own.names.join(", ") : null],
     ...links,
     ["Created", when(time(object.created_at))],
     ["Origin", object.origin === "External" ? "imported" : object.origin === "FortanixHSM" ? "generated in the KMS" : null],
+    ["Name in the API", keyName(object) !== object.name && name(object.name)],
     ["ID", h("code", {}, object.kid)],
   ]);
 }
@@ -72,6 +75,29 @@ function publicPart(object) {
   if (!value) return null;
   const words = label === "CERTIFICATE" ? "Download certificate" : "Download public key";
   return h("button", { type: "button", class: "small", click: () => save(`${object.name}.pem`, pem(label, value), "application/x-pem-file") }, words);
+}
+
+/**
+ * The versions and certificates of the object's key; false if there is only the object itself.
+ * @param {SecurityObject} object
+ */
+async function history(object) {
+  const { versions, certificates } = await family(object);
+  /** @param {string} title @param {SecurityObject[]} objects */
+  function table(title, objects) {
+    const hasExpiry = objects[0].obj_type === "CERTIFICATE";
+    // TLS clients accept a deactivated certificate until its own expiry.
+    const date = (/** @type {SecurityObject} */ one) => (hasExpiry ? ending(one.value ? certificate(bytes(one.value)).end : null) : when(time(one.lastused_at), "never"));
+    return panel(title, rows(title, [
+      { title: "Version", cell: (one) => h("div", {},
+        h(one.kid === object.kid ? "strong" : "a", { href: one.kid !== object.kid && `#/keys/${one.kid}` }, versionDate(one)),
+        h("small", { class: "detail" }, name(keyName(one)), !isOlder(one) && ", current")) },
+      { title: "State", cell: state },
+      { title: hasExpiry ? "Expires" : "Last used", cell: date },
+    ], objects, ""));
+  }
+  return versions.length + certificates.length > 1 && h("div", { class: "columns history" },
+    table(certificates.length ? "Key versions" : "Versions", versions), certificates.length > 0 && table("Certificates", certificates));
 }
 
 /** @param {import("../main.js").Place} place */
@@ -88,7 +114,8 @@ export async function key({ id, query, note }) {
   const isNewest = canRequest(object) && object.links?.replaced && !object.links.replacement;
   const previous = isNewest ? await previousCertificate(object).catch(() => null) : null;
   return view(backTo("Security Objects", "#/keys"),
-    heading(name(object.name), state(object), ...(mayChange() ? actions(object, reloadPage) : [])),
+    heading(name(keyName(object)), isOlder(object) && badge("Older version"), state(object), ...(mayChange() ? actions(object, reloadPage) : [])),
+    !isUsable(object) && !isOlder(object) && stillUsable(await otherVersions(object)),
     object.scheduled_deletion && banner(`This object is disabled, and will be deleted permanently on ${deletionTime(object)}.`),
     previous && base64(previous.publicKey) !== object.pub_key
       && banner(`This key has no certificate yet: “${previous.object.name}” belongs to an older version. Create a CSR, then import the certificate.`),
@@ -97,6 +124,7 @@ export async function key({ id, query, note }) {
         actionButton(canCertify && { title: "Create CSR", act: () => createCSR(object) }, { class: "small" }),
         actionButton(canCertify && { title: "Import certificate", act: () => importCertificate(object) }, { class: "small" }))),
       panel("Usage", use(`${id}/key`, "Usage of this key"))),
+    later(() => history(object), "optional"),
     nginx,
     panel("Latest events", later(() => latest({ object_id: id }, "No events yet."), "lines"),
       h("a", { href: `#/audit?object=${id}` }, "View all events")));

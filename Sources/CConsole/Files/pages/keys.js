@@ -3,11 +3,12 @@
 import { allGroups, allOf, ask, containing } from "../api.js";
 import { bytes, certificate } from "../certificate.js";
 import { time, when } from "../dates.js";
-import { rowButton } from "../dialog.js";
+import { menu } from "../dialog.js";
 import { h, icon } from "../dom.js";
 import { exportMenu } from "../export.js";
 import { lastUseCell, unusedFilter, unusedFor } from "../keys/lastuse.js";
-import { scheduleDeletion, toggle } from "../keys/retire.js";
+import { canRevoke, revoke, scheduleDeletion, toggle } from "../keys/retire.js";
+import { isOlder, isUsable, keyName, objectsWithIds, versionDate, versionName } from "../keys/versions.js";
 import { badge, emptyPage, heading, name, view } from "../parts.js";
 import { mayChange } from "../session.js";
 import { listing } from "../table.js";
@@ -37,6 +38,7 @@ import { listing } from "../table.js";
  * @property {Record<string, string>} [custom_metadata]
  * @property {{ app?: string, user?: string }} [creator]
  * @property {{ replacement?: string, replaced?: string, copiedFrom?: string, parent?: string, wrappingKey?: string }} [links]
+ * @property {{ versions: string[], certificates: string[], lastused_at: string, certificate?: { kid: string, ends?: string, key: string } }} [folded]
  */
 
 const pairTypes = ["RSA", "EC", "MLDSA"];
@@ -116,17 +118,56 @@ const states = {
 /**
  * One page of security objects.
  * @param {{ limit: number, offset: number, text: string, sort: string, filters: Record<string, string> }} wanted
+ * @param {boolean} [fold]
  * @returns {Promise<{ items: SecurityObject[], total: number }>}
  */
-async function load({ limit, offset, text, sort, filters }) {
+async function load({ limit, offset, text, sort, filters }, fold) {
   // Reading a certificate is not recorded, so all certificates would look unused.
   const filter = allOf(containing("name", text), filters.state && (states[filters.state]?.() ?? { state: filters.state }),
     filters.unused && { ...unusedFor(filters.unused), obj_type: { $ne: "CERTIFICATE" } });
   const { items, metadata } = await ask("GET", "/crypto/v1/keys", { query: {
-    limit, offset, sort, with_metadata: true, obj_type: filters.type || null, group_id: filters.group || null,
+    limit, offset, sort, fold, with_metadata: true, obj_type: filters.type || null, group_id: filters.group || null,
     filter, show_destroyed: ["Destroyed", "pending"].includes(filters.state) || null,
   } });
   return { items, total: metadata.filtered_count };
+}
+
+/**
+ * One page with a row for each key. A filter for certificates or for a state lists the matching versions separately.
+ * @param {import("../table.js").Wanted} wanted
+ */
+async function loadRows(wanted) {
+  const fold = wanted.filters.type !== "CERTIFICATE" && !wanted.filters.state;
+  const { items, total } = await load(wanted, fold);
+  // The state of a stopped key must not hide an older version that still works.
+  const hidden = (/** @type {SecurityObject} */ object) => (isUsable(object) ? [] : object.folded?.versions.slice(1) ?? []);
+  const usable = new Set((await objectsWithIds(items.flatMap(hidden))).filter(isUsable).map(({ kid }) => kid));
+  return { total, note: fold ? ", not counting the versions and certificates inside a key" : "",
+    items: items.map((object) => ({ ...object, hasUsableVersion: hidden(object).some((kid) => usable.has(kid)) })) };
+}
+
+/** @param {SecurityObject} object */
+function nameCell(object) {
+  const count = object.folded?.versions.length ?? 1;
+  return h("div", { class: "with-note" }, h("a", { href: `#/keys/${object.kid}` }, name(keyName(object))),
+    count > 1 ? h("small", {}, `${count} versions`) : isOlder(object) && h("small", {}, `version of ${versionDate(object)}`));
+}
+
+/**
+ * The expiry of the key or of its certificate, whichever is earlier.
+ * @param {SecurityObject} object
+ */
+function expiryOf(object) {
+  const leaf = object.obj_type === "CERTIFICATE" ? undefined : object.folded?.certificate;
+  const [own, certified] = [endOf(object), time(leaf?.ends)];
+  return certified && !(own && own < certified) ? { end: certified, leaf } : { end: own };
+}
+
+/** @param {SecurityObject} object */
+function expiryCell(object) {
+  const { end, leaf } = expiryOf(object);
+  return h("span", { class: leaf && isUsable(object) && Number(end) < Date.now() && "expired" }, ending(end), leaf && h("span", { class: "quiet" }, " (",
+    h("a", { href: `#/keys/${leaf.kid}` }, leaf.key === object.kid ? "certificate" : "older version's certificate"), ")"));
 }
 
 /** @param {import("../main.js").Place} place */
@@ -146,19 +187,22 @@ export async function keys(place) {
       unusedFilter,
     ],
     columns: [
-      { title: "Name", sort: "name", cell: (object) => h("div", {}, h("a", { href: `#/keys/${object.kid}` }, name(object.name)),
-        h("small", { class: "narrow" }, kind(object))) },
+      { title: "Name", sort: "name", cell: (object) => h("div", {}, nameCell(object),
+        h("small", { class: "narrow" }, kind(object), " · last used: ", lastUseCell(object, false)),
+        expiryOf(object).end && h("small", { class: "narrow" }, "Expiry: ", expiryCell(object))) },
       { title: "Type", from: "medium", cell: kind },
       { title: "Group", from: "wide", cell: (object) => name(names.get(object.group_id)) },
       { title: "State", cell: (object) => h("div", {}, state(object),
-        object.scheduled_deletion && h("small", { class: "detail" }, when(time(object.scheduled_deletion.date)))) },
-      { title: "Expires", from: "wide", cell: (object) => ending(endOf(object)) },
-      { title: "Last used", sort: "lastused_at", from: "medium", cell: lastUseCell },
-      { title: "Actions", kind: "actions", from: "medium", cell: (object) => mayChange() && h("div", {},
-        rowButton(toggle(object, () => reload()), object.name),
-        !object.scheduled_deletion && rowButton({ title: "Delete", act: () => scheduleDeletion(object, () => reload()) }, object.name)) },
+        object.scheduled_deletion && h("small", { class: "detail" }, when(time(object.scheduled_deletion.date))),
+        object.hasUsableVersion && h("small", { class: "detail soon" }, "older version active")) },
+      { title: "Expires", from: "medium", cell: expiryCell },
+      { title: "Last used", sort: "lastused_at", from: "medium", cell: (object) => lastUseCell(object, place.query.has("unused")) },
+      { title: "Actions", kind: "actions", from: "medium", cell: (object) => mayChange() && menu(`Actions for ${versionName(object)}`, [
+        toggle(object, () => reload()),
+        canRevoke(object) && { title: "Revoke…", danger: true, act: () => revoke(object, () => reload()) },
+        !object.scheduled_deletion && { title: "Delete…", danger: true, act: () => scheduleDeletion(object, () => reload()) }]) },
     ],
-    load,
+    load: loadRows,
     empty: () => emptyPage("keys", "No security objects yet",
       "Import a website's TLS key, or generate a key that never leaves the KMS. Clients refer to it by name.", add()),
   });

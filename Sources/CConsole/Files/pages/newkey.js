@@ -1,5 +1,4 @@
-// New security object: imported from a file, or generated in the KMS. The words and their order are those of the article
-// that operators follow: IMPORT, the type, Base64, the file, the group, IMPORT.
+// New security object: imported from a file, or generated in the KMS.
 import { ask, base64, Refusal } from "../api.js";
 import { certificate } from "../certificate.js";
 import { stamp } from "../dates.js";
@@ -78,12 +77,13 @@ export async function newKey({ query }) {
     const wanted = type.value;
     const types = Object.keys(isImport ? uses : sizes);
     put(type, ...types.map((type) => h("option", { selected: type === wanted }, type)));
-    put(button, isImport ? "IMPORT" : "GENERATE");
+    put(button, isImport ? "Import" : "Generate");
     file.element.hidden = !isImport;
     shape();
   }
 
   function shape() {
+    file.expect(type.value);
     sizeField.hidden = isImport || !sizes[type.value];
     renewal.hidden = renewal.disabled = !["RSA", "EC", "CERTIFICATE"].includes(type.value);
     put(sizeLabel, type.value === "EC" ? "Curve" : "Size");
@@ -127,7 +127,7 @@ export async function newKey({ query }) {
   }
 
   const form = h("form", { class: "panel form", submit },
-    segments("Key source", "way", [["import", "IMPORT"], ["generate", "GENERATE"]], isImport ? "import" : "generate", turn),
+    segments("Key source", "way", [["import", "Import"], ["generate", "Generate"]], isImport ? "import" : "generate", turn),
     field("Name", name, "Clients refer to the object by this name, for example app.example.com-key."),
     h("div", { class: "pair" }, field("Type", type), sizeField),
     file.element, certificateField, group.element,

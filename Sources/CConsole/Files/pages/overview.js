@@ -1,9 +1,10 @@
 // Overview: how many there are of what, what needs somebody's attention, how much keys are used, and the first steps with a
 // new KMS. Every figure is a link to what it counts.
-import { ask, page, withIds } from "../api.js";
+import { ask, page } from "../api.js";
 import { use } from "../chart.js";
 import { when } from "../dates.js";
 import { h } from "../dom.js";
+import { foldedKeys, keyName, versionName } from "../keys/versions.js";
 import { search } from "../log.js";
 import { badge, banner, emptyPage, heading, later, name, panel, view } from "../parts.js";
 import { namesOf } from "../people.js";
@@ -47,18 +48,21 @@ function steps({ apps, objects, isUsed }) {
 async function busiest() {
   const now = Math.floor(Date.now() / 1000);
   const { time } = await ask("GET", "/sys/v1/stats/keys",
-    { query: { num_points: 1, top_count: 5, range_from: now - 7 * 86_400, range_to: now } });
+    { query: { num_points: 1, top_count: 32, range_from: now - 7 * 86_400, range_to: now } });
   // The week is not one of the calendar, so it may have two parts.
+  /** @type {{ key: string, doc_count: number }[]} */
+  const counts = time.buckets.flatMap((/** @type {any} */ part) => part.total_txn.buckets);
+  if (counts.length === 0) return h("p", { class: "quiet" }, "No key was used in the last 7 days.");
+  const keys = await foldedKeys(counts.map(({ key }) => key));
+  const names = new Map(keys.map((key) => [key.kid, keyName(key)]));
+  const owners = new Map(keys.flatMap(({ kid, folded }) => [...folded?.versions ?? [], ...folded?.certificates ?? []].map((id) => [id, kid])));
   /** @type {Map<string, number>} */
   const sums = new Map();
-  for (const { total_txn: { buckets } } of time.buckets) {
-    for (const { key, doc_count: count } of buckets) sums.set(key, (sums.get(key) ?? 0) + count);
+  for (const { key, doc_count: count } of counts) {
+    const id = owners.get(key) ?? key;
+    sums.set(id, (sums.get(id) ?? 0) + count);
   }
   const all = [...sums].sort((a, b) => b[1] - a[1]).slice(0, 5);
-  if (all.length === 0) return h("p", { class: "quiet" }, "No key was used in the last 7 days.");
-  /** @type {{ kid: string, name: string }[]} */
-  const objects = await withIds("/crypto/v1/keys", "kid", all.map(([id]) => id), { show_destroyed: true });
-  const names = new Map(objects.map((object) => [object.kid, object.name]));
   return h("ol", { class: "ranking" }, ...all.map(([id, count]) => h("li", {},
     names.has(id) ? h("a", { href: `#/keys/${id}` }, name(names.get(id))) : h("span", { class: "quiet" }, "deleted key"),
     h("span", {}, number.format(count)), h("meter", { min: 0, max: all[0][1], value: count, "aria-hidden": "true" }))));
@@ -68,7 +72,7 @@ async function busiest() {
 function nextToEnd(objects) {
   if (objects.length === 0) return h("p", { class: "quiet" }, "No keys or certificates expire within 30 days.");
   return h("ul", { class: "ranking" }, ...objects.map((object) => h("li", {},
-    h("a", { href: `#/keys/${object.kid}` }, name(object.name)), h("span", { class: "badge warn" }, when(endOf(object))))));
+    h("a", { href: `#/keys/${object.kid}` }, name(versionName(object))), h("span", { class: "badge warn" }, when(endOf(object))))));
 }
 
 async function refused() {

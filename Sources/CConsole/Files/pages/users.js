@@ -16,9 +16,6 @@ import { changeRequirement, manageOwnTOTP, totpStatus } from "../totp.js";
 const roleOf = (user) => accountRoles.find(([role]) => user.account_role.includes(role)) ?? ["", "–"];
 
 /** @param {User} user */
-const isActive = ({ account_role: flags }) => !flags.includes("STATEDISABLED") && !flags.includes("PENDINGINVITE");
-
-/** @param {User} user */
 function state({ account_role: flags }) {
   if (flags.includes("STATEDISABLED")) return badge("Disabled", "warn");
   return flags.includes("PENDINGINVITE") ? badge("Invited") : badge("Enabled", "good");
@@ -138,6 +135,7 @@ function actions(user, groups, changed) {
     h("p", {}, "This signs ", name(email), " out of all sessions."), newPassword(),
   ], { action: "Save", async submit(form) {
     await ask("PATCH", path, { body: { user_password: form.get("password") } });
+    changed();
     return () => handOver("Password changed", email, String(form.get("password")));
   } });
 
@@ -180,9 +178,10 @@ export async function users(place) {
     label: "Users",
     search: "Search by email",
     columns: [
-      { title: "Email", sort: "user_email", cell: (/** @type {User} */ user) => h("div", {}, name(user.user_email),
+      { title: "Email", sort: "user_email", kind: "email", cell: (/** @type {User} */ user) => h("div", {}, name(user.user_email),
         h("small", {}, user.user_id === me()?.id ? "you" : [user.first_name, user.last_name].filter(Boolean).join(" ")),
-        h("small", { class: "narrow" }, roleOf(user)[1], " ", isActive(user) ? null : state(user))) },
+        h("small", { class: "narrow" }, state(user), ` ${roleOf(user)[1]} · two-factor ${user.totp_enabled ? "on" : "off"}`),
+        user.password_set_by_administrator && h("small", { class: "soon" }, "Password set by an administrator")) },
       { title: "Role", from: "medium", cell: (user) => roleOf(user)[1] },
       { title: "Groups", from: "medium", cell: (user) => groupsInWords(user, names) },
       { title: "State", from: "medium", cell: state },

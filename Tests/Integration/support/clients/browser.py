@@ -60,12 +60,22 @@ class Visitor:
         if not request.url.startswith((f"{self.url}/", f"blob:{self.url}/")):
             self.complain(f"request to {request.url}")
 
-    def sign_in(self, email: str = KMS.admin, password: str = PASSWORD):
+    def enter_password(self, email: str, password: str = PASSWORD):
         if not self.page.url.startswith(self.url):
             self.page.goto(self.url)
         self.page.get_by_label("Email").fill(email)
         self.page.get_by_label("Password").fill(password)
         self.page.get_by_role("button", name="Sign in").click()
+
+    def choose_password(self, current: str = PASSWORD, new: str = "known only to me"):
+        """Answers the prompt of the first sign-in."""
+        prompt = self.page.get_by_role("dialog", name="Choose your own password")
+        for label, text in (("Current password", current), ("New password", new), ("Confirm new password", new)):
+            prompt.get_by_label(label, exact=True).fill(text)
+        self.click("Change")
+
+    def sign_in(self, email: str = KMS.admin, password: str = PASSWORD):
+        self.enter_password(email, password)
         expect(self.page.locator("dialog.signin")).to_have_count(0)
         expect(self.page.locator("main h1")).to_be_visible()
 
@@ -94,7 +104,10 @@ class Visitor:
         for theme in ("light", "dark"):
             self.page.evaluate("theme => { document.documentElement.dataset.theme = theme; }", theme)
             if folder := os.environ.get("CONSOLE_PICTURES"):
-                self.page.screenshot(path=f"{folder}/{name}-{theme}.png")
+                size, is_page = self.page.viewport_size, self.page.locator("dialog").count() == 0
+                for suffix, viewport in (("-phone", {"width": 390, "height": 844}), ("", size)):
+                    self.page.set_viewport_size(viewport)
+                    self.page.screenshot(path=f"{folder}/{name}-{theme}{suffix}.png", full_page=is_page)
             assert findings(self.page) == [], f"{name}, {theme}"
 
     def copy(self, button: str) -> str:

@@ -10,12 +10,23 @@ from kms import KMS
 class Person:
     """Somebody who can sign in with `PASSWORD`."""
 
-    def __init__(self, kms: KMS, role: str, groups: dict[str, list[str]] | None = None, email: str | None = None):
+    def __init__(
+        self,
+        kms: KMS,
+        role: str,
+        groups: dict[str, list[str]] | None = None,
+        email: str | None = None,
+        keeps_password: bool = False,
+    ):
+        """With `keeps_password`, the password is still the one that the administrator chose."""
+        first = PASSWORD if keeps_password else secrets.token_hex(8)
         self.kms = kms
         self.email = email or f"person-{secrets.token_hex(4)}@example.com"
-        body = {"user_email": self.email, "user_password": PASSWORD, "account_role": [role], "add_groups": groups or {}}
+        body = {"user_email": self.email, "user_password": first, "account_role": [role], "add_groups": groups or {}}
         self.id = kms.ask("POST", "/sys/v1/users", body)["user_id"]
-        self.authorization = sign_in(kms, self.email)
+        self.authorization = sign_in(kms, self.email, first)
+        if not keeps_password:
+            self.ask("POST", "/sys/v1/users/change_password", {"current_password": first, "new_password": PASSWORD})
 
     def ask(self, method: str, path: str, body=None):
         return self.kms.ask(method, path, body, self.authorization)
