@@ -37,8 +37,11 @@ SWIFT_FRONTEND := -enable-single-module-llvm-emission -disable-incremental-llvm-
 TOOLSET := .ci/toolset
 CXX_MODULE := -fmodules -fcxx-modules -fno-implicit-module-maps -fmodules-cache-path="$$PWD/.build/cxx" \
 	-fmodule-map-file="$$PWD/$(TOOLSET)/common.modulemap" --include="$$PWD/$(TOOLSET)/common.h"
+LINKER_OPTION := -Wl,%
+HARDENING := $(shell grep ^- Sources/NginxModule/hardening.flags)
 RELEASE := -c release --disable-local-rpath -debug-info-format $(DEBUG_INFO) --toolset $(TOOLSET)/toolset.json \
 	--explicit-target-dependency-import-check error -Xcc -I"$$PWD/.build/commit" \
+	$(patsubst %,-Xcc %,$(filter-out $(LINKER_OPTION),$(HARDENING))) \
 	$(SWIFT_FRONTEND:%=-Xswiftc -Xfrontend -Xswiftc %) $(CXX_MODULE:%=-Xcxx %) -Xcc -ffile-prefix-map="$$PWD"=.
 BUILT := .build/release
 SOAK_SIGNATURES ?= 1000000
@@ -159,9 +162,9 @@ provider:
 		flags=(-isystem "$$prefix/include" -L "$$lib" -Xlinker -rpath -Xlinker "$$lib"); \
 	fi; \
 	mkdir -p "$$(dirname '$(PROVIDER)')"; \
-	$(CC) -std=gnu17 -O2 -Wall -Wextra -fPIC -fstack-protector-strong -shared -ISources/OpenSSLProvider/include \
+	$(CC) -std=gnu17 -O2 -Wall -Wextra -fPIC $(HARDENING) -shared -ISources/OpenSSLProvider/include \
 		"$${flags[@]}" $(CFLAGS) -o '$(PROVIDER)' $(wildcard Sources/OpenSSLProvider/*.c Sources/OpenSSLProvider/*/*.c) $(LDFLAGS) -lcrypto -ldl \
-		-Wl,--version-script=Sources/OpenSSLProvider/exports.map,-Bsymbolic,-z,nodelete,-z,relro,-z,now
+		-Wl,--version-script=Sources/OpenSSLProvider/exports.map,-Bsymbolic,-z,nodelete
 	@echo '$(PROVIDER)'
 
 build: packages nginx-module commit-header
@@ -447,7 +450,7 @@ install-kms-pkcs11:
 	$(call install-text,$(SAMPLES),pkcs11-conf/openssl.cnf pkcs11-conf/openssl-provider.cnf pkcs11-conf/openssl-cloudhsm.cnf)
 	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES)/nginx pkcs11-conf/nginx/*.conf
 	$(INSTALL) -D -m 0755 -t $(DESTDIR)$(SAMPLES)/nginx pkcs11-conf/nginx/nginx
-	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES)/nginx/module Sources/NginxModule/*.[ch] Sources/NginxModule/config
+	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES)/nginx/module Sources/NginxModule/*.[ch] Sources/NginxModule/{config,hardening.flags}
 	$(INSTALL) -m 0755 -t $(DESTDIR)$(SAMPLES)/nginx/module Sources/NginxModule/build
 	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES)/haproxy pkcs11-conf/haproxy/*
 	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES)/p11-kit pkcs11-conf/p11-kit/kms-pkcs11.module

@@ -1,4 +1,5 @@
 // swift-tools-version: 6.1
+import Foundation
 import PackageDescription
 
 let strict: [SwiftSetting] = [
@@ -9,15 +10,30 @@ let strict: [SwiftSetting] = [
 /// Tests run once: to optimise them takes longer than to run them, most of all in a release build.
 let unoptimised: [SwiftSetting] = strict + [.unsafeFlags(["-Onone"])]
 
+let hardening: [String] = try String(
+    contentsOfFile: Context.packageDirectory + "/Sources/NginxModule/hardening.flags", encoding: .utf8
+).split(separator: "\n").filter { $0.hasPrefix("-") }.map(String.init)
+
+/// `_FORTIFY_SOURCE` needs an optimized build. The Makefile gives the same options to the C code of dependencies.
+let hardenedC: [CSetting] = [
+    .unsafeFlags(["-Wall"] + hardening.filter { !$0.hasPrefix("-Wl,") }, .when(configuration: .release))
+]
+
+/// `bfd`: the default linker does not understand the script.
+let hardenedLink: LinkerSetting = .unsafeFlags(
+    ["-use-ld=bfd", "-Xlinker", "--script=\(Context.packageDirectory)/Include/relro.ld"]
+        + hardening.filter { $0.hasPrefix("-Wl,") }.flatMap { ["-Xclang-linker", $0] })
+
 /// The shell of the module carries every link flag, so that tests, server and command line tool link normally.
 ///
 /// `-static-stdlib`: SwiftPM ignores `--static-swift-stdlib` for dynamic products (swift-package-manager#8198); drop the
-/// flag when that is fixed. `bfd`: the default linker leaves some of Swift's metadata symbols global in spite of the
+/// flag when that is fixed. Linkers other than `bfd` leave some of Swift's metadata symbols global in spite of the
 /// version script. `-Bsymbolic`: a host that exports C_* functions of its own must not intercept ours.
 /// `nodelete`: the Swift runtime cannot be unloaded. `defs`: a missing archive fails the link instead of dlopen.
 let moduleLinkerSettings: [LinkerSetting] = [
+    hardenedLink,
     .unsafeFlags([
-        "-static-stdlib", "-use-ld=bfd",
+        "-static-stdlib",
         "-Xlinker", "--version-script=\(Context.packageDirectory)/Include/exports.map",
         "-Xlinker", "-Bsymbolic",
         "-Xlinker", "--gc-sections",
@@ -32,6 +48,7 @@ let moduleLinkerSettings: [LinkerSetting] = [
 /// kmsd and kmsctl run on machines without Swift, as the module does. The archives behind Foundation are not found
 /// automatically in a static link.
 let programLinkerSettings: [LinkerSetting] = [
+    hardenedLink,
     .unsafeFlags(["-static-stdlib"]),
     .linkedLibrary("CoreFoundation"),
     .linkedLibrary("_FoundationICU"),
@@ -44,8 +61,9 @@ let programLinkerSettings: [LinkerSetting] = [
 /// the host gets is only what OpenSSL looks for. `nodelete`: NGINX frees an engine at once, and the provider stays.
 let providerLinkerSettings: [LinkerSetting] = [
     .linkedLibrary("crypto"),
+    hardenedLink,
     .unsafeFlags([
-        "-nostartfiles", "-static-stdlib", "-use-ld=bfd",
+        "-nostartfiles", "-static-stdlib",
         "-Xlinker", "--version-script=\(Context.packageDirectory)/Sources/OpenSSLProvider/exports.map",
         "-Xlinker", "-Bsymbolic",
         "-Xlinker", "--gc-sections",
@@ -222,6 +240,10 @@ let package = Package(
         .testTarget(name: "ModuleTests", dependencies: ["CPKCS11"], swiftSettings: unoptimised),
     ]
 )
+
+for target in package.targets where target.type == .regular && target.swiftSettings == nil {
+    target.cSettings = hardenedC
+}
 
 // SwiftPM recompiles a target only when a direct dependency changes, but targets also import indirect ones.
 var swiftTargetsBelow: [String: Set<String>] = [:]

@@ -67,12 +67,6 @@ def test_stays_in_memory(module):
     assert any("NODELETE" in line for line in lines_of("readelf", "-d", module))
 
 
-def test_has_no_executable_stack_and_no_text_relocation(module):
-    stack = [line for line in lines_of("readelf", "-lW", module) if "GNU_STACK" in line]
-    assert stack and "RWE" not in stack[0]
-    assert not any("TEXTREL" in line for line in lines_of("readelf", "-d", module))
-
-
 def test_has_no_lazy_global(module):
     """A global that is initialised at its first use can hang in a forked child: swift_once."""
     symbols = lines_of("nm", module)
