@@ -15,6 +15,7 @@
 #include "ngx_kms_handshake.h"
 #include "ngx_kms_provider.h"
 #include "ngx_kms_quic.h"
+#include "ngx_kms_reload.h"
 #include "ngx_kms_shedding.h"
 #include "ngx_kms_tcp.h"
 
@@ -49,6 +50,7 @@ static ngx_int_t init_module(ngx_cycle_t *cycle) {
         if (nginx_info_callback == NULL) nginx_info_callback = callback;
         if (callback != NULL && callback == nginx_info_callback) SSL_CTX_set_info_callback(context, info_callback);
     }
+    ngx_kms_reload_commit(cycle);
     return NGX_OK;
 }
 

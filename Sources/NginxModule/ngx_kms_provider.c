@@ -5,7 +5,7 @@
 #include <openssl/provider.h>
 #include <openssl/store.h>
 
-#include "ngx_kms_missing_keys.h"
+#include "ngx_kms_reload.h"
 
 #define INSTALLED_PROVIDER "/usr/lib/kms-pkcs11/kms_openssl.so"
 
@@ -82,11 +82,12 @@ static ngx_int_t start_observing(ngx_cycle_t *cycle, const struct kms_key_observ
     cleanup->handler = stop_observing;
     cleanup->data = keys;
     observation = offered;
-    observation->observe(ngx_kms_missing_keys_collect, keys);
+    observation->observe(ngx_kms_reload_collect, keys);
     return NGX_OK;
 }
 
 ngx_int_t ngx_kms_provider_load(ngx_cycle_t *cycle) {
+    ngx_kms_reload_begin();
     ERR_set_mark();
     const OSSL_PROVIDER *provider = find_provider("kms", "-fips");
     /* pkcs11-provider reads the same references, with its own PIN and module. Ours would compete for them. */
@@ -109,7 +110,7 @@ ngx_int_t ngx_kms_provider_load(ngx_cycle_t *cycle) {
 ngx_int_t ngx_kms_provider_check(ngx_cycle_t *cycle) {
     ngx_array_t *loaded = keys;
     if (loaded == NULL) return NGX_OK;
-    ngx_int_t result = ngx_kms_missing_keys_check(cycle, loaded, observation);
+    ngx_int_t result = ngx_kms_reload_check(cycle, loaded, observation);
     stop_observing(loaded);
     return result;
 }

@@ -25,14 +25,17 @@ static int explain_module(const struct provider *provider, enum error_reason rea
         provider, reason, "the module returned 0x%lx; its log says why, and `kmsctl doctor` tests each step", code);
 }
 
-static int explain_login(const struct provider *provider, const char *pin_setting, CK_RV code) {
+static int explain_login(
+    const struct provider *provider, const struct key_name *name, const char *pin_setting, CK_RV code) {
+    char shown[SHOWN_NAME_SIZE];
     switch (code) {
         case CKR_PIN_INCORRECT:
         case CKR_PIN_LEN_RANGE:
             return raise_error(
                 provider, ERROR_LOGIN,
-                "the KMS does not accept the API key; correct %s, or api_key in the module's configuration",
-                pin_setting);
+                "the KMS does not accept the API key for the key \"%s\"; correct %s, or api_key in the module's"
+                " configuration",
+                show(name, shown), pin_setting);
         case CKR_PIN_LOCKED:
             return raise_error(
                 provider, ERROR_LOGIN, "the KMS throttles logins after wrong API keys; correct %s", pin_setting);
@@ -109,7 +112,7 @@ int token_status_explain(const struct provider *provider, const struct key_name 
         case TOKEN_OK: break;
         case TOKEN_NO_KEY: return explain_missing_key(provider, name);
         case TOKEN_NO_SLOT: return explain_missing_slot(provider, name);
-        case TOKEN_LOGIN_FAILED: return explain_login(provider, pin_setting, status.code);
+        case TOKEN_LOGIN_FAILED: return explain_login(provider, name, pin_setting, status.code);
         case TOKEN_SEARCH_FAILED: return explain_search(provider, name, status.code);
         case TOKEN_NO_ALGORITHM: return key_kind_explain_unavailable(provider, &key_kinds[status.code]);
         case TOKEN_NO_ENDPOINT:

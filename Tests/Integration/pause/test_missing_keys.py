@@ -2,6 +2,7 @@
 
 import secrets
 import shutil
+import socket
 
 import pytest
 
@@ -67,6 +68,18 @@ def test_the_wrong_app(nginx, kms, group, sees_some):
     kms.run_kmsctl("app", "show-key", app, "--output", api_key_file(nginx))
     nginx.reload()
     assert failures(nginx) == []
+
+
+@slow
+def test_a_reload_that_fails_late_keeps_the_state(nginx):
+    nginx.serve(nginx.site())
+    (state,) = nginx.directory.glob("*.kms")
+    before = state.read_bytes()
+    with socket.create_server(("127.0.0.1", 0)) as taken:
+        nginx.configure(http(server(taken.getsockname()[1], *nginx.kms_key(new_key(nginx)))))
+        run("kill", "-HUP", state.with_suffix("").read_text().strip())
+        wait_until(lambda: "still could not bind" in nginx.error_log(), "the failure")
+    assert state.read_bytes() == before
 
 
 @slow
