@@ -75,11 +75,26 @@ package struct Backup: Sendable {
 
     /// `--force` is for older backups. A mistyped name must not destroy a key or the database behind a symbolic link.
     private func refuseIrreplaceable(_ place: String) throws(StartError) {
-        let isDatabase = FileIdentity(of: place) == FileIdentity(of: directory.databaseFile)
-        guard isDatabase || MasterKeyFile.mayBe(at: place) else { return }
+        let start = Self.start(of: place)
+        // Byte 18 is 2 in a database with a write-ahead log, such as another kmsd's. A backup has no such log.
+        let isDatabase =
+            FileIdentity(of: place) == FileIdentity(of: directory.databaseFile)
+            || (start.starts(with: "SQLite format 3".utf8) && start[18] == 2)
+        // An exported key is JSON, and cannot be exported again without another approval.
+        guard isDatabase || start.starts(with: "{".utf8) || MasterKeyFile.mayBe(at: place) else { return }
         throw StartError(
-            "\(file) \(isDatabase ? "is the database" : "may hold a key") and was not changed; specify another file",
+            "\(file) \(isDatabase ? "is the database of a server" : "may hold a key") and was not changed; specify another file",
             .cannotCreate)
+    }
+
+    /// The first 20 bytes, padded with zeros.
+    private static func start(of path: String) -> [UInt8] {
+        var bytes = [UInt8](repeating: 0, count: 20)
+        let descriptor = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK)
+        guard descriptor >= 0 else { return bytes }
+        defer { close(descriptor) }
+        _ = read(descriptor, &bytes, 20)
+        return bytes
     }
 
     private func fill(_ temporary: String, _ onPrune: (String) -> Void) throws -> Result {

@@ -79,6 +79,11 @@ def test_backup_writes_over_nothing_but_files_elsewhere(new_kms, refused, tmp_pa
     key = make_rsa_key(tmp_path / "site.key")
     assert "may hold a key" in refused(CANNOT_CREATE, "backup", "--data", kms.data, "--force", key)
 
+    key.write_text('{"value": "an exported key"}')
+    assert "may hold a key" in refused(CANNOT_CREATE, "backup", "--data", kms.data, "--force", key)
+    key.write_bytes((kms.data / "kmsd.sqlite").read_bytes())
+    assert "is the database" in refused(CANNOT_CREATE, "backup", "--data", kms.data, "--force", key)
+
     # A link to an older backup stays one.
     old = tmp_path / "old"
     old.write_text("an older backup")
