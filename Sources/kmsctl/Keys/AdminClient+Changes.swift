@@ -41,7 +41,9 @@ extension AdminClient {
         of key: Sobject, in lineage: KeyLineage, isListed: Bool, missedBy change: KeyChange
     ) -> [RemainingKey] {
         func missed(_ keys: [Sobject], _ relation: RemainingKey.Relation) -> [RemainingKey] {
-            keys.filter(change.misses).map { RemainingKey(kid: $0.keyID.text, name: $0.name, relation: relation) }
+            keys.filter(change.misses).map {
+                RemainingKey(kid: $0.keyID.text, name: $0.name, relation: relation, enabled: $0.enabled)
+            }
         }
         let versions = lineage.versions(of: key)
         let possible = lineage.possibleVersions(besides: versions)

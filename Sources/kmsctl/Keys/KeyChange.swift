@@ -27,6 +27,9 @@ enum KeyChange: Equatable {
     /// Whether the operator must learn that the change leaves out this related key.
     func misses(_ key: Sobject) -> Bool {
         guard stopsKey else { return self == .enable ? !key.enabled : alters(key) }
+        var key = key
+        // A disabled version can be enabled again, which a revocation is meant to prevent.
+        if case .revoke = self { key.enabled = true }
         return key.isSecret && (key.isUsable || key.enabled && key.state == .preActive)
     }
 }
@@ -52,6 +55,9 @@ struct RemainingKey: Encodable {
     var kid: String
     var name: String?
     var relation: Relation
+    var enabled: Bool?
+
+    var label: String { KeyTarget(id: kid, name: name ?? kid).label }
 }
 
 /// What a change does to one key and its versions.

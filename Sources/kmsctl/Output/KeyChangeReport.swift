@@ -40,6 +40,13 @@ struct KeyChangeReport {
         if result.changed.count + result.failed.count > 1 {
             failure.message += "; failed versions: " + result.failed.map(\.target.label).joined(separator: ", ")
         }
+        // The operator may complete the change with an approval, which covers only one version.
+        let others = result.remaining.dropLast(result.failed.count)
+        if result.changed.isEmpty, change.stopsKey, !others.isEmpty {
+            failure.message +=
+                "; the command also leaves out these related keys: "
+                + others.map(\.label).joined(separator: ", ")
+        }
         throw failure
     }
 
@@ -77,11 +84,12 @@ struct KeyChangeReport {
                 case .possibleVersion: "possibly another version, but no link confirms it"
                 case .unknown: "unless it was deleted; you cannot see it, so ask an account administrator"
                 }
-            Output.print(Output.printable("  \(KeyTarget(id: key.kid, name: key.name ?? key.kid).label): \(relation)"))
+            let detail = change.stopsKey && key.enabled == false ? "; disabled, but not revoked" : ""
+            Output.print(Output.printable("  \(key.label): \(relation)\(detail)"))
         }
         let hasVersions = suggestsOption && remaining.contains { $0.relation == .version }
         Output.print(
             "To change one, repeat the command with its ID."
-                + (hasVersions ? " Add --all-versions to change every version." : ""))
+                + (hasVersions ? " To change every version, use one of these IDs and --all-versions." : ""))
     }
 }

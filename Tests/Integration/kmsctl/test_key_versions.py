@@ -107,3 +107,15 @@ def test_versions_of_one_key_are_deleted_once(admin, kms, name, versions):
     assert admin("key", "delete", name, "mistyped", *options).code == 5
     rows = admin.done("key", "delete", name, versions[0], *options).lines
     assert sorted(row["kid"] for row in rows) == sorted(versions) and not signing(kms, versions)
+
+
+def test_a_revocation_names_disabled_versions(admin, name, versions):
+    admin.done("key", "disable", name, "--all-versions")
+    assert admin.done("key", "revoke", name, "--compromised", "--yes").out.count("disabled, but not revoked") == 4
+
+
+def test_a_revocation_that_needs_approval_names_the_other_versions(admin, kms, name, versions):
+    move(kms, versions[-1], name)
+    admin.done("group", "update", name, "--approver", kms.admin)
+    outcome = admin("key", "revoke", versions[-1], "--compromised", "--yes")
+    assert outcome.code == 1 and "approval request" in outcome.all and all(kid in outcome.all for kid in versions)
