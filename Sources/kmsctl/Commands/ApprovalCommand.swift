@@ -45,16 +45,25 @@ struct ApprovalCommand: ParsableCommand {
         var operation: String
         @Option(help: ArgumentHelp("JSON file with the request body (- for standard input).", valueName: "file"))
         var body: String?
+        @Option(help: ArgumentHelp("The request body itself, if it holds no secret.", valueName: "json"))
+        var bodyJson: String?
         @Option(help: "Note for the approvers.")
         var description: String?
 
+        func validate() throws {
+            guard body == nil || bodyJson == nil else {
+                throw ValidationError("--body and --body-json are mutually exclusive.")
+            }
+        }
+
         func run() throws {
             var draft = Draft(method: method.rawValue, operation: operation, description: description)
-            if let body {
-                let bytes = try InputFile.text(body, what: "the body")
-                guard let value = try? JSONDecoder().decode(JSONValue.self, from: Data(bytes)) else {
+            let file = try body.map { Data(try InputFile.text($0, what: "the body")) }
+            if let json = file ?? bodyJson.map({ Data($0.utf8) }) {
+                guard let value = try? JSONDecoder().decode(JSONValue.self, from: json) else {
                     throw CommandFailure(
-                        .input, "\(body) is not JSON", remedy: "Provide the JSON body of the API call.")
+                        .input, "\(body ?? "--body-json") is not JSON", remedy: "Provide the JSON body of the API call."
+                    )
                 }
                 draft.body = value
             }
@@ -63,9 +72,11 @@ struct ApprovalCommand: ParsableCommand {
             let view = try client.send(
                 .post, ApprovalCommand.path, body: draft, doing: "requesting approval", as: ApprovalView.self)
             try Output.show(view, asJSON: options.json) {
-                "Approval request \(view.request_id) is \(view.status). When it is APPROVED: kmsctl approval result "
-                    + "\(view.request_id)."
+                "Approval request \(view.request_id) is \(view.status). When it is APPROVED: \(view.resultCommand)."
             }
+            view.shareNames(with: client)
+            client.warnOfAssignedPasswords(view.approvers_with_assigned_password, options)
+            if !options.json, let hint = ApprovalHint.keyCopy(for: operation) { Output.note(hint) }
         }
     }
 
@@ -86,14 +97,18 @@ struct ApprovalCommand: ParsableCommand {
             let views = try client.all(
                 ApprovalView.self, where: status.map { [("status", $0.rawValue.uppercased())] } ?? [])
             try Output.show(views, asJSON: options.json) {
-                var table = Table("ID", "STATUS", "REQUEST", "ASKED BY", "APPROVED BY", "EXPIRES")
+                var table = Table("ID", "STATUS", "REQUEST", "ASKED BY", "APPROVED BY", "EXPIRES", "SUMMARY")
                 for view in views {
+                    view.shareNames(with: client)
                     table.add(
                         view.request_id, view.status, view.request, client.name(of: view.requester),
-                        view.approvers.isEmpty ? nil : client.names(of: view.approvers), view.expiry.text)
+                        view.approvers.isEmpty ? nil : client.names(of: view.approvers), view.expiry.text,
+                        ApprovalSummary(view: view, client: client).brief)
                 }
                 return table.text(empty: "There is no approval request that you created or can review.")
             }
+            let assigned = Set(views.flatMap { $0.approvers_with_assigned_password ?? [] })
+            client.warnOfAssignedPasswords(assigned.sorted(), options)
         }
     }
 
@@ -109,8 +124,10 @@ struct ApprovalCommand: ParsableCommand {
             let client = try AdminClient.connect(options)
             defer { client.close() }
             let view = try client.get(request.path, doing: "reading the approval request", as: ApprovalView.self)
+            view.shareNames(with: client)
             let text = try view.text(client)
             try Output.show(view, asJSON: options.json) { text }
+            client.warnOfAssignedPasswords(view.approvers_with_assigned_password, options)
         }
     }
 
@@ -125,8 +142,7 @@ struct ApprovalCommand: ParsableCommand {
         func run() throws {
             try request.decide("approve", doing: "approving the request", options) { view in
                 view.status == "APPROVED"
-                    ? "The request is APPROVED: \(view.request). The requester runs it: kmsctl approval result "
-                        + "\(view.request_id)."
+                    ? "The request is APPROVED: \(view.request). The requester runs it: \(view.resultCommand)."
                     : "You approved \(view.request); the request is still \(view.status) and needs more approvals."
             }
         }
@@ -140,37 +156,6 @@ struct ApprovalCommand: ParsableCommand {
 
         func run() throws {
             try request.decide("deny", doing: "denying the request", options) { "Denied \($0.request)." }
-        }
-    }
-
-    struct Result: ParsableCommand {
-        static var configuration: CommandConfiguration {
-            CommandConfiguration(
-                abstract: "Run your approved request and print the response. Later calls print the saved response.")
-        }
-
-        private struct Answer: Codable {
-            var status: Int
-            var body: JSONValue?
-        }
-
-        @OptionGroup var options: ConnectionOptions
-        @OptionGroup var request: ApprovalReference
-
-        func run() throws {
-            let client = try AdminClient.connect(options)
-            defer { client.close() }
-            let answer = try client.send(
-                .post, request.path + "/result", doing: "getting the result of the request", as: Answer.self)
-            guard (200..<300).contains(answer.status) else {
-                var reason = "the KMS gives no reason"
-                if case .text(let text)? = answer.body { reason = text }
-                throw CommandFailure(
-                    .refused, "the approved request was refused: \(reason) (HTTP \(answer.status))",
-                    remedy: "Fix the cause and create a new request: each request runs only once.")
-            }
-            if options.json { return try Output.json(answer) }
-            if let body = answer.body { try Output.json(body) } else { Output.print("Done (HTTP \(answer.status)).") }
         }
     }
 }
@@ -191,5 +176,7 @@ struct ApprovalReference: ParsableArguments {
         let view = try client.send(
             .post, "\(path)/\(verb)", body: [String: String](), doing: doing, as: ApprovalView.self)
         try Output.show(view, asJSON: options.json) { text(view) }
+        view.shareNames(with: client)
+        client.warnOfAssignedPasswords(view.approvers_with_assigned_password, options)
     }
 }

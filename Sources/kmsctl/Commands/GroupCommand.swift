@@ -48,6 +48,7 @@ struct GroupCommand: ParsableCommand {
                 }
                 return table.text(empty: client.lackOfGroups.sentence)
             }
+            for group in groups { client.warnOfAssignedPasswords(group, options) }
         }
     }
 }
@@ -58,6 +59,7 @@ struct GroupView: Encodable {
     var description: String?
     /// As the API has it.
     var approval_policy: JSONValue?
+    var approvers_with_assigned_password: [String]?
     var created_at: String?
 
     init(_ group: GroupResponse) {
@@ -65,6 +67,7 @@ struct GroupView: Encodable {
         name = group.name
         description = group.description
         approval_policy = group.approvalPolicy
+        approvers_with_assigned_password = group.approversWithAssignedPassword
         created_at = group.createdAt?.rfc3339
     }
 }

@@ -58,6 +58,7 @@ extension GroupCommand {
                 .patch, "/sys/v1/groups/\(AdminClient.escaped(id))", body: request, doing: "changing group \"\(name)\"",
                 as: GroupResponse.self)
             try Output.show(GroupView(group), asJSON: options.json) { "Changed \(group.name)." }
+            client.warnOfAssignedPasswords(group, options)
         }
     }
 }

@@ -67,12 +67,13 @@ struct UserCommand: ParsableCommand {
             defer { client.close() }
             let users = try client.allByName(User.self).map { UserView($0, client) }
             try Output.show(users, asJSON: options.json) {
-                var table = Table("EMAIL", "ID", "ROLE", "ENABLED", "GROUPS", "CREATED", "TOTP")
+                var table = Table("EMAIL", "ID", "ROLE", "ENABLED", "GROUPS", "CREATED", "TOTP", "PASSWORD")
                 for user in users {
                     table.add(
                         user.user_email, user.user_id, user.role ?? "-", user.enabled ? "yes" : "no",
                         user.groups.map { "\($0.name ?? $0.group_id)=\($0.roles.joined(separator: "+"))" }
-                            .joined(separator: ","), user.created_at, user.totp_enabled.map { $0 ? "yes" : "no" })
+                            .joined(separator: ","), user.created_at, user.totp_enabled.map { $0 ? "yes" : "no" },
+                        user.password_set_by_administrator == true ? "assigned" : nil)
                 }
                 return table.text(empty: "There is no user that you can see.")
             }
@@ -172,6 +173,7 @@ private struct UserView: Encodable {
     var groups: [GroupReference]
     var created_at: String?
     var totp_enabled: Bool?
+    var password_set_by_administrator: Bool?
 
     /// - Parameter client: for the names of the groups.
     init(_ user: User, _ client: AdminClient?) {
@@ -189,5 +191,6 @@ private struct UserView: Encodable {
         }
         created_at = user.createdAt?.rfc3339
         totp_enabled = user.totpEnabled
+        password_set_by_administrator = user.passwordSetByAdministrator
     }
 }

@@ -200,8 +200,7 @@ final class AdminClient {
             lacksApproval = true
             return CommandFailure(
                 .refused, message,
-                remedy: "Request approval: kmsctl approval request \(request.method.rawValue) \(request.path)"
-                    + (request.body == nil ? "." : " --body FILE."))
+                remedy: ApprovalHint.remedy(method: request.method.rawValue, path: request.path, body: request.body))
         case (409, _) where refusal == .nameTaken:
             return CommandFailure(
                 .refused, message,

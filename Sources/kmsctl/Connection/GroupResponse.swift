@@ -8,12 +8,14 @@ struct GroupResponse: Decodable {
     var description: String?
     var createdAt: Timestamp?
     var approvalPolicy: JSONValue?
+    var approversWithAssignedPassword: [String]?
 
     enum CodingKeys: String, CodingKey {
         case groupID = "group_id"
         case name, description
         case createdAt = "created_at"
         case approvalPolicy = "approval_policy"
+        case approversWithAssignedPassword = "approvers_with_assigned_password"
     }
 
     /// Whether the policy names an approver. In DSM a policy without one is a removed policy.

@@ -51,6 +51,9 @@ final class ExportApprovals {
         }
     }
 
+    /// The start of each request's description.
+    static var purposePrefix: String { "kmsctl key copy to " }
+
     private static var operation: String { "/crypto/v1/keys/export" }
 
     private let client: AdminClient

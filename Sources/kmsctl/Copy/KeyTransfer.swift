@@ -183,7 +183,7 @@ final class KeyTransfer {
     }
 
     private func purpose(of request: SobjectRequest) -> String {
-        "kmsctl key copy to \(settings.place), as \"\(request.name ?? "")\", "
+        ExportApprovals.purposePrefix + "\(settings.place), as \"\(request.name ?? "")\", "
             + (request.keyOps?.contains(.export) == true ? "exportable" : "not exportable")
     }
 

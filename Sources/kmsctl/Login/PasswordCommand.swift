@@ -53,6 +53,7 @@ struct PasswordCommand: ParsableCommand {
             let request = ChangePasswordRequest(currentPassword: current.text, newPassword: next.text)
             do {
                 try client.send(.post, "/sys/v1/users/change_password", body: request, doing: "changing the password")
+                if next.equals(current) { Output.note("the new password is the same as the old one; choose another") }
                 return session.user
             } catch let failure as CommandFailure where failure.code == .unauthenticated {
                 continue
@@ -80,6 +81,9 @@ struct PasswordCommand: ParsableCommand {
         let client = try AdminClient.connect(options)
         defer { client.close() }
         let found = try client.user(name)
+        if case .user(let email, _) = client.identity, email.lowercased() == found.userEmail.lowercased() {
+            return try change()
+        }
         var request = UserRequest()
         request.userPassword = try new.read(for: found.userEmail).text
         try client.send(

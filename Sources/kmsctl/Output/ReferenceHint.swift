@@ -14,12 +14,7 @@ struct ReferenceHint {
         let file = "/etc/nginx/kms-\(String(stem.map { "%~".contains($0) ? "_" : $0 })).key"
         let options = (slot.map { ["--slot", $0] } ?? []) + ["--output", file]
         let arguments = name.hasPrefix("-") ? options + ["--", name] : [name] + options
-        command = "kmsctl key reference " + arguments.map(Self.shellWord).joined(separator: " ")
+        command = "kmsctl key reference " + arguments.map(\.shellWord).joined(separator: " ")
         directive = "ssl_certificate_key \(file);"
-    }
-
-    private static func shellWord(_ text: String) -> String {
-        if text.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || "-_./:@".contains($0)) }) { return text }
-        return "'" + text.unicodeScalars.map { $0 == "'" ? "'\\''" : String($0) }.joined() + "'"
     }
 }

@@ -2,6 +2,7 @@
 
 import base64
 import json
+import shlex
 
 import pytest
 from kms import running_kms
@@ -52,7 +53,6 @@ def test_a_key_is_deleted_by_three_people(admin, people, name):
     for who in (asker, first, second):
         listed = who.done("approval", "list", "--status", "pending").out
         assert request in listed and f"DELETE {command[1]}" in listed
-    # Members are told of no other users than themselves.
     assert asker.email in asker.done("approval", "list").out
     assert "no approval request" in admin.done("approval", "list").out
     shown = first.done("approval", "show", request).out
@@ -146,3 +146,53 @@ def test_a_revoked_approvers_key_file_is_kept(binaries, tmp_path):
         kms.run_kmsctl("app", "show-key", "approver", "--output", kms.api_key_file)
         (kept,) = kms.directory.glob("api-key.old-*")
         assert kept.read_text().strip() == old != kms.api_key and str(kept).encode() in result.stdout
+
+
+@pytest.mark.kmsd_only("DSM sends no names with a request")
+def test_an_approver_sees_the_change_with_names(admin, kms, people, name):
+    _, first, second = people.values()
+    change = ("--approver", first.email, "--approver", kms.app, "--required", "1", "--description", "it's $(new)")
+    hint = admin("group", "update", name, *change).err.partition("Request approval: kmsctl ")[2]
+    request = admin.done(*shlex.split(hint), "--json").json["request_id"]
+    shown, listed = first.done("approval", "show", request), first.done("approval", "list")
+    for part in (f'group "{name}"', f'removes approver user "{second.email}"', kms.admin):
+        assert part in shown.out and part in listed.out
+    for part in (f'adds approver app "{kms.app}"', "quorum: 2 of (", ") -> 1 of (", 'description: "it\'s $(new)"'):
+        assert part in shown.out
+    assert second.email in shown.err and second.email in listed.err
+    hint = admin("password", "--user", first.email, "--password-file", "-", input=b"a secret password").err
+    assert '{"user_password":"<redacted>"}' in hint and "a secret password" not in hint
+
+
+@pytest.mark.slow
+@pytest.mark.kmsd_only("DSM keeps every result")
+def test_a_mistake_does_not_lose_a_secret_result(people, name, tmp_path):
+    asker, *approvers = people.values()
+    kid = asker.done("key", "generate", f"{name}-ca", "--type", "ec", "--group", name, "--exportable", "--json").json[
+        "kid"
+    ]
+
+    def approved():
+        made = asker.done("approval", "request", "GET", f"/crypto/v1/keys/{kid}/export")
+        assert "--output FILE" in made.out and "kmsctl key copy" in made.err
+        for who in approvers:
+            who.done("approval", "approve", made.out.split()[2])
+        return "approval", "result", made.out.split()[2]
+
+    def redirected(command, redirection):
+        shell = type(asker)("/bin/sh", **asker.environment)
+        return shell("-c", f'"$0" "$@" {redirection}', asker.binary, *command)
+
+    result, file = approved(), tmp_path / "key.json"
+    for place in (tmp_path, tmp_path / "missing/file", tmp_path / "password", "/dev/null", ""):
+        assert asker(*result, "--output", place).code == 2
+    for redirection in (">/dev/null", ">&-"):
+        assert "was not run" in redirected(result, redirection).err
+    outcome = asker.done(*result, "--output", file)
+    value = json.loads(file.read_text())["value"]
+    assert value not in outcome.all and file.stat().st_mode & 0o777 == 0o600 and not list(tmp_path.glob("key.json?*"))
+    assert "already delivered" in asker(*result).err
+    outcome = redirected(approved(), ">/dev/full")
+    (saved,) = (tmp_path / "asker").glob("result-*")
+    assert outcome.code == 2 and str(saved) in outcome.err and json.loads(saved.read_text())["value"] == value
+    assert asker.done(*approved()).json["value"] == value

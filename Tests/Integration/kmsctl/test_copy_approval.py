@@ -130,7 +130,10 @@ def test_a_destination_that_needs_approval(move, destination):
 @pytest.mark.slow
 def test_a_result_that_was_already_read(move):
     request = move.approved()
-    move.tool.done("approval", "result", request, *move.as_app)
+    refused = move.tool("approval", "result", request, *move.as_app)
+    assert refused.code == 2 and "key copy" in refused.all and not refused.out
+    token = move.kms.ask("POST", "/sys/v1/session/auth", None, f"Basic {move.slots[0]['api_key']}")["access_token"]
+    move.kms.ask("POST", f"{REQUESTS}/{request}/result", None, f"Bearer {token}")
     # DSM's API does not say that a request has run.
     if move.kms.proxy:
         assert "request a new approval" in move.copy("failed")[0]["detail"]

@@ -68,9 +68,9 @@ approval request PATCH /sys/v1/groups/{other} --body {folder}/no-policy --descri
 approval list --status pending
 approval show {request}
 approval deny {request}
-approval request PATCH /sys/v1/groups/{other} --body {folder}/no-policy
+approval request PATCH /sys/v1/groups/{other} --body-json '{{"approval_policy":{{}}}}'
 approval approve {request}
-approval result {request}
+approval result {request} --output {folder}/result
 app delete till --yes
 user delete invited@x --yes
 group delete other --yes
