@@ -1,5 +1,6 @@
 import CProcess
 import Glibc
+import Synchronization
 
 package enum Environment {
     /// What the program was started with, its name first. `CommandLine` knows nothing where there is no /proc.
@@ -10,8 +11,14 @@ package enum Environment {
     /// nil when unset or empty.
     package static func value(_ name: String) -> String? {
         guard let text = getenv(name), text.pointee != 0 else { return nil }
+        namesRead.withLock { _ = $0.insert(name) }
         return String(cString: text)
     }
+
+    /// Whether this program has used the variable, for example as the credential `env:NAME`.
+    static func wasRead(_ name: String) -> Bool { namesRead.withLock { $0.contains(name) } }
+
+    private static let namesRead: Mutex<Set<String>> = Mutex([])
 
     /// Keeps private keys in memory from reaching a disk after a crash.
     package static func disableCoreDumps() {

@@ -8,7 +8,7 @@ package enum InputFile {
                 ? try GivenFile.standardInput(limit: limit) : try GivenFile(path: path, limit: limit, pipes: .patient)
         } catch {
             throw CommandFailure(
-                .input, "cannot read \(what) \(path): \(error.reason)",
+                .input, "cannot read \(what) \(Redaction.path(path)): \(error.reason)",
                 remedy: error.code == 0 ? "Specify the correct file." : "Check the path and its permissions.")
         }
     }

@@ -27,7 +27,7 @@ package enum KeyFileKind {
             var file = try GivenFile(path: path)
             content = Secret(copying: &file.bytes)
         } catch {
-            throw CommandFailure(.input, "cannot read \(path): \(error.reason)", remedy: remedy)
+            throw CommandFailure(.input, "cannot read \(Redaction.path(path)): \(error.reason)", remedy: remedy)
         }
         guard let context = try? ToolContext.get() else { throw CommandFailure(.input, "OpenSSL cannot be used") }
         let file: KeyFile

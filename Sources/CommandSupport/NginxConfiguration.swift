@@ -91,7 +91,7 @@ package struct NginxConfiguration {
         do {
             bytes = try GivenFile(path: path, limit: Self.maxFileBytes).bytes
         } catch {
-            throw Failure(path: path, reason: error.reason)
+            throw Failure(path: Redaction.path(path), reason: error.reason)
         }
         guard !bytes.contains(0) else { throw Failure(path: path, reason: "is not a text file in UTF-8") }
         paths.append(path)

@@ -27,7 +27,8 @@ package struct NginxProgram {
         let folders = (Environment.value("PATH") ?? "") + ":/usr/local/sbin:/usr/sbin:/usr/local/nginx/sbin"
         let candidates: [String] = folders.split(separator: ":").map { "\($0)/nginx" }
         let programs = candidates.filter { access($0, X_OK) == 0 }
-        guard let path = programs.first, let result = try? Self.run({ _ in [path, "-V"] }), result.failure == nil
+        guard let path = programs.first, let result = try? Self.run(environment: .basic, { _ in [path, "-V"] }),
+            result.failure == nil
         else { return nil }
         self.path = path
         build = result.output.split(whereSeparator: \.isWhitespace)
@@ -58,7 +59,7 @@ package struct NginxProgram {
         let log = version?.lexicographicallyPrecedes([1, 19, 5]) == true ? [] : ["-e", "stderr"]
         var file = ""
         do {
-            let (output, failure) = try Self.run { folder in
+            let (output, failure) = try Self.run(environment: .module) { folder in
                 file = folder + "/nginx.conf"
                 try PrivateFile.write(Array(configuration(pairs, site, in: folder).utf8), to: file)
                 return [path, "-t", "-q", "-c", file] + log
@@ -103,7 +104,7 @@ package struct NginxProgram {
 
     /// - Parameter command: gets a private directory, which is deleted afterwards.
     private static func run(
-        _ command: (String) throws -> [String]
+        environment: ChildEnvironment, _ command: (String) throws -> [String]
     ) throws -> (output: String, failure: Subprocess.Failure?) {
         // TMPDIR can be too long for the path of a socket.
         var template = Array("/tmp/kmsctl-XXXXXX".utf8CString)
@@ -115,7 +116,7 @@ package struct NginxProgram {
         let (arguments, file) = (try command(folder), folder + "/output")
         var failure: Subprocess.Failure?
         do {
-            try Subprocess.run(arguments, seconds: timeoutSeconds, outputFile: file)
+            try Subprocess.run(arguments, environment: environment, seconds: timeoutSeconds, outputFile: file)
         } catch {
             failure = error
         }

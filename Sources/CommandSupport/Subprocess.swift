@@ -11,7 +11,9 @@ package enum Subprocess {
     }
 
     /// - Parameter arguments: the first is looked up in PATH.
-    package static func run(_ arguments: [String], seconds: Int, outputFile: String? = nil) throws(Failure) {
+    package static func run(
+        _ arguments: [String], environment: ChildEnvironment, seconds: Int, outputFile: String? = nil
+    ) throws(Failure) {
         var actions = posix_spawn_file_actions_t()
         posix_spawn_file_actions_init(&actions)
         defer { posix_spawn_file_actions_destroy(&actions) }
@@ -21,11 +23,12 @@ package enum Subprocess {
         }
         posix_spawn_file_actions_adddup2(&actions, STDERR_FILENO, STDOUT_FILENO)
         let words: [UnsafeMutablePointer<CChar>?] = arguments.map { strdup($0) }
-        defer { for word in words { free(word) } }
+        let variables: [UnsafeMutablePointer<CChar>?] = environment.entries.map { strdup($0) }
+        defer { for word in words + variables { free(word) } }
         // If the caller ignores SIGCHLD, the kernel discards the exit status.
         signal(SIGCHLD, SIG_DFL)
         var child: pid_t = 0
-        let code = posix_spawnp(&child, arguments.first ?? "", &actions, nil, words + [nil], environ)
+        let code = posix_spawnp(&child, arguments.first ?? "", &actions, nil, words + [nil], variables + [nil])
         guard code == 0 else {
             throw Failure(reason: "cannot be started (\(String(cString: strerror(code))))", hasStarted: false)
         }

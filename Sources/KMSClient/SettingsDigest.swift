@@ -5,14 +5,21 @@ package import OpenSSLCrypto
 
 /// The SHA-256 digest of the configuration file. A program reads that file once, so a change needs a restart.
 package struct SettingsDigest: Sendable {
-    package let path: String
-    /// All zero if there is no such file.
-    package let bytes: [UInt8]
+    private var path: String?
+    /// All zero if there is no file.
+    package private(set) var bytes = [UInt8](repeating: 0, count: 32)
 
-    package init(ofFile path: String, in context: LibraryContext) {
-        var file = try? GivenFile(path: path)
-        defer { file?.bytes.withUnsafeMutableBytes { Secret.wipe($0) } }
-        self.path = path
-        bytes = file.flatMap { try? Digest.hash($0.bytes, .sha256, in: context) } ?? [UInt8](repeating: 0, count: 32)
+    init() {}
+
+    init(of file: GivenFile, in context: LibraryContext?) {
+        path = file.path
+        if let context, let digest = try? Digest.hash(file.bytes, .sha256, in: context) { bytes = digest }
+    }
+
+    /// Reads the file again.
+    package func current(in context: LibraryContext) -> SettingsDigest {
+        guard let path, var file = try? GivenFile(path: path) else { return SettingsDigest() }
+        defer { file.bytes.withUnsafeMutableBytes { Secret.wipe($0) } }
+        return SettingsDigest(of: file, in: context)
     }
 }

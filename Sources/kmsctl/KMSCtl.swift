@@ -76,8 +76,11 @@ extension ParsableCommand {
     fileprivate static func conclude(_ error: any Error, asJSON: Bool) -> Never {
         let code = exitCode(for: error)
         let text = fullMessage(for: error)
+        let redacted = Redaction.usageError(message(for: error), arguments: Array(Environment.arguments.dropFirst()))
         if asJSON, code == .validationFailure {
-            Output.report(usage: message(for: error))
+            Output.report(usage: redacted)
+        } else if code == .validationFailure, redacted != message(for: error) {
+            Output.write("Error: \(redacted).\n")
         } else if code.isSuccess {
             Output.print(text)
         } else if !text.isEmpty {

@@ -2,6 +2,7 @@ import ArgumentParser
 import Glibc
 import KMSServer
 import KMSStore
+import KMSSupport
 
 /// How the program ends when it does not do what it was asked for: one sentence and an exit code of `sysexits.h`.
 enum Failure {
@@ -22,10 +23,18 @@ enum Failure {
                 Output.complain("internal error: \(error)")
                 exit(StartError.Cause.software.rawValue)
             }
-            let message = KMSD.message(for: error).split(whereSeparator: \.isNewline).joined(separator: " ")
-            Output.complain("\(message); see: \(help)")
+            let text = Redaction.usageError(message(for: error), arguments: Array(KMSD.arguments.dropFirst()))
+                .split(whereSeparator: \.isNewline).joined(separator: " ")
+            Output.complain("\(text); see: \(help)")
             exit(StartError.Cause.usage.rawValue)
         }
+    }
+
+    /// `--master-key` takes a kind of key, but its name invites the passphrase itself.
+    private static func message(for error: any Error) -> String {
+        let text = KMSD.message(for: error)
+        let ends = ["--master-key", "--new-master-key"].compactMap { text.firstRange(of: " is invalid for '\($0) ") }
+        return ends.first.map { "The value \(Redaction.hiddenValue)\(text[$0.lowerBound...])" } ?? text
     }
 
     /// The command whose help fits what was typed.

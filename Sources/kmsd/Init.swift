@@ -1,6 +1,7 @@
 import ArgumentParser
 import KMSMaintenance
 import KMSStore
+import KMSSupport
 
 struct Init: ParsableCommand {
     static var configuration: CommandConfiguration {
@@ -50,6 +51,10 @@ struct Init: ParsableCommand {
     var passphraseFile: String?
 
     func validate() throws {
+        // The secret would become the name of the new file.
+        if let masterKeyFile, Redaction.isMisplacedSecret(masterKeyFile) {
+            throw ValidationError("--master-key-file: cannot create \(Redaction.hiddenPath)")
+        }
         guard masterKey != .environment || masterKeyFile == nil else {
             throw ValidationError("--master-key-file does not apply to --master-key environment, which writes no file")
         }

@@ -54,7 +54,7 @@ func getSlotIdentity(slot: CK_SLOT_ID, digest: UnsafeMutablePointer<CK_BYTE>?) -
 func getSettings(loaded: UnsafeMutablePointer<CK_BYTE>?, current: UnsafeMutablePointer<CK_BYTE>?) -> CK_RV {
     entry("get_settings") { library throws(CKError) in
         guard let loaded, let current, let old = library.settingsDigest else { throw CKError(CKR_ARGUMENTS_BAD) }
-        let new = SettingsDigest(ofFile: old.path, in: library.context)
+        let new = old.current(in: library.context)
         loaded.update(from: old.bytes, count: old.bytes.count)
         current.update(from: new.bytes, count: new.bytes.count)
     }

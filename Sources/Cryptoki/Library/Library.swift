@@ -117,8 +117,7 @@ final class Library: Sendable {
         LogSink(configuration.log).install()
         for warning in configuration.warnings { Log.warning(warning) }
         BackendTable.warmUp(configuration.slots.map(\.backend))
-        let digest = SettingsDigest(ofFile: configuration.source, in: context)
-        state.withLock { $0.settingsDigest = digest }
+        state.withLock { $0.settingsDigest = configuration.digest }
         var slots: [Slot] = []
         for settings in configuration.slots {
             let identity = SlotIdentity(of: settings, in: configuration)

@@ -83,6 +83,8 @@ package struct Configuration: Sendable {
     package var log = LogSettings()
     /// The path of the file, or "environment".
     package var source: String = "environment"
+    /// It has bytes only if `load` was given a context.
+    package var digest = SettingsDigest()
     /// What is allowed but probably not meant, as `FILE:LINE: sentence`.
     package var warnings: [String] = []
     package var values: [Value] = []
@@ -125,12 +127,13 @@ package struct Configuration: Sendable {
                 }
                 let remedy = named.map { "correct \($0) or the file's permissions" }
                 throw ConfigurationError(
-                    "\(path): cannot read the configuration file: \(error.reason); "
+                    "\(Redaction.path(path)): cannot read the configuration file: \(error.reason); "
                         + (remedy ?? "correct the file's permissions, or remove the file"), error.kind)
             }
             var reader = try ConfigurationReader(file)
             layers = try reader.layers()
             configuration.source = path
+            configuration.digest = SettingsDigest(of: file, in: context)
             configuration.warnings += reader.warnings
             // A sample in which everything is a comment does not hide the next file.
             if !layers.isEmpty { break }

@@ -56,7 +56,16 @@ struct ConfigurationEntry {
     /// The error of this value: where it is, what is wrong, what to do.
     func error(_ message: String, _ kind: ConfigurationError.Kind = .invalid) -> ConfigurationError {
         // A variable's name says already which value it is.
-        return ConfigurationError("\(origin): " + (isVariable ? "" : "\(key): ") + message, kind)
+        return ConfigurationError("\(origin): " + (isVariable ? "" : "\(key): ") + redacted(message), kind)
+    }
+
+    /// Every error about a setting passes here, so that no setting needs to redact its own value.
+    private func redacted(_ message: String) -> String {
+        guard let text, !CredentialSource.isReference(text), !Redaction.isPath(text, in: located("")) else {
+            return message
+        }
+        let rest = Redaction.replacing(located(text), in: message, with: Redaction.hiddenPath)
+        return Redaction.replacing(text, in: rest, with: Redaction.value(text))
     }
 
     func absolute(_ path: String) -> String { path.hasPrefix("/") ? path : folder + path }

@@ -68,7 +68,7 @@ struct ConfigurationLayers {
                     "\(slot.origin): two slots have the label \"\(settings.label)\"; give each [[slot]] its own label")
             }
             values += ConfigurationKeys.slot.filter { $0.backend == nil || $0.backend == backend }.map { key in
-                ConfigurationLayers.value(of: key, entries[key.name], settings)
+                ConfigurationLayers.value(of: key, entries[key.name]?.with(scope), settings)
             }
             done.append(settings)
         }
@@ -151,15 +151,22 @@ struct ConfigurationLayers {
                 slot: slot.label, key: key.name, text: key.effective?(slot) ?? key.standard,
                 origin: isProxy ? slot.proxy.origin : "default")
         }
-        let text = key.isSecret ? hidden(entry, slot) : entry.value.text
+        let text = key.isSecret ? hidden(entry, slot) : shown(entry, of: key)
         return Configuration.Value(slot: slot.label, key: key.name, text: text, origin: entry.origin)
+    }
+
+    /// A credential file that this configuration does not use is never opened, so its value can be anything.
+    private static func shown(_ entry: ConfigurationEntry, of key: ConfigurationKey<Configuration.Slot>) -> String {
+        guard let text = entry.text else { return entry.value.text }
+        if key.group == .credential, !Redaction.isPath(text, in: entry.located("")) { return Redaction.hiddenPath }
+        return Redaction.hasPrivateKey(text) ? Redaction.hiddenValue : entry.value.text
     }
 
     /// Where a secret is may be shown, and a proxy without its password.
     private static func hidden(_ entry: ConfigurationEntry, _ slot: Configuration.Slot) -> String {
         guard case .text(let text) = entry.value else { return "(hidden)" }
         if entry.key == "proxy" { return slot.proxy.address == nil ? entry.value.text : slot.proxy.quotedAddress }
-        return CredentialSource.isReference(text) ? entry.value.text : "(hidden)"
+        return CredentialSource.isPrintable(text, environment: entry.scope.environment) ? entry.value.text : "(hidden)"
     }
 
     // MARK: - Log

@@ -61,7 +61,7 @@ struct ConfigurationReader {
             guard let key = keys.first(where: { $0.name == entry.key }) else {
                 throw error(
                     entry.line,
-                    "unknown key \"\(entry.key)\" in \(place); known keys: "
+                    "unknown key \"\(Redaction.value(entry.key))\" in \(place); known keys: "
                         + (keys.filter { !$0.isIgnored }.map(\.name) + tables).joined(separator: ", "))
             }
             if let problem = key.problem(entry.value) { throw error(entry.line, problem) }

@@ -24,6 +24,13 @@ package enum CredentialSource {
     /// Whether the text names a file or a variable, and is not the credential itself.
     package static func isReference(_ text: String) -> Bool { text.hasPrefix("file:") || text.hasPrefix("env:") }
 
+    /// Whether the text is a reference, and has no secret in place of its path or name.
+    static func isPrintable(_ text: String, environment: (String) -> String?) -> Bool {
+        if text.hasPrefix("file:") { return Redaction.isPath(String(text.dropFirst(5))) }
+        let name = String(text.dropFirst(4))
+        return text.hasPrefix("env:") && (environment(name) != nil || Redaction.variable(name) == name)
+    }
+
     /// - Parameter hops: how many references may still follow; a file or variable may name another one, once.
     private static func resolve(
         _ text: String, environment: (String) -> String?, hops: Int
@@ -36,7 +43,8 @@ package enum CredentialSource {
             let name = String(text.dropFirst(4))
             guard !name.isEmpty else { throw CredentialError("env: without a name; write env:NAME") }
             guard let value = environment(name) else {
-                throw CredentialError("environment variable \(name) is not set; set it for this process")
+                throw CredentialError(
+                    "environment variable \(Redaction.variable(name)) is not set; set it for this process")
             }
             if isReference(value) { return try resolve(value, environment: environment, hops: hops - 1) }
             return try word(Secret(value), origin: "environment variable \(name)")
@@ -61,7 +69,8 @@ package enum CredentialSource {
             file = try GivenFile(path: path, limit: 1 << 16)
         } catch {
             throw CredentialError(
-                "cannot read credential file \(path): \(error.reason)", isPermission: error.isPermission)
+                "cannot read credential file \(Redaction.path(path)): \(error.reason)", isPermission: error.isPermission
+            )
         }
         let content = Secret(copying: &file.bytes)
         guard !file.isWorldReadable else {

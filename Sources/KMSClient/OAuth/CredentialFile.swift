@@ -23,7 +23,8 @@ final class CredentialFile<Value: Sendable>: Sendable {
             do throws(GivenFile.Failure) {
                 file = try GivenFile(path: path, limit: 1 << 20)
             } catch {
-                throw CredentialError("cannot read \(path): \(error.reason)", isPermission: error.isPermission)
+                throw CredentialError(
+                    "cannot read \(Redaction.path(path)): \(error.reason)", isPermission: error.isPermission)
             }
             let content = Secret(copying: &file.bytes)
             if let known = parsed.withLock({ $0 }), known.content == content { return known.value }

@@ -98,7 +98,7 @@ enum OpenBao: BackendKind {
             _ = try? file.read()
             return file
         }
-        let file = OpenBaoJWTFile(path: entry.absolute(path))
+        let file = OpenBaoJWTFile(path: entry.located(path))
         do throws(CredentialError) {
             _ = try file.read()
         } catch {

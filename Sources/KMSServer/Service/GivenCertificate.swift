@@ -56,7 +56,10 @@ struct GivenCertificate {
     private func read(
         _ path: String, setting: String, _ parse: (Secret, LibraryContext) throws(KeyFileError) -> KeyFile
     ) throws(StartError) -> KeyFile {
-        guard access(path, R_OK) == 0 else { throw StartError(cannot: "read \(path) of \(setting)", errno) }
+        guard access(path, R_OK) == 0 else {
+            let code = errno
+            throw StartError(cannot: "read \(Redaction.path(path)) of \(setting)", code)
+        }
         do {
             var file = try GivenFile(path: path, pipes: .brief)
             return try parse(Secret(copying: &file.bytes), try ProcessContext.get())

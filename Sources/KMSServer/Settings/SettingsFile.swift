@@ -17,7 +17,8 @@ struct SettingsFile {
             file = try GivenFile(path: path)
         } catch {
             throw SettingError(
-                "\(path): cannot read the configuration file: \(error.reason); correct --config or the file's permissions"
+                "\(Redaction.path(path)): cannot read the configuration file: \(error.reason); "
+                    + "correct --config or the file's permissions"
             )
         }
         guard !file.isWorldWritable else {
@@ -55,7 +56,9 @@ struct SettingsFile {
         }
         let table = prefix.isEmpty ? "the configuration file" : "[\(prefix.dropLast())]"
         return error(
-            entry.line, "unknown key \"\(entry.key)\" in \(table); known keys: \(names.joined(separator: ", "))")
+            entry.line,
+            "unknown key \"\(Redaction.value(entry.key))\" in \(table); known keys: "
+                + names.joined(separator: ", "))
     }
 
     private func content(

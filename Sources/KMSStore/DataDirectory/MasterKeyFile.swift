@@ -45,7 +45,7 @@ package enum MasterKeyFile {
     /// The file as it is; nil when there is none.
     package static func content(_ file: String) throws(StartError) -> Secret? {
         var status = stat()
-        if stat(file, &status) != 0, errno == ENOENT { return nil }
+        if stat(file, &status) != 0, errno == ENOENT || errno == ENAMETOOLONG { return nil }
         try FileCheck.check(
             file, .file, remedy: "chmod 600 \(file)", missing: "restore the master key of this data directory")
         return try SecretFile.content(file, what: "master key")

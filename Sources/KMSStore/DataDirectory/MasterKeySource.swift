@@ -108,8 +108,9 @@ extension DataDirectory {
         }
         guard isForeign else {
             throw StartError(
-                "\(file) does not exist; restore the master key of this data directory, or specify it with "
-                    + "--master-key-file or KMSD_MASTER_KEY; without it nothing can be read", .noInput)
+                "\(Redaction.path(file)) does not exist; restore the master key of this data directory, "
+                    + "or specify it with --master-key-file or KMSD_MASTER_KEY; without it nothing can be read",
+                .noInput)
         }
         throw wrongMasterKey(.file(file, isWrapped: false))
     }

@@ -41,7 +41,9 @@ package enum SecretFile {
         do throws(GivenFile.Failure) {
             given = try GivenFile(path: file, limit: limit, pipes: .patient)
         } catch {
-            guard error.code == 0 else { throw StartError(cannot: "read the \(what) file \(file)", error.code) }
+            guard error.code == 0 else {
+                throw StartError(cannot: "read the \(what) file \(Redaction.path(file))", error.code)
+            }
             throw StartError(
                 "the \(what) file \(file) \(error.reason); specify a file that contains only the \(what)", .data)
         }

@@ -43,7 +43,7 @@ struct ConfigCommand: ParsableCommand {
         var json = false
 
         func run() throws {
-            let named = file.map(Target.absolute)
+            let named = file.map { Redaction.isPath($0) ? Target.absolute($0) : $0 }
             let configuration: Configuration
             do {
                 configuration = try Configuration.load { name in

@@ -89,9 +89,14 @@ struct DoctorCommand: ParsableCommand {
         for warning in plan.warnings {
             diagnosis.warn(.configuration, slot: nil, subject: warning.variable, warning.detail, remedy: warning.remedy)
         }
-        for target in plan.targets { diagnosis.nodes(of: target, keys: keys) }
+        for target in plan.targets {
+            if plan.targets.count > 1, !options.json {
+                Output.print("Slot \"\(Output.printable(target.slot.label))\":")
+            }
+            diagnosis.nodes(of: target, keys: keys)
+        }
         if let folder = plan.countersDirectory { diagnosis.counters(folder, nginx: nginx) }
-        if let nginx { diagnosis.nginxRestart(nginx, settingsFile: plan.source) }
+        if let nginx { diagnosis.nginxRestart(nginx, settingsFile: plan.source, digest: plan.digest) }
     }
 }
 

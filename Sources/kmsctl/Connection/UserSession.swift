@@ -25,7 +25,10 @@ struct UserSession: Codable {
 
     /// `KMSCTL_SESSION`, else `~/.config/kmsctl/session.json`.
     static func path() throws(CommandFailure) -> String {
-        if let path = Environment.value("KMSCTL_SESSION") { return path }
+        if let path = Environment.value("KMSCTL_SESSION") {
+            guard Redaction.isMisplacedSecret(path) else { return path }
+            throw CommandFailure(.input, "KMSCTL_SESSION: cannot use \(Redaction.hiddenPath)")
+        }
         guard let home = Environment.value("HOME") else {
             throw CommandFailure(
                 .input, "cannot save the session, because HOME is not set", remedy: "Set KMSCTL_SESSION to a file.")

@@ -1,6 +1,7 @@
-// SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import KMSClient
+// SPDX-License-Identifier: Apache-2.0
+import KMSSupport
 import OpenSSLCrypto
 
 extension Diagnosis {
@@ -37,7 +38,7 @@ extension Diagnosis {
         do {
             kind = try KeyFileKind(path: path)
         } catch {
-            fail(.openssl, subject: path, Failure(error))
+            fail(.openssl, subject: Redaction.path(path), Failure(error))
             return
         }
         switch kind {

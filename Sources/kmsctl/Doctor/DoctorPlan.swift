@@ -16,6 +16,7 @@ struct DoctorPlan {
     private(set) var warnings: [Warning] = []
     let countersDirectory: String?
     let source: String
+    let digest: SettingsDigest
 
     init(_ options: ConnectionOptions) throws(Diagnosis.Failure) {
         let configuration: Configuration
@@ -28,6 +29,7 @@ struct DoctorPlan {
         }
         countersDirectory = configuration.log.countersDirectory
         source = configuration.source
+        digest = configuration.digest
         notes = ["read from \(configuration.source)"]
         do {
             try resolve(options, configuration.slots)

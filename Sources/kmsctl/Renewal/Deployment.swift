@@ -86,7 +86,8 @@ struct Deployment {
 
     private func test() throws {
         do {
-            try Subprocess.run(["/bin/sh", "-c", command.testCommand], seconds: Self.timeoutSeconds)
+            try Subprocess.run(
+                ["/bin/sh", "-c", command.testCommand], environment: .module, seconds: Self.timeoutSeconds)
         } catch {
             // Otherwise two sites without a usable file would undo each other's repair forever.
             let canRestore = served.map { $0.expiry > Timestamp.now.seconds } ?? false
@@ -102,7 +103,8 @@ struct Deployment {
 
     private func reload() throws {
         do {
-            try Subprocess.run(["/bin/sh", "-c", command.reloadCommand], seconds: Self.timeoutSeconds)
+            try Subprocess.run(
+                ["/bin/sh", "-c", command.reloadCommand], environment: .module, seconds: Self.timeoutSeconds)
         } catch {
             throw AgentFailure(
                 .unavailable, "\(file) is installed, but the reload command \(error.reason)",

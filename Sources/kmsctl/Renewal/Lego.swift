@@ -39,13 +39,25 @@ struct Lego {
 
     private var requestFile: String { directory + "/request.csr" }
 
+    private var environment: ChildEnvironment {
+        let provider = value(of: "dns") ?? value(of: "http.s3-bucket").map { _ in "s3" }
+        return .lego(provider: provider, runsScript: provider == "exec" || value(of: "run-hook") != nil)
+    }
+
+    private func value(of name: String) -> String? {
+        let words = options.flatMap { $0.split(separator: "=", maxSplits: 1) }.map(String.init)
+        return zip(words, words.dropFirst()).first { $0.0 == "-" + name || $0.0 == "--" + name }?.1
+    }
+
     /// Registers an account if there is none, and orders a certificate.
     func run(_ request: String) throws {
         removeEmptyAccountFiles()
         try PrivateFile.write(Array(request.utf8), to: requestFile)
         let arguments = ["lego", "--path", directory, "--csr", requestFile] + options
         do {
-            try Subprocess.run(arguments + (options.contains("run") ? [] : ["run"]), seconds: Self.timeoutSeconds)
+            try Subprocess.run(
+                arguments + (options.contains("run") ? [] : ["run"]), environment: environment,
+                seconds: Self.timeoutSeconds)
         } catch {
             throw CommandFailure(
                 .issuance, "lego \(error.reason); the stored certificate is unchanged",

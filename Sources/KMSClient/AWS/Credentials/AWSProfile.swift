@@ -28,8 +28,13 @@ struct AWSProfiles {
             return nil
         }
         if path.hasPrefix("~/"), let home { path = home + path.dropFirst() }
+        // A missing file is no error, so the machine's role would silently replace these credentials.
+        guard !Redaction.isMisplacedSecret(path) else {
+            throw ConfigurationError("\(variable): cannot read \(Redaction.hiddenPath)", .unreadable)
+        }
         guard GivenFile.exists(path) || !(path.hasPrefix("~") || path.contains("$")) else {
-            throw ConfigurationError("\(variable): the module cannot expand \(path); write the absolute path")
+            throw ConfigurationError(
+                "\(variable): the module cannot expand \(Redaction.path(path)); write the absolute path")
         }
         return try AWSSharedFile(path: path, isNamed: true)
     }

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import KMSSupport
+
 // Explains why a profile is missing or has no credentials. No text quotes a setting, which may hold a secret.
 extension AWSProfiles {
     /// The files that were searched.
     var searched: String {
         let files = [credentials, config].compactMap(\.self)
         guard !files.isEmpty else { return "any file, because neither HOME nor AWS_CONFIG_FILE is set" }
-        return files.map { $0.path + ($0.absence.map { " (\($0))" } ?? "") }.joined(separator: " and ")
+        return files.map { Redaction.path($0.path) + ($0.absence.map { " (\($0))" } ?? "") }.joined(separator: " and ")
     }
 
     /// Sections and lines that seem to be meant for the profile, and that AWS's tools ignore.

@@ -49,7 +49,8 @@ struct AWSSharedFile {
                 absence = "not readable"
                 return
             }
-            throw ConfigurationError("\(path): cannot read this AWS configuration file: \(error.reason)", error.kind)
+            throw ConfigurationError(
+                "\(Redaction.path(path)): cannot read this AWS configuration file: \(error.reason)", error.kind)
         }
         defer { file.bytes.withUnsafeMutableBytes { Secret.wipe($0) } }
         isWorldReadable = file.isWorldReadable

@@ -29,7 +29,7 @@ struct AWSProof: Sendable {
             self.file = path
         } catch {
             let reason = (error as? GivenFile.Failure)?.reason ?? (error as? SecretTextError)?.reason ?? "is unreadable"
-            throw ConfigurationError("\(variable): cannot use \(path): \(reason)", .unreadable)
+            throw ConfigurationError("\(variable): cannot use \(Redaction.path(path)): \(reason)", .unreadable)
         }
     }
 

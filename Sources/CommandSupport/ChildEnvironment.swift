@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+import FoundationEssentials
+
+/// Selects the environment variables that another program inherits.
+package struct ChildEnvironment: Sendable {
+    private let isInherited: @Sendable (String) -> Bool
+
+    /// The search path, locale, proxy and TLS trust.
+    package static var basic: ChildEnvironment { ChildEnvironment(isInherited: isBasic) }
+
+    /// For a program that may load the module. With `env:NAME`, any variable can be its credential.
+    package static var module: ChildEnvironment { ChildEnvironment { !isAdministrators($0) } }
+
+    /// - Parameters:
+    ///   - provider: the service that answers the challenge. Each has its own variables, so unknown ones are inherited.
+    ///   - runsScript: a user's script may call any cloud or Vault.
+    package static func lego(provider: String?, runsScript: Bool) -> ChildEnvironment {
+        ChildEnvironment { name in
+            if isBasic(name) || name.hasPrefix("LEGO_") { return true }
+            guard provider != nil || runsScript else { return false }
+            if let service = services.first(where: { $0.prefixes.contains(where: name.hasPrefix) }) {
+                return runsScript || service.providers.contains { $0 == provider }
+            }
+            return !kmsPrefixes.contains(where: name.hasPrefix) && !Environment.wasRead(name)
+        }
+    }
+
+    /// Each entry has the form `NAME=value`.
+    var entries: [String] {
+        ProcessInfo.processInfo.environment.filter { isInherited($0.key) }.map { "\($0.key)=\($0.value)" }
+    }
+
+    private static let kmsPrefixes: [String] = ["FORTANIX_", "CLOUDHSM_", "KMS_PKCS11_", "KMSCTL_", "KMSD_"]
+
+    /// The same credential can serve a KMS and a DNS provider.
+    private static let services: [(prefixes: [String], providers: [String])] = [
+        (["AWS_"], ["route53", "lightsail", "s3"]),
+        (["AZURE_", "IDENTITY_", "IMDS_", "MSI_"], ["azure", "azuredns"]),
+        (["GOOGLE_APPLICATION_", "GOOGLE_CLOUD_", "GCE_", "CLOUDSDK_"], ["gcloud"]),
+        (["BAO_", "VAULT_"], []),
+    ]
+
+    private static func isAdministrators(_ name: String) -> Bool {
+        name == "KMSCTL_PASSWORD" || name == "KMSCTL_CODE" || name.hasPrefix("KMSD_")
+    }
+
+    private static func isBasic(_ name: String) -> Bool {
+        ["PATH", "HOME", "USER", "LANG", "TZ", "TMPDIR", "GODEBUG"].contains(name)
+            || ["LC_", "LD_", "SSL_CERT_"].contains(where: name.hasPrefix)
+            || ["http_proxy", "https_proxy", "no_proxy"].contains(name.lowercased())
+    }
+}
