@@ -2743,7 +2743,7 @@ components:
         started_at: { allOf: [ { $ref: '#/components/schemas/Time' } ], description: When the approved request was run; absent until then }
         delivered_once: { type: boolean, description: True if the result can be read only once; otherwise absent }
         approvers_with_assigned_password: { type: array, items: { $ref: '#/components/schemas/Id' }, description: 'Current and proposed approvers whose password an administrator chose; absent if there are none' }
-        names: { type: object, additionalProperties: { type: string }, description: 'Reviewers only. Names by ID: of the reviewers, the deciding groups, and what the request names and the requester can see' }
+        names: { type: object, additionalProperties: { type: string }, description: 'Names by ID of what the request names and the requester can see. Reviewers also get the names of all reviewers and deciding groups' }
         policies: { type: object, additionalProperties: { type: object }, description: Reviewers only. The current approval policies by group ID }
         current: { type: object, description: Reviewers only. The values that a PATCH would replace }
     ApprovalResult:

@@ -33,8 +33,8 @@ struct ApprovalDesk: Sendable {
         }
         let details = try ApprovalDetails(review, body: shown, in: db)
         answer.approversWithAssignedPassword = try details.approversWithAssignedPassword()
+        answer.names = try details.names(forReviewer: isReviewer)
         guard isReviewer else { return answer }
-        answer.names = try details.names()
         answer.policies = try details.policies()
         if isOpen { answer.current = try details.currentValues() }
         return answer

@@ -38,10 +38,10 @@ struct ApprovalDetails {
     }
 
     /// The names of users, apps, groups, objects and plugins, by ID.
-    func names() throws -> [String: String] {
+    func names(forReviewer: Bool) throws -> [String: String] {
         var names: [String: String] = [:]
         for id in record.groups + (review.reviewers + record.approvers).compactMap(\.id) {
-            names[id] = try find(id)?.name
+            names[id] = try (forReviewer ? find(id) : requested(id))?.name
         }
         let ids: [String] = try proposedApprovers + record.subjects.compactMap(\.id) + idsInBody()
         for id in ids.prefix(Self.maxNames) where names[id] == nil { names[id] = try requested(id)?.name }

@@ -19,7 +19,7 @@ struct ApprovalView: Codable {
     var subjects: [JSONValue]?
     var created_at: Time
     var expiry: Time
-    // Only kmsd has these, and only reviewers get the last three.
+    // Only kmsd has these, and only reviewers get the last two.
     var requester_name: String?
     var started_at: Time?
     var delivered_once: Bool?

@@ -214,3 +214,22 @@ def test_a_secret_result_is_shown_once(browser, kms):
     expect(visitor.page.get_by_role("button", name="Show response")).to_have_count(0)
     assert secret not in visitor.page.content()
     visitor.close()
+
+
+def test_the_request_of_a_key_copy_is_not_run(browser, kms):
+    person = Person(kms, "ACCOUNTADMINISTRATOR")
+    group = kms.ask("POST", "/sys/v1/groups", {"name": "to be copied"})["group_id"]
+    key = {"name": "to be copied", "obj_type": "AES", "key_size": 256, "key_ops": ["EXPORT"], "group_id": group}
+    kid = kms.ask("POST", "/crypto/v1/keys", key)["kid"]
+    policy = {"quorum": {"n": 1, "members": [{"user": person.id}]}}
+    kms.ask("PATCH", f"/sys/v1/groups/{group}", {"approval_policy": policy})
+    request = {"method": "POST", "operation": "/crypto/v1/keys/export", "body": {"kid": kid}}
+    person.ask("POST", "/sys/v1/approval_requests", request | {"description": "kmsctl key copy to new"})
+    visitor = Visitor(browser, kms)
+    visitor.sign_in(person.email)
+    visitor.go("approvals", "Approvals")
+    visitor.click("Approve")
+    visitor.click("Run now")
+    expect(visitor.page.get_by_text("This would reveal the key")).to_be_visible()
+    assert "started_at" not in person.ask("GET", "/sys/v1/approval_requests")[0]
+    visitor.close()

@@ -280,4 +280,6 @@ def test_reviewers_get_only_the_names_that_the_requester_can_see(scene):
             request["names"].get(scene.outside) == name and request["names"][scene.values["ec"]] == f"{scene.name} ec"
         )
         assert request["current"] == {"group_id": scene.group} and list(request["policies"]) == [scene.group]
-        assert not {"names", "current", "policies"} & caller.expect(200, "GET", path).json().keys()
+        own = caller.expect(200, "GET", path).json()
+        assert not {"current", "policies"} & own.keys()
+        assert own["names"].get(scene.outside) == name and own["names"][scene.values["ec"]] == f"{scene.name} ec"

@@ -91,6 +91,9 @@ function state(request) {
  * @param {() => Promise<void>} done
  */
 async function run(request, done) {
+  if (request.description?.startsWith("kmsctl key copy to ")) {
+    return notify("This would reveal the key. Run the same kmsctl key copy command again instead.", "bad");
+  }
   const { status, body, delivered_once: once } = await ask("POST", `${path}/${request.request_id}/result`);
   // A failure to reload the list must not lose a response that is delivered once.
   await done().catch((error) => notify(error.message, "bad"));
