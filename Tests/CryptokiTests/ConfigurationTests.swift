@@ -157,7 +157,10 @@ private let privateKey = TestIdentity.privateKey
         ("api_key = \"env:\"", "kms-pkcs11.conf:1: api_key: env: without a name"),
         ("api_key = \"env:NOT_SET\"", "kms-pkcs11.conf:1: api_key: environment variable NOT_SET is not set"),
         ("api_key = \"file:key\"", "kms-pkcs11.conf:1: api_key: file: needs an absolute path"),
-        ("api_key = \"file:/no/key\"", "kms-pkcs11.conf:1: api_key: cannot read credential file /no/key: No such file"),
+        (
+            "api_key = \"file:/none/key\"",
+            "kms-pkcs11.conf:1: api_key: cannot read credential file /none/key: No such file"
+        ),
         ("cache_ttl = 1\ncache_ttl = 2", "kms-pkcs11.conf:2: "),
         ("cache_ttl = 1\n[log\nlevel = 1", "kms-pkcs11.conf:2: "),
         ("label = 'a\0b'", "kms-pkcs11.conf:1: a NUL byte; is this a text file?"),

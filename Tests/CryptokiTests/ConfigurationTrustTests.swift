@@ -51,7 +51,7 @@ import Testing
     @Test(arguments: [
         ("ca_certs_file = 'broken.pem'", "ca_certs_file: broken.pem is damaged: PEM block 1 cannot"),
         ("ca_certs = 'x'", "ca_certs: it contains no PEM certificate"),
-        ("ca_certs_dir = 'nowhere'", "ca_certs_dir: cannot read the directory nowhere: No such file"),
+        ("ca_certs_dir = './none'", "ca_certs_dir: cannot read the directory ./none: No such file"),
         ("ca_certs_dir = 'empty.d'", "ca_certs_dir: empty.d has no readable certificate"),
         ("ca_certs_system = 1", "ca_certs_system must be true or false, not an integer"),
         ("pinned_public_keys = ['sha1//AAAA']", "pinned_public_keys: \"sha1//AAAA\" is not a pin; write sha256//"),

@@ -308,7 +308,7 @@ def test_openssl_cnf(doctor, binaries, kms, tmp_path):
     for change, words, remedy in [
         ((str(binaries.module), "/no/module.so"), "MODULE_PATH /no/module.so: No such file", "make install"),
         (("/pkcs11.so", "/no.so"), "engine pkcs11 is not at", "libengine-pkcs11-openssl"),
-        ((f"PIN=file:{kms.api_key_file}", "PIN=file:/no/key"), "/no/key: No such file", "api_key in kms-pkcs11.conf"),
+        ((f"PIN=file:{kms.api_key_file}", "PIN=file:/none/key"), "/none/key: No such file", "api_key in kms-pkcs11.conf"),
         ((f"PIN=file:{kms.api_key_file}", "PIN=env:NO_KEY"), "NO_KEY is not set", "api_key in kms-pkcs11.conf"),
         (("openssl_conf=", "#"), "loads no PKCS#11 module", "a copy of openssl.cnf"),
         (("[pkcs11_section]", "[pkcs11_section"), f"line {good.splitlines().index('[pkcs11_section]') + 1}", "Samples"),

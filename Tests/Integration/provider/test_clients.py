@@ -39,7 +39,7 @@ def test_doctor_knows_that_a_pin_is_cut(files):
 
 
 def test_doctor_follows_the_pin(files):
-    for content, words in (("", b"is empty"), ("file:/no/key", b"/no/key: No such file"), (None, b"No such file")):
+    for content, words in (("", b"is empty"), ("file:/none/key", b"/none/key: No such file"), (None, b"No such file")):
         pin = files.directory / "other"
         pin.unlink(missing_ok=True)
         if content is not None:

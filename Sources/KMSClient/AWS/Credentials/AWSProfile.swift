@@ -33,8 +33,7 @@ struct AWSProfiles {
             throw ConfigurationError("\(variable): cannot read \(Redaction.hiddenPath)", .unreadable)
         }
         guard GivenFile.exists(path) || !(path.hasPrefix("~") || path.contains("$")) else {
-            throw ConfigurationError(
-                "\(variable): the module cannot expand \(Redaction.path(path)); write the absolute path")
+            throw ConfigurationError("\(variable): the module cannot expand \(path); write the absolute path")
         }
         return try AWSSharedFile(path: path, isNamed: true)
     }
