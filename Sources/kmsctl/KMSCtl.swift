@@ -76,7 +76,9 @@ extension ParsableCommand {
     fileprivate static func conclude(_ error: any Error, asJSON: Bool) -> Never {
         let code = exitCode(for: error)
         let text = fullMessage(for: error)
-        let redacted = Redaction.usageError(message(for: error), arguments: Array(Environment.arguments.dropFirst()))
+        // A blank argument is no part of a secret, and has its own error.
+        let arguments = Environment.arguments.dropFirst().map { $0.allSatisfy(\.isWhitespace) ? "" : $0 }
+        let redacted = Redaction.usageError(message(for: error), arguments: arguments)
         if asJSON, code == .validationFailure {
             Output.report(usage: redacted)
         } else if code == .validationFailure, redacted != message(for: error) {

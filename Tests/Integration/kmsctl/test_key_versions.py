@@ -119,3 +119,7 @@ def test_a_revocation_that_needs_approval_names_the_other_versions(admin, kms, n
     admin.done("group", "update", name, "--approver", kms.admin)
     outcome = admin("key", "revoke", versions[-1], "--compromised", "--yes")
     assert outcome.code == 1 and "approval request" in outcome.all and all(kid in outcome.all for kid in versions)
+    # The fixture cannot delete a key that needs approval.
+    request = admin.done("approval", "request", "DELETE", f"{KEYS}/{versions[-1]}", "--json").json["request_id"]
+    admin.done("approval", "approve", request)
+    admin.done("approval", "result", request)

@@ -33,6 +33,7 @@ class Project:
         self.write("nginx/src/core/nginx.h", '#define NGINX_VERSION "1.2.3"\n')
         self.write("nginx/auto/configure", CONFIGURE)
         self.write("module/main.c", SOURCE)
+        shutil.copy(root / "Sources/NginxModule/hardening.flags", directory / "module")
         self.script = shutil.copy(root / "Sources/NginxModule/build", directory / "module")
 
     def write(self, name: str, text: str) -> Path:
