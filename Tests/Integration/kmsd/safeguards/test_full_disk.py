@@ -1,6 +1,7 @@
-"""On a full disk, a user with a second factor can log in, and a due deletion waits until it can be recorded."""
+"""On a full disk, a user with a second factor can log in, and a due deletion still gets its grace period."""
 
 from contextlib import closing
+from datetime import UTC, datetime, timedelta
 
 import pytest
 
@@ -37,5 +38,7 @@ def test_login_and_deletion(new_kms, small_disk, tmp_path):  # noqa: F811
         wait_until(lambda: "cannot carry out scheduled deletions" in kms.log.read_text(), "the warning")
         app.expect(200, "GET", path)
         small_disk.free()
-        wait_until(lambda: app.ask("GET", path).status == 404, "the deletion")
+        wait_until(lambda: "postponed a deletion" in kms.log.read_text(), "the grace period")
+        date = app.expect(200, "GET", path).json()["scheduled_deletion"]["date"]
+        assert datetime.fromisoformat(date) > datetime.now(UTC) + timedelta(days=1)
         user.expect(401, "POST", AUTH, proof)
