@@ -49,21 +49,15 @@ package enum KeyFileKind {
         }
     }
 
-    /// Whether the file holds a private key, or a master key of kmsd: 64 hexadecimal digits, or a line with `scrypt$`.
+    /// Whether the file holds a private key, or a master key of kmsd.
     package static func isIrreplaceable(_ path: String) -> Bool {
         switch try? KeyFileKind(path: path) {
         case .privateKey?, .encrypted?: return true
         case .reference?, .hsmReference?: return false
         case nil: break
         }
-        guard var file = try? GivenFile(path: path), let word = try? SecretText.word(Secret(copying: &file.bytes))
-        else {
-            return false
-        }
-        return word.withBytes { bytes in
-            bytes.starts(with: "scrypt$".utf8)
-                || (bytes.count == 64 && bytes.allSatisfy { Character(Unicode.Scalar($0)).isHexDigit })
-        }
+        guard var file = try? GivenFile(path: path) else { return false }
+        return MasterKeyFormat.matches(Secret(copying: &file.bytes))
     }
 
     /// The URI of the first reference block. It is the last element of the block's DER.

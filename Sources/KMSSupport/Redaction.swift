@@ -31,6 +31,7 @@ package enum Redaction {
         guard let first = missing.first, text != "-" else { return true }
         guard !looksSecret(missing.joined(separator: "/")) else { return false }
         return missing.count < names.count || text.hasPrefix("~/") || text.hasPrefix("$HOME/")
+            || text.hasPrefix("${HOME}/")
             || (isAbsolute && first.count > 2 && first.allSatisfy { $0.isLowercase || $0 == "-" || $0 == "_" })
             || fileExtensions.contains { text.hasSuffix("." + $0) }
     }
@@ -69,7 +70,7 @@ package enum Redaction {
             let isOption = argument.hasPrefix("--") && !argument.hasPrefix("---")
             let value = isOption ? String(argument.drop { $0 != "=" }.dropFirst()) : argument
             if isOption { (option, followsSecret) = (String(argument.prefix { $0 != "=" }), false) }
-            guard !value.isEmpty else { continue }
+            guard !value.allSatisfy(\.isWhitespace) else { continue }
             // The parser may cut an argument, or drop its dashes.
             let start = String(value.drop { $0 == "-" }.prefix(8))
             if (looksSecret(value) && bytes.offset(of: start) != nil)

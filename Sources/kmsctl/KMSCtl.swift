@@ -76,9 +76,7 @@ extension ParsableCommand {
     fileprivate static func conclude(_ error: any Error, asJSON: Bool) -> Never {
         let code = exitCode(for: error)
         let text = fullMessage(for: error)
-        // A blank argument is no part of a secret, and has its own error.
-        let arguments = Environment.arguments.dropFirst().map { $0.allSatisfy(\.isWhitespace) ? "" : $0 }
-        let redacted = Redaction.usageError(message(for: error), arguments: arguments)
+        let redacted = Redaction.usageError(message(for: error), arguments: Array(Environment.arguments.dropFirst()))
         if asJSON, code == .validationFailure {
             Output.report(usage: redacted)
         } else if code == .validationFailure, redacted != message(for: error) {

@@ -19,7 +19,7 @@ package struct MasterKey: Sendable {
         var digits = Array(text)
         defer { digits.withUnsafeMutableBytes { Secret.wipe($0) } }
         while let last = digits.last, last == 0x0A || last == 0x0D || last == 0x20 { digits.removeLast() }
-        guard digits.count == 64, var bytes = Hex.decode(digits) else { return nil }
+        guard digits.count == MasterKeyFormat.digits, var bytes = Hex.decode(digits) else { return nil }
         secret = Secret(copying: &bytes)
     }
 

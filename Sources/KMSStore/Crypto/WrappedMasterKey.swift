@@ -11,7 +11,6 @@ package struct WrappedMasterKey: Sendable {
     package static var shortestPassphrase: Int { 12 }
     /// 128 MiB and less than a second, once for each start.
     private static var cost: KeyDerivation.ScryptCost { .init(logN: 17, r: 8, p: 1) }
-    private static var scheme: String { "scrypt" }
 
     private let cost: KeyDerivation.ScryptCost
     private let salt: [UInt8]
@@ -35,10 +34,10 @@ package struct WrappedMasterKey: Sendable {
     /// - Parameter text: content of a master key file; nil when it is damaged.
     package init?(text: some Collection<UInt8>) {
         // A master key as it is must not end up in a string, which nobody wipes.
-        guard text.starts(with: (WrappedMasterKey.scheme + "$").utf8) else { return nil }
+        guard text.starts(with: (MasterKeyFormat.scheme + "$").utf8) else { return nil }
         let line = String(decoding: text, as: UTF8.self)
         let fields = line.split(whereSeparator: \.isNewline).first?.split(separator: "$").map(String.init) ?? []
-        guard fields.count == 5, fields[0] == WrappedMasterKey.scheme,
+        guard fields.count == 5, fields[0] == MasterKeyFormat.scheme,
             let cost = KeyDerivation.ScryptCost(text: fields[1]), let salt = Data(base64Encoded: fields[2]),
             fields[3].utf8.count == 16, let box = Data(base64Encoded: fields[4])
         else { return nil }
@@ -51,7 +50,7 @@ package struct WrappedMasterKey: Sendable {
     /// Content of the master key file.
     package var text: Secret {
         let fields = [
-            WrappedMasterKey.scheme, cost.text, Data(salt).base64EncodedString(), id, Data(box).base64EncodedString(),
+            MasterKeyFormat.scheme, cost.text, Data(salt).base64EncodedString(), id, Data(box).base64EncodedString(),
         ]
         return Secret(fields.joined(separator: "$") + "\n")
     }

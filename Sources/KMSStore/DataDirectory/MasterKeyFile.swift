@@ -29,14 +29,15 @@ package enum MasterKeyFile {
         }
     }
 
-    /// Whether a file holds a master key or a PEM private key, whatever its mode, or is small enough and cannot be read.
+    /// Whether a file holds a master key, an API key or a PEM private key, whatever its mode, or is small and cannot be read.
     package static func mayBe(at file: String) -> Bool {
         var status = stat()
         guard stat(file, &status) == 0, (1...32_768).contains(status.st_size) else { return false }
         do {
             var given = try GivenFile(path: file)
             let content = Secret(copying: &given.bytes)
-            return try content.withBytes { $0.firstRange(of: "PRIVATE KEY-----".utf8) != nil } || parse(content) != nil
+            return try parse(content) != nil || content.withBytes { $0.firstRange(of: "PRIVATE KEY-----".utf8) != nil }
+                || (try? SecretText.word(content)).map { Redaction.looksSecret($0.text) } == true
         } catch {
             return true
         }

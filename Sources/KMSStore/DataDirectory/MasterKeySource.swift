@@ -123,7 +123,7 @@ extension DataDirectory {
             let isFileThere = access(masterKeyFile, F_OK) == 0
             remedy = "set the correct key" + (isFileThere ? ", or unset \(name), so that \(masterKeyFile) is used" : "")
         }
-        return StartError("\(FoundMasterKey.name(place)) does not belong to this data directory; \(remedy)")
+        return StartError("\(FoundMasterKey.name(place)) does not belong to this data directory or backup; \(remedy)")
     }
 
     /// Completes or undoes an interrupted rotation, once the key has opened the database.
