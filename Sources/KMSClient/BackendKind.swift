@@ -35,9 +35,6 @@ protocol BackendKind {
 
     /// A request that every node answers without a credential.
     static var healthRequest: HTTPRequest { get }
-
-    /// Uses the backend once without a network, so that nothing of Swift's runtime is left to be set up in a forked child.
-    static func warmUp()
 }
 
 extension BackendKind {

@@ -22,9 +22,4 @@ package enum BackendTable {
     package static func make(_ slot: Configuration.Slot, transport: any HTTPTransport) -> any Backend {
         kind(slot.backend).make(slot, transport: transport)
     }
-
-    /// Uses the backends of these names once without a network. C_Initialize calls it.
-    package static func warmUp(_ names: [String] = names) {
-        for kind in kinds where names.contains(kind.name) { kind.warmUp() }
-    }
 }

@@ -164,7 +164,4 @@ struct AWSTests {
         try backend.delete(agreed.id, deadline: soon)
         #expect(throws: BackendError.self) { try backend.export(agreed.id, deadline: soon) }
     }
-
-    /// Every JSON type is there before a host forks.
-    @Test func theRehearsalGoesToItsEnd() throws { try AWSKMS.rehearse() }
 }

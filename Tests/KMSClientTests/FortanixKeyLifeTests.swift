@@ -271,6 +271,4 @@ struct FortanixKeyLifeTests {
             #expect(error?.kind == .protocolViolation)
         }
     }
-
-    @Test func theRehearsalGoesThrough() throws { try FortanixDSM.rehearse() }
 }

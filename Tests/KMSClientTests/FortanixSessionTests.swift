@@ -285,6 +285,4 @@ struct FortanixSessionTests {
         #expect(error?.kind == .protocolViolation)
         #expect(error?.message.contains("canary") == false)
     }
-
-    @Test func warmUpNeedsNoNetwork() { BackendTable.warmUp() }
 }

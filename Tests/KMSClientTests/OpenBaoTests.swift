@@ -211,6 +211,4 @@ struct OpenBaoTests {
         let error = #expect(throws: BackendError.self) { try sign(backend) }
         #expect(error?.kind == .protocolViolation)
     }
-
-    @Test func theRehearsalRunsToItsEnd() throws { try OpenBaoTransit.rehearse() }
 }

@@ -116,7 +116,6 @@ final class Library: Sendable {
         Log.level = configuration.log.level
         LogSink(configuration.log).install()
         for warning in configuration.warnings { Log.warning(warning) }
-        BackendTable.warmUp(configuration.slots.map(\.backend))
         state.withLock { $0.settingsDigest = configuration.digest }
         var slots: [Slot] = []
         for settings in configuration.slots {

@@ -27,11 +27,6 @@ package enum WireJSON {
         }
     }
 
-    /// Decodes a sample, so that Swift's runtime builds the metadata of the type before the host forks.
-    package static func warmUp<Value: Decodable>(_ type: Value.Type, _ sample: String) {
-        _ = try? JSONDecoder().decode(type, from: Data(sample.utf8))
-    }
-
     /// Where and what, without the value.
     package static func describe(_ error: any Error) -> String {
         switch error {

@@ -151,12 +151,6 @@ enum AWS: BackendKind {
         request.expectsJSON = false
         return request
     }
-
-    static func warmUp() {
-        AWSKMS.warmUp()
-        let refusal = Array("<ErrorResponse><Error><Code>Throttling</Code></Error></ErrorResponse>".utf8)
-        _ = AWSTokenService.status(of: HTTPResponse(status: 400, contentType: "text/xml", body: refusal))
-    }
 }
 
 package struct AWSSettings: BackendSettings {

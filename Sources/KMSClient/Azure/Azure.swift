@@ -83,19 +83,6 @@ enum Azure: BackendKind {
         request.expectsJSON = false
         return request
     }
-
-    static func warmUp() {
-        TokenEndpoint.warmUp()
-        let sample = #"""
-            {"key":{"kid":"a","kty":"a","key_ops":["a"]},"attributes":{"enabled":true,"created":1},"tags":{"a":"a"},
-             "cer":"AA==","value":[{"kid":"a","attributes":{}}],"error":{"code":"a","innererror":{"code":"a"}}}
-            """#
-        WireJSON.warmUp(AzureKey.self, sample)
-        WireJSON.warmUp(AzureList.self, sample)
-        WireJSON.warmUp(AzureCertificate.self, sample)
-        WireJSON.warmUp(AzureFailure.self, sample)
-        WireJSON.warmUp(AzureResult.self, #"{"value":"AA"}"#)
-    }
 }
 
 struct AzureSettings: BackendSettings {

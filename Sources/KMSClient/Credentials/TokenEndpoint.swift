@@ -120,12 +120,6 @@ final class TokenEndpoint: Sendable {
         let isRefusal = (400..<500).contains(response.status) && ![408, 429].contains(response.status)
         throw isRefusal ? BackendError(.unauthenticated, message) : BackendError(.unavailable, message, remedy: remedy)
     }
-
-    static func warmUp() {
-        let sample = #"{"access_token":"a","expires_in":1,"expires_on":"1","error":"a","error_description":"a"}"#
-        WireJSON.warmUp(TokenResponse.self, sample)
-        WireJSON.warmUp(TokenError.self, sample)
-    }
 }
 
 /// RFC 6749 section 5.1, with the spellings of Azure's managed identity and Google's impersonation.

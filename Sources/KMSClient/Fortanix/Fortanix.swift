@@ -60,8 +60,6 @@ enum Fortanix: BackendKind {
         request.expectsJSON = false
         return request
     }
-
-    static func warmUp() { FortanixDSM.warmUp() }
 }
 
 package struct FortanixSettings: BackendSettings {

@@ -91,19 +91,6 @@ enum Google: BackendKind {
         request.expectsJSON = false
         return request
     }
-
-    static func warmUp() {
-        TokenEndpoint.warmUp()
-        let sample = #"""
-            {"name":"a","algorithm":"a","pem":"a","pemCrc32c":"1","signature":"AA==","verifiedDigestCrc32c":true,
-             "cryptoKeys":[{"name":"a"}],"cryptoKeyVersions":[{"name":"a"}],"publicKey":{"pem":"a"},
-             "error":{"status":"a","details":[{"reason":"a","violations":[{"type":"a"}]}]}}
-            """#
-        WireJSON.warmUp(GoogleList.self, sample)
-        WireJSON.warmUp(GoogleResource.self, sample)
-        WireJSON.warmUp(GoogleResult.self, sample)
-        WireJSON.warmUp(GoogleFailure.self, sample)
-    }
 }
 
 struct GoogleSettings: BackendSettings {

@@ -140,8 +140,6 @@ enum OpenBao: BackendKind {
 
     /// A listener with `require_request_header` refuses requests without this header.
     static var headers: RequestHeaders { RequestHeaders([(name: "X-Vault-Request", value: Secret("true"))]) }
-
-    static func warmUp() { OpenBaoTransit.warmUp() }
 }
 
 package struct OpenBaoSettings: BackendSettings {
