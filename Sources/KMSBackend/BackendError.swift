@@ -23,29 +23,42 @@ package struct BackendError: Error, Sendable, CustomStringConvertible {
         case noMemory
     }
 
+    /// The exact reason, if the backend knows more than the kind.
+    package enum Cause: Sendable, Equatable {
+        /// The connection failed because of the configuration or of this process, such as an untrusted CA.
+        case localFailure
+        /// The server lacks the API path, not an object.
+        case unknownRoute
+        /// The response names the role, scope, firewall or other rule that denies the request.
+        case accessRule
+        case invalidKeyName, keyDisabled
+        /// The key exists, but its state or its dates forbid the request.
+        case keyState
+        /// The key was listed as a key pair, but the KMS has only its public key.
+        case publicKeyOnly
+        case unsupportedType(String)
+        case invalidSignature, wrongChecksum
+    }
+
     package var kind: Kind
+    package var cause: Cause?
     package var message: String
     /// What the operator can do, as sentences, if the backend knows the exact cause. It replaces the general remedy.
     package var remedy: String?
-    /// The connection failed because of the configuration or of this process, such as a CA that is not trusted.
-    package var isLocalFailure = false
-    /// A `.notFound` concerns the API path, not an object.
-    package var isUnknownRoute = false
     /// Set if another node may serve the request.
     package var refusal: NodeRefusal?
-    /// The key exists, but the module cannot use this type.
-    package var unsupportedType: String?
-    /// The key was listed as a key pair, but the KMS has only its public key.
-    package var isPublicOnly: Bool = false
 
-    package init(_ kind: Kind, _ message: String, remedy: String? = nil) {
+    package init(_ kind: Kind, _ message: String, cause: Cause? = nil, remedy: String? = nil) {
+        self.cause = cause
         self.kind = kind
         self.remedy = remedy
         self.message = message
     }
 
     /// The KMS cannot serve now, and the same request is likely to succeed later.
-    package var isOutage: Bool { !isLocalFailure && (kind == .unavailable || kind == .timedOut || kind == .throttled) }
+    package var isOutage: Bool {
+        cause != .localFailure && (kind == .unavailable || kind == .timedOut || kind == .throttled)
+    }
 
     /// The KMS refuses one name or key, and may still serve the others.
     package var concernsOneKey: Bool { kind == .notFound || kind == .forbidden || kind == .invalid }

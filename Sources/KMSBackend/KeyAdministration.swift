@@ -21,6 +21,9 @@ package protocol KeyAdministration: Sendable {
     /// The KMS's ID of a key with all its versions, even if it is disabled; nil if there is no such key.
     func wholeKey(named name: String, deadline: Deadline) throws(BackendError) -> String?
 
+    /// All versions of a key, the newest last; empty if they have no states of their own.
+    func versionStates(of name: String, deadline: Deadline) throws(BackendError) -> [(id: String, isEnabled: Bool)]
+
     func setEnabled(_ isEnabled: Bool, wholeKey: String, deadline: Deadline) throws(BackendError)
 
     /// A clause that says what `delete` does to this key.
@@ -38,4 +41,8 @@ package protocol KeyAdministration: Sendable {
     ///
     /// - Parameter chain: DER certificates, the leaf first.
     func setCertificates(_ chain: [[UInt8]], of version: KeyID, deadline: Deadline) throws(BackendError)
+}
+
+extension KeyAdministration {
+    package func versionStates(of name: String, deadline: Deadline) -> [(id: String, isEnabled: Bool)] { [] }
 }

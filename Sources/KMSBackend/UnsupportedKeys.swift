@@ -15,8 +15,7 @@ extension BackendError {
     package init(key name: String, unsupportedType type: String) {
         self.init(
             .notFound, "the module cannot use the key \(name): its type is \(type.prefix(60))",
-            remedy: "Use a key of another type, such as RSA or EC.")
-        unsupportedType = type
+            cause: .unsupportedType(type), remedy: "Use a key of another type, such as RSA or EC.")
     }
 }
 

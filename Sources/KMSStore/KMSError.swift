@@ -10,6 +10,7 @@ package struct KMSError: Error, Sendable, Equatable {
     package var retryAfter: Int?
     /// What the refusal is about, for its audit record.
     package var subject: Subject?
+    package var cause: KnownRefusal?
 
     package struct Subject: Sendable, Equatable {
         package var id: String
@@ -17,7 +18,8 @@ package struct KMSError: Error, Sendable, Equatable {
         package var groups: [String]
     }
 
-    package init(_ status: HTTPResponse.Status, _ message: String) {
+    package init(_ status: HTTPResponse.Status, _ message: String, cause: KnownRefusal? = nil) {
+        self.cause = cause
         self.status = status
         self.message = message
     }
@@ -49,7 +51,9 @@ package struct KMSError: Error, Sendable, Equatable {
     package static var operationNotAllowed: KMSError {
         forbidden("Requested operation is not allowed with this key")
     }
-    package static var approvalRequired: KMSError { forbidden("This operation requires approval") }
+    package static var approvalRequired: KMSError {
+        KMSError(.forbidden, "This operation requires approval", cause: .approvalRequired)
+    }
     package static var noSession: KMSError { unauthenticated("Session does not exist") }
     package static var noAccountSelected: KMSError {
         unauthenticated("This operation requires an account to be selected")

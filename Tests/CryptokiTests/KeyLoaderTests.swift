@@ -120,7 +120,7 @@ struct KeyLoaderTests {
     func outage(kind: BackendError.Kind, isLocalFailure: Bool, isPostponed: Bool) throws {
         let rig = try Rig(isLoggedIn: false)
         var failure = BackendError(kind, "failed")
-        failure.isLocalFailure = isLocalFailure
+        failure.cause = isLocalFailure ? .localFailure : nil
         rig.backend.state.withLock { [failure] in $0.failure = failure }
         #expect(load(0, rig, publicKey: [1]) == nil)
         #expect(throws: CKError.self) { try clock.run { try rig.login() } }

@@ -11,7 +11,7 @@ extension BackendError {
             case .noMemory: .noMemory
             }
         self.init(kind, error.message + BackendError.note(error.trace))
-        isLocalFailure = error.kind == .tls || error.kind == .refused
+        if error.kind == .tls || error.kind == .refused { cause = .localFailure }
     }
 
     /// Where, how often and how long was asked, for the log.
@@ -39,7 +39,7 @@ extension BackendError {
         if let seconds = response.retryAfterSeconds { answer += " (retry after \(seconds) s)" }
         self.init(dialect.kind(of: response, said), "\(doing): \(answer)" + BackendError.note(response.trace))
         remedy = dialect.remedy(for: response)
-        isUnknownRoute = dialect.isUnknownRoute(said)
+        cause = dialect.cause(of: response, said)
     }
 }
 

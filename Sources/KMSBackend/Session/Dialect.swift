@@ -34,8 +34,8 @@ package protocol Dialect: Sendable {
     /// The remedy for an error whose exact cause the response names.
     func remedy(for response: HTTPResponse) -> String?
 
-    /// Whether a 404 with this message means that the server has no such API.
-    func isUnknownRoute(_ message: String) -> Bool
+    /// The only place besides `kind(of:_:)` that may interpret the KMS's message.
+    func cause(of response: HTTPResponse, _ message: String) -> BackendError.Cause?
 }
 
 extension Dialect {
@@ -44,5 +44,5 @@ extension Dialect {
     package var locksOut: Bool { true }
 
     package func remedy(for response: HTTPResponse) -> String? { nil }
-    package func isUnknownRoute(_ message: String) -> Bool { false }
+    package func cause(of response: HTTPResponse, _ message: String) -> BackendError.Cause? { nil }
 }

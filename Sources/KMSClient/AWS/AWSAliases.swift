@@ -25,7 +25,7 @@ extension AWSKMS {
             $0.add("Limit", 100)
             if let page { $0.add("Marker", page.text) }
         }
-        return (answer.aliases, answer.isTruncated == true ? answer.next.map { PageToken($0) } : nil)
+        return (answer.aliases, try PageToken.next(answer.isTruncated == true ? answer.next : nil, after: page))
     }
 
     /// The key that has the alias now; nil if there is no such alias.

@@ -67,6 +67,16 @@ struct AWSFailure {
         }
     }
 
+    var cause: BackendError.Cause? {
+        switch type {
+        case "AccessDeniedException": .accessRule
+        case "DisabledException": .keyDisabled
+        case "KMSInvalidStateException": .keyState
+        case "KMSInvalidSignatureException": .invalidSignature
+        default: nil
+        }
+    }
+
     /// The credentials are wrong or too old, and others may do.
     private var isCredential: Bool {
         [
@@ -148,6 +158,6 @@ extension BackendError {
         if secrets.contains(where: { $0.isQuoted(in: text) }) { text = "(not shown: the response contains a secret)" }
         let remedy = failure.remedy(region: region, origin: origin).map { "; " + $0 } ?? ""
         let sentence = text.isEmpty ? failure.type : "\(failure.type): \(text)"
-        self.init(failure.kind, "\(doing): \(sentence)\(remedy)\(note)")
+        self.init(failure.kind, "\(doing): \(sentence)\(remedy)\(note)", cause: failure.cause)
     }
 }

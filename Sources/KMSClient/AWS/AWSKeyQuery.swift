@@ -37,6 +37,7 @@ struct AWSKeyQuery {
         } else {
             throw BackendError(
                 .notFound, "\"\(entry)\" is not an alias, a key ID or an ARN",
+                cause: .invalidKeyName,
                 remedy: "An alias has only letters, digits and /_-, and does not begin with aws/.")
         }
     }
@@ -61,12 +62,13 @@ struct AWSKeyQuery {
         else {
             throw BackendError(
                 .notFound, "\"\(arn)\" is not the ARN of a KMS key or alias",
+                cause: .invalidKeyName,
                 remedy: "Write arn:aws:kms:REGION:ACCOUNT:key/KEY-ID or arn:aws:kms:REGION:ACCOUNT:alias/NAME.")
         }
         guard fields[3] == region else {
             throw BackendError(
                 .notFound, "\(arn) is in region \(fields[3]), but the slot's region is \(region)",
-                remedy: "Set region = \"\(fields[3])\", or add a slot for that region.")
+                cause: .invalidKeyName, remedy: "Set region = \"\(fields[3])\", or add a slot for that region.")
         }
         return fields.dropLast().joined(separator: ":") + ":"
     }

@@ -25,6 +25,6 @@ extension AWSKeyMetadata {
             case "Unavailable": ("unavailable", "Connect its custom key store: aws kms connect-custom-key-store")
             case let other: ("in the state \(other)", "Check it: aws kms describe-key --key-id \(id)")
             }
-        return BackendError(.notFound, "the key \(name) is \(cause)", remedy: remedy)
+        return BackendError(.notFound, "the key \(name) is \(cause)", cause: .keyState, remedy: remedy)
     }
 }

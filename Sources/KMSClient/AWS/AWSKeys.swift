@@ -61,7 +61,7 @@ extension AWSKMS {
         } catch {
             guard error.kind == .forbidden || error.kind == .notFound else { throw error }
             // Nearly every account has symmetric keys for other services.
-            if let type = error.unsupportedType, type != "SYMMETRIC_DEFAULT" {
+            if case .unsupportedType(let type) = error.cause, type != "SYMMETRIC_DEFAULT" {
                 return [KeyDescription(id: KeyID(id), name: aliases.first ?? id, unsupportedType: type)]
             }
             Log.info("key \(id) is skipped: \(error.message)")

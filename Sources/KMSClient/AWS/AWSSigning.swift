@@ -65,7 +65,7 @@ extension AWSKMS {
                 body.add("SigningAlgorithm", "ML_DSA_SHAKE_256")
             }.isValid
         } catch {
-            guard Array(error.message.utf8).offset(of: "KMSInvalidSignatureException") != nil else { throw error }
+            guard error.cause == .invalidSignature else { throw error }
             return false
         }
     }

@@ -19,6 +19,15 @@ struct AzureDialect: OAuthDialect {
 
     func kind(of response: HTTPResponse, _ message: String) -> BackendError.Kind { .init(status: response.status) }
 
+    func cause(of response: HTTPResponse, _ message: String) -> BackendError.Cause? {
+        switch failure(response.body)?.innererror?.code {
+        case let code? where code.hasPrefix("ForbiddenBy") || code == "AccessDenied": .accessRule
+        case "KeyDisabled": .keyDisabled
+        case "KeyExpired", "KeyNotYetValid": .keyState
+        default: nil
+        }
+    }
+
     func remedy(for response: HTTPResponse) -> String? {
         guard response.status != 429 else {
             return "The vault's quota is exhausted. Enable TLS session resumption, or spread the keys over more vaults."

@@ -22,6 +22,17 @@ struct GoogleDialect: OAuthDialect {
         failure(response.body)?.status == "FAILED_PRECONDITION" ? .forbidden : .init(status: response.status)
     }
 
+    func cause(of response: HTTPResponse, _ message: String) -> BackendError.Cause? {
+        let failure = failure(response.body)
+        return switch (failure?.status, failure?.cause) {
+        case (_, "ACCESS_TOKEN_SCOPE_INSUFFICIENT"), (_, "SERVICE_DISABLED"), (_, "USER_PROJECT_DENIED"): .accessRule
+        case (_, "KEY_DISABLED"): .keyDisabled
+        case ("FAILED_PRECONDITION", _): .keyState
+        // Only the message tells that the request was damaged.
+        default: response.status == 400 && message.contains("checksum") ? .wrongChecksum : nil
+        }
+    }
+
     /// A plain lack of permission has none, so that the caller's remedy names the role.
     func remedy(for response: HTTPResponse) -> String? {
         let failure = failure(response.body)

@@ -96,7 +96,8 @@ final class GoogleKMS: VersionedBackend {
         do throws(BackendError) {
             all = try listVersions(of: name, deadline)
         } catch {
-            guard error.isPlainDenial else { throw error }
+            // Without a cause, the caller lacks the permission, or the key does not exist.
+            guard error.kind == .forbidden, error.cause == nil else { throw error }
             return try probe(name, deadline)
         }
         let enabled = all.filter { $0.resource.state == "ENABLED" }.suffix(maxVersions)
@@ -120,9 +121,9 @@ final class GoogleKMS: VersionedBackend {
             return result
         }
         func exists(_ number: Int) throws(BackendError) -> Bool {
-            // The error for a disabled or destroyed version has a remedy.
             guard case .failure(let error) = try read(number) else { return true }
-            return error.remedy != nil
+            if case .unsupportedType = error.cause { return true }
+            return error.cause == .keyDisabled || error.cause == .keyState
         }
         var (newest, missing) = (1, 2)
         while missing < 1 << 20, try exists(missing) { (newest, missing) = (missing, missing * 2) }
@@ -156,7 +157,7 @@ final class GoogleKMS: VersionedBackend {
             throw BackendError(
                 .notFound,
                 "the key \(id.text) is \(state == "DISABLED" ? "disabled" : "not usable"): its state is \(state)",
-                remedy: GoogleDialect.stateRemedy)
+                cause: .keyState, remedy: GoogleDialect.stateRemedy)
         }
         if algorithm.type == .mldsa { return try rawPublicKey(of: id, deadline) }
         return algorithm.type == .hmac ? KeyDescription(id, algorithm) : try publicKey(of: id, deadline)
@@ -168,8 +169,7 @@ final class GoogleKMS: VersionedBackend {
             return try pemPublicKey(of: id, deadline)
         } catch {
             // A post-quantum key has no default format.
-            guard error.kind == .invalid || (error.kind == .forbidden && error.remedy == GoogleDialect.stateRemedy)
-            else { throw error }
+            guard error.kind == .invalid || error.cause == .keyState else { throw error }
             let key = try BackendError.ignoring(.invalid, .forbidden) { () throws(BackendError) in
                 try rawPublicKey(of: id, deadline)
             }
@@ -216,9 +216,4 @@ extension KeyDescription {
         self.init(id, type: algorithm.type, operations: algorithm.purpose.operations)
         (bits, curve, binding) = (algorithm.bits, algorithm.curve, algorithm.binding)
     }
-}
-
-extension BackendError {
-    /// The caller lacks a permission, or the resource does not exist. `GoogleDialect` gives other causes a remedy.
-    fileprivate var isPlainDenial: Bool { kind == .forbidden && remedy == nil }
 }

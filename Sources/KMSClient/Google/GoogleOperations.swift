@@ -28,10 +28,7 @@ extension GoogleKMS {
                 if let value = accept(result) { return value }
                 Log.warning(problem)
             } catch {
-                // Only the message tells that the request was damaged.
-                guard error.kind == .invalid, Array(error.message.utf8).offset(of: "checksum") != nil else {
-                    throw error
-                }
+                guard error.cause == .wrongChecksum else { throw error }
                 Log.warning(error.message)
             }
         }

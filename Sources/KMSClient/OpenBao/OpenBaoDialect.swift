@@ -46,7 +46,10 @@ struct OpenBaoDialect: Dialect {
             || errors.contains { $0.contains("invalid token") || $0.contains(OpenBao.malformedToken) }
     }
 
-    func isUnknownRoute(_ message: String) -> Bool { message.contains("no handler") }
+    func cause(of response: HTTPResponse, _ message: String) -> BackendError.Cause? {
+        if message.contains("no handler") { return .unknownRoute }
+        return message.contains("does not contain a private part") ? .publicKeyOnly : nil
+    }
 
     func message(in body: [UInt8]) -> String? {
         let errors = OpenBao.errors(in: body)

@@ -16,6 +16,6 @@ extension OpenBaoTransit: KeyNameListing {
     package func listNames(page: PageToken?, deadline: Deadline) throws(BackendError) -> KeyNamePage {
         let limit = 10_000
         let names = try names(after: page?.text ?? "", limit: limit, deadline)
-        return KeyNamePage(names: names, next: names.count < limit ? nil : names.last.map { PageToken($0) })
+        return KeyNamePage(names: names, next: try PageToken.next(names.count < limit ? nil : names.last, after: page))
     }
 }

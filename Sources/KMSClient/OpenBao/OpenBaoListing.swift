@@ -20,7 +20,7 @@ extension OpenBaoTransit {
         let keys = try Crew.map(known, threads: OpenBaoTransit.crewSize) { name throws(BackendError) in
             try self.listed(name, deadline)
         }
-        let next = names.count < OpenBaoTransit.pageSize ? nil : names.last.map { PageToken($0) }
+        let next = try PageToken.next(names.count < OpenBaoTransit.pageSize ? nil : names.last, after: page)
         return KeyPage(keys: keys.flatMap(\.self), next: next)
     }
 
@@ -71,7 +71,7 @@ extension OpenBaoTransit {
         } catch {
             // Of an empty list the status is the same as of a key that is not there, and there is no text. Without the
             // engine there is one.
-            guard error.kind == .notFound, !error.isUnknownRoute else { throw error }
+            guard error.kind == .notFound, error.cause != .unknownRoute else { throw error }
             return []
         }
     }

@@ -76,8 +76,8 @@ extension OpenBaoTransit {
             return try id.result(answer.signature, doing: "sign")
         } catch var error {
             // Transit describes an imported public key exactly as it describes a key pair.
-            guard error.message.contains("does not contain a private part") else { throw error }
-            (error.kind, error.isPublicOnly) = (.forbidden, true)
+            guard error.cause == .publicKeyOnly else { throw error }
+            error.kind = .forbidden
             error.remedy = "Only the public key was imported. To sign, import the private key under another name."
             throw error
         }

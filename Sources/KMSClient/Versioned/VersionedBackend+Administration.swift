@@ -2,12 +2,6 @@
 package import KMSBackend
 package import KMSSupport
 
-/// A backend that disables each version of a key separately.
-package protocol VersionStates {
-    /// All versions of a key, the newest last.
-    func versionStates(of name: String, deadline: Deadline) throws(BackendError) -> [(id: String, isEnabled: Bool)]
-}
-
 extension VersionedBackend {
     var administration: (any KeyAdministration)? { self }
     var storesCertificates: Bool { false }

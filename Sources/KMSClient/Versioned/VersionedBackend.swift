@@ -7,7 +7,7 @@ internal import OpenSSLCrypto
 
 /// A cloud KMS whose keys have a fixed name and immutable versions. Each version is a key of the token. The current one
 /// has the name as its label, and the others have `NAME/VERSION`.
-protocol VersionedBackend: Backend, KeyNameListing, KeyAdministration, VersionStates {
+protocol VersionedBackend: Backend, KeyNameListing, KeyAdministration {
     associatedtype Kind: BackendKind
 
     var session: KMSSession { get }
@@ -91,7 +91,7 @@ extension VersionedBackend {
             return labelled(try version(id, deadline: deadline))
         } catch {
             guard error.kind == .notFound else { throw error }
-            if let remedy = error.remedy { Log.warning("\(error.message). \(remedy)") }
+            if error.cause != nil { Log.warning("\(error.message). \(error.remedy ?? "")") }
             return []
         }
     }
@@ -102,8 +102,8 @@ extension VersionedBackend {
         } catch {
             guard error.kind == .notFound || error.kind == .forbidden else { throw error }
             Log.info("key \(name) is skipped: \(error.message)")
-            return error.unsupportedType.map { [KeyDescription(id: KeyID(name), name: name, unsupportedType: $0)] }
-                ?? []
+            guard case .unsupportedType(let type) = error.cause else { return [] }
+            return [KeyDescription(id: KeyID(name), name: name, unsupportedType: type)]
         }
     }
 
@@ -120,8 +120,8 @@ extension VersionedBackend {
             }
             return labelled(try version(id, deadline: deadline))
         } catch {
-            // With a remedy, the key exists but is unusable.
-            guard error.kind == .notFound, error.remedy == nil else { throw error }
+            // With a cause, the key exists but is unusable.
+            guard error.kind == .notFound, error.cause == nil else { throw error }
             return []
         }
     }

@@ -40,7 +40,7 @@ struct PluginCall: Sendable {
             let key = try await core.key(descriptor, for: action, by: principal)
             try Policy.check(plugin, reaches: key.object)
             return key
-        } catch let error as KMSError where error.message != KMSError.approvalRequired.message {
+        } catch let error as KMSError where error.cause != .approvalRequired {
             var error = error
             error.message = "Field \"\(field)\": \(error.message)"
             throw error

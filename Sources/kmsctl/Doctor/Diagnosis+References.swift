@@ -16,7 +16,8 @@ extension Diagnosis {
             var cause: Failure?
             // A key's entry in the keys setting covers its old versions.
             let isCovered =
-                backend is any VersionStates && slot.keys.contains { file.name.hasPrefix(backend.shortName($0) + "/") }
+                backend.capabilities.contains(.versionIDs)
+                && slot.keys.contains { file.name.hasPrefix(backend.shortName($0) + "/") }
             if slot.keys.isEmpty || isCovered, !isComplete || !backend.lists(label: file.name),
                 !keys.contains(where: file.names)
             {
@@ -24,7 +25,7 @@ extension Diagnosis {
                     candidates = try backend.keys(named: file.name, deadline: slot.deadline)
                 } catch {
                     candidates = []
-                    if error.remedy != nil { cause = Failure(error, slot, remedy: \.unseenKey) }
+                    if error.cause != nil || error.isOutage { cause = Failure(error, slot, remedy: \.unseenKey) }
                 }
             }
             guard var failure = cause ?? Self.problem(file, candidates, isComplete: isComplete, slot) else { continue }

@@ -127,7 +127,7 @@ extension Diagnosis {
                 }
                 obstacle = publicKey.obstacle
                 schemes.append(scheme)
-            } catch let error as BackendError where error.isPublicOnly && !isRequired() {
+            } catch let error as BackendError where error.cause == .publicKeyOnly && !isRequired() {
                 throw Failure(code: .refused, detail: "\(key.name) is only a public key", isSkip: true)
             } catch var error as BackendError {
                 if error.kind == .invalid, let set = ParameterSet.of(key.type, bits: key.bits) {

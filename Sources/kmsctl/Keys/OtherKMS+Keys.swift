@@ -63,11 +63,11 @@ extension OtherKMS: KeyManager {
         return try keys.map { key in
             let name = keyName(key.id)
             // A key's name stops all its versions.
-            guard let states = backend as? any VersionStates, !change.stopsKey || !selected.contains(name) else {
+            guard !change.stopsKey || !selected.contains(name) else {
                 return KeyChangePlan(targets: [key])
             }
             // A key's name enables only its newest version.
-            let others = try perform { try states.versionStates(of: name, deadline: deadline) }
+            let others = try administer { try $0.versionStates(of: name, deadline: deadline) }
                 .dropLast(key.id == name ? 1 : 0)
                 .filter { $0.isEnabled == change.stopsKey && selected.insert($0.id).inserted }.map(\.id)
             if allVersions { return KeyChangePlan(targets: others.map { KeyTarget(id: $0, name: $0) } + [key]) }
