@@ -73,9 +73,7 @@ extension Backend {
         throw refusal("export keys")
     }
 
-    package func sign(
-        _ input: [UInt8], with algorithm: SigningAlgorithm, key: KeyID, deadline: Deadline
-    ) throws(BackendError) -> [UInt8] {
+    package func sign(_ request: SignatureRequest, deadline: Deadline) throws(BackendError) -> [UInt8] {
         throw refusal("sign")
     }
 
@@ -85,17 +83,7 @@ extension Backend {
         throw BackendError(.unsupported, "the KMS cannot verify with this key either")
     }
 
-    package func sign(pkcs1Block block: [UInt8], key: KeyID, deadline: Deadline) throws(BackendError) -> [UInt8] {
-        throw refusal("sign arbitrary blocks")
-    }
-
     package func takesSalt(of length: Int, _ hash: HashAlgorithm, mgf: HashAlgorithm) -> Bool { false }
-
-    package func sign(
-        _ digest: [UInt8], pss hash: HashAlgorithm, saltLength: Int, key: KeyID, deadline: Deadline
-    ) throws(BackendError) -> [UInt8] {
-        throw refusal("choose the salt of a signature")
-    }
 
     package func encrypt(
         _ plaintext: Secret, with cipher: Cipher, key: KeyID, deadline: Deadline

@@ -95,28 +95,17 @@ package protocol Backend: AnyObject, Sendable {
 
     // MARK: Operations
 
-    /// Signs a digest, or the message itself where the algorithm has no hash. RSA: as long as the modulus. ECDSA: DER
-    /// SEQUENCE{r, s}. EdDSA: as RFC 8032 has it.
-    func sign(
-        _ input: [UInt8], with algorithm: SigningAlgorithm, key: KeyID, deadline: Deadline
-    ) throws(BackendError) -> [UInt8]
+    /// An RSA signature is as long as the modulus, one of ECDSA is DER, and one of EdDSA follows RFC 8032.
+    func sign(_ request: SignatureRequest, deadline: Deadline) throws(BackendError) -> [UInt8]
 
     /// Verifies a signature of an algorithm that this machine's OpenSSL lacks.
     func verify(
         _ input: [UInt8], signature: [UInt8], with algorithm: SigningAlgorithm, key: KeyID, deadline: Deadline
     ) throws(BackendError) -> Bool
 
-    /// Signs data of any form with PKCS #1 v1.5 padding. It needs the capability `signPKCS1Block`.
-    func sign(pkcs1Block block: [UInt8], key: KeyID, deadline: Deadline) throws(BackendError) -> [UInt8]
-
     /// Whether the KMS makes PSS signatures with a salt of this length in bytes. One as long as the digest is not asked
     /// for: each KMS has it.
     func takesSalt(of length: Int, _ hash: HashAlgorithm, mgf: HashAlgorithm) -> Bool
-
-    /// Signs a digest with PSS and a salt that `takesSalt` allows.
-    func sign(
-        _ digest: [UInt8], pss hash: HashAlgorithm, saltLength: Int, key: KeyID, deadline: Deadline
-    ) throws(BackendError) -> [UInt8]
 
     func encrypt(
         _ plaintext: Secret, with cipher: Cipher, key: KeyID, deadline: Deadline

@@ -42,7 +42,8 @@ struct SignatureCheckTests {
         try rig.session.verify(mechanism, pair.publicKey, [1], good)
         let key = try rig.token.object(pair.privateKey).keyID
         let elsewhere = try rig.backend.material.sign(
-            [UInt8](repeating: 1, count: 32), with: .ecdsa(.sha256), key: key, deadline: .init(milliseconds: 1_000))
+            SignatureRequest([UInt8](repeating: 1, count: 32), .standard(.ecdsa(.sha256)), key: key),
+            deadline: .init(milliseconds: 1_000))
         rig.backend.state.withLock { $0.signature = elsewhere }
         if which == .on {
             expect(CKR_DEVICE_ERROR) { _ = try rig.session.sign(mechanism, pair.privateKey, [1]) }

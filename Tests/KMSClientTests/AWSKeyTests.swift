@@ -84,7 +84,7 @@ struct AWSKeyTests {
         let key = try backend.key(name)
         #expect(key.label == Array(label.utf8) && key.id.text == reference)
         #expect(try backend.describe(key.id, deadline: soon) == key)
-        _ = try backend.sign(digest, with: .ecdsa(.sha256), key: key.id, deadline: soon)
+        _ = try backend.sign(SignatureRequest(digest, .standard(.ecdsa(.sha256)), key: key.id), deadline: soon)
         #expect(try transport.lastBody()["KeyId"] == .string(reference))
         #expect(transport.operations == ["DescribeKey", "GetPublicKey", "DescribeKey", "GetPublicKey", "Sign"])
     }
@@ -227,7 +227,7 @@ struct AWSKeyTests {
         let backend = try signedIn(to: transport)
         try ManualClock().run {
             let key = try backend.generate("new")
-            _ = try backend.sign(digest, with: .ecdsa(.sha256), key: key.id, deadline: soon)
+            _ = try backend.sign(SignatureRequest(digest, .standard(.ecdsa(.sha256)), key: key.id), deadline: soon)
             // ListResourceTags still has another value.
             #expect(try backend.describe(key.id, deadline: soon).attributes == ["id": [7]])
             var changes = KeyChanges()

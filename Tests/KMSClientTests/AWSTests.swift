@@ -91,7 +91,8 @@ struct AWSTests {
         let transport = aws(twoKeys)
         let backend = try signedIn(to: transport)
         let digest = (0..<length).map { UInt8($0 + 1) }
-        _ = try backend.sign(digest, with: .ecdsa(.sha256), key: KeyID("one@app"), deadline: soon)
+        _ = try backend.sign(
+            SignatureRequest(digest, .standard(.ecdsa(.sha256)), key: KeyID("one@app")), deadline: soon)
         let expected = [UInt8](repeating: 0, count: max(0, 32 - length)) + digest.prefix(32)
         let body = try transport.lastBody()
         #expect(body["Message"] == .string(base64(expected)) && body["MessageType"] == .string("DIGEST"))
@@ -133,7 +134,8 @@ struct AWSTests {
             })
         let error = #expect(throws: BackendError.self) {
             try backend.sign(
-                [UInt8](repeating: 0, count: 32), with: .rsaPKCS1(.sha256), key: KeyID("one"), deadline: soon)
+                SignatureRequest([UInt8](repeating: 0, count: 32), .standard(.rsaPKCS1(.sha256)), key: KeyID("one")),
+                deadline: soon)
         }
         #expect(error?.kind == kind && error?.message.contains(remedy) == true, "\(error?.message ?? "")")
     }

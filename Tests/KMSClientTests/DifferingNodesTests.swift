@@ -83,7 +83,9 @@ private final class Copies: HTTPTransport {
 
 private func sign(_ backend: FortanixDSM) -> BackendError.Kind? {
     do throws(BackendError) {
-        _ = try backend.sign([UInt8](repeating: 1, count: 32), with: .ecdsa(.sha256), key: KeyID("k"), deadline: soon)
+        _ = try backend.sign(
+            SignatureRequest([UInt8](repeating: 1, count: 32), .standard(.ecdsa(.sha256)), key: KeyID("k")),
+            deadline: soon)
         return nil
     } catch {
         return error.kind

@@ -38,11 +38,12 @@ struct FortanixSigningTests {
         let transport = kms { _, _ in answer(200, #"{"kid":null,"signature":"AQID"}"#) }
         let backend = try signedIn(transport)
         let digest = [UInt8](repeating: 7, count: 32)
-        _ = try backend.sign(digest, with: .ecdsa(.sha256), key: KeyID("AQID", .transient), deadline: soon)
+        _ = try backend.sign(
+            SignatureRequest(digest, .standard(.ecdsa(.sha256)), key: KeyID("AQID", .transient)), deadline: soon)
         #expect(try transport.lastBody()["key"] == JSON(#"{"transient_key":"AQID"}"#))
         for key in [KeyID("k", .local), KeyID("*", .transient), KeyID("", .transient), KeyID("")] {
             let error = #expect(throws: BackendError.self) {
-                try backend.sign(digest, with: .ecdsa(.sha256), key: key, deadline: soon)
+                try backend.sign(SignatureRequest(digest, .standard(.ecdsa(.sha256)), key: key), deadline: soon)
             }
             #expect(error?.kind == .invalid)
         }
@@ -62,7 +63,7 @@ struct FortanixSigningTests {
         let backend = FortanixDSM(transport: transport)
         try backend.authenticate(Secret(apiKey), deadline: soon)
         let error = #expect(throws: BackendError.self) {
-            try backend.sign([1], with: .ecdsa(.sha256), key: KeyID("k"), deadline: soon)
+            try backend.sign(SignatureRequest([1], .standard(.ecdsa(.sha256)), key: KeyID("k")), deadline: soon)
         }
         #expect(error?.kind == .invalid && transport.count(path.sign) == 0)
     }
@@ -127,7 +128,7 @@ struct FortanixSigningTests {
         let backend = FortanixDSM(transport: transport)
         try backend.authenticate(Secret(apiKey), deadline: soon)
         let input = [UInt8](repeating: 7, count: algorithm.hash?.length ?? 3)
-        return try backend.sign(input, with: algorithm, key: KeyID("k"), deadline: soon)
+        return try backend.sign(SignatureRequest(input, .standard(algorithm), key: KeyID("k")), deadline: soon)
     }
 
     private func request(_ algorithm: SigningAlgorithm) throws -> String {

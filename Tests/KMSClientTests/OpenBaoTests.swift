@@ -22,7 +22,7 @@ struct OpenBaoTests {
     }
 
     private func sign(_ backend: OpenBaoTransit) throws(BackendError) -> [UInt8] {
-        try backend.sign(digest, with: .ecdsa(.sha256), key: KeyID("a/1"), deadline: soon)
+        try backend.sign(SignatureRequest(digest, .standard(.ecdsa(.sha256)), key: KeyID("a/1")), deadline: soon)
     }
 
     private func login(_ count: Int, seconds: Int = 0) -> HTTPResponse {

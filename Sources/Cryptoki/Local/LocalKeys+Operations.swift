@@ -18,11 +18,9 @@ extension LocalKeys {
         return value
     }
 
-    package func sign(
-        _ input: [UInt8], with algorithm: SigningAlgorithm, key: KeyID, deadline: Deadline
-    ) throws(BackendError) -> [UInt8] {
-        let key = try privateKey(key)
-        return try crypto { () throws(CryptoError) in try key.sign(input, algorithm: algorithm) }
+    package func sign(_ request: SignatureRequest, deadline: Deadline) throws(BackendError) -> [UInt8] {
+        let (key, algorithm) = (try privateKey(request.key), try request.algorithm())
+        return try crypto { () throws(CryptoError) in try key.sign(request.input, algorithm: algorithm) }
     }
 
     package func encrypt(

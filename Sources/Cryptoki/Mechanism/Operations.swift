@@ -69,34 +69,18 @@ struct KeyInUse: Sendable {
     /// Whether the private half is asked for what only it can do. CKA_ALWAYS_AUTHENTICATE asks for the PIN each time.
     var needsAuthentication: Bool { object.alwaysAuthenticates }
 
-    func sign(_ input: [UInt8], _ algorithm: SigningAlgorithm) throws(CKError) -> [UInt8] {
+    func sign(_ input: [UInt8], _ scheme: SignatureRequest.Scheme) throws(CKError) -> [UInt8] {
         try token.perform(
             "C_Sign with key \"\(object.label)\"", .signature, on: object.keyID, sending: input.count
         ) { (backend, deadline) throws(BackendError) in
-            try backend.sign(input, with: algorithm, key: object.keyID, deadline: deadline)
+            try backend.sign(SignatureRequest(input, scheme, key: object.keyID), deadline: deadline)
         }
     }
 
-    /// Returns nil if the KMS cannot sign arbitrary blocks.
-    func sign(pkcs1Block block: [UInt8]) throws(CKError) -> [UInt8]? {
-        guard object.keyID.kind != .local, token.backend.capabilities.contains(.signPKCS1Block) else { return nil }
-        return try token.perform("C_Sign with key \"\(object.label)\"", .signature, on: object.keyID) {
-            (backend, deadline) throws(BackendError) in
-            try backend.sign(pkcs1Block: block, key: object.keyID, deadline: deadline)
-        }
-    }
+    var signsPKCS1Blocks: Bool { object.keyID.kind != .local && token.backend.capabilities.contains(.signPKCS1Block) }
 
     func takesSalt(of length: Int, _ hash: HashAlgorithm, mgf: HashAlgorithm) -> Bool {
         object.keyID.kind != .local && token.backend.takesSalt(of: length, hash, mgf: mgf)
-    }
-
-    /// PSS with a salt that `takesSalt` allows.
-    func sign(_ digest: [UInt8], pss hash: HashAlgorithm, saltLength: Int) throws(CKError) -> [UInt8] {
-        try token.perform(
-            "C_Sign with key \"\(object.label)\"", .signature, on: object.keyID, sending: digest.count
-        ) { (backend, deadline) throws(BackendError) in
-            try backend.sign(digest, pss: hash, saltLength: saltLength, key: object.keyID, deadline: deadline)
-        }
     }
 
     func mac(_ message: [UInt8], _ algorithm: MACAlgorithm) throws(CKError) -> [UInt8] {

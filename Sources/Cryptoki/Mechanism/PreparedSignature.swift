@@ -26,16 +26,16 @@ enum PreparedSignature {
     private func request(_ key: KeyInUse) throws(CKError) -> [UInt8] {
         switch self {
         case .input(let input, let algorithm):
-            return try key.sign(input, algorithm)
+            return try key.sign(input, .standard(algorithm))
         case .pss(let digest, let hash, let mgf, let salt):
-            if key.takesSalt(of: salt, hash, mgf: mgf) { return try key.sign(digest, pss: hash, saltLength: salt) }
+            if key.takesSalt(of: salt, hash, mgf: mgf) { return try key.sign(digest, .pss(hash, saltLength: salt)) }
             let publicKey = try key.publicKey()
             let block = try CKError.failing { () throws(CryptoError) in
                 try RSAPaddedBlock.pss(digest, hash, mgf: mgf, saltLength: salt, for: publicKey, in: key.token.context)
             }
             return try RSARaw.sign(block, key, because: RSAPSS.reason(salt: salt, hash))
         case .pkcs1(let data):
-            if let signature = try key.sign(pkcs1Block: data) { return signature }
+            if key.signsPKCS1Blocks { return try key.sign(data, .pkcs1Block) }
             let reason = "the data for CKM_RSA_PKCS is not the DigestInfo of a hash that the KMS supports"
             guard key.hasRawOperation else {
                 key.explainRaw(reason)

@@ -132,7 +132,8 @@ package final class KeyLoader: Sendable {
         do {
             try PublicKey(subjectPublicKeyInfo: publicKey, in: token.context)
                 .signature(of: Random.bytes(32, in: token.context), algorithm) {
-                    try token.backend.sign($0, with: $1, key: object.keyID, deadline: token.deadline())
+                    try token.backend.sign(
+                        SignatureRequest($0, .standard($1), key: object.keyID), deadline: token.deadline())
                 }
             return false
         } catch {

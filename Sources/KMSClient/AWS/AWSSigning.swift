@@ -9,9 +9,8 @@ extension AWSKMS {
     static var longestMessage: Int { 4_096 }
 
     /// Sign. What has a hash goes as a digest, of which AWS makes no other one.
-    package func sign(
-        _ input: [UInt8], with algorithm: SigningAlgorithm, key: KeyID, deadline: Deadline
-    ) throws(BackendError) -> [UInt8] {
+    package func sign(_ request: SignatureRequest, deadline: Deadline) throws(BackendError) -> [UInt8] {
+        let (input, algorithm, key) = (request.input, try request.algorithm(), request.key)
         let doing = "sign"
         let name: String
         var digest = input

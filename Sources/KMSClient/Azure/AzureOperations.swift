@@ -15,13 +15,13 @@ extension AzureKeyVault {
         return "Azure supports PSS only with SHA-256, SHA-384 or SHA-512, and with the same hash for MGF1"
     }
 
-    func sign(_ input: [UInt8], with algorithm: SigningAlgorithm, key: KeyID, deadline: Deadline) throws(BackendError)
-        -> [UInt8]
-    {
+    func sign(_ request: SignatureRequest, deadline: Deadline) throws(BackendError) -> [UInt8] {
+        if request.scheme == .pkcs1Block { return try perform("sign", "RSNULL", request.input, request.key, deadline) }
+        let (input, algorithm, key) = (request.input, try request.algorithm(), request.key)
         if let obstacle = obstacle(to: algorithm) { throw BackendError(.invalid, "sign: \(obstacle)") }
         switch algorithm {
         case .rsaPKCS1(let hash) where !Self.hashes.contains(hash):
-            return try sign(pkcs1Block: DigestInfo.prefix(hash) + input, key: key, deadline: deadline)
+            return try perform("sign", "RSNULL", DigestInfo.prefix(hash) + input, key, deadline)
         case .rsaPKCS1(let hash): return try perform("sign", "RS\(hash.length * 8)", input, key, deadline)
         case .rsaPSS(let hash, _): return try perform("sign", "PS\(hash.length * 8)", input, key, deadline)
         case .ecdsa:
@@ -37,10 +37,6 @@ extension AzureKeyVault {
             return der
         case .eddsa, .mldsa: throw BackendError(.unsupported, "sign: Azure supports only RSA and ECDSA")
         }
-    }
-
-    func sign(pkcs1Block block: [UInt8], key: KeyID, deadline: Deadline) throws(BackendError) -> [UInt8] {
-        try perform("sign", "RSNULL", block, key, deadline)
     }
 
     private func name(of cipher: Cipher) -> String? {

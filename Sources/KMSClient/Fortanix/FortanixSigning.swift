@@ -7,9 +7,8 @@ internal import KMSTransport
 
 extension FortanixDSM {
     /// POST /crypto/v1/sign.
-    package func sign(
-        _ input: [UInt8], with algorithm: SigningAlgorithm, key: KeyID, deadline: Deadline
-    ) throws(BackendError) -> [UInt8] {
+    package func sign(_ request: SignatureRequest, deadline: Deadline) throws(BackendError) -> [UInt8] {
+        let (input, algorithm, key) = (request.input, try request.algorithm(), request.key)
         var call = KMSCall(path: "/crypto/v1/sign", doing: "sign")
         let body = try fields(input, algorithm, key, &call)
         // Repeatable: a second signature over the same digest harms nobody.

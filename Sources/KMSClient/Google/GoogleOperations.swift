@@ -50,9 +50,12 @@ extension GoogleKMS {
 
     // MARK: Signatures
 
-    func sign(_ input: [UInt8], with algorithm: SigningAlgorithm, key: KeyID, deadline: Deadline) throws(BackendError)
-        -> [UInt8]
-    {
+    func sign(_ request: SignatureRequest, deadline: Deadline) throws(BackendError) -> [UInt8] {
+        if request.scheme == .pkcs1Block {
+            try require(.pkcs1, HashAlgorithm.allCases, of: request.key, deadline)
+            return try sign(request.input, as: nil, request.key, deadline)
+        }
+        let (input, algorithm, key) = (request.input, try request.algorithm(), request.key)
         let known = try known(key, deadline: deadline)
         switch algorithm {
         case .rsaPKCS1(let hash):
@@ -79,11 +82,6 @@ extension GoogleKMS {
             }
             return try sign(message.bytes, as: nil, key, deadline)
         }
-    }
-
-    func sign(pkcs1Block block: [UInt8], key: KeyID, deadline: Deadline) throws(BackendError) -> [UInt8] {
-        try require(.pkcs1, HashAlgorithm.allCases, of: key, deadline)
-        return try sign(block, as: nil, key, deadline)
     }
 
     /// - Parameter field: the field of the digest; nil if the input is data.

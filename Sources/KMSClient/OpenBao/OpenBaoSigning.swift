@@ -5,9 +5,11 @@ package import KMSSupport
 internal import KMSTransport
 
 extension OpenBaoTransit {
-    package func sign(
-        _ input: [UInt8], with algorithm: SigningAlgorithm, key: KeyID, deadline: Deadline
-    ) throws(BackendError) -> [UInt8] {
+    package func sign(_ request: SignatureRequest, deadline: Deadline) throws(BackendError) -> [UInt8] {
+        if case .pss(let hash, let salt) = request.scheme {
+            return try sign(request.input, pss: hash, saltLength: salt, key: request.key, deadline: deadline)
+        }
+        let (input, algorithm, key) = (request.input, try request.algorithm(), request.key)
         var secrets: [Secret] = []
         var fields = JSONText()
         switch algorithm {
@@ -48,7 +50,7 @@ extension OpenBaoTransit {
         hash == mgf && length > 0 && hash.transitName != nil
     }
 
-    package func sign(
+    private func sign(
         _ digest: [UInt8], pss hash: HashAlgorithm, saltLength: Int, key: KeyID, deadline: Deadline
     ) throws(BackendError) -> [UInt8] {
         guard let name = hash.transitName else {

@@ -123,7 +123,7 @@ extension Diagnosis {
                 guard let der = key.publicKey else { throw CryptoError("the KMS did not return the public key") }
                 let publicKey = try PublicKey(subjectPublicKeyInfo: der, in: context)
                 try publicKey.signature(of: Random.bytes(32, in: context), algorithm) {
-                    try backend.sign($0, with: $1, key: key.id, deadline: slot.deadline)
+                    try backend.sign(SignatureRequest($0, .standard($1), key: key.id), deadline: slot.deadline)
                 }
                 obstacle = publicKey.obstacle
                 schemes.append(scheme)

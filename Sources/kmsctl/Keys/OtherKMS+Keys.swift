@@ -90,7 +90,9 @@ extension OtherKMS: KeyManager {
     }
 
     func sign(_ input: [UInt8], with algorithm: SigningAlgorithm, key: Sobject) throws -> [UInt8] {
-        try perform { try backend.sign(input, with: algorithm, key: key.keyID, deadline: deadline) }
+        try perform {
+            try backend.sign(SignatureRequest(input, .standard(algorithm), key: key.keyID), deadline: deadline)
+        }
     }
 
     private func wholeKey(_ name: String) throws -> String {

@@ -4,14 +4,13 @@ import KMSSupport
 
 // What the keys of the fake KMS do: `material` does the work, after the permissions are checked as a KMS checks them.
 extension FakeBackend {
-    func sign(
-        _ input: [UInt8], with algorithm: SigningAlgorithm, key: KeyID, deadline: Deadline
-    ) throws(BackendError) -> [UInt8] {
+    func sign(_ request: SignatureRequest, deadline: Deadline) throws(BackendError) -> [UInt8] {
+        let (input, algorithm, key) = (request.input, try request.algorithm(), request.key)
         state.withLock { $0.signatures.append((input, algorithm)) }
         try enter(.sign)
         if let signature = state.withLock({ $0.signature }) { return signature }
         try require(.sign, of: key)
-        return try material.sign(input, with: algorithm, key: key, deadline: deadline)
+        return try material.sign(SignatureRequest(input, .standard(algorithm), key: key), deadline: deadline)
     }
 
     func encrypt(
