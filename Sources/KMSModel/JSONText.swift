@@ -24,6 +24,13 @@ package struct JSONText: Sendable {
         if let value { append(value) } else { bytes.append(contentsOf: "null".utf8) }
     }
 
+    /// For a secret as the last field. The buffer does not move afterwards, so it leaves no copy behind.
+    package mutating func add(_ name: StaticString, utf8 value: UnsafeRawBufferPointer) {
+        begin(name)
+        bytes.reserveCapacity(bytes.count + 6 * value.count + 3)
+        append(escaping: value.assumingMemoryBound(to: UInt8.self))
+    }
+
     package mutating func add(_ name: StaticString, _ values: [String]) {
         begin(name)
         bytes.append(UInt8(ascii: "["))

@@ -12,13 +12,13 @@ extension Session {
             throw CKError(CKR_ARGUMENTS_BAD)
         }
         let name = try username.copy(atMost: Login.maximumPINLength, or: CKR_ARGUMENTS_BAD)
-        var secret = try pin.copy(atMost: Login.maximumPINLength, or: CKR_PIN_LEN_RANGE)
-        defer { secret.withUnsafeMutableBytes { Secret.wipe($0) } }
-        guard !CredentialSource.isReference(String(decoding: secret.prefix(5), as: UTF8.self)) else {
+        var bytes = try pin.copy(atMost: Login.maximumPINLength, or: CKR_PIN_LEN_RANGE)
+        let secret = Secret(copying: &bytes)
+        guard !CredentialSource.isReference(secret) else {
             Log.error("C_LoginUser: with file: or env:, store NAME:SECRET there and leave the user name empty")
             throw CKError(CKR_ARGUMENTS_BAD)
         }
-        let both = Secret(name + [UInt8(ascii: ":")] + secret)
+        let both = Secret(joining: [Secret(name), Secret(":"), secret])
         try both.withBytes { bytes throws(CKError) in
             try login(userType, pin: Input(raw: bytes.baseAddress, CK_ULONG(bytes.count)))
         }

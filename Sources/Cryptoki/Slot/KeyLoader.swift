@@ -41,7 +41,6 @@ package final class KeyLoader: Sendable {
         var searchTime: UInt64 = 0
         var listingTime: UInt64 = 0
         var hasLatest = false
-        var isOutage = false
         var hasWarned = false
         var testSignatures = 0
 
@@ -206,12 +205,10 @@ package final class KeyLoader: Sendable {
 
     // MARK: Outages
 
+    /// Whether the KMS has failed during this batch, or just before it.
     private func isOutage(_ token: Token) -> Bool {
-        let isRecent = token.login.lastOutage.map { Deadline.now &- $0 < KeyLoader.maxPause } ?? false
-        return update { batch in
-            batch.isOutage = batch.isOutage || isRecent
-            return batch.isOutage
-        } ?? false
+        guard let outage = token.login.lastOutage, let began = state.withLock({ $0.batch?.began }) else { return false }
+        return outage &+ KeyLoader.maxPause > began
     }
 
     private func lastKnownKey(_ name: String?, for load: Load) -> [UInt8]? {

@@ -204,7 +204,7 @@ package final class Login: Sendable {
             Log.error("C_Login: \(error.description)")
             throw CKError(CKR_PIN_INCORRECT)
         }
-        try accept(named, from: CredentialSource.isReference(pin.text) ? pin : nil, pin: pin, deadline: deadline)
+        try accept(named, from: CredentialSource.isReference(pin) ? pin : nil, pin: pin, deadline: deadline)
         return true
     }
 

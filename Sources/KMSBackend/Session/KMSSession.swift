@@ -19,9 +19,7 @@ package final class KMSSession: Sendable {
         var renewal: Renewal?
         var renewals: UInt64 = 0
         var lastFailure: (number: UInt64, error: BackendError)?
-        /// Logins in a row for which the KMS refused the credential it had accepted before.
-        var refusals = 0
-        var refusedUntil: UInt64 = 0
+        var backoff = LoginBackoff()
         /// When a token that is still good is to be renewed again, after that has failed.
         var renewalDue: UInt64 = 0
     }
@@ -66,8 +64,7 @@ package final class KMSSession: Sendable {
             state.token = token
             state.credential = credential
             state.lastFailure = nil
-            state.refusals = 0
-            state.refusedUntil = 0
+            state.backoff = LoginBackoff()
             state.renewalDue = 0
             return former
         }
@@ -80,8 +77,7 @@ package final class KMSSession: Sendable {
         state.withLock { state in
             state.token = nil
             state.credential = nil
-            state.refusals = 0
-            state.refusedUntil = 0
+            state.backoff = LoginBackoff()
         }
     }
 
@@ -201,8 +197,7 @@ package final class KMSSession: Sendable {
                 if state.credential !== credential {
                     state.credential = credential
                     state.token = nil
-                    state.refusals = 0
-                    state.refusedUntil = 0
+                    state.backoff = LoginBackoff()
                 }
                 if state.token == nil { state.token = token }
             }
@@ -260,8 +255,8 @@ package final class KMSSession: Sendable {
         guard let credential = state.credential else {
             return .fail(BackendError(.unauthenticated, "not logged in to the KMS"))
         }
-        guard now >= state.refusedUntil else {
-            let seconds = (state.refusedUntil - now) / 1_000_000_000 + 1
+        guard now >= state.backoff.until else {
+            let seconds = (state.backoff.until - now) / 1_000_000_000 + 1
             var error = state.lastFailure?.error ?? BackendError(.unauthenticated, "login")
             error.kind = .unauthenticated
             error.message =
@@ -290,7 +285,7 @@ package final class KMSSession: Sendable {
                 KMSSession.end(number, &state)
                 guard state.credential === credential else { return false }
                 state.token = token
-                state.refusals = 0
+                state.backoff = LoginBackoff()
                 state.renewalDue = 0
                 return true
             }
@@ -322,11 +317,8 @@ package final class KMSSession: Sendable {
             return stillGood
         }
         guard state.credential === credential else { return nil }
-        // 5, 10, 20 … 320 s. Without a lockout, a new JWT or a corrected role takes effect within a second.
-        let pause: UInt64 = dialect.locksOut ? 5 << UInt64(min(state.refusals, 6)) : 1
-        state.refusals += 1
-        state.refusedUntil = now &+ pause &* 1_000_000_000
-        state.renewalDue = state.refusedUntil
+        state.backoff.recordRefusal(locksOut: dialect.locksOut)
+        state.renewalDue = state.backoff.until
         return stillGood.flatMap { $0.hasLease ? $0 : nil }
     }
 

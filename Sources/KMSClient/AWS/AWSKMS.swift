@@ -58,6 +58,8 @@ package final class AWSKMS: Backend {
         credentials.set(new)
     }
 
+    package func reloadCredentialFiles() { credentials.reloadFiles() }
+
     package func signOut(deadline: Deadline) { credentials.set(nil) }
 
     /// AWS answers anything to a request without a signature; that it does is enough.

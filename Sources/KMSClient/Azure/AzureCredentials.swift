@@ -50,11 +50,8 @@ struct AzureCredentials {
         case "client_secret":
             let first = try secret(entry)
             let file = text.hasPrefix("file:") ? text : nil
-            return try entry.credential { () throws(CredentialError) in
-                try CredentialFile { () throws(CredentialError) in
-                    guard let file else { return .secret(first) }
-                    return .secret(try CredentialSource.plainSecret(inFile: file))
-                }
+            return CredentialFile(initial: .secret(first)) { () throws(CredentialError) in
+                .secret(try file.map(CredentialSource.plainSecret) ?? first)
             }
         case "client_certificate":
             let password = try entries["client_certificate_password"].map(secret)
@@ -145,7 +142,7 @@ struct AzureCredentials {
         let endpoint = try ConfigurationEntry("", variable: variable, text: address).credential {
             () throws(CredentialError) in
             // The service responds with 404 or 410 while it is being updated.
-            try TokenEndpoint(address + "?" + TokenEndpoint.form(query), slot, mayBeLocal: true, transient: [404, 410])
+            try TokenEndpoint(address + "?" + TokenService.form(query), slot, mayBeLocal: true, transient: [404, 410])
         }
         return MetadataService(
             origin: "the managed identity", endpoint: endpoint, headers: headers + [("Metadata", Secret("true"))],

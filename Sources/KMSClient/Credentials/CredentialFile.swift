@@ -2,15 +2,37 @@
 internal import KMSBackend
 internal import KMSSupport
 
+/// The content of a credential file. Every backend reads such files through this type.
+struct CredentialContent: Sendable {
+    var secret: Secret
+    let mode: UInt32
+
+    var isWorldReadable: Bool { mode & 0o004 != 0 }
+
+    /// - Parameter failure: the words before the path in an error.
+    init(path: String, limit: Int = 1 << 20, failure: String = "cannot read") throws(CredentialError) {
+        do throws(GivenFile.Failure) {
+            var file = try GivenFile(path: path, limit: limit)
+            (secret, mode) = (Secret(copying: &file.bytes), file.mode)
+        } catch {
+            throw CredentialError(
+                "\(failure) \(Redaction.path(path)): \(error.reason)", isPermission: error.isPermission)
+        }
+    }
+}
+
 /// A credential that may be replaced while the program runs. Each login reads it again. A worker that lacks the
 /// permission uses what its parent read last.
 final class CredentialFile<Value: Sendable>: Sendable {
     private let read: @Sendable () throws(CredentialError) -> Value
     private let last: Locked<Value>
 
-    init(_ read: @escaping @Sendable () throws(CredentialError) -> Value) throws(CredentialError) {
-        self.read = read
-        last = Locked(try read())
+    init(initial: Value, _ read: @escaping @Sendable () throws(CredentialError) -> Value) {
+        (self.read, last) = (read, Locked(initial))
+    }
+
+    convenience init(_ read: @escaping @Sendable () throws(CredentialError) -> Value) throws(CredentialError) {
+        self.init(initial: try read(), read)
     }
 
     /// - Parameter parse: gets the content, and whether every user can read it. Its error follows the path.
@@ -19,14 +41,8 @@ final class CredentialFile<Value: Sendable>: Sendable {
     ) throws(CredentialError) {
         let parsed = Locked<(content: Secret, value: Value)?>(nil)
         try self.init { () throws(CredentialError) in
-            var file: GivenFile
-            do throws(GivenFile.Failure) {
-                file = try GivenFile(path: path, limit: 1 << 20)
-            } catch {
-                throw CredentialError(
-                    "cannot read \(Redaction.path(path)): \(error.reason)", isPermission: error.isPermission)
-            }
-            let content = Secret(copying: &file.bytes)
+            let file = try CredentialContent(path: path)
+            let content = file.secret
             if let known = parsed.withLock({ $0 }), known.content == content { return known.value }
             do throws(CredentialError) {
                 let value = try parse(content, file.isWorldReadable)
@@ -54,7 +70,7 @@ final class CredentialFile<Value: Sendable>: Sendable {
     }
 
     /// Logs in with the latest value. A refusal also says why there is no newer one.
-    func use(_ body: (Value) throws(BackendError) -> AccessToken) throws(BackendError) -> AccessToken {
+    func use<Result>(_ body: (Value) throws(BackendError) -> Result) throws(BackendError) -> Result {
         let failure = reload()
         do throws(BackendError) {
             return try body(value)

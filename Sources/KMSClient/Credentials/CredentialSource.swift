@@ -15,6 +15,15 @@ package enum CredentialSource {
         try resolve(text, environment: environment, hops: 2)
     }
 
+    /// Only a reference becomes a `String`, which cannot be zeroed.
+    package static func resolve(_ pin: Secret, environment: (String) -> String?) throws(CredentialError) -> Secret {
+        try isReference(pin) ? resolve(pin.text, environment: environment) : word(pin, origin: "the credential")
+    }
+
+    package static func isReference(_ pin: Secret) -> Bool {
+        pin.withBytes { $0.starts(with: "file:".utf8) || $0.starts(with: "env:".utf8) }
+    }
+
     /// Reads a `file:` reference to a secret that may contain any punctuation, and so cannot be told from TOML.
     static func plainSecret(inFile reference: String) throws(CredentialError) -> Secret {
         let path = try path(String(reference.dropFirst(5)))
@@ -64,20 +73,12 @@ package enum CredentialSource {
     }
 
     private static func read(_ path: String) throws(CredentialError) -> Secret {
-        var file: GivenFile
-        do {
-            file = try GivenFile(path: path, limit: 1 << 16)
-        } catch {
-            throw CredentialError(
-                "cannot read credential file \(Redaction.path(path)): \(error.reason)", isPermission: error.isPermission
-            )
-        }
-        let content = Secret(copying: &file.bytes)
+        let file = try CredentialContent(path: path, limit: 1 << 16, failure: "cannot read credential file")
         guard !file.isWorldReadable else {
             throw CredentialError(
                 "every user of this machine can read credential file \(path); chmod 600 it", isPermission: true)
         }
-        return content
+        return file.secret
     }
 
     /// What a file holds: the credential and nothing else, or TOML with `api_key`.
@@ -129,7 +130,7 @@ package enum CredentialSource {
     }
 
     /// No line end stays in it, with which a PIN could add headers to a request.
-    private static func word(_ text: Secret, origin: String) throws(CredentialError) -> Secret {
+    static func word(_ text: Secret, origin: String) throws(CredentialError) -> Secret {
         do throws(SecretTextError) {
             return try SecretText.word(text)
         } catch {

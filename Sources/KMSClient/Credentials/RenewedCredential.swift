@@ -13,17 +13,10 @@ package final class RenewedCredential: Sendable {
         let reference: Secret?
         /// Who could read that.
         let user: uid_t
-        var refused: Refused?
+        /// What the reference led to later, and the KMS did not accept.
+        var refused: (credential: Secret, backoff: LoginBackoff)?
         /// The log has said that the file is unreadable while the KMS refuses the credential.
         var hasWarned = false
-    }
-
-    /// What the reference led to later, and the KMS did not take.
-    private struct Refused: Sendable {
-        var credential: Secret
-        var count: Int
-        /// A KMS may lock an app after many refusals.
-        var until: UInt64
     }
 
     private let backend: any Backend
@@ -36,7 +29,7 @@ package final class RenewedCredential: Sendable {
     /// The credential that a text is, or whose file or variable it names.
     package func resolve(_ text: Secret) throws(CredentialError) -> Secret {
         do throws(CredentialError) {
-            return try CredentialSource.resolve(text.text) { name in getenv(name).map { String(cString: $0) } }
+            return try CredentialSource.resolve(text) { name in getenv(name).map { String(cString: $0) } }
         } catch {
             guard let kept = unverified.withLock({ $0 }), kept.reference.equals(text) else { throw error }
             return kept.credential
@@ -130,17 +123,16 @@ package final class RenewedCredential: Sendable {
         guard let old = held.withLock({ $0 }), let credential = replacement(of: old, isRefused: isRefused),
             !credential.equals(old.credential)
         else { return false }
-        let refused = old.refused.flatMap { $0.credential.equals(credential) ? $0 : nil }
-        guard Deadline.now >= refused?.until ?? 0 else { return false }
+        var backoff = old.refused.flatMap { $0.credential.equals(credential) ? $0.backoff : nil } ?? LoginBackoff()
+        guard Deadline.now >= backoff.until else { return false }
         do throws(BackendError) {
             try verify(credential, from: old.reference, deadline)
         } catch {
             if [.unauthenticated, .forbidden, .invalid].contains(error.kind) {
-                let count = refused?.count ?? 0
-                // 5, 10, 20 … 320 s.
-                let pause = UInt64(5_000_000_000) << UInt64(min(count, 6))
-                let next = Refused(credential: credential, count: count + 1, until: Deadline.now &+ pause)
-                held.withLock { if $0?.credential === old.credential { $0?.refused = next } }
+                backoff.recordRefusal()
+                held.withLock { [backoff] in
+                    if $0?.credential === old.credential { $0?.refused = (credential, backoff) }
+                }
             }
             throw error
         }

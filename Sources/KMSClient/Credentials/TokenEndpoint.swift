@@ -10,11 +10,8 @@ final class TokenEndpoint: Sendable {
     /// Without the query, which may contain a secret.
     let url: String
     private let path: String
-    private let options: TransportOptions
-    private let transport: Locked<CurlTransport?> = Locked(nil)
+    private let service: TokenService
 
-    /// It uses the slot's CAs and proxy. Pins, server name and client certificate are only for the KMS.
-    ///
     /// - Parameters:
     ///   - mayBeLocal: allows http:// to loopback and link-local addresses, which never goes through a proxy.
     ///   - transient: statuses that are retried beside 429 and 5xx.
@@ -41,35 +38,16 @@ final class TokenEndpoint: Sendable {
         guard Secret(address).isToken else { throw CredentialError("has a URL with spaces or control characters") }
         url = parsed.text + base[pathStart...]
         path = (pathStart == base.endIndex ? "/" : "") + address[pathStart...]
-        var options = TransportOptions(endpoint: parsed.text)
-        options.server = "the token endpoint"
-        (options.allowsLoopbackHTTP, options.plainAddresses) = (mayBeLocal, plain)
-        options.tls = TLSOptions(authorities: slot.tls.authorities)
-        options.tls.addsSystemAuthorities = slot.tls.addsSystemAuthorities
-        options.tls.minimumVersion = slot.tls.minimumVersion
-        options.proxy = slot.proxy
-        options.maximumResponseBytes = 1 << 20
-        options.statusOf = { $0.status >= 500 || transient.contains($0.status) ? 503 : $0.status }
-        self.options = options
-    }
-
-    static func form(_ fields: [(String, String)]) -> String {
-        fields.map { "\($0)=\(PercentCoding.encode($1.utf8))" }.joined(separator: "&")
+        service = TokenService(parsed.text, slot, plainAddresses: mayBeLocal ? plain : nil) {
+            transient.contains($0.status) ? 503 : nil
+        }
     }
 
     func post(
         _ fields: [(String, String)], secrets: [(String, Secret)], deadline: Deadline
     ) throws(BackendError) -> AccessToken {
-        var body = Array(Self.form(fields).utf8)
-        body.reserveCapacity(secrets.reduce(body.count) { $0 + $1.0.utf8.count + 2 + 3 * $1.1.count })
-        for (name, secret) in secrets {
-            body += "&\(name)=".utf8
-            secret.withBytes { for byte in $0 { body += PercentCoding.encode(CollectionOfOne(byte)).utf8 } }
-        }
-        var request = HTTPRequest(.post, path, body: consume body)
+        var request = TokenService.post(path, fields, secrets: secrets, accept: "application/json")
         defer { request.wipeBody() }
-        let headers = [("Accept", "application/json"), ("Content-Type", "application/x-www-form-urlencoded")]
-        request.headers = RequestHeaders(headers.map { ($0, Secret($1)) })
         return try token(in: send(request, hiding: secrets.map(\.1), deadline))
     }
 
@@ -101,8 +79,7 @@ final class TokenEndpoint: Sendable {
     {
         var response: HTTPResponse
         do throws(TransportError) {
-            let transport = try transport.kept { () throws(TransportError) in try CurlTransport(options) }
-            response = try transport.perform(request, deadline: deadline)
+            response = try service.perform(request, deadline: deadline)
         } catch {
             var failure = BackendError(error)
             // For a protocol violation, kmsctl would suspect the endpoint of the KMS.

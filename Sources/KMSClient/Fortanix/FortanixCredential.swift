@@ -1,7 +1,6 @@
 internal import FortanixAPI
 internal import FoundationEssentials
 package import KMSBackend
-internal import KMSModel
 package import KMSSupport
 
 /// An API key: base64 of `<app uuid>:<secret>`, which is what HTTP's Basic scheme wants as it is. Of an app with a
@@ -11,12 +10,7 @@ package struct FortanixCredential: Sendable {
     package let key: Secret
 
     /// The Authorization header's value.
-    var header: Secret {
-        var value = Array("Basic ".utf8)
-        value.reserveCapacity(value.count + key.count)
-        key.withBytes { value.append(contentsOf: $0) }
-        return Secret(copying: &value)
-    }
+    var header: Secret { Secret(joining: [Secret("Basic "), key]) }
 
     /// The app's UUID in base64: its 36 characters take exactly 48.
     var encodedAppID: String { key.withBytes { String(decoding: $0.prefix(48), as: UTF8.self) } }
@@ -51,8 +45,10 @@ package struct FortanixCredential: Sendable {
     init(appID: String) { key = Secret(Data((appID + ":").utf8).base64EncodedString()) }
 
     private static func isIdentityAndSecret(_ base64: [UInt8]) -> Bool {
-        guard var decoded = Data(base64Encoded: Data(base64)) else { return false }
-        defer { decoded.resetBytes(in: 0..<decoded.count) }
+        var text = Data(base64)
+        defer { text.wipe() }
+        guard var decoded = Data(base64Encoded: text) else { return false }
+        defer { decoded.wipe() }
         guard let colon = decoded.firstIndex(of: UInt8(ascii: ":")), colon + 1 < decoded.count,
             decoded.allSatisfy({ $0 >= 0x20 && $0 < 0x7F })
         else { return false }

@@ -90,21 +90,11 @@ enum OpenBao: BackendKind {
     private static func jwtFile(
         for way: OpenBaoSettings.Way, _ entry: ConfigurationEntry?
     ) throws(ConfigurationError) -> OpenBaoJWTFile? {
-        guard way == .jwt || way == .kubernetes else { return nil }
-        guard let entry, case .text(let path) = entry.value else {
-            guard way == .kubernetes else { return nil }
-            // A missing file is no error yet, because the program may give the JWT as its PIN.
-            let file = OpenBaoJWTFile(path: OpenBaoJWTFile.kubernetesPath)
-            _ = try? file.read()
-            return file
-        }
-        let file = OpenBaoJWTFile(path: entry.located(path))
-        do throws(CredentialError) {
-            _ = try file.read()
-        } catch {
-            throw entry.error(error.description, error.isPermission ? .permission : .invalid)
-        }
-        return file
+        guard way == .kubernetes || (way == .jwt && entry != nil) else { return nil }
+        let jwt = OpenBaoJWTFile(path: entry.map { $0.located($0.text ?? "") } ?? OpenBaoJWTFile.kubernetesPath)
+        // A missing default file is no error yet, because the program may give the JWT as its PIN.
+        guard let error = jwt.file.reload(), let entry else { return jwt }
+        throw entry.error(error.description, error.isPermission ? .permission : .invalid)
     }
 
     static func make(_ slot: Configuration.Slot, transport: any HTTPTransport) -> any Backend {

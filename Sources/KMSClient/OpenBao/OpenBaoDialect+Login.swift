@@ -26,7 +26,7 @@ extension OpenBaoDialect {
         let colon = UInt8(ascii: ":")
         let (name, secret) = credential.withBytes { bytes in
             (
-                String(decoding: bytes.prefix { $0 != colon }, as: UTF8.self),
+                String(decoding: bytes.prefix(bytes.firstIndex(of: colon) ?? 0), as: UTF8.self),
                 Secret(bytes.drop { $0 != colon }.dropFirst())
             )
         }
@@ -35,12 +35,8 @@ extension OpenBaoDialect {
             throw BackendError(.unauthenticated, "login: the credential must be \(form)")
         }
         var body = JSONText()
-        if way == .approle {
-            body.add("role_id", name)
-            body.add("secret_id", secret.text)
-        } else {
-            body.add("password", secret.text)
-        }
+        if way == .approle { body.add("role_id", name) }
+        secret.withBytes { body.add(way == .approle ? "secret_id" : "password", utf8: $0) }
         var request = HTTPRequest(.post, path.login(user: way == .approle ? nil : name), body: (consume body).finish())
         let report = LoginReport(way == .approle ? "the role ID and secret ID" : "the user name and password")
         return try issueToken(&request, hiding: secret, report, on: session, deadline: deadline)
@@ -61,9 +57,9 @@ extension OpenBaoDialect {
             throw BackendError(
                 .unauthenticated, "login: the credential is not a JWT; to use jwt_file, omit the PIN and api_key")
         }
-        var body = JSONText(reserving: 256 + jwt.count)
+        var body = JSONText()
         if let role = settings.role { body.add("role", role) }
-        body.add("jwt", jwt.text)
+        jwt.withBytes { body.add("jwt", utf8: $0) }
         var request = HTTPRequest(.post, path.login(user: nil), body: (consume body).finish())
         do throws(BackendError) {
             return try issueToken(&request, hiding: jwt, report, on: session, deadline: deadline)
@@ -108,7 +104,7 @@ extension OpenBaoDialect {
                 .unauthenticated,
                 "login: the credential is not a token; for a role or a user set auth = \"approle\" or \"userpass\"")
         }
-        let header = token.withBytes { Secret(Array("Bearer ".utf8) + $0) }
+        let header = Secret(joining: [Secret("Bearer "), token])
         let data = try ownToken(header, hiding: token, on: session, deadline: deadline)
         let seconds = data?.isRenewable == true ? data?.seconds ?? 0 : 0
         return SessionToken(

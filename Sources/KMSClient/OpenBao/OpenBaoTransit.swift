@@ -8,12 +8,14 @@ internal import OpenSSLCrypto
 package final class OpenBaoTransit: Backend {
     let session: KMSSession
     let path: OpenBaoPath
+    private let jwt: OpenBaoJWTFile?
     package let takesUserNames: Bool
     /// Reads keys and certificates in PEM. Made when there are some.
     private let context = Locked<LibraryContext?>(nil)
 
     package init(_ settings: OpenBaoSettings = OpenBaoSettings(), transport: any HTTPTransport) {
         path = OpenBaoPath(settings)
+        jwt = settings.jwtFile
         takesUserNames = settings.way.hasUserNames
         session = KMSSession(OpenBaoDialect(settings: settings, path: path), transport: transport)
     }
@@ -29,6 +31,8 @@ package final class OpenBaoTransit: Backend {
     package func authenticate(_ credential: Secret, deadline: Deadline) throws(BackendError) {
         try session.authenticate(credential, deadline: deadline)
     }
+
+    package func reloadCredentialFiles() { jwt?.file.reload() }
 
     package var loginReport: LoginReport? { session.loginReport }
 

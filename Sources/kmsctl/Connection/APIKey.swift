@@ -51,7 +51,7 @@ enum APIKey {
     static func argument(_ typed: Secret) throws -> Secret {
         do {
             return try checked(
-                try CredentialSource.resolve(typed.text, environment: Environment.value), origin: "the supplied value")
+                try CredentialSource.resolve(typed, environment: Environment.value), origin: "the supplied value")
         } catch let error as CredentialError {
             throw CommandFailure(.input, "the API key: \(error.description)")
         }

@@ -65,7 +65,7 @@ final class AdminClient {
     /// - Parameter basic: base64 of `name:secret`; an API key is that already.
     @discardableResult
     func authenticate(basic: Secret, proof: SecondFactorProof? = nil) throws -> AuthResponse {
-        authorization = Secret("Basic " + basic.text)
+        authorization = Secret(joining: [Secret("Basic "), basic])
         let answer = try send(
             .post, "/sys/v1/session/auth", body: proof, doing: "authenticating", as: AuthResponse.self)
         authorization = Secret("Bearer " + answer.accessToken)
@@ -73,7 +73,7 @@ final class AdminClient {
     }
 
     func beginEnrollment(basic: Secret, proof: SecondFactorProof?) throws -> TOTPEnrollment {
-        authorization = Secret("Basic " + basic.text)
+        authorization = Secret(joining: [Secret("Basic "), basic])
         return try send(
             .post, "/sys/v1/totp/enroll", body: proof, doing: "setting up the second factor", as: TOTPEnrollment.self)
     }

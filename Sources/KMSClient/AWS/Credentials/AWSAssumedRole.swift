@@ -7,7 +7,7 @@ internal import KMSTransport
 /// on EKS, or to who has other credentials.
 final class AWSAssumedRole: AWSTemporaryCredentials {
     enum Proof: Sendable {
-        case webIdentity(AWSProof)
+        case webIdentity(CredentialFile<Secret>, path: String)
         case credentials(AWSCredentialSource)
     }
 
@@ -25,8 +25,6 @@ final class AWSAssumedRole: AWSTemporaryCredentials {
     private let terms: Terms
     private let proof: Proof
     private let service: AWSTokenService
-    /// Made at the first request.
-    private let transport = Locked<CurlTransport?>(nil)
 
     init(_ terms: Terms, _ proof: Proof, at service: AWSTokenService) {
         self.terms = terms
@@ -44,10 +42,18 @@ final class AWSAssumedRole: AWSTemporaryCredentials {
         }
     }
 
+    var tokenFile: CredentialFile<Secret>? {
+        switch proof {
+        case .webIdentity(let file, _): file
+        case .credentials(.fixed): nil
+        case .credentials(.temporary(let other)): other.tokenFile
+        }
+    }
+
     /// What the role is assumed with, for `kmsctl doctor`.
     private var basis: String {
         switch proof {
-        case .webIdentity(let token): "the token in \(token.file ?? "a file")"
+        case .webIdentity(_, let path): "the token in \(path)"
         case .credentials(.fixed(_, let origin)): origin
         case .credentials(.temporary(let other)): other.origin
         }
@@ -65,11 +71,11 @@ final class AWSAssumedRole: AWSTemporaryCredentials {
         }
         let deadline = deadline.limited(toMilliseconds: AWSAssumedRole.patience)
         var (request, secrets) = try request(deadline)
+        defer { request.wipeBody() }
         request.expectsJSON = false
         var response: HTTPResponse
         do throws(TransportError) {
-            let transport = try transport.kept { () throws(TransportError) in try CurlTransport(service.options) }
-            response = try transport.perform(request, deadline: deadline)
+            response = try service.connection.perform(request, deadline: deadline)
         } catch {
             var failure = BackendError(error)
             let cause = failure.message
@@ -89,7 +95,7 @@ final class AWSAssumedRole: AWSTemporaryCredentials {
             guard response.status >= 500 || response.status == 429 else {
                 throw foreignAnswer("status \(response.status), with neither credentials nor an error in STS's XML")
             }
-            // `AWSTokenService.status` may have replaced the status.
+            // `TokenService` may have replaced the status.
             let cause = response.status == 429 ? "status 429" : "a server error"
             throw BackendError(.unavailable, "assume \(origin): \(cause)", remedy: service.remedy)
         }
@@ -102,12 +108,11 @@ final class AWSAssumedRole: AWSTemporaryCredentials {
         ]
         if let seconds = terms.seconds { fields.append(("DurationSeconds", seconds)) }
         switch proof {
-        case .webIdentity(let file):
-            let token = file.current
-            fields += [("Action", "AssumeRoleWithWebIdentity"), ("WebIdentityToken", token.text)]
-            var request = HTTPRequest(.get, "/?" + AWSAssumedRole.form(fields))
-            request.headers = RequestHeaders([(name: "Accept", value: Secret("text/xml"))])
-            return (request, [token])
+        case .webIdentity(let file, _):
+            file.reload()
+            let token = file.value
+            fields.append(("Action", "AssumeRoleWithWebIdentity"))
+            return (TokenService.post("/", fields, secrets: [("WebIdentityToken", token)], accept: "text/xml"), [token])
         case .credentials(let source):
             let key =
                 switch source {
@@ -116,14 +121,10 @@ final class AWSAssumedRole: AWSTemporaryCredentials {
                 }
             fields.append(("Action", "AssumeRole"))
             if let externalID = terms.externalID { fields.append(("ExternalId", externalID)) }
-            var request = HTTPRequest(.post, "/", body: Array(AWSAssumedRole.form(fields).utf8))
+            var request = HTTPRequest(.post, "/", body: Array(TokenService.form(fields).utf8))
             request.headers = key.formHeaders(region: service.region)
             return (request, key.secrets)
         }
-    }
-
-    private static func form(_ fields: [(name: String, value: String)]) -> String {
-        fields.map { "\($0.name)=\(PercentCoding.encode($0.value.utf8))" }.joined(separator: "&")
     }
 
     /// Not a protocol violation, for which kmsctl would suspect the endpoint of the KMS.
@@ -157,21 +158,15 @@ final class AWSAssumedRole: AWSTemporaryCredentials {
 /// Where the Security Token Service is.
 struct AWSTokenService: Sendable {
     let region: String
-    let options: TransportOptions
+    let connection: TokenService
     let endpoint: AWSSharedFile.Setting
 
     init(_ slot: Configuration.Slot, region: String, endpoint: AWSSharedFile.Setting) {
         self.region = region
         self.endpoint = endpoint
-        var options = TransportOptions(endpoint: endpoint.value)
-        options.server = "the STS endpoint"
-        options.allowsLoopbackHTTP = true
-        options.tls = slot.tls
-        options.tls.serverName = nil
-        options.proxy = slot.proxy
-        options.statusOf = { AWSTokenService.status(of: $0) }
-        options.maximumResponseBytes = XMLLeaves.maximumBytes
-        self.options = options
+        connection = TokenService(
+            endpoint.value, slot, name: "the STS endpoint", plainAddresses: [], maxBytes: XMLLeaves.maximumBytes,
+            status: Self.status)
     }
 
     /// The remedy for an outage.
@@ -189,11 +184,9 @@ struct AWSTokenService: Sendable {
     }
 
     /// The status that the transport acts on: it retries 429 and 503. STS sends some transient errors with status 400.
-    static func status(of response: HTTPResponse) -> Int {
-        if !response.isSuccess, case .error(let code, _)? = AWSTokenAnswer(response.body) {
-            if ["Throttling", "ThrottlingException", "RequestLimitExceeded"].contains(code) { return 429 }
-            if code == "IDPCommunicationError" { return 503 }
-        }
-        return response.status >= 500 ? 503 : response.status
+    private static func status(of response: HTTPResponse) -> Int? {
+        guard !response.isSuccess, case .error(let code, _)? = AWSTokenAnswer(response.body) else { return nil }
+        if ["Throttling", "ThrottlingException", "RequestLimitExceeded"].contains(code) { return 429 }
+        return code == "IDPCommunicationError" ? 503 : nil
     }
 }

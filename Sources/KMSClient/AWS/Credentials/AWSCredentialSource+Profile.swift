@@ -100,8 +100,8 @@ extension AWSCredentialSource {
         var terms = AWSAssumedRole.Terms(role: role.value, origin: role.origin)
         if let session = profile.option("role_session_name", scope) { terms.session = session.value }
         if role.origin != "AWS_ROLE_ARN" { terms.seconds = profile["duration_seconds"] }
-        let proof = try AWSProof(file: file.value, file.origin)
-        return .temporary(try AWSAssumedRole(terms, .webIdentity(proof), at: service.checked()))
+        let proof = try AWSAssumedRole.Proof.webIdentity(.awsToken(at: file.value, file.origin), path: file.value)
+        return .temporary(try AWSAssumedRole(terms, proof, at: service.checked()))
     }
 
     /// Throws if botocore would use access keys from the file of an older tool.

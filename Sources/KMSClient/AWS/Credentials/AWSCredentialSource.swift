@@ -60,12 +60,12 @@ enum AWSCredentialSource: Sendable {
     ) throws(ConfigurationError) -> AWSCredentialSource {
         let (server, path) = split(address)
         try check(server, variable)
-        var proof: AWSProof?
+        var proof: CredentialFile<Secret>?
         let file = "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"
         if let path = scope.environment(file) {
-            proof = try AWSProof(file: path, file)
-        } else if let token = scope.environment("AWS_CONTAINER_AUTHORIZATION_TOKEN") {
-            proof = AWSProof(Secret(token))
+            proof = try .awsToken(at: path, file)
+        } else if let token = scope.environment("AWS_CONTAINER_AUTHORIZATION_TOKEN").map({ Secret($0) }) {
+            proof = CredentialFile(initial: token) { token }
         }
         return .temporary(AWSRole(.container(path: path, proof: proof), at: server))
     }
@@ -104,10 +104,8 @@ enum AWSCredentialSource: Sendable {
     }
 
     private static func check(_ server: String, _ variable: String) throws(ConfigurationError) {
-        let options = AWSRole.options(server)
         do throws(EndpointURL.Failure) {
-            _ = try EndpointURL(
-                server, allowsLoopbackHTTP: options.allowsLoopbackHTTP, plainAddresses: options.plainAddresses)
+            _ = try EndpointURL(server, allowsLoopbackHTTP: true, plainAddresses: AWSRole.plainAddresses)
         } catch {
             throw ConfigurationError(
                 "\(variable): \(error.reason). http:// is also allowed for AWS's credential endpoints, such as"

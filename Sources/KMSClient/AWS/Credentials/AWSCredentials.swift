@@ -43,6 +43,8 @@ final class AWSCredentials: Sendable {
         }
     }
 
+    func reloadFiles() { if case .temporary(let role)? = source { role.tokenFile?.reload() } }
+
     /// The credentials of the last login or renewal.
     var latest: Current? { state.withLock { $0.current } }
 

@@ -10,18 +10,18 @@ final class AWSRole: AWSTemporaryCredentials {
         /// EC2's metadata service, version 2.
         case instance
         /// The path of the credentials, and what the service wants to see.
-        case container(path: String, proof: AWSProof?)
+        case container(path: String, proof: CredentialFile<Secret>?)
     }
 
     let place: Place
     /// `http://ADDRESS[:PORT]`
     let address: String
-    /// Made at the first request.
-    private let transport = Locked<CurlTransport?>(nil)
+    private let service: TokenService
 
     init(_ place: Place, at address: String) {
         self.place = place
         self.address = address
+        service = TokenService(address, nil, plainAddresses: Self.plainAddresses)
     }
 
     var origin: String {
@@ -32,6 +32,7 @@ final class AWSRole: AWSTemporaryCredentials {
     }
 
     var fixedKey: AWSAccessKey? { nil }
+    var tokenFile: CredentialFile<Secret>? { if case .container(_, let proof) = place { proof } else { nil } }
 
     /// The addresses that AWS's documentation names for these services. They are link-local: what is sent there never
     /// leaves the machine, which is why plain http is enough.
@@ -39,16 +40,8 @@ final class AWSRole: AWSTemporaryCredentials {
         ("169.254.169.254", "fd00:ec2::254", "169.254.170.2", "169.254.170.23", "fd00:ec2::23")
     }
 
-    static func options(_ address: String) -> TransportOptions {
-        var options = TransportOptions(endpoint: address)
-        options.allowsLoopbackHTTP = true
-        let known = addresses
-        options.plainAddresses = [known.instance, known.instanceIPv6, known.container, known.pod, known.podIPv6]
-        // Also with https:// the service is local, and a proxy would reach that of its own machine.
-        options.proxy = ProxySettings()
-        // The transport retries 503, and AWS's tools retry every server error of these services.
-        options.statusOf = { $0.status >= 500 ? 503 : $0.status }
-        return options
+    static var plainAddresses: [String] {
+        [addresses.instance, addresses.instanceIPv6, addresses.container, addresses.pod, addresses.podIPv6]
     }
 
     /// In milliseconds. The service is on this very machine, or there is none.
@@ -58,7 +51,8 @@ final class AWSRole: AWSTemporaryCredentials {
         let deadline = deadline.limited(toMilliseconds: AWSRole.patience)
         switch place {
         case .container(let path, let proof):
-            return try key(ask(.get, path, authorization: proof?.current, deadline: deadline))
+            proof?.reload()
+            return try key(ask(.get, path, authorization: proof?.value, deadline: deadline))
         case .instance:
             let lifetime = [(name: "X-aws-ec2-metadata-token-ttl-seconds", value: Secret("21600"))]
             let token = Secret(try ask(.put, "/latest/api/token", lifetime, deadline: deadline).body)
@@ -84,10 +78,7 @@ final class AWSRole: AWSTemporaryCredentials {
         if !headers.isEmpty { request.headers = RequestHeaders(headers) }
         let response: HTTPResponse
         do throws(TransportError) {
-            let transport = try transport.kept { () throws(TransportError) in
-                try CurlTransport(AWSRole.options(address))
-            }
-            response = try transport.perform(request, deadline: deadline)
+            response = try service.perform(request, deadline: deadline)
         } catch {
             var failure = BackendError(error)
             failure.message = "the credentials of \(origin) cannot be fetched: \(failure.message)"
