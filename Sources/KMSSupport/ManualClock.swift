@@ -23,6 +23,8 @@ public final class ManualClock: Sendable {
         time.wrappingAdd(UInt64(clamping: milliseconds) &* 1_000_000, ordering: .relaxed)
     }
 
+    package func advance(seconds: Int) { advance(milliseconds: seconds * 1_000) }
+
     /// Runs `body` with this clock as that of the calling thread. Several threads can share one.
     package func run<Result, Failure: Error>(_ body: () throws(Failure) -> Result) throws(Failure) -> Result {
         let outer = manual_clock_exchange(Unmanaged.passUnretained(self).toOpaque())

@@ -9,7 +9,7 @@ import Testing
 @Suite("A credential in a file that is written anew")
 struct CredentialFileTests {
     private let backend: FakeBackend
-    private let clock = Clock()
+    private let clock = ManualClock()
     private let folder: ConfigurationFolder
 
     init() throws {
@@ -27,7 +27,7 @@ struct CredentialFileTests {
         if isConfigured { settings = try folder.load("api_key = \"\(reference)\"").slots[0] }
         return Token(
             slotID: 1, settings: settings, endpoint: "https://kms.invalid", backend: backend,
-            context: try TestContext.get(), now: clock.now)
+            context: try TestContext.get(), now: { [clock] in clock.now })
     }
 
     private func login(_ token: Token, _ pin: String?) throws {

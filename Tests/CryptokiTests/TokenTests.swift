@@ -11,7 +11,7 @@ import Testing
 @Suite("Token: login, search, signature")
 struct TokenTests {
     private let backend: FakeBackend
-    private let clock = Clock()
+    private let clock = ManualClock()
 
     init() throws {
         backend = FakeBackend(
@@ -30,7 +30,7 @@ struct TokenTests {
         settings.verifiedSignatures = .off
         return Token(
             slotID: 1, settings: settings, endpoint: "https://kms.invalid", backend: backend,
-            context: try TestContext.get(), now: clock.now)
+            context: try TestContext.get(), now: { [clock] in clock.now })
     }
 
     private func login(_ token: Token, _ pin: String?, _ user: CK_USER_TYPE = CKU_USER) throws {
@@ -318,13 +318,4 @@ func withTemplate<Result>(
             return try body(Template(&attributes, CK_ULONG(attributes.count)))
         }
     }
-}
-
-/// A clock that only the test moves.
-final class Clock: Sendable {
-    private let nanoseconds = Locked<UInt64>(1)
-
-    func advance(seconds: UInt64) { nanoseconds.withLock { $0 += seconds * 1_000_000_000 } }
-
-    var now: @Sendable () -> UInt64 { { [nanoseconds] in nanoseconds.withLock { $0 } } }
 }

@@ -71,8 +71,8 @@ struct ServiceOperationTests {
         var rules = LoginRules()
         rules.entries = 100
         rules.failures = 2
-        let clock = SessionsTests.Clock()
-        let throttle = LoginThrottle(rules: rules) { clock.now }
+        let clock = ManualClock()
+        let throttle = LoginThrottle(rules: rules) { clock.instant }
         for _ in 0..<3 {
             clock.advance(seconds: 1)
             try await throttle.attempt("admin", from: "1.2.3.4", .failure)

@@ -10,7 +10,7 @@ import Testing
 /// A token in front of a fake KMS, with a session.
 struct Rig {
     let backend: FakeBackend
-    let clock = Clock()
+    let clock = ManualClock()
     let token: Token
     let session: Session
 
@@ -29,7 +29,7 @@ struct Rig {
     }
 
     static func token(
-        _ backend: FakeBackend, _ clock: Clock, cacheSeconds: Int = 60, hasLocalSessionKeys: Bool = false,
+        _ backend: FakeBackend, _ clock: ManualClock, cacheSeconds: Int = 60, hasLocalSessionKeys: Bool = false,
         verifiedSignatures: VerifiedSignatures = .rsa, deadlineMilliseconds: Int = 600_000, keys: [String] = [],
         _ context: LibraryContext
     ) -> Token {
@@ -41,7 +41,7 @@ struct Rig {
         settings.verifiedSignatures = verifiedSignatures
         return Token(
             slotID: 1, settings: settings, endpoint: "https://kms.invalid", backend: backend, context: context,
-            now: clock.now)
+            now: { [clock] in clock.now })
     }
 
     func login(_ pin: String = "right") throws { try withInput(Array(pin.utf8)) { try token.login(CKU_USER, pin: $0) } }

@@ -198,8 +198,8 @@ struct MultiPartAPITests {
     func limits() async throws {
         let masterKey = try #require(MasterKey(text: Array(String(repeating: "01", count: 32).utf8)))
         let engine = try CryptoEngine(masterKey: masterKey, in: ProcessContext.get())
-        let clock = Locked(ContinuousClock.now)
-        let multiPart = MultiPart(engine: engine) { clock.withLock { $0 } }
+        let clock = ManualClock()
+        let multiPart = MultiPart(engine: engine) { clock.instant }
         let key = Secret([UInt8](repeating: 2, count: 16))
 
         func begin(_ mode: CipherMode, _ owner: String, _ direction: CipherRules.Direction = .encrypt) throws -> [UInt8]
@@ -254,20 +254,20 @@ struct MultiPartAPITests {
         }
 
         // Too many at a time: refused while all are busy, else the one that has been idle longest goes.
-        clock.withLock { $0 += MultiPart.idleLimit + .seconds(1) }
+        clock.advance(by: MultiPart.idleLimit + .seconds(1))
         let oldest = try begin(.ctr, "a")
-        clock.withLock { $0 += .seconds(1) }
+        clock.advance(by: .seconds(1))
         for _ in 1..<MultiPart.ownerLimit { _ = try begin(.ctr, "a") }
         #expect(status { _ = try begin(.ctr, "a") } == 429)
         #expect(status { _ = try begin(.ctr, "b") } == 200)
-        clock.withLock { $0 += MultiPart.busyTime }
+        clock.advance(by: MultiPart.busyTime)
         let next = try begin(.ctr, "a")
         #expect(status { _ = try update(oldest, 1) } == 410)
         let used = try update(next, 1)
 
-        clock.withLock { $0 += MultiPart.idleLimit }
+        clock.advance(by: MultiPart.idleLimit)
         #expect(status { _ = try update(used, 1) } == 200)
-        clock.withLock { $0 += MultiPart.idleLimit + .seconds(1) }
+        clock.advance(by: MultiPart.idleLimit + .seconds(1))
         _ = try begin(.ctr, "a")
         #expect(status { _ = try update(used, 1) } == 410)
     }

@@ -6,19 +6,12 @@ import Testing
 
 @Suite("Sessions")
 struct SessionsTests {
-    /// A clock that the test moves.
-    final class Clock: Sendable {
-        private let instant = Locked(ContinuousClock.now)
-        var now: ContinuousClock.Instant { instant.withLock { $0 } }
-        func advance(seconds: Int) { instant.withLock { $0 += .seconds(seconds) } }
-    }
-
-    let clock = Clock()
+    let clock = ManualClock()
     let sessions: Sessions
 
     init() throws {
         let clock = clock
-        sessions = Sessions(in: try ProcessContext.get()) { clock.now }
+        sessions = Sessions(in: try ProcessContext.get()) { clock.instant }
     }
 
     @Test("tokens have 64 random bytes and name their session")
@@ -112,7 +105,7 @@ struct SessionsTests {
     @Test("after five failures a login must wait, twice as long each time, from that address only")
     func throttle() async throws {
         let clock = clock
-        let throttle = LoginThrottle { clock.now }
+        let throttle = LoginThrottle { clock.instant }
         for _ in 0..<5 { try await throttle.attempt("u", from: "a", .failure) }
         try await throttle.attempt("u", from: "b")
         try await throttle.attempt("v", from: "a")
