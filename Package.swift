@@ -204,7 +204,7 @@ let package = Package(
         .target(
             name: "CommandSupport",
             dependencies: [
-                "CProcess", "KMSModel", "KMSSupport", "OpenSSLCrypto",
+                "CProcess", "FortanixAPI", "KMSModel", "KMSSupport", "OpenSSLCrypto",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ],
             swiftSettings: strict),

@@ -1,38 +1,68 @@
-/// Why a command ends: a sentence, a remedy, and the exit code.
-package struct CommandFailure: Error {
-    /// The exit codes of `kmsctl --help` and kmsctl(1).
-    package enum Code: Int32 {
-        case refused = 1
-        case input = 2
-        case unreachable = 3
-        case unauthenticated = 4
-        case notFound = 5
-        case issuance = 6
+import FortanixAPI
 
-        /// Stable, for --json.
-        package var name: String {
+/// The error of every command, agent and step of doctor: a sentence, a remedy, and the exit code.
+package struct CommandFailure: Error {
+    package enum Code: Sendable {
+        case refused, unreachable, unauthenticated, notFound, invalidResponse
+        /// An option, a file or a setting is wrong.
+        case input
+        /// The ACME client obtained no usable certificate.
+        case issuance
+        /// Key and certificate are not what the host needs.
+        case data
+        case cannotCreate, output
+        /// The run was interrupted, or another agent is writing.
+        case temporary
+
+        /// The exit codes, and their stable names in JSON. Agents use those of sysexits.h.
+        package var exit: (command: (status: Int32, name: String), agent: (status: Int32, name: String)) {
             switch self {
-            case .refused: "refused"
-            case .input: "input"
-            case .unreachable: "unreachable"
-            case .unauthenticated: "unauthenticated"
-            case .notFound: "not_found"
-            case .issuance: "issuance"
+            case .refused: ((1, "refused"), (77, "refused"))
+            case .invalidResponse: ((1, "refused"), (76, "protocol"))
+            case .input: ((2, "input"), (78, "configuration"))
+            case .data: ((2, "input"), (65, "data"))
+            case .cannotCreate: ((2, "input"), (73, "cannot_create"))
+            case .output: ((2, "input"), (74, "output"))
+            case .unreachable: ((3, "unreachable"), (69, "unavailable"))
+            case .temporary: ((3, "unreachable"), (75, "temporary"))
+            case .unauthenticated: ((4, "unauthenticated"), (77, "refused"))
+            case .notFound: ((5, "not_found"), (66, "not_found"))
+            case .issuance: ((6, "issuance"), (65, "data"))
             }
         }
     }
 
+    /// What a caller may branch on besides the code.
+    package enum Cause: Sendable, Equatable {
+        case refusal(KnownRefusal)
+        case invalidRequest
+        /// The object was deleted, its name is mistyped, or the app lost its group.
+        case unseen(String)
+        /// The object is disabled or at the end of its life.
+        case ended(String)
+        /// Several polls confirm that the object is gone, so an agent removes its entry.
+        case withdrawn
+        /// Doctor reports the step as skipped.
+        case notApplicable
+    }
+
     package var code: Code
+    package var cause: Cause?
     package var message: String
     package var remedy: String?
-    /// The KMS answered, but not in a way that can be understood.
-    package var isUnintelligible = false
 
-    package init(_ code: Code, _ message: String, remedy: String? = nil) {
-        self.code = code
-        self.message = message
-        self.remedy = remedy
+    package init(_ code: Code, _ message: String, cause: Cause? = nil, remedy: String? = nil) {
+        (self.code, self.cause, self.message, self.remedy) = (code, cause, message, remedy)
     }
+
+    /// Other errors come from OpenSSL, and concern a key or a certificate.
+    package init(_ error: any Error) { self = error as? CommandFailure ?? CommandFailure(.data, "\(error)") }
+
+    /// Whether the server responded without a usable result.
+    package var isRefusal: Bool { code == .refused || code == .invalidResponse }
+
+    /// Whether requests for other objects would fail too.
+    package var endsRun: Bool { code == .unreachable || code == .unauthenticated }
 
     /// Both, where they are no error.
     package var sentence: String {

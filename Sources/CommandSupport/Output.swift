@@ -86,7 +86,8 @@ package enum Output {
     package static func report(_ failure: CommandFailure, asJSON: Bool) {
         if asJSON {
             return report(
-                failure: failure.message, name: failure.code.name, code: failure.code.rawValue, remedy: failure.remedy)
+                failure: failure.message, name: failure.code.exit.command.name, code: failure.code.exit.command.status,
+                remedy: failure.remedy)
         }
         note(failure.message)
         if let remedy = failure.remedy { write("        \(printable(remedy))\n") }

@@ -63,12 +63,11 @@ struct KMSCtl: ParsableCommand {
             try Output.check()
         } catch let failure as CommandFailure {
             Output.report(failure, asJSON: arguments.contains("--json"))
-            end(failure.code.rawValue)
+            end(failure.code.exit.command.status)
         } catch {
             root.conclude(error, asJSON: arguments.contains("--json"))
         }
     }
-
 }
 
 extension ParsableCommand {
@@ -90,7 +89,7 @@ extension ParsableCommand {
             try Output.check()
         } catch {
             Output.report(error, asJSON: asJSON)
-            end(error.code.rawValue)
+            end(error.code.exit.command.status)
         }
         end(code.rawValue)
     }

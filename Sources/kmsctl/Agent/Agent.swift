@@ -32,7 +32,7 @@ final class Agent {
         self.store = store
         self.rules = rules
         self.credential = credential
-        stop = StopSignal(exitCode: options.watch ? 0 : AgentFailure.Code.temporary.rawValue)
+        stop = StopSignal(exitCode: options.watch ? 0 : CommandFailure.Code.temporary.exit.agent.status)
     }
 
     /// The same for every agent: makes source and store, runs, and ends with the exit code of the first failure.
@@ -51,20 +51,20 @@ final class Agent {
                 context: try ToolContext.get(), acceptsCommonName: options.acceptCommonName)
             agent = Agent(options, source(rules), try options.store(zone: zone), rules, try credential())
         } catch {
-            let failure = AgentFailure(error)
+            let failure = CommandFailure(error)
             try AgentEvent(failure, nil, zone ?? options.output ?? "").show(asJSON: options.connection.json)
             _ = Output.takeLoss()
-            throw ExitCode(failure.code.rawValue)
+            throw ExitCode(failure.code.exit.agent.status)
         }
         let code = try options.watch && !options.dryRun ? agent.watch() : agent.once()
-        if let code { throw ExitCode(code.rawValue) }
+        if let code { throw ExitCode(code.exit.agent.status) }
     }
 
-    private func once() throws -> AgentFailure.Code? {
+    private func once() throws -> CommandFailure.Code? {
         let pass = pass()
         for event in pass.events { try event.show(asJSON: options.connection.json) }
         if stop.isRequested, pass.failures.isEmpty {
-            let failure = AgentFailure(.temporary, "interrupted; the remaining entries are unchanged")
+            let failure = CommandFailure(.temporary, "interrupted; the remaining entries are unchanged")
             try AgentEvent(failure, nil, store.name).show(asJSON: options.connection.json)
             _ = Output.takeLoss()
             return failure.code
@@ -74,7 +74,7 @@ final class Agent {
         return pass.failures.first?.code ?? .output
     }
 
-    private func watch() throws -> AgentFailure.Code? {
+    private func watch() throws -> CommandFailure.Code? {
         Output.dropWhatNobodyReads()
         while true {
             let pass = pass()
@@ -120,7 +120,7 @@ final class Agent {
             attempts = 0
             return max(1, regular)
         }
-        let isAway = pass.failures.contains { $0.code == .unavailable }
+        let isAway = pass.failures.contains { $0.code == .unreachable }
         let step = min(isAway ? Self.longestAbsence : Self.longestBackoff, 1 << min(attempts, 6))
         attempts += 1
         let wait = step - Int.random(in: 0...step / 3)

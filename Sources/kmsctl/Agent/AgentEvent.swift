@@ -45,12 +45,12 @@ struct AgentEvent: Encodable {
         fingerprint = certificate.fingerprint
     }
 
-    init(_ failure: AgentFailure, _ host: String?, _ store: String) {
+    init(_ failure: CommandFailure, _ host: String?, _ store: String) {
         self.init(.failed, host, store)
         message = failure.message
         remedy = failure.remedy
-        code = failure.code.name
-        exit_code = failure.code.rawValue
+        code = failure.code.exit.agent.name
+        exit_code = failure.code.exit.agent.status
     }
 
     func show(asJSON: Bool) throws {

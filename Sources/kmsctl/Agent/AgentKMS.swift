@@ -1,8 +1,9 @@
+import CommandSupport
 import FortanixAPI
 import KMSClient
 import KMSSupport
 
-/// A KMS of any kind, as agents need it for stored keys. All functions throw `AgentFailure` or `CommandFailure`.
+/// A KMS of any kind, as agents need it for stored keys. All functions throw `CommandFailure`.
 protocol AgentKMS: KeyReader {
     /// The object of this name; of several versions the one for servers.
     func servedObject(_ name: String) throws -> Sobject

@@ -1,3 +1,4 @@
+import CommandSupport
 import KMSSupport
 
 /// One look at all hosts.
@@ -12,7 +13,7 @@ final class AgentPass {
 
     /// In order.
     private(set) var events: [AgentEvent] = []
-    private(set) var failures: [AgentFailure] = []
+    private(set) var failures: [CommandFailure] = []
     /// Seconds until the next look, as certificates demand it.
     private(set) var due: Int?
     /// The shortest time that a certificate in use still has; nil: none is in use, or all have ended.
@@ -46,7 +47,7 @@ final class AgentPass {
             }
             for host in ours.subtracting(hosts).sorted() { remove(host, because: "it is no longer in the list") }
         } catch {
-            fail(nil, AgentFailure(error))
+            fail(nil, CommandFailure(error))
         }
         commit()
         for event in events {
@@ -68,13 +69,13 @@ final class AgentPass {
             do {
                 try store.refresh(host)
             } catch {
-                let failure = AgentFailure(error)
+                let failure = CommandFailure(error)
                 // A host has one event, and the first failure is the cause.
                 if !events.contains(where: { $0.event == .failed && ($0.host ?? host) == host }) {
                     events.removeAll { $0.host == host }
                     fail(host, failure)
                 }
-                if failure.code == .unavailable { return }
+                if failure.code == .unreachable { return }
             }
         }
     }
@@ -86,26 +87,26 @@ final class AgentPass {
             if let held { note(held.certificate) }
             do {
                 try load(host, held, try source.plan(host, held: held, client))
-            } catch let failure as AgentFailure where failure.absence != nil && options.watch {
+            } catch let failure as CommandFailure where failure.isAbsence && options.watch {
                 try miss(host, failure)
             }
             return true
         } catch {
-            let failure = AgentFailure(error)
+            let failure = CommandFailure(error)
             fail(host, failure)
-            return failure.code != .unavailable
+            return failure.code != .unreachable
         }
     }
 
     /// An object of the host cannot be had.
-    private func miss(_ host: String, _ failure: AgentFailure) throws {
+    private func miss(_ host: String, _ failure: CommandFailure) throws {
         // Also an entry that cannot be used any more.
         guard try store.held(host) != nil else {
             // Where there is none, there is nothing to try again soon.
             events.append(AgentEvent(failure, host, store.name))
             return
         }
-        guard failure.isWithdrawal else { throw failure }
+        guard failure.cause == .withdrawn else { throw failure }
         remove(host, because: failure.message)
     }
 
@@ -119,7 +120,7 @@ final class AgentPass {
             events.append(AgentEvent(.wouldLoad, host, store.name))
         case .replace(let make):
             let entry = try make()
-            guard !stop.isRequested else { throw AgentFailure(.temporary, "interrupted before it was loaded") }
+            guard !stop.isRequested else { throw CommandFailure(.temporary, "interrupted before it was loaded") }
             try store.put(entry)
             var event = AgentEvent(.loaded, host, store.name, entry.certificate)
             event.message = entry.advice
@@ -136,7 +137,7 @@ final class AgentPass {
             try store.remove(host)
             pending.append(event)
         } catch {
-            fail(host, AgentFailure(error))
+            fail(host, CommandFailure(error))
         }
     }
 
@@ -146,14 +147,14 @@ final class AgentPass {
             if !options.dryRun { try store.commit() }
             events += pending
         } catch {
-            let failure = AgentFailure(error)
+            let failure = CommandFailure(error)
             for event in pending { fail(event.host, failure) }
         }
     }
 
-    private func fail(_ host: String?, _ failure: AgentFailure) {
+    private func fail(_ host: String?, _ failure: CommandFailure) {
         failures.append(failure)
-        if host == nil || failure.code == .unavailable { isCutShort = true }
+        if host == nil || failure.code == .unreachable { isCutShort = true }
         events.append(AgentEvent(failure, host, store.name))
     }
 

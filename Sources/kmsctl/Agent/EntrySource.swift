@@ -1,11 +1,12 @@
+import CommandSupport
 import KMSSupport
 
 /// Where an agent's keys and certificates come from.
 protocol EntrySource: AnyObject {
-    /// Asked before each pass. All functions throw `AgentFailure` or `CommandFailure`.
+    /// Asked before each pass. All functions throw `CommandFailure`.
     func hosts() throws -> [String]
 
-    /// Looks, without changing anything. An `AgentFailure` that is a withdrawal means that the entry has to go.
+    /// Looks, without changing anything. A failure that is a withdrawal means that the entry has to go.
     ///
     /// - Parameter held: what is in use.
     func plan(_ host: String, held: HeldEntry?, _ client: any AgentKMS) throws -> EntryPlan
@@ -21,4 +22,14 @@ enum EntryPlan {
     case keep
     /// Makes or fetches the entry.
     case replace(make: () throws -> TLSEntry)
+}
+
+extension CommandFailure {
+    /// Whether the KMS does not provide an object, or not for use.
+    var isAbsence: Bool {
+        switch cause {
+        case .unseen, .ended, .withdrawn: true
+        default: false
+        }
+    }
 }

@@ -1,3 +1,4 @@
+import CommandSupport
 import KMSSupport
 
 /// Where NGINX takes keys and certificates from.
@@ -5,7 +6,7 @@ protocol EntryStore: AnyObject {
     /// For people.
     var name: String { get }
 
-    /// Before a pass over the hosts. All functions throw `AgentFailure`.
+    /// Before a pass over the hosts. All functions throw `CommandFailure`.
     func open() throws
 
     /// PEM of key and certificates; nil: there is no entry.

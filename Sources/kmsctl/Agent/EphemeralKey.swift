@@ -58,10 +58,12 @@ enum EphemeralKey {
         if !storesKey, try client.isKmsd() {
             do {
                 let descriptor = try makeTransient(type, client)
-                guard let blob = descriptor.transientKey else { throw AgentFailure(.protocolError, "no transient key") }
+                guard let blob = descriptor.transientKey else {
+                    throw CommandFailure(.invalidResponse, "no transient key")
+                }
                 let answer = try issue(.object(["transient_key": .text(blob.base64EncodedString())]))
                 return (try client.exportKey(descriptor, context), answer)
-            } catch let failure as CommandFailure where failure.code == .refused && !failure.isUnintelligible {
+            } catch let failure as CommandFailure where failure.code == .refused {
                 // Perhaps because it is transient; if not, the stored key is refused as well, and says why.
             }
         }
@@ -76,7 +78,7 @@ enum EphemeralKey {
             do {
                 try delete(kid, client)
             } catch let second {
-                throw AgentFailure(error).leaving(name, after: second)
+                throw CommandFailure(error).leaving(name, after: second)
             }
             throw error
         }
@@ -124,5 +126,19 @@ enum EphemeralKey {
     private static func delete(_ kid: String, _ client: AdminClient) throws {
         try client.send(
             .delete, "/crypto/v1/keys/\(AdminClient.escaped(kid))", doing: "deleting the key after its export")
+    }
+}
+
+extension CommandFailure {
+    /// A stored key could not be deleted either.
+    fileprivate func leaving(_ name: String, after error: any Error) -> CommandFailure {
+        var failure = self
+        let why = CommandFailure(error).message
+        if why != message { failure.message += "; \(why)" }
+        let left =
+            "The key \"\(name)\" is still in the KMS. Delete it, or wait: it expires ten minutes after creation, and"
+            + " then the next agent deletes it."
+        failure.remedy = [remedy, left].compactMap(\.self).joined(separator: " ")
+        return failure
     }
 }

@@ -42,8 +42,8 @@ final class EphemeralSource: EntrySource {
 
     func plan(_ host: String, held: HeldEntry?, _ kms: any AgentKMS) throws -> EntryPlan {
         guard let client = kms as? AdminClient else {
-            throw AgentFailure(
-                .configuration,
+            throw CommandFailure(
+                .input,
                 "short-lived keys need a plugin of Fortanix DSM or kmsd, but another backend is configured",
                 remedy: "Select a Fortanix DSM or kmsd with --endpoint, or load stored keys: kmsctl agent keyval.")
         }
@@ -73,7 +73,7 @@ final class EphemeralSource: EntrySource {
             }
             let certificate = try Certificate(der: leaf, in: rules.context)
             guard try certificate.isIssued(by: issuers[0], in: rules.context) else {
-                throw AgentFailure(
+                throw CommandFailure(
                     .data, "the certificate that the plugin issued is not signed by \"\(order.issuerCertificate)\"",
                     remedy: "Specify the certificate that matches the issuer's key.")
             }
@@ -112,12 +112,14 @@ extension EphemeralSource.Order {
         let certificates = try ([issuerCertificate] + chain).flatMap {
             try client.certificates(try client.usableObject($0), $0, context)
         }
-        guard !certificates.isEmpty else { throw AgentFailure(.data, "\"\(issuerCertificate)\" holds no certificate") }
+        guard !certificates.isEmpty else {
+            throw CommandFailure(.data, "\"\(issuerCertificate)\" holds no certificate")
+        }
         let rules = CertificateRules(context: context, acceptsCommonName: false)
         if let publicKey = key.pubKey,
             try !ServerCertificate(certificates, rules: rules).isOf(publicKey: Array(publicKey))
         {
-            throw AgentFailure(
+            throw CommandFailure(
                 .data, "\"\(issuerKey)\" is not the key of the certificate \"\(issuerCertificate)\"",
                 remedy: "Specify the CA's key and its matching certificate.")
         }

@@ -1,3 +1,4 @@
+import CommandSupport
 import Glibc
 
 /// Who may read an agent's folders and files besides the user that it runs as.
@@ -15,7 +16,7 @@ struct FolderAccess {
         } else if let number = gid_t(name), number != gid_t.max {
             group = number
         } else {
-            throw AgentFailure(.configuration, "there is no group \"\(name)\" on this machine")
+            throw CommandFailure(.input, "there is no group \"\(name)\" on this machine")
         }
     }
 

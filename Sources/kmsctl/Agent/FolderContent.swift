@@ -1,3 +1,4 @@
+import CommandSupport
 import Glibc
 import KMSSupport
 
@@ -13,10 +14,10 @@ struct FolderContent {
     /// As it is, as far as that is fit for private keys.
     let access: FolderAccess
 
-    /// - Throws: `AgentFailure` unless it is this user's, and empty or an agent's.
+    /// - Throws: `CommandFailure` unless it is this user's, and empty or an agent's.
     init(of path: String, _ folder: stat) throws {
         guard folder.st_uid == geteuid() else {
-            throw AgentFailure(
+            throw CommandFailure(
                 .cannotCreate, "\(path) belongs to another user",
                 remedy: "Specify a directory owned by the agent's user.")
         }
@@ -24,13 +25,13 @@ struct FolderContent {
         do {
             names = Set(try GivenFile.names(inFolder: path))
         } catch {
-            throw AgentFailure(.cannotCreate, "cannot read \(path): \(error.reason)")
+            throw CommandFailure(.cannotCreate, "cannot read \(path): \(error.reason)")
         }
         let isOwn = names.contains(Generation.parent) && !names.isDisjoint(with: [Self.lock, Self.link])
         // Those of an agent that has just begun, and of an empty file system.
         let known: Set = [Self.lock, Self.link, Self.newLink, Generation.parent, "lost+found"]
         guard isOwn || names.isSubset(of: known), !Self.isShared(folder) else {
-            throw AgentFailure(
+            throw CommandFailure(
                 .cannotCreate, "\(path) already exists and was not created by an agent",
                 remedy: "Specify a new or empty directory, such as \(path)/kms-tls.")
         }
@@ -53,12 +54,12 @@ struct FolderContent {
 
     /// Where `current` leads, from the folder; nil: there is no such link.
     ///
-    /// - Throws: `AgentFailure` when that is no generation of the same folder.
+    /// - Throws: `CommandFailure` when that is no generation of the same folder.
     static func target(in path: String) throws -> String? {
         guard let target = Path.link(at: "\(path)/\(link)") else { return nil }
         let parts = target.split(separator: "/", omittingEmptySubsequences: false)
         guard parts.count == 2, parts[0] == Generation.parent, !["", ".", ".."].contains(parts[1]) else {
-            throw AgentFailure(
+            throw CommandFailure(
                 .cannotCreate, "\(path)/\(link) points outside \(path)/\(Generation.parent)",
                 remedy: "Remove this link, or specify another directory.")
         }
@@ -70,7 +71,7 @@ struct FolderContent {
         var status = stat()
         guard lstat(path, &status) == 0 else { throw OutputFolder.failure(path) }
         guard status.st_mode & S_IFMT == kind, status.st_uid == geteuid() else {
-            throw AgentFailure(
+            throw CommandFailure(
                 .cannotCreate, "\(path) is not \(words) owned by the agent's user",
                 remedy: "Move it, or specify another directory.")
         }

@@ -1,3 +1,4 @@
+import CommandSupport
 import Glibc
 import KMSSupport
 
@@ -108,7 +109,8 @@ final class FolderStore: EntryStore {
         while flock(descriptor, LOCK_EX | LOCK_NB) != 0 {
             guard !deadline.isOver else {
                 close(descriptor)
-                throw AgentFailure(.temporary, "another agent is writing to \(folder.path)", remedy: "Try again later.")
+                throw CommandFailure(
+                    .temporary, "another agent is writing to \(folder.path)", remedy: "Try again later.")
             }
             Gate.pause(milliseconds: 50)
         }

@@ -1,3 +1,4 @@
+import CommandSupport
 import Glibc
 import KMSSupport
 
@@ -65,7 +66,7 @@ struct Generation {
             var bytes = try GivenFile(path: file).bytes
             return Secret(copying: &bytes)
         } catch {
-            throw AgentFailure(.cannotCreate, "cannot read \(file): \(error.reason)")
+            throw CommandFailure(.cannotCreate, "cannot read \(file): \(error.reason)")
         }
     }
 

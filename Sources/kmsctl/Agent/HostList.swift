@@ -63,9 +63,9 @@ enum HostList {
         return objects
     }
 
-    private static func failure(_ path: String, _ line: Int, _ reason: String) -> AgentFailure {
-        AgentFailure(
-            .configuration, (line > 0 ? "\(path):\(line): " : "\(path): ") + reason,
+    private static func failure(_ path: String, _ line: Int, _ reason: String) -> CommandFailure {
+        CommandFailure(
+            .input, (line > 0 ? "\(path):\(line): " : "\(path): ") + reason,
             remedy: "See kmsctl-agent(1) for an example.")
     }
 }

@@ -1,3 +1,4 @@
+import CommandSupport
 import FoundationEssentials
 import KMSSupport
 import KMSTransport
@@ -20,8 +21,8 @@ final class KeyvalStore: EntryStore {
         guard let versions = try? JSONDecoder().decode([Int].self, from: Data(response.body)),
             let newest = versions.max(), newest > 0
         else {
-            throw AgentFailure(
-                .protocolError, "\(api.address) did not return a list of NGINX Plus API versions",
+            throw CommandFailure(
+                .invalidResponse, "\(api.address) did not return a list of NGINX Plus API versions",
                 remedy: "Check --nginx: it must be the address of the server with `location /api { api write=on; … }`.")
         }
         path = "/\(newest)/http/keyvals/\(AdminClient.escaped(name))"
@@ -33,7 +34,8 @@ final class KeyvalStore: EntryStore {
         if response.status == 404, NginxAPI.problem(response)?.code == "KeyvalKeyNotFound" { return nil }
         guard response.status == 200 else { throw api.failure(response, doing: "reading zone \"\(name)\"") }
         guard let values = try? JSONDecoder().decode([String: String].self, from: Data(response.body)) else {
-            throw AgentFailure(.protocolError, "reading zone \"\(name)\": the response is not a set of keys and values")
+            throw CommandFailure(
+                .invalidResponse, "reading zone \"\(name)\": the response is not a set of keys and values")
         }
         // NGINX compares keys without regard to case.
         return values.first { $0.key.lowercased() == host }.map { Secret($0.value) }
@@ -48,7 +50,7 @@ final class KeyvalStore: EntryStore {
             guard added.status == 409 else { throw api.failure(added, doing: "adding to zone \"\(name)\"") }
             if try change(body, doing: "changing zone \"\(name)\"") { return }
         }
-        throw AgentFailure(
+        throw CommandFailure(
             .temporary, "zone \"\(name)\": another agent keeps creating and removing this entry",
             remedy: "Assign each host to only one agent.")
     }

@@ -13,7 +13,7 @@ final class NginxAPI {
     /// - Parameters:
     ///   - address: `http://` to this machine only: private keys go there. Without a path it is /api.
     ///   - caFile: PEM; nil: the system's authorities.
-    /// - Throws: `AgentFailure`.
+    /// - Throws: `CommandFailure`.
     init(_ address: String, caFile: String?, timeout: Int) throws {
         do {
             var url = try EndpointURL(address, allowsLoopbackHTTP: true)
@@ -25,11 +25,9 @@ final class NginxAPI {
             self.address = url.text
             transport = try CurlTransport(options)
         } catch let failure as EndpointURL.Failure {
-            throw AgentFailure(.configuration, "invalid NGINX API URL: \(failure.reason)")
+            throw CommandFailure(.input, "invalid NGINX API URL: \(failure.reason)")
         } catch let error as TransportError {
-            throw AgentFailure(.configuration, "NGINX's API: \(error.message)")
-        } catch {
-            throw AgentFailure(error)
+            throw CommandFailure(.input, "NGINX's API: \(error.message)")
         }
         timeoutMilliseconds = timeout * 1_000
     }
@@ -42,8 +40,8 @@ final class NginxAPI {
         do {
             return try transport.perform(request, deadline: Deadline(milliseconds: timeoutMilliseconds))
         } catch {
-            throw AgentFailure(
-                error.kind == .protocolViolation ? .protocolError : .unavailable,
+            throw CommandFailure(
+                error.kind == .protocolViolation ? .invalidResponse : .unreachable,
                 "cannot reach NGINX's API: \(error.message)",
                 remedy: "Check that NGINX is running and that --nginx points to the server with `location /api`."
                     + " If kmsd runs on this machine, the two need different ports: both default to 8443.")
@@ -63,33 +61,34 @@ final class NginxAPI {
         (try? JSONDecoder().decode(Problem.self, from: Data(response.body)))?.error
     }
 
-    func failure(_ response: HTTPResponse, doing: String) -> AgentFailure {
+    func failure(_ response: HTTPResponse, doing: String) -> CommandFailure {
         let problem = Self.problem(response)
         let reason = problem.map { ": " + String($0.text.prefix(200)) } ?? ""
         let message = "\(doing) at \(address)\(reason) (HTTP \(response.status))"
         if let redirect = response.redirect {
-            return AgentFailure(
-                .configuration, "\(doing): \(address) \(response.redirection(to: redirect))",
+            return CommandFailure(
+                .input, "\(doing): \(address) \(response.redirection(to: redirect))",
                 remedy: "If that is NGINX's API, pass its URL to --nginx.")
         }
         switch (response.status, problem?.code) {
         case (404, "KeyvalNotFound"):
-            return AgentFailure(
-                .configuration, message,
+            return CommandFailure(
+                .input, message,
                 remedy: "NGINX needs this zone: keyval_zone zone=NAME:1m; and a keyval that uses it.")
-        case (404, _): return AgentFailure(.configuration, message, remedy: "Is this NGINX Plus, R18 or later?")
+        case (404, _): return CommandFailure(.input, message, remedy: "Is this NGINX Plus, R18 or later?")
         case (401, _), (403, _):
-            return AgentFailure(.refused, message, remedy: "Allow this host: allow 127.0.0.1; in `location /api`.")
-        case (405, _): return AgentFailure(.refused, message, remedy: "The API is read-only: set `api write=on;`.")
+            return CommandFailure(.refused, message, remedy: "Allow this host: allow 127.0.0.1; in `location /api`.")
+        case (405, _): return CommandFailure(.refused, message, remedy: "The API is read-only: set `api write=on;`.")
         case (413, _):
-            return AgentFailure(
-                .configuration, message,
+            return CommandFailure(
+                .input, message,
                 remedy: "Set client_body_buffer_size 64k; in `location /api`: NGINX's API rejects a body"
                     + " larger than this buffer.")
-        case (500..., _): return AgentFailure(.unavailable, message, remedy: "Is the zone full? See NGINX's error log.")
+        case (500..., _):
+            return CommandFailure(.unreachable, message, remedy: "Is the zone full? See NGINX's error log.")
         default:
-            return AgentFailure(
-                .protocolError, message,
+            return CommandFailure(
+                .invalidResponse, message,
                 remedy: "Check --nginx: it must be NGINX's API itself, not another program.")
         }
     }

@@ -26,7 +26,7 @@ extension OtherKMS: AgentKMS {
         guard let own = certificate(of: name, among: all), let name = own.name else {
             // A certificate would not help a key that cannot leave the KMS.
             if let key = try? key(name) { try checkExportable(key, name) }
-            throw AgentFailure(
+            throw CommandFailure(
                 .notFound, "the KMS has no certificate for the key \"\(name)\"",
                 remedy: "Store a certificate with the key, and use the key's name as the certificate name.")
         }

@@ -1,4 +1,5 @@
 import CProcess
+import CommandSupport
 import Glibc
 import KMSConfiguration
 
@@ -24,7 +25,7 @@ struct OutputFolder {
     /// Makes it if need be.
     ///
     /// - Parameter isDryRun: only look.
-    /// - Throws: `AgentFailure` for a folder that is no place for private keys; then nothing has changed.
+    /// - Throws: `CommandFailure` for a folder that is no place for private keys; then nothing has changed.
     mutating func prepare(isDryRun: Bool) throws {
         var status = stat()
         let isThere = lstat(path, &status) == 0 || errno != ENOENT
@@ -68,7 +69,7 @@ struct OutputFolder {
         guard statfs(place, &system) == 0 else { throw Self.failure(path) }
         // TMPFS_MAGIC and RAMFS_MAGIC of statfs(2).
         guard allowsDisk || [0x0102_1994, 0x8584_58F6].contains(UInt32(truncatingIfNeeded: system.f_type)) else {
-            throw AgentFailure(
+            throw CommandFailure(
                 .cannotCreate, "\(path) is on a disk, where private keys would persist",
                 remedy:
                     "Specify a directory on a tmpfs, such as /run/kms-tls, or override this check with --allow-disk.")
@@ -76,7 +77,7 @@ struct OutputFolder {
     }
 
     /// What errno says.
-    static func failure(_ path: String) -> AgentFailure {
+    static func failure(_ path: String) -> CommandFailure {
         let reason = errno
         let remedy: String? =
             switch reason {
@@ -85,7 +86,7 @@ struct OutputFolder {
             case ENOENT: "Create the parent directory first."
             default: nil
             }
-        return AgentFailure(
+        return CommandFailure(
             .cannotCreate, "cannot write \(path): \(String(cString: strerror(reason)))", remedy: remedy)
     }
 }

@@ -1,3 +1,4 @@
+import CommandSupport
 import FoundationEssentials
 import KMSModel
 import KMSSupport
@@ -14,9 +15,9 @@ struct ServerCertificate {
     private let publicKey: [UInt8]
     private let rules: CertificateRules
 
-    /// - Throws: `AgentFailure` when `chain` is empty or cannot be read.
+    /// - Throws: `CommandFailure` when `chain` is empty or cannot be read.
     init(_ chain: [Certificate], rules: CertificateRules) throws {
-        guard let first = chain.first else { throw AgentFailure(.data, "there is no certificate") }
+        guard let first = chain.first else { throw CommandFailure(.data, "there is no certificate") }
         self.chain = chain
         self.rules = rules
         validity = try first.validity(in: rules.context)
@@ -40,37 +41,37 @@ struct ServerCertificate {
     /// Whether NGINX would load it, and clients would accept it for `host` now.
     ///
     /// - Parameter host: nil accepts any names.
-    /// - Throws: `AgentFailure` that says why not.
+    /// - Throws: `CommandFailure` that says why not.
     func check(host: String?) throws {
         for (index, certificate) in chain.enumerated() {
             let name = Self.name(index)
             let validity = try certificate.validity(in: rules.context)
             if rules.now > validity.upperBound {
-                throw AgentFailure(
+                throw CommandFailure(
                     .data, "\(name) expired on \(Timestamp(seconds: validity.upperBound).rfc3339)",
                     remedy: "Import a renewed certificate into the KMS.")
             }
             if rules.now < validity.lowerBound {
-                throw AgentFailure(
+                throw CommandFailure(
                     .data, "\(name) is not valid before \(Timestamp(seconds: validity.lowerBound).rfc3339)",
                     remedy: "Check the clock of this machine.")
             }
         }
         if let host, try !chain[0].covers(host: host, acceptsCommonName: rules.acceptsCommonName, in: rules.context) {
-            throw AgentFailure(
+            throw CommandFailure(
                 .data, "the certificate is not for this host: it has no such subject alternative name",
                 remedy: "Specify the host's own certificate, or have one issued with this name.")
         }
         try checkKey()
         for (index, certificate) in chain.enumerated() { try rules.checkStrength(certificate, Self.name(index)) }
         guard try chain[0].isForServers(in: rules.context) else {
-            throw AgentFailure(
+            throw CommandFailure(
                 .data, "the certificate is not for TLS servers: its (extended) key usage forbids it",
                 remedy: "Use a certificate for server authentication.")
         }
         for (index, pair) in zip(chain, chain.dropFirst()).enumerated() {
             guard try pair.0.isIssued(by: pair.1, in: rules.context) else {
-                throw AgentFailure(
+                throw CommandFailure(
                     .data, "the chain is not in order: certificate \(index + 2) did not issue certificate \(index + 1)",
                     remedy: "List the server's certificate first, then the one that issued it, and so on.")
             }
@@ -88,7 +89,7 @@ struct ServerCertificate {
         switch curve {
         case .nistP256, .nistP384, .nistP521, .ed25519, .ed448: break
         case .nistP224, .secP256K1, .x25519, .x448:
-            throw AgentFailure(
+            throw CommandFailure(
                 .data, "TLS servers cannot use a key on the curve \(curve.rawValue)",
                 remedy: "Use RSA, P-256, P-384, P-521 or Ed25519.")
         }
@@ -128,20 +129,20 @@ struct CertificateRules {
     private static var minSecurityBits: Int { 112 }
 
     /// - Parameter name: what the error calls the certificate.
-    /// - Throws: `AgentFailure` if NGINX or its clients would refuse the certificate.
+    /// - Throws: `CommandFailure` if NGINX or its clients would refuse the certificate.
     func checkStrength(_ certificate: Certificate, _ name: String) throws {
         if let obstacle = certificate.obstacle(in: context) {
-            throw AgentFailure(
+            throw CommandFailure(
                 .data, "\(name) is unusable on this machine: \(obstacle)", remedy: Remedy.newerOpenSSL)
         }
         let bits = try certificate.securityBits(in: context)
         guard bits.key >= Self.minSecurityBits else {
-            throw AgentFailure(
+            throw CommandFailure(
                 .data, "\(name) has a weak key, which NGINX refuses",
                 remedy: "Replace it with a certificate for an RSA key of at least 2048 bits, or for a P-256 key.")
         }
         if let signature = bits.signature, signature < Self.minSecurityBits {
-            throw AgentFailure(
+            throw CommandFailure(
                 .data, "\(name) has a weak signature, such as SHA-1 or MD5, which NGINX or its clients refuse",
                 remedy: "Replace it with a certificate that is signed with SHA-256 or stronger.")
         }

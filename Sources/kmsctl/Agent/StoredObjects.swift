@@ -14,19 +14,24 @@ extension AgentKMS {
         do {
             object = try servedObject(name)
         } catch let failure as CommandFailure where failure.code == .notFound {
-            throw AgentFailure.absent(
-                .unseen(name), "the KMS has no object \"\(name)\", or the app has no access to it")
+            throw CommandFailure(
+                .notFound, "the KMS has no object \"\(name)\", or the app has no access to it", cause: .unseen(name),
+                remedy: "Check the name (kmsctl key list), and that the app is in the object's group.")
         }
         let state = object.state ?? .active
+        let remedy = "Make it usable again, or specify another object for the host."
         switch state {
         case .active: break
         case .preActive:
-            throw AgentFailure(
+            throw CommandFailure(
                 .data, "\"\(name)\" is not active yet", remedy: "Activate it, or wait for its activation date.")
         case .deactivated, .compromised, .destroyed, .deleted:
-            throw AgentFailure.absent(.ended(name), "\"\(name)\" is in state \(state.rawValue)")
+            throw CommandFailure(
+                .data, "\"\(name)\" is in state \(state.rawValue)", cause: .ended(name), remedy: remedy)
         }
-        guard object.enabled else { throw AgentFailure.absent(.ended(name), "\"\(name)\" is disabled") }
+        guard object.enabled else {
+            throw CommandFailure(.data, "\"\(name)\" is disabled", cause: .ended(name), remedy: remedy)
+        }
         return object
     }
 
@@ -38,7 +43,7 @@ extension AgentKMS {
         } else if object.objType == .opaque || object.objType == .secret {
             bytes = try export(object.descriptor(name)).withBytes { Array($0) }
         } else {
-            throw AgentFailure(
+            throw CommandFailure(
                 .data,
                 "\"\(name)\" is not a certificate but \(object.unknownValues[.objType] ?? object.objType.rawValue)",
                 remedy: "Import the certificate: kmsctl cert import.")
@@ -46,7 +51,7 @@ extension AgentKMS {
         do {
             return try KeyFile.withCertificates(Secret(copying: &bytes), in: context).chain(in: context)
         } catch {
-            throw AgentFailure(
+            throw CommandFailure(
                 .data, "\"\(name)\" is not a complete chain: it \(error)",
                 remedy: (error as? KeyFileError)?.remedy(for: "FILE")
                     ?? "Import it again from a file that contains only complete PEM certificates.")
@@ -55,7 +60,7 @@ extension AgentKMS {
 
     func checkExportable(_ key: Sobject, _ name: String) throws {
         guard !key.keyOps.contains(.export) else { return }
-        throw AgentFailure(
+        throw CommandFailure(
             .refused, "\"\(name)\" is not exportable",
             remedy: remedies.export + " Or keep the key in the KMS, and use the PKCS#11 module with NGINX.")
     }
@@ -65,7 +70,7 @@ extension AgentKMS {
         do {
             return try PrivateKey(der: try export(descriptor), in: context)
         } catch let error as CryptoError {
-            throw AgentFailure(.data, "the exported key cannot be used: \(error)")
+            throw CommandFailure(.data, "the exported key cannot be used: \(error)")
         }
     }
 }

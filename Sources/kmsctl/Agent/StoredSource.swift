@@ -1,3 +1,4 @@
+import CommandSupport
 import FortanixAPI
 import KMSModel
 import OpenSSLCrypto
@@ -25,12 +26,12 @@ final class StoredSource: EntrySource {
     }
 
     func plan(_ host: String, held: HeldEntry?, _ client: any AgentKMS) throws -> EntryPlan {
-        guard let names = objects[host] else { throw AgentFailure(.configuration, "\(host) is not in the list") }
+        guard let names = objects[host] else { throw CommandFailure(.input, "\(host) is not in the list") }
         do {
             let plan = try plan(names, held, client)
             withdrawals.interrupt(host)
             return plan
-        } catch let failure as AgentFailure where failure.absence != nil {
+        } catch let failure as CommandFailure where failure.isAbsence {
             throw withdrawals.judge(failure, host, client)
         } catch {
             withdrawals.interrupt(host)
@@ -48,7 +49,7 @@ final class StoredSource: EntrySource {
         }
         withdrawals.plan(host, Dictionary([(names.key, key)] + others) { first, _ in first })
         guard key.objType.isAsymmetric, let publicKey = key.pubKey, !key.publicOnly else {
-            throw AgentFailure(
+            throw CommandFailure(
                 .data, "\"\(names.key)\" is not a private key", remedy: "Specify the host's private key.")
         }
         let chain = try others.flatMap { try client.certificates($1, $0, rules.context) }

@@ -1,3 +1,4 @@
+import CommandSupport
 import KMSSupport
 import OpenSSLCrypto
 
@@ -12,7 +13,7 @@ struct TLSEntry {
     /// What somebody should look at, although it works.
     var advice: String?
 
-    /// - Throws: `AgentFailure` when the key is not the certificate's, or clients would not accept that for the host:
+    /// - Throws: `CommandFailure` when the key is not the certificate's, or clients would not accept that for the host:
     ///   what works is never replaced by what cannot.
     init(host: String, key: PrivateKey, certificate: ServerCertificate) throws {
         guard certificate.isOf(publicKey: try key.subjectPublicKeyInfo()) else { throw Self.mismatch }
@@ -23,8 +24,8 @@ struct TLSEntry {
         self.certificate = certificate
     }
 
-    static var mismatch: AgentFailure {
-        AgentFailure(
+    static var mismatch: CommandFailure {
+        CommandFailure(
             .data, "private key and certificate do not match",
             remedy: "Specify the certificate that was issued for this key, or import it.")
     }

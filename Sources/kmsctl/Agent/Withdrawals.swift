@@ -1,3 +1,4 @@
+import CommandSupport
 import FortanixAPI
 
 /// Tells keys and certificates that were taken back from those that only cannot be seen: a mistyped name, or an app that
@@ -26,26 +27,26 @@ struct Withdrawals {
     mutating func interrupt(_ host: String) { seen[host] = nil }
 
     /// - Returns: the failure, as a withdrawal if it is certain to be one.
-    mutating func judge(_ failure: AgentFailure, _ host: String, _ client: any AgentKMS) -> AgentFailure {
-        guard isTakenBack(failure.absence, host, client) else {
+    mutating func judge(_ failure: CommandFailure, _ host: String, _ client: any AgentKMS) -> CommandFailure {
+        guard isTakenBack(failure.cause, host, client) else {
             interrupt(host)
             return failure
         }
         let count = (seen[host] ?? 0) + 1
         seen[host] = count
         var failure = failure
-        failure.isWithdrawal = count >= Self.looks
+        if count >= Self.looks { failure.cause = .withdrawn }
         failure.remedy = "If \(Self.looks) consecutive polls confirm this, the entry is removed."
         return failure
     }
 
-    private func isTakenBack(_ absence: AgentFailure.Absence?, _ host: String, _ client: any AgentKMS) -> Bool {
-        switch absence {
+    private func isTakenBack(_ cause: CommandFailure.Cause?, _ host: String, _ client: any AgentKMS) -> Bool {
+        switch cause {
         case .ended(let name): return used[host]?[name] != nil
         case .unseen(let name):
             guard !client.isAtFallbackNode, let group = used[host]?[name] else { return false }
             return (try? client.sees(group: group)) ?? false
-        case nil: return false
+        default: return false
         }
     }
 }

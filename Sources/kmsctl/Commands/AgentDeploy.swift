@@ -45,9 +45,9 @@ struct AgentDeploy: ParsableCommand {
                 metrics: "kms_deploy", key: key, asJSON: options.json, expiry: { deployment.served?.expiry }
             ) { try deployment.run() ? "deployed" : "unchanged" }
         } catch {
-            let failure = AgentFailure(error)
+            let failure = CommandFailure(error)
             try AgentEvent(failure, nil, output).show(asJSON: options.json)
-            throw ExitCode(failure.code.rawValue)
+            throw ExitCode(failure.code.exit.agent.status)
         }
     }
 }

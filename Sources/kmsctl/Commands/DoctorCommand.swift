@@ -73,12 +73,12 @@ struct DoctorCommand: ParsableCommand {
         diagnosis.secrets(keyFiles: keyFiles, nginx: nginxConfiguration)
         diagnosis.seLinux()
         if options.json { try Output.json(Result(diagnosis)) }
-        if let code = diagnosis.failure { throw ExitCode(code.rawValue) }
+        if let code = diagnosis.failure { throw ExitCode(code.exit.command.status) }
         if !options.json { Output.print(diagnosis.summary) }
     }
 
     private func walk(_ diagnosis: inout Diagnosis, nginx: NginxSetup?) {
-        let plan = diagnosis.run(.configuration) { () throws(Diagnosis.Failure) in
+        let plan = diagnosis.run(.configuration) { () throws(CommandFailure) in
             let plan = try DoctorPlan(options)
             return (plan, plan.notes.joined(separator: "; "))
         }
@@ -108,7 +108,7 @@ private struct Result: Encodable {
 
     init(_ diagnosis: Diagnosis) {
         ok = diagnosis.failure == nil
-        exit_code = diagnosis.failure?.rawValue ?? 0
+        exit_code = diagnosis.failure?.exit.command.status ?? 0
         failed_step = diagnosis.failedStep
         steps = diagnosis.steps
     }

@@ -112,7 +112,7 @@ struct PluginCommand: ParsableCommand {
                     .post, "/sys/v1/plugins/\(AdminClient.escaped(plugin.pluginID))", body: input,
                     doing: "running plugin \"\(plugin.name)\"")
             } catch var failure as CommandFailure
-                where failure.code == .refused && failure.remedy == nil && input?.isEmpty != false
+                where failure.code == .refused && failure.cause == .invalidRequest && input?.isEmpty != false
             {
                 failure.remedy = "There was no input: use --input FILE, or --input - for standard input."
                 throw failure

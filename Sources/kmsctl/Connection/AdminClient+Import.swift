@@ -46,7 +46,7 @@ extension AdminClient {
     private func allowed<Answer>(_ body: () throws -> Answer) throws -> Answer? {
         do {
             return try body()
-        } catch let failure as CommandFailure where failure.code == .refused {
+        } catch let failure as CommandFailure where failure.isRefusal {
             return nil
         }
     }

@@ -25,8 +25,6 @@ final class AdminClient {
     private var authorization: Secret?
     private lazy var tokens = TokenLabels(target)
     private var knownAsKmsd: Bool?
-    /// Whether the last request was refused because it needs approval.
-    private var lacksApproval = false
     let names = NameBook()
 
     init(_ target: Target, options: ConnectionOptions) throws {
@@ -90,7 +88,7 @@ final class AdminClient {
         do {
             knownAsKmsd = try get("/sys/v1/version", doing: "reading the KMS's version", as: VersionResponse.self)
                 .isKmsd
-        } catch let failure as CommandFailure where failure.code == .refused || failure.code == .notFound {
+        } catch let failure as CommandFailure where failure.isRefusal || failure.code == .notFound {
             // A reverse proxy may hide the version.
             knownAsKmsd = false
         }
@@ -106,10 +104,9 @@ final class AdminClient {
 
     /// Returns nil if a request of `body` needs approval.
     func unlessApprovalIsNeeded<Result>(_ body: () throws -> Result) throws -> Result? {
-        lacksApproval = false
         do {
             return try body()
-        } catch is CommandFailure where lacksApproval {
+        } catch let failure as CommandFailure where failure.cause == .refusal(.approvalRequired) {
             return nil
         }
     }
@@ -156,7 +153,6 @@ final class AdminClient {
     private func perform(
         _ method: HTTPRequest.Method, _ path: String, body: [UInt8]?, doing: String
     ) throws -> HTTPResponse {
-        lacksApproval = false
         // The body of a login is a code, which works only once.
         let request = HTTPRequest(
             method, path, authorization: authorization, body: body,
@@ -189,17 +185,17 @@ final class AdminClient {
                     + " configuration. Otherwise a proxy is redirecting the requests.")
         }
         let refusal = KnownRefusal(message: sentence)
+        let cause = refusal.map(CommandFailure.Cause.refusal) ?? (response.status == 403 ? nil : .invalidRequest)
         switch (response.status, identity) {
         case (401, .user):
             guard case .user(let session) = target.credential, session.endpoint != node else {
                 return .notLoggedIn("the session has expired or was terminated")
             }
             return .notLoggedIn("the session is from \(session.endpoint), and is not valid at \(node)")
-        case (401, _): return CommandFailure(.unauthenticated, message, remedy: "Check the credential.")
+        case (401, _): return CommandFailure(.unauthenticated, message, cause: cause, remedy: "Check the credential.")
         case (403, _) where refusal == .approvalRequired:
-            lacksApproval = true
             return CommandFailure(
-                .refused, message,
+                .refused, message, cause: cause,
                 remedy: ApprovalHint.remedy(method: request.method.rawValue, path: request.path, body: request.body))
         case (409, _) where refusal == .nameTaken:
             return CommandFailure(
@@ -220,7 +216,7 @@ final class AdminClient {
                 remedy: "Free up space on the KMS's disk. With kmsd, run `kmsd archive-log` there.")
         case (500..., _):
             return CommandFailure(.unreachable, message, remedy: "The KMS reported a server error: check its log.")
-        default: return CommandFailure(.refused, message)
+        default: return CommandFailure(.refused, message, cause: cause)
         }
     }
 
@@ -246,11 +242,9 @@ extension HTTPResponse {
 extension CommandFailure {
     static func unintelligible(_ doing: String, _ target: Target, cause: (any Error)? = nil) -> CommandFailure {
         let detail = cause.map { ": " + Output.printable(FortanixDSM.describe(decodingError: $0)) } ?? ""
-        var failure = CommandFailure(
-            .refused, "\(doing): invalid response from \(target.endpoint)\(detail)",
+        return CommandFailure(
+            .invalidResponse, "\(doing): invalid response from \(target.endpoint)\(detail)",
             remedy: "Check that the endpoint is a KMS.")
-        failure.isUnintelligible = true
-        return failure
     }
 
     static func notLoggedIn(_ message: String) -> CommandFailure {

@@ -50,7 +50,7 @@ final class NameBook {
                 if let name = names[id] { return name }
             }
             names[id] = try source.ask(client, id)
-        } catch let failure as CommandFailure where failure.code == .refused {
+        } catch let failure as CommandFailure where failure.isRefusal {
             // Each refusal is a record of the audit log.
             source.isClosed = true
         } catch let failure as CommandFailure where failure.code == .notFound {

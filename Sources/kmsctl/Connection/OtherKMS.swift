@@ -126,9 +126,8 @@ extension CommandFailure {
     /// - Parameter remedy: for a refusal of what was asked.
     init(_ error: BackendError, _ slot: Configuration.Slot, remedy: (Remedies) -> String) {
         self.init(Code(error.kind), error.message, remedy: remedy(slot.remedies))
-        isUnintelligible = error.kind == .protocolViolation
         if code == .unreachable { self.remedy = slot.remedies.unavailable }
-        if isUnintelligible { self.remedy = "Check that the endpoint matches the configured backend." }
+        if code == .invalidResponse { self.remedy = "Check that the endpoint matches the configured backend." }
         if let exact = error.remedy { self.remedy = exact }
     }
 }
@@ -140,7 +139,8 @@ extension CommandFailure.Code {
             case .unauthenticated: .unauthenticated
             case .notFound: .notFound
             case .unavailable, .timedOut, .throttled: .unreachable
-            case .protocolViolation, .forbidden, .conflict, .invalid, .tooLong, .unsupported, .noMemory: .refused
+            case .protocolViolation: .invalidResponse
+            case .forbidden, .conflict, .invalid, .tooLong, .unsupported, .noMemory: .refused
             }
     }
 }

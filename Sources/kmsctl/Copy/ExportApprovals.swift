@@ -121,7 +121,7 @@ final class ExportApprovals {
     private func result(of request: Request, doing: String) throws -> [UInt8]? {
         do {
             return try client.sendRaw(.post, request.path + "/result", body: nil, doing: doing)
-        } catch let failure as CommandFailure where failure.code == .refused {
+        } catch let failure as CommandFailure where failure.isRefusal {
             // The policy may have changed, or an approver may have lost its vote.
             guard try client.get(request.path, doing: doing, as: Request.self).isPending else { throw failure }
             return nil

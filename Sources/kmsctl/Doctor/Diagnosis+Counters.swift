@@ -7,13 +7,13 @@ import KMSSupport
 
 extension Diagnosis {
     mutating func counters(_ folder: String, nginx setup: NginxSetup?) {
-        let _: Void? = run(.counters, subject: folder) { () throws(Failure) in
+        let _: Void? = run(.counters, subject: folder) { () throws(CommandFailure) in
             let reports: [CountersReport]
             do throws(GivenFile.Failure) {
                 reports = try CountersReport.all(in: folder)
             } catch {
-                throw Failure(
-                    code: .input, detail: "\(folder): \(error.reason)",
+                throw CommandFailure(
+                    .input, "\(folder): \(error.reason)",
                     remedy: "Create the directory, and grant write access to the user that the application runs as.")
             }
             guard !reports.isEmpty else { return ((), "no process has written its counters into \(folder) yet") }

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import CommandSupport
 import KMSBackend
 import KMSClient
 import KMSSupport
@@ -14,7 +15,7 @@ extension Diagnosis {
             checkPermission(toList: names, slot)
             return lookUp(wanted, slot, backend, areRequired: false)
         }
-        return run(.list, slot: slot.label) { () throws(Failure) in
+        return run(.list, slot: slot.label) { () throws(CommandFailure) in
             var keys: [KeyDescription] = []
             var page: PageToken?
             do throws(BackendError) {
@@ -24,7 +25,7 @@ extension Diagnosis {
                     page = answer.next
                 } while page != nil
             } catch {
-                throw Failure(error, slot) { $0.listing + " " + Self.namingRemedy }
+                throw CommandFailure(error, slot) { $0.listing + " " + Self.namingRemedy }
             }
             return (keys, Self.summary(keys))
         }
@@ -55,8 +56,8 @@ extension Diagnosis {
         _ names: [String], _ slot: Configuration.Slot, _ backend: any Backend, areRequired: Bool
     ) -> [KeyDescription]? {
         var keys: [KeyDescription] = []
-        var failures: [(name: String, failure: Failure)] = []
-        let listed: Void? = run(.list, slot: slot.label) { () throws(Failure) in
+        var failures: [(name: String, failure: CommandFailure)] = []
+        let listed: Void? = run(.list, slot: slot.label) { () throws(CommandFailure) in
             for name in names {
                 do throws(BackendError) {
                     var found = try backend.keys(named: name, deadline: slot.deadline)
@@ -70,7 +71,7 @@ extension Diagnosis {
                         .notFound,
                         "the keys setting lists \"\(name)\", but the app sees no such key\(slot.inKeyLocation)")
                 } catch {
-                    let failure = Failure(error, slot, remedy: areRequired ? \.namedKey : \.unseenKey)
+                    let failure = CommandFailure(error, slot, remedy: areRequired ? \.namedKey : \.unseenKey)
                     guard error.concernsOneKey else { throw failure }
                     failures.append((name, failure))
                 }

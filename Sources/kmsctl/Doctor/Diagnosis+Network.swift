@@ -1,3 +1,4 @@
+import CommandSupport
 import Glibc
 import KMSClient
 import KMSSupport
@@ -15,7 +16,7 @@ extension Diagnosis {
         guard let accepting = usesProxy ? proxy(url, slot) : direct(url, slot) else {
             return skipRest([.tls, .clock], slot: slot.label, subject: endpoint)
         }
-        let reached = run(.tls, slot: slot.label, subject: endpoint) { () throws(Failure) in
+        let reached = run(.tls, slot: slot.label, subject: endpoint) { () throws(CommandFailure) in
             try Self.handshake(url, slot, among: accepting)
         }
         guard let reached else { return skipRest([.clock], slot: slot.label, subject: endpoint) }
@@ -34,7 +35,7 @@ extension Diagnosis {
     /// - Returns: the addresses of the node that accept connections; nil: none does.
     private mutating func direct(_ url: EndpointURL, _ slot: Configuration.Slot) -> [String]? {
         let variable = slot.hasFortanixAPI ? "FORTANIX_API_ENDPOINT or " : ""
-        let addresses = run(.dns, slot: slot.label, subject: url.host) { () throws(Failure) in
+        let addresses = run(.dns, slot: slot.label, subject: url.host) { () throws(CommandFailure) in
             try Self.resolve(
                 url.host, url.port,
                 "Check the host name in \(variable)api_endpoint, and this machine's DNS.")
@@ -43,7 +44,7 @@ extension Diagnosis {
             skip(.tcp, slot: slot.label, subject: url.text, "not tried")
             return nil
         }
-        return run(.tcp, slot: slot.label, subject: "\(url.host):\(url.port)") { () throws(Failure) in
+        return run(.tcp, slot: slot.label, subject: "\(url.host):\(url.port)") { () throws(CommandFailure) in
             try Self.connect(
                 addresses, url.port, slot,
                 "Check that the KMS is running, that the port is correct, and that no firewall blocks it.")
@@ -56,12 +57,12 @@ extension Diagnosis {
         skip(
             .dns, slot: slot.label, subject: url.host, "the proxy \(address) (\(slot.proxy.origin)) resolves the name")
         skip(.tcp, slot: slot.label, subject: url.text, "the connection goes through the proxy \(address)")
-        let connected: [String]? = run(.proxy, slot: slot.label, subject: address) { () throws(Failure) in
+        let connected: [String]? = run(.proxy, slot: slot.label, subject: address) { () throws(CommandFailure) in
             let remedy =
                 "Check the proxy setting or \(slot.proxy.origin), and that the proxy is running; or add"
                 + " \(url.host) to no_proxy."
             guard let place = slot.proxy.place else {
-                throw Failure(code: .input, detail: "\(address) is not the address of a proxy", remedy: remedy)
+                throw CommandFailure(.input, "\(address) is not the address of a proxy", remedy: remedy)
             }
             let addresses = try Self.resolve(place.host, place.port, remedy).0
             return try Self.connect(addresses, place.port, slot, remedy)
@@ -71,24 +72,24 @@ extension Diagnosis {
 
     private static func resolve(
         _ host: String, _ port: Int, _ remedy: String
-    ) throws(Failure) -> ([NetworkProbe.Address], String) {
+    ) throws(CommandFailure) -> ([NetworkProbe.Address], String) {
         do {
             let addresses = try NetworkProbe.resolve(host, port: port)
             return (addresses, "\(host) is \(addresses.map(\.text).joined(separator: ", "))")
         } catch {
-            throw Failure(code: .unreachable, detail: "\(host): \(error.reason)", remedy: remedy)
+            throw CommandFailure(.unreachable, "\(host): \(error.reason)", remedy: remedy)
         }
     }
 
     private static func connect(
         _ addresses: [NetworkProbe.Address], _ port: Int, _ slot: Configuration.Slot, _ remedy: String
-    ) throws(Failure) -> ([String], String) {
+    ) throws(CommandFailure) -> ([String], String) {
         do {
             let deadline = slot.deadline
             let accepting = try NetworkProbe.connect(to: addresses, deadline: deadline).map(\.text)
             return (accepting, "\(accepting.joined(separator: ", ")) port \(port) accepts connections")
         } catch {
-            throw Failure(code: .unreachable, detail: "port \(port): \(error.reason)", remedy: remedy)
+            throw CommandFailure(.unreachable, "port \(port): \(error.reason)", remedy: remedy)
         }
     }
 
@@ -97,7 +98,7 @@ extension Diagnosis {
     /// - Parameter accepting: the addresses that accept connections. Several may belong to different servers.
     private static func handshake(
         _ url: EndpointURL, _ slot: Configuration.Slot, among accepting: [String]
-    ) throws(Failure) -> ((connection: Connection, response: HTTPResponse), String) {
+    ) throws(CommandFailure) -> ((connection: Connection, response: HTTPResponse), String) {
         let deadline = slot.deadline
         var connection: Connection?
         do {
@@ -124,8 +125,8 @@ extension Diagnosis {
                         hasClientCertificate: slot.tls.clientCertificate != nil),
                 otherServer(among: accepting, url),
             ].compactMap { $0 }
-            throw Failure(
-                code: .unreachable, detail: error.message + (shown.map { "; " + $0 } ?? ""),
+            throw CommandFailure(
+                .unreachable, error.message + (shown.map { "; " + $0 } ?? ""),
                 remedy: remedies.isEmpty ? nil : remedies.joined(separator: " "))
         }
     }

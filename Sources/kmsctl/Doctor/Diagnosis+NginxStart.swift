@@ -23,29 +23,29 @@ extension Diagnosis {
             skip(.nginx, slot: nil, subject: setup.path, "the keys were not loaded with NGINX: \(reason)")
             return []
         case .failed(let output):
-            let failure = Failure(
-                code: .input, detail: "NGINX cannot load its keys: \(output)",
+            let failure = CommandFailure(
+                .input, "NGINX cannot load its keys: \(output)",
                 remedy: "Fix this error, or run doctor as root with the environment of NGINX, and its nginx in PATH.")
             reportProblem(.nginx, subject: setup.path, failure, isError: setup.isStrict)
             return nil
         }
     }
 
-    private static func obstacleToStart(_ setup: NginxSetup) -> Failure? {
+    private static func obstacleToStart(_ setup: NginxSetup) -> CommandFailure? {
         let usesEngine =
             !setup.configuration.values(of: "ssl_engine").isEmpty
             || setup.keys.contains { $0.value.hasPrefix("engine:") }
         if usesEngine, let program = setup.program, !program.supportsEngines {
-            return Failure(
-                code: .input,
-                detail: "\(program.path) is built without OpenSSL engines, so it rejects ssl_engine and engine: keys",
+            return CommandFailure(
+                .input,
+                "\(program.path) is built without OpenSSL engines, so it rejects ssl_engine and engine: keys",
                 remedy: "Remove them, and use key references. The NGINX module loads the provider.")
         }
         guard setup.loaders.isExcludedByFIPS, setup.keys.contains(where: { $0.kind.isOwnFile || $0.kind == .ownName })
         else { return nil }
-        return Failure(
-            code: .input,
-            detail: "\(OpenSSLConfiguration.defaultPath ?? "openssl.cnf") enables FIPS mode without assume_fips,"
+        return CommandFailure(
+            .input,
+            "\(OpenSSLConfiguration.defaultPath ?? "openssl.cnf") enables FIPS mode without assume_fips,"
                 + " so NGINX cannot use keys in the KMS",
             remedy: "If your compliance policy allows it, load the provider in that file with `assume_fips = yes`"
                 + " (cloudhsm.md, FIPS).")

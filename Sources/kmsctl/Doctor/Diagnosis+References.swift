@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import CommandSupport
 import KMSBackend
 import KMSClient
 import KMSSupport
@@ -13,7 +14,7 @@ extension Diagnosis {
         let slot = target.slot
         for file in references where file.token.map({ $0 == slot.label }) ?? (target.configuredSlotCount == 1) {
             var candidates = keys
-            var cause: Failure?
+            var cause: CommandFailure?
             // A key's entry in the keys setting covers its old versions.
             let isCovered =
                 backend.capabilities.contains(.versionIDs)
@@ -25,34 +26,34 @@ extension Diagnosis {
                     candidates = try backend.keys(named: file.name, deadline: slot.deadline)
                 } catch {
                     candidates = []
-                    if error.cause != nil || error.isOutage { cause = Failure(error, slot, remedy: \.unseenKey) }
+                    if error.cause != nil || error.isOutage { cause = CommandFailure(error, slot, remedy: \.unseenKey) }
                 }
             }
             guard var failure = cause ?? Self.problem(file, candidates, isComplete: isComplete, slot) else { continue }
-            failure.detail = "\(file.path): \(failure.detail)"
+            failure.message = "\(file.path): \(failure.message)"
             reportProblem(.signature, slot: slot.label, subject: file.path, failure, isError: file.isStrict)
         }
     }
 
     private static func problem(
         _ file: ReferenceFile, _ keys: [KeyDescription], isComplete: Bool, _ slot: Configuration.Slot
-    ) -> Failure? {
+    ) -> CommandFailure? {
         let rewrite = "regenerate the file with `kmsctl key reference`, and use a certificate for that key."
         guard file.isReadableByOpenSSL else {
-            return Failure(
-                code: .input, detail: "OpenSSL cannot read it, because its lines are indented, joined, or end with CR",
+            return CommandFailure(
+                .input, "OpenSSL cannot read it, because its lines are indented, joined, or end with CR",
                 remedy: "Regenerate the file with `kmsctl key reference`.")
         }
         let found = keys.filter(file.names)
         if let key = found.first { return found.contains(where: \.signs) ? nil : key.obstacleToSigning(in: slot) }
         guard isComplete else { return nil }
         guard keys.contains(where: file.hasName) else {
-            return Failure(
-                code: .notFound, detail: "the app sees no key \"\(file.name)\" with this public key",
+            return CommandFailure(
+                .notFound, "the app sees no key \"\(file.name)\" with this public key",
                 remedy: "\(slot.remedyForUnseenKey) If the key was deleted or retired, \(rewrite)")
         }
-        return Failure(
-            code: .notFound, detail: "\"\(file.name)\" is now a different key, and the app does not see the old one",
+        return CommandFailure(
+            .notFound, "\"\(file.name)\" is now a different key, and the app does not see the old one",
             remedy: (slot.keys.isEmpty ? "Restore the old key" : "Add the old key to the keys setting")
                 + ", or \(rewrite)")
     }

@@ -38,7 +38,7 @@ extension Diagnosis {
         do {
             kind = try KeyFileKind(path: path)
         } catch {
-            fail(.openssl, subject: Redaction.path(path), Failure(error))
+            fail(.openssl, subject: Redaction.path(path), error)
             return
         }
         switch kind {

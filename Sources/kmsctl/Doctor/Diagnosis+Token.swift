@@ -17,7 +17,7 @@ extension Diagnosis {
         let label = slot.label
         let names = names.map(backend.shortName)
         defer { backend.signOut(deadline: Deadline(milliseconds: 1000)) }
-        let authenticated: Void? = run(.authentication, slot: label) { () throws(Failure) in
+        let authenticated: Void? = run(.authentication, slot: label) { () throws(CommandFailure) in
             try Self.authenticate(target, at: endpoint, backend)
         }
         guard authenticated != nil else {
@@ -49,23 +49,18 @@ extension Diagnosis {
 
     private static func authenticate(
         _ target: Target, at endpoint: String, _ backend: any Backend
-    ) throws(Failure) -> (Void, String) {
+    ) throws(CommandFailure) -> (Void, String) {
         let slot = target.slot
-        let credential: Secret
-        do {
-            credential = try target.credential.appSecret()
-        } catch {
-            throw Failure(error)
-        }
+        let credential = try target.credential.appSecret()
         do {
             try backend.authenticate(credential, deadline: slot.deadline)
             let usual = "the \(credential.isEmpty ? slot.remedies.keylessCredential : "API key")"
             return ((), "the KMS accepts \(backend.loginReport?.credential ?? usual)")
         } catch {
             if error.kind == .notFound || error.kind == .protocolViolation, let url = try? EndpointURL(endpoint) {
-                throw Failure(code: .unreachable, detail: error.message, remedy: Remedy.notAnAPI(url))
+                throw CommandFailure(.unreachable, error.message, remedy: Remedy.notAnAPI(url))
             }
-            throw Failure(error, slot, remedy: \.wrongCredential)
+            throw CommandFailure(error, slot, remedy: \.wrongCredential)
         }
     }
 
@@ -81,14 +76,14 @@ extension Diagnosis {
             ? keys.filter { slot.keys.isEmpty ? $0.signs : $0.isSigningKey }
             : keys.filter { names.contains(where: $0.isCalled) && !$0.isCertificate }
         for name in names where !wanted.contains(where: { $0.isCalled(name) }) {
-            let _: Void? = run(.signature, slot: slot.label, subject: name) { () throws(Failure) in
+            let _: Void? = run(.signature, slot: slot.label, subject: name) { () throws(CommandFailure) in
                 guard !keys.contains(where: { $0.isCalled(name) }) else {
-                    throw Failure(
-                        code: .refused, detail: "\"\(name)\" is a certificate, not a key",
+                    throw CommandFailure(
+                        .refused, "\"\(name)\" is a certificate, not a key",
                         remedy: "Specify its private key; kmsctl key list shows the types.")
                 }
-                throw Failure(
-                    code: .notFound, detail: "the app sees no key \"\(name)\"\(slot.inKeyLocation)",
+                throw CommandFailure(
+                    .notFound, "the app sees no key \"\(name)\"\(slot.inKeyLocation)",
                     remedy: slot.remedyForUnseenKey
                         + (isOnlySlot ? "" : " This is slot \"\(slot.label)\"; --slot tests only one slot."))
             }
@@ -97,14 +92,14 @@ extension Diagnosis {
             let isRequired = { [references] () -> Bool in
                 !names.isEmpty || !slot.keys.isEmpty || references.contains { $0.names(key) && $0.hasName(of: key) }
             }
-            let _: Void? = run(.signature, slot: slot.label, subject: key.name) { () throws(Failure) in
+            let _: Void? = run(.signature, slot: slot.label, subject: key.name) { () throws(CommandFailure) in
                 try Self.sign(key, slot, backend, isRequired: isRequired)
             }
         }
         if names.isEmpty, steps.suffix(wanted.count).allSatisfy({ $0.state == .skipped }) {
-            let _: Void? = run(.signature, slot: slot.label) { () throws(Failure) in
-                throw Failure(
-                    code: .notFound, detail: "the app sees no signing key\(slot.inKeyLocation)",
+            let _: Void? = run(.signature, slot: slot.label) { () throws(CommandFailure) in
+                throw CommandFailure(
+                    .notFound, "the app sees no signing key\(slot.inKeyLocation)",
                     remedy: slot.remedies.noKey)
             }
         }
@@ -112,7 +107,7 @@ extension Diagnosis {
 
     private static func sign(
         _ key: KeyDescription, _ slot: Configuration.Slot, _ backend: any Backend, isRequired: () -> Bool
-    ) throws(Failure) -> (Void, String) {
+    ) throws(CommandFailure) -> (Void, String) {
         if let obstacle = key.obstacleToSigning(in: slot) { throw obstacle }
         var schemes: [String] = []
         var obstacle: String?
@@ -128,15 +123,16 @@ extension Diagnosis {
                 obstacle = publicKey.obstacle
                 schemes.append(scheme)
             } catch let error as BackendError where error.cause == .publicKeyOnly && !isRequired() {
-                throw Failure(code: .refused, detail: "\(key.name) is only a public key", isSkip: true)
+                throw CommandFailure(.refused, "\(key.name) is only a public key", cause: .notApplicable)
             } catch var error as BackendError {
                 if error.kind == .invalid, let set = ParameterSet.of(key.type, bits: key.bits) {
                     error.remedy = error.remedy ?? "Check that the KMS supports \(set.name)."
                 }
-                throw Failure(error, slot, prefix: "\(key.name), \(scheme)", remedy: \.signing)
+                error.message = "\(key.name), \(scheme): \(error.message)"
+                throw CommandFailure(error, slot, remedy: \.signing)
             } catch {
-                throw Failure(
-                    code: .refused, detail: "\(key.name), \(scheme): \(error)",
+                throw CommandFailure(
+                    .refused, "\(key.name), \(scheme): \(error)",
                     remedy: "The signature does not match the public key; check the key in the KMS.")
             }
         }
@@ -155,19 +151,19 @@ extension KeyDescription {
 
     var signs: Bool { isUsable && isSigningKey }
 
-    func obstacleToSigning(in slot: Configuration.Slot) -> Diagnosis.Failure? {
+    func obstacleToSigning(in slot: Configuration.Slot) -> CommandFailure? {
         if let unsupportedType {
             return .init(
-                code: .refused, detail: BackendError(key: name, unsupportedType: unsupportedType).message,
+                .refused, BackendError(key: name, unsupportedType: unsupportedType).message,
                 remedy: slot.remedies.notForSigning)
         }
         guard isUsable else {
             return .init(
-                code: .refused, detail: "\(name) is disabled or not active", remedy: "Enable it.")
+                .refused, "\(name) is disabled or not active", remedy: "Enable it.")
         }
         guard !isSigningKey else { return nil }
         return .init(
-            code: .refused, detail: "\(name) is not a private key that permits signing",
+            .refused, "\(name) is not a private key that permits signing",
             remedy: slot.remedies.notForSigning)
     }
 
@@ -175,15 +171,5 @@ extension KeyDescription {
     fileprivate var algorithms: [SigningAlgorithm] {
         if let binding { return binding.signingAlgorithm.map { [$0] } ?? [] }
         return type == .ec && curve == nil ? [] : KeyFamily(type, curve)?.row.signatures ?? []
-    }
-}
-
-extension Diagnosis.Failure {
-    init(
-        _ error: BackendError, _ slot: Configuration.Slot, prefix: String? = nil, remedy: (Remedies) -> String
-    ) {
-        let failure = CommandFailure(error, slot, remedy: remedy)
-        self.init(
-            code: failure.code, detail: (prefix.map { $0 + ": " } ?? "") + failure.message, remedy: failure.remedy)
     }
 }

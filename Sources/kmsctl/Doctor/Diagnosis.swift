@@ -31,15 +31,6 @@ struct Diagnosis {
         var milliseconds: Int?
     }
 
-    /// A step that failed, and the exit code that it means.
-    struct Failure: Error {
-        var code: CommandFailure.Code
-        var detail: String
-        var remedy: String?
-        /// The step does not apply after all, and is reported as skipped.
-        var isSkip: Bool = false
-    }
-
     private(set) var steps: [Step] = []
     private(set) var failure: CommandFailure.Code?
     /// The endpoint that the following steps test, if the slot has several.
@@ -68,7 +59,7 @@ struct Diagnosis {
     /// Runs a step and notes how it ended; nil when it failed.
     mutating func run<Result>(
         _ name: Step.Name, slot: String? = nil, subject: String? = nil,
-        _ body: () throws(Failure) -> (Result, String)
+        _ body: () throws(CommandFailure) -> (Result, String)
     ) -> Result? {
         let start = Deadline.now
         var step = Step(step: name, state: .ok, slot: slot, subject: subject, detail: "")
@@ -78,9 +69,9 @@ struct Diagnosis {
             result = value
             step.detail = detail
         } catch {
-            if !error.isSkip { failure = failure ?? error.code }
-            step.state = error.isSkip ? .skipped : .failed
-            step.detail = error.detail
+            step.state = error.cause == .notApplicable ? .skipped : .failed
+            if step.state == .failed { failure = failure ?? error.code }
+            step.detail = error.message
             step.remedy = error.remedy
         }
         step.milliseconds = Int(clamping: (Deadline.now - start) / 1_000_000)
@@ -93,8 +84,8 @@ struct Diagnosis {
         note(Step(step: name, state: .ok, slot: slot, subject: subject, detail: detail, milliseconds: 0))
     }
 
-    mutating func fail(_ name: Step.Name, slot: String? = nil, subject: String?, _ failure: Failure) {
-        let _: Void? = run(name, slot: slot, subject: subject) { () throws(Failure) in throw failure }
+    mutating func fail(_ name: Step.Name, slot: String? = nil, subject: String?, _ failure: CommandFailure) {
+        let _: Void? = run(name, slot: slot, subject: subject) { () throws(CommandFailure) in throw failure }
     }
 
     /// A step that passes, with something to say.
@@ -103,10 +94,10 @@ struct Diagnosis {
     }
 
     mutating func reportProblem(
-        _ name: Step.Name, slot: String? = nil, subject: String?, _ problem: Failure, isError: Bool
+        _ name: Step.Name, slot: String? = nil, subject: String?, _ problem: CommandFailure, isError: Bool
     ) {
         guard !isError else { return fail(name, slot: slot, subject: subject, problem) }
-        warn(name, slot: slot, subject: subject, problem.detail, remedy: problem.remedy ?? "")
+        warn(name, slot: slot, subject: subject, problem.message, remedy: problem.remedy ?? "")
     }
 
     mutating func skip(_ name: Step.Name, slot: String?, subject: String? = nil, _ reason: String) {
@@ -119,10 +110,6 @@ struct Diagnosis {
         steps.append(step)
         report(step)
     }
-}
-
-extension Diagnosis.Failure {
-    init(_ failure: CommandFailure) { self.init(code: failure.code, detail: failure.message, remedy: failure.remedy) }
 }
 
 extension Configuration.Slot {

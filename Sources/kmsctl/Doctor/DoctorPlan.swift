@@ -18,13 +18,13 @@ struct DoctorPlan {
     let source: String
     let digest: SettingsDigest
 
-    init(_ options: ConnectionOptions) throws(Diagnosis.Failure) {
+    init(_ options: ConnectionOptions) throws(CommandFailure) {
         let configuration: Configuration
         do {
             configuration = try Configuration.load(environment: Environment.value)
         } catch {
-            throw Diagnosis.Failure(
-                code: .input, detail: error.description,
+            throw CommandFailure(
+                .input, error.description,
                 remedy: "Correct the configuration; kms-pkcs11.conf(5) explains every setting.")
         }
         countersDirectory = configuration.log.countersDirectory
@@ -33,10 +33,8 @@ struct DoctorPlan {
         notes = ["read from \(configuration.source)"]
         do {
             try resolve(options, configuration.slots)
-        } catch let failure as CommandFailure {
-            throw Diagnosis.Failure(failure)
         } catch {
-            throw Diagnosis.Failure(code: .input, detail: "\(error)")
+            throw CommandFailure(error)
         }
         notes += configuration.warnings.map { "warning: \($0)" }
     }

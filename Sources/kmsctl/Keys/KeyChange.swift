@@ -90,8 +90,3 @@ extension KeyManager {
         return result
     }
 }
-
-extension CommandFailure {
-    /// Whether requests for other objects would fail too.
-    var endsRun: Bool { code == .unreachable || code == .unauthenticated }
-}

@@ -78,7 +78,7 @@ struct LoginCommand: ParsableCommand {
             do {
                 return try secondFactor.authenticate(client, basic: Secret(Data(plain).base64EncodedString()))
             } catch let failure as CommandFailure where failure.code == .unauthenticated {
-                if KnownRefusal(message: failure.message) == .wrongCode {
+                if failure.cause == .refusal(.wrongCode) {
                     throw CommandFailure(.unauthenticated, failure.message)
                 }
             }

@@ -25,7 +25,7 @@ struct SecondFactorOptions: ParsableArguments {
                 Output.note("recovery codes left: \(left); to replace your second factor, log in with --enroll-totp")
             }
             return response
-        } catch let failure as CommandFailure where KnownRefusal(message: failure.message) == .enrollmentRequired {
+        } catch let failure as CommandFailure where failure.cause == .refusal(.enrollmentRequired) {
             Output.note("your account requires two-factor authentication")
             return try enroll(client, basic)
         }
@@ -34,7 +34,7 @@ struct SecondFactorOptions: ParsableArguments {
     private func withCode<Response>(_ send: (SecondFactorProof?) throws -> Response) throws -> Response {
         do {
             return try send(nil)
-        } catch let failure as CommandFailure where KnownRefusal(message: failure.message) == .codeRequired {
+        } catch let failure as CommandFailure where failure.cause == .refusal(.codeRequired) {
             return try send(SecondFactorProof(code: try code().text))
         }
     }
@@ -69,7 +69,7 @@ struct SecondFactorOptions: ParsableArguments {
                 Output.write("Save these recovery codes. Each works once, and they are not shown again:\n")
                 for code in response.recoveryCodes ?? [] { Output.write("  \(Output.printable(code))\n") }
                 return response
-            } catch let failure as CommandFailure where KnownRefusal(message: failure.message) == .wrongCode {
+            } catch let failure as CommandFailure where failure.cause == .refusal(.wrongCode) {
                 Output.note("the code is wrong; check the device's clock, and try again")
             }
         }

@@ -57,7 +57,7 @@ struct Deployment {
         guard let chain = try command.store.read(name, kms) else {
             _ = try kms.key(name)
             let place = command.store.chainFile ?? "\"\(kms.certificateName(ofKey: name) ?? name)\""
-            throw AgentFailure(
+            throw CommandFailure(
                 .notFound, "the key \"\(name)\" has no active certificate in \(place)",
                 remedy: "Store one with `kmsctl cert renew` or `kmsctl cert import`.")
         }
@@ -69,13 +69,13 @@ struct Deployment {
             throw TLSEntry.mismatch
         }
         guard key.isUsable else {
-            throw AgentFailure(
+            throw CommandFailure(
                 .data, "the certificate's key \"\(key.name ?? name)\" is disabled or not active",
                 remedy: "Enable it, or obtain a certificate for an active key.")
         }
         try chain.serverCertificate().check(host: nil)
         if let problem = try chain.brokenLink() {
-            throw AgentFailure(.data, problem, remedy: "Get the complete chain from the CA again.")
+            throw CommandFailure(.data, problem, remedy: "Get the complete chain from the CA again.")
         }
         let content = Array(reference.utf8) + (try chain.pem())
         guard (try? GivenFile(path: file).bytes) != content else { return nil }
@@ -92,8 +92,8 @@ struct Deployment {
             // Otherwise two sites without a usable file would undo each other's repair forever.
             let canRestore = served.map { $0.expiry > Timestamp.now.seconds } ?? false
             if canRestore, rename(previous, file) != 0 { throw OutputFolder.failure(file) }
-            throw AgentFailure(
-                .configuration,
+            throw CommandFailure(
+                .input,
                 "the configuration test \(error.reason); "
                     + (canRestore
                         ? "\(file) was rolled back" : "\(file) was kept, because it has no valid predecessor"),
@@ -106,8 +106,8 @@ struct Deployment {
             try Subprocess.run(
                 ["/bin/sh", "-c", command.reloadCommand], environment: .module, seconds: Self.timeoutSeconds)
         } catch {
-            throw AgentFailure(
-                .unavailable, "\(file) is installed, but the reload command \(error.reason)",
+            throw CommandFailure(
+                .unreachable, "\(file) is installed, but the reload command \(error.reason)",
                 remedy: "Start the server if it is stopped. The next run reloads it.")
         }
     }
@@ -117,7 +117,7 @@ struct Deployment {
         do {
             try body()
         } catch let failure as CommandFailure {
-            throw AgentFailure(.cannotCreate, failure.message, remedy: failure.remedy)
+            throw CommandFailure(.cannotCreate, failure.message, remedy: failure.remedy)
         }
     }
 }

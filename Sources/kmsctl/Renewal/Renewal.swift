@@ -103,11 +103,11 @@ final class Renewal {
         try lego.run(request)
         do {
             guard let issued = lego.certificates(for: key).first else {
-                throw AgentFailure(.data, "lego saved no certificate that matches the key")
+                throw CommandFailure(.data, "lego saved no certificate that matches the key")
             }
             try check(issued.chain)
             return issued
-        } catch let failure as AgentFailure {
+        } catch let failure as CommandFailure {
             throw CommandFailure(
                 .issuance, "the new certificate was not stored: \(failure.message)",
                 remedy: "Check the CA, lego's options and this machine's clock.")
@@ -116,6 +116,6 @@ final class Renewal {
 
     private func check(_ chain: CertificateChain) throws {
         try chain.serverCertificate().check(host: nil)
-        guard try hasNames(chain) else { throw AgentFailure(.data, "it lacks a requested name") }
+        guard try hasNames(chain) else { throw CommandFailure(.data, "it lacks a requested name") }
     }
 }
