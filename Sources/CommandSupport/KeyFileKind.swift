@@ -4,9 +4,9 @@ import KMSSupport
 import OpenSSLCrypto
 
 /// What a server's key file holds.
-package enum KeyFileKind {
+package enum KeyFileKind: Sendable {
     /// The file of `kmsctl key reference`. Its URI can contain a PIN.
-    case reference(uri: String)
+    case reference(uri: String, isReadableByOpenSSL: Bool)
     /// A file in the format of a private key, with a real public key and a placeholder as its private part.
     case hsmReference
     case privateKey
@@ -41,7 +41,12 @@ package enum KeyFileKind {
         } else if file.isLocked {
             self = .encrypted
         } else if let uri = Self.uri(in: content) {
-            self = .reference(uri: uri)
+            let lines = content.text.unicodeScalars.drop { $0 == "\u{FEFF}" }.split(separator: "\n")
+            let begin = "-----BEGIN PKCS#11 PROVIDER URI-----".unicodeScalars
+            let isReadable = lines.contains {
+                $0.starts(with: begin) && $0.dropFirst(begin.count).allSatisfy { $0 <= " " }
+            }
+            self = .reference(uri: uri, isReadableByOpenSSL: isReadable)
         } else if !file.privateKeys.isEmpty {
             self = .hsmReference
         } else {

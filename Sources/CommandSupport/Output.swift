@@ -64,6 +64,16 @@ package enum Output {
         return Int(size.ws_col)
     }
 
+    /// `5 s`, `12 min`, `3 h` or `4 days`.
+    package static func duration(seconds: Int64) -> String {
+        switch seconds {
+        case ..<60: "\(seconds) s"
+        case ..<3_600: "\(seconds / 60) min"
+        case ..<172_800: "\(seconds / 3_600) h"
+        default: "\(seconds / 86_400) days"
+        }
+    }
+
     /// A result in the form that the user wants.
     package static func show(_ value: some Encodable, asJSON: Bool, text: () -> String) throws {
         if asJSON {

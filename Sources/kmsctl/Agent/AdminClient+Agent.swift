@@ -6,7 +6,7 @@ import KMSModel
 import KMSSupport
 
 /// In Fortanix DSM and kmsd each key and each certificate has a name of its own.
-extension AdminClient: AgentKMS {
+extension AdminClient {
     func servedObject(_ name: String) throws -> Sobject { try key(name) }
 
     func certificateObjects(_ name: String) throws -> [Sobject] { [try usableObject(name)] }

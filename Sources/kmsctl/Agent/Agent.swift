@@ -47,8 +47,7 @@ final class Agent {
         signal(SIGPIPE, SIG_IGN)
         let agent: Agent
         do {
-            let rules = CertificateRules(
-                context: try ToolContext.get(), acceptsCommonName: options.acceptCommonName)
+            let rules = try CertificateRules(acceptsCommonName: options.acceptCommonName)
             agent = Agent(options, source(rules), try options.store(zone: zone), rules, try credential())
         } catch {
             let failure = CommandFailure(error)

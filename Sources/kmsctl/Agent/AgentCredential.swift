@@ -11,7 +11,7 @@ struct AgentCredential {
     init(key: Secret? = nil) { self.key = key }
 
     /// Files and variables are read again each time, so that a replaced API key is used.
-    mutating func connect(_ options: ConnectionOptions) throws -> any AgentKMS {
+    mutating func connect(_ options: ConnectionOptions) throws -> any KeyManager {
         let target = try options.target(for: key.map { .apiKey($0) } ?? .keys)
         guard case .missing = target.credential, target.slot.hasFortanixAPI, isatty(STDIN_FILENO) == 1,
             let typed = Terminal.askSecret("API key: "), !typed.isEmpty

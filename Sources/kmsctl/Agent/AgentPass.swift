@@ -81,7 +81,7 @@ final class AgentPass {
     }
 
     /// - Returns: false: no other host will do better.
-    private func visit(_ host: String, _ client: any AgentKMS) -> Bool {
+    private func visit(_ host: String, _ client: any KeyManager) -> Bool {
         do {
             let held = try store.held(host).flatMap { HeldEntry($0, rules: rules) }
             if let held { note(held.certificate) }

@@ -9,7 +9,7 @@ protocol EntrySource: AnyObject {
     /// Looks, without changing anything. A failure that is a withdrawal means that the entry has to go.
     ///
     /// - Parameter held: what is in use.
-    func plan(_ host: String, held: HeldEntry?, _ client: any AgentKMS) throws -> EntryPlan
+    func plan(_ host: String, held: HeldEntry?, _ client: any KeyManager) throws -> EntryPlan
 
     /// What was last planned for the host is in use: it was loaded, or was there already.
     func confirm(_ host: String)

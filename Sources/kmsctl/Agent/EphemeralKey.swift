@@ -1,4 +1,3 @@
-import ArgumentParser
 import CommandSupport
 import FortanixAPI
 import FoundationEssentials
@@ -7,7 +6,7 @@ import OpenSSLCrypto
 
 /// A key that the KMS makes and has no copy of afterwards.
 enum EphemeralKey {
-    enum KeyType: String, WordArgument {
+    enum KeyType: String, CaseIterable, Sendable {
         /// 2048 bits.
         case rsa
         /// P-256.

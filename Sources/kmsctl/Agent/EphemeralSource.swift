@@ -40,7 +40,7 @@ final class EphemeralSource: EntrySource {
         return order.hosts
     }
 
-    func plan(_ host: String, held: HeldEntry?, _ kms: any AgentKMS) throws -> EntryPlan {
+    func plan(_ host: String, held: HeldEntry?, _ kms: any KeyManager) throws -> EntryPlan {
         guard let client = kms as? AdminClient else {
             throw CommandFailure(
                 .input,
@@ -115,7 +115,7 @@ extension EphemeralSource.Order {
         guard !certificates.isEmpty else {
             throw CommandFailure(.data, "\"\(issuerCertificate)\" holds no certificate")
         }
-        let rules = CertificateRules(context: context, acceptsCommonName: false)
+        let rules = try CertificateRules()
         if let publicKey = key.pubKey,
             try !ServerCertificate(certificates, rules: rules).isOf(publicKey: Array(publicKey))
         {

@@ -5,7 +5,7 @@ import KMSModel
 import OpenSSLCrypto
 
 /// These KMSs keep certificates with their key and under its name, or none at all.
-extension OtherKMS: AgentKMS {
+extension OtherKMS {
     func servedObject(_ name: String) throws -> Sobject {
         try key(try certificate(of: name, among: objects(near: name))?.name ?? name, near: name)
     }

@@ -123,7 +123,14 @@ struct CertificateRules {
     var acceptsCommonName: Bool
 
     /// Seconds since 1970.
-    var now: Int64 { Timestamp.now.seconds }
+    var now: Int64 { clock().seconds }
+    private let clock: () -> Timestamp
+
+    package init(acceptsCommonName: Bool = false, clock: @escaping () -> Timestamp = { .now }) throws {
+        (context, self.acceptsCommonName, self.clock) = (try ToolContext.get(), acceptsCommonName, clock)
+    }
+
+    static var newerOpenSSL: String { "Use a system with a newer OpenSSL, or a key and a CA of another type." }
 
     /// OpenSSL's security level 2, the default of Debian, Ubuntu and RHEL.
     private static var minSecurityBits: Int { 112 }
@@ -133,7 +140,7 @@ struct CertificateRules {
     func checkStrength(_ certificate: Certificate, _ name: String) throws {
         if let obstacle = certificate.obstacle(in: context) {
             throw CommandFailure(
-                .data, "\(name) is unusable on this machine: \(obstacle)", remedy: Remedy.newerOpenSSL)
+                .data, "\(name) is unusable on this machine: \(obstacle)", remedy: CertificateRules.newerOpenSSL)
         }
         let bits = try certificate.securityBits(in: context)
         guard bits.key >= Self.minSecurityBits else {

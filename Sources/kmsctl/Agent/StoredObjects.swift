@@ -5,7 +5,7 @@ import KMSSupport
 import OpenSSLCrypto
 
 /// Keys and certificates of the KMS as agents need them.
-extension AgentKMS {
+extension KeyManager {
     /// A security object that may be used.
     ///
     /// - Throws: an absence when it is not to be seen, disabled, or at the end of its life.
@@ -72,15 +72,5 @@ extension AgentKMS {
         } catch let error as CryptoError {
             throw CommandFailure(.data, "the exported key cannot be used: \(error)")
         }
-    }
-}
-
-extension Sobject {
-    func descriptor(_ name: String) -> SobjectDescriptor { kid.map { SobjectDescriptor(kid: $0) } ?? .init(name: name) }
-
-    /// The certificate in this object, if that is its own issuer.
-    func rootCertificate(in context: LibraryContext) -> Certificate? {
-        guard let value, let certificate = try? Certificate(der: Array(value), in: context) else { return nil }
-        return certificate.subject == certificate.issuer ? certificate : nil
     }
 }

@@ -25,7 +25,7 @@ final class StoredSource: EntrySource {
         return list.map(\.host)
     }
 
-    func plan(_ host: String, held: HeldEntry?, _ client: any AgentKMS) throws -> EntryPlan {
+    func plan(_ host: String, held: HeldEntry?, _ client: any KeyManager) throws -> EntryPlan {
         guard let names = objects[host] else { throw CommandFailure(.input, "\(host) is not in the list") }
         do {
             let plan = try plan(names, held, client)
@@ -41,7 +41,7 @@ final class StoredSource: EntrySource {
 
     func confirm(_ host: String) { withdrawals.confirm(host) }
 
-    private func plan(_ names: HostObjects, _ held: HeldEntry?, _ client: any AgentKMS) throws -> EntryPlan {
+    private func plan(_ names: HostObjects, _ held: HeldEntry?, _ client: any KeyManager) throws -> EntryPlan {
         let host = names.host
         let key = try client.usableObject(names.key)
         let others = try ([names.certificate] + names.chain).flatMap { name in
@@ -69,7 +69,7 @@ final class StoredSource: EntrySource {
 
     /// Clients refuse a server that does not send the intermediates. Only a root among the KMS's certificates shows that
     /// there are none.
-    private func advice(_ certificate: ServerCertificate, _ client: any AgentKMS) -> String? {
+    private func advice(_ certificate: ServerCertificate, _ client: any KeyManager) -> String? {
         let leaf = certificate.chain[0]
         guard certificate.chain.count == 1, leaf.subject != leaf.issuer else { return nil }
         let roots = roots ?? readRoots(client)
@@ -79,7 +79,7 @@ final class StoredSource: EntrySource {
             + client.chainRemedy
     }
 
-    private func readRoots(_ client: any AgentKMS) -> Set<[UInt8]> {
+    private func readRoots(_ client: any KeyManager) -> Set<[UInt8]> {
         let objects = (try? client.allCertificates()) ?? []
         return Set(objects.compactMap { $0.rootCertificate(in: rules.context)?.subject })
     }

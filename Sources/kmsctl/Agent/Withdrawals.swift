@@ -27,7 +27,7 @@ struct Withdrawals {
     mutating func interrupt(_ host: String) { seen[host] = nil }
 
     /// - Returns: the failure, as a withdrawal if it is certain to be one.
-    mutating func judge(_ failure: CommandFailure, _ host: String, _ client: any AgentKMS) -> CommandFailure {
+    mutating func judge(_ failure: CommandFailure, _ host: String, _ client: any KeyManager) -> CommandFailure {
         guard isTakenBack(failure.cause, host, client) else {
             interrupt(host)
             return failure
@@ -40,7 +40,7 @@ struct Withdrawals {
         return failure
     }
 
-    private func isTakenBack(_ cause: CommandFailure.Cause?, _ host: String, _ client: any AgentKMS) -> Bool {
+    private func isTakenBack(_ cause: CommandFailure.Cause?, _ host: String, _ client: any KeyManager) -> Bool {
         switch cause {
         case .ended(let name): return used[host]?[name] != nil
         case .unseen(let name):

@@ -103,3 +103,21 @@ struct AuditPages {
         return number <= lastNumber
     }
 }
+
+/// Values of `severity` in the API.
+enum AuditSeverity: String, CaseIterable {
+    case info = "INFO"
+    case warning = "WARNING"
+    case error = "ERROR"
+    case critical = "CRITICAL"
+}
+
+/// Values of `action_type` in the API.
+enum AuditAction: String, CaseIterable {
+    case administrative = "ADMINISTRATIVE"
+    case authentication = "AUTH"
+    case cryptoOperation = "CRYPTOOPERATION"
+    case plugin = "RUNPLUGIN"
+    case custom = "CUSTOM"
+    case other = "OTHER"
+}

@@ -33,13 +33,15 @@ struct AgentDeploy: ParsableCommand {
     var testCommand: String = "nginx -t -q"
     @Option(help: ArgumentHelp("Shell command that reloads the server.", valueName: "command"))
     var reloadCommand: String = "nginx -s reload"
-    @OptionGroup var store: ChainStore
+    @OptionGroup var store: ChainFileOption
     @OptionGroup var report: RunReport
 
     func validate() throws { try PrivateFile.validate(output, option: "--output") }
 
     func run() throws {
-        let deployment = Deployment(self)
+        let deployment = Deployment(
+            key: key, store: ChainStore(file: store.chainFile), output: output, commands: (testCommand, reloadCommand),
+            rules: try CertificateRules(), connect: { try options.connect(for: .module) })
         do {
             try report.run(
                 metrics: "kms_deploy", key: key, asJSON: options.json, expiry: { deployment.served?.expiry }

@@ -71,3 +71,5 @@ struct IssuerOptions: ParsableArguments {
             lifetime: lifetime, keyType: type, storesKey: storedKey)
     }
 }
+
+extension EphemeralKey.KeyType: WordArgument {}

@@ -167,20 +167,5 @@ struct AuditCommand: ParsableCommand {
     }
 }
 
-/// Values of `severity` in the API.
-enum AuditSeverity: String, WordArgument {
-    case info = "INFO"
-    case warning = "WARNING"
-    case error = "ERROR"
-    case critical = "CRITICAL"
-}
-
-/// Values of `action_type` in the API.
-enum AuditAction: String, WordArgument {
-    case administrative = "ADMINISTRATIVE"
-    case authentication = "AUTH"
-    case cryptoOperation = "CRYPTOOPERATION"
-    case plugin = "RUNPLUGIN"
-    case custom = "CUSTOM"
-    case other = "OTHER"
-}
+extension AuditSeverity: WordArgument {}
+extension AuditAction: WordArgument {}

@@ -40,7 +40,9 @@ struct CertificateCommand: ParsableCommand {
                 // A replacement stays in its group.
                 let keepsGroup = try replace && object.group == nil && kms.existing(name)?.groupID != nil
                 let request =
-                    try keepsGroup ? object.request(material, name: name) : kms.request(material, name: name, object)
+                    try keepsGroup
+                    ? object.request(material, name: name)
+                    : kms.request(object.request(material, name: name), group: object.group)
                 return kms.view(try kms.store(certificate: request, replacing: replace))
             }
             let facts = CertificateFacts(der: certificate.der)

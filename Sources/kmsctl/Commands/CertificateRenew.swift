@@ -26,7 +26,7 @@ struct CertificateRenew: ParsableCommand {
     var force: Bool = false
     @Option(help: ArgumentHelp("Directory for lego's ACME account.", valueName: "directory"))
     var state: String = "/var/lib/kms-renew"
-    @OptionGroup var store: ChainStore
+    @OptionGroup var store: ChainFileOption
     @OptionGroup var report: RunReport
     @Argument(parsing: .postTerminator, help: "Options for lego.")
     var legoOptions: [String] = []
@@ -37,7 +37,11 @@ struct CertificateRenew: ParsableCommand {
     }
 
     func run() throws {
-        let renewal = Renewal(self)
+        let renewal = Renewal(
+            key: key, names: domains.names, rotatesKey: newKey, isForced: force,
+            store: ChainStore(file: store.chainFile), acme: Lego(directory: state, options: legoOptions),
+            rules: try CertificateRules(), connect: { try options.connect(for: .keys) })
+        if !options.json { renewal.onRotation = { Output.note("rotated \"\(key)\"; the old key stays usable") } }
         try report.run(metrics: "kms_renewal", key: key, asJSON: options.json, expiry: { renewal.current?.expiry }) {
             try renewal.run() ? "renewed" : "unchanged"
         }

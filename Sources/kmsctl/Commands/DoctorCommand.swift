@@ -57,46 +57,10 @@ struct DoctorCommand: ParsableCommand {
                     String(repeating: " ", count: symbol.count + title.count + 2) + "-> " + Output.printable(remedy))
             }
         }
-        let nginx = Swift.Result { () throws(NginxConfiguration.Failure) in
-            try NginxSetup(path: nginxConfiguration, options: options)
-        }
-        let setup = try? nginx.get()
-        diagnosis.references = ReferenceFile.all(keyFiles: keyFiles, nginx: setup)
-        walk(&diagnosis, nginx: setup)
-        diagnosis.openSSL(isOptional: setup?.keys.contains { $0.kind.isOwnFile } ?? false)
-        diagnosis.keyFiles()
-        diagnosis.referenceAlgorithms()
-        switch nginx {
-        case .success(let setup): diagnosis.nginx(setup)
-        case .failure(let error): diagnosis.unreadableNginx(error, isRequested: nginxConfiguration != nil)
-        }
-        diagnosis.secrets(keyFiles: keyFiles, nginx: nginxConfiguration)
-        diagnosis.seLinux()
+        diagnosis.examine(options, keys: keys, keyFiles: keyFiles, nginxConfiguration: nginxConfiguration)
         if options.json { try Output.json(Result(diagnosis)) }
         if let code = diagnosis.failure { throw ExitCode(code.exit.command.status) }
         if !options.json { Output.print(diagnosis.summary) }
-    }
-
-    private func walk(_ diagnosis: inout Diagnosis, nginx: NginxSetup?) {
-        let plan = diagnosis.run(.configuration) { () throws(CommandFailure) in
-            let plan = try DoctorPlan(options)
-            return (plan, plan.notes.joined(separator: "; "))
-        }
-        guard let plan else {
-            for step in Diagnosis.Step.Name.usual.dropFirst() { diagnosis.skip(step, slot: nil, "not tried") }
-            return
-        }
-        for warning in plan.warnings {
-            diagnosis.warn(.configuration, slot: nil, subject: warning.variable, warning.detail, remedy: warning.remedy)
-        }
-        for target in plan.targets {
-            if plan.targets.count > 1, !options.json {
-                Output.print("Slot \"\(Output.printable(target.slot.label))\":")
-            }
-            diagnosis.nodes(of: target, keys: keys)
-        }
-        if let folder = plan.countersDirectory { diagnosis.counters(folder, nginx: nginx) }
-        if let nginx { diagnosis.nginxRestart(nginx, settingsFile: plan.source, digest: plan.digest) }
     }
 }
 

@@ -63,9 +63,9 @@ struct KeyCopy: ParsableCommand {
         }
         let selection = try CopySelection(names: names, group: group, newName: toName, from: source)
         let place = target.endpoint.text + target.slot.inKeyLocation + (toGroup.map { ", group \"\($0)\"" } ?? "")
-        let settings = KeyTransfer.Settings(
-            place: "slot \"\(target.slot.label)\" at \(place)", padding: padding.binding, keepsExport: exportable,
-            isDryRun: dryRun, requestsAgain: requestAgain, shouldRetry: asksToRetry)
+        var settings = KeyTransfer.Settings(place: "slot \"\(target.slot.label)\" at \(place)")
+        (settings.padding, settings.keepsExport, settings.isDryRun) = (padding.binding, exportable, dryRun)
+        (settings.requestsAgain, settings.shouldRetry) = (requestAgain, asksToRetry)
         var report = CopyReport(total: selection.items.count, asJSON: options.json, isDryRun: dryRun)
         try KeyTransfer(selection, from: source, to: destination, settings).run { try report.add($0, $1) }
         try report.finish()

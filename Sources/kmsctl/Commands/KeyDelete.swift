@@ -32,7 +32,7 @@ struct KeyDelete: ParsableCommand {
         let client = try AdminClient.connect(options)
         defer { client.close() }
         try client.requireKmsd(for: "key delete --after", remedy: "Disable the key now, and delete it later.")
-        let when = " in \(DurationOption.text(seconds: seconds)), and disable now"
+        let when = " in \(Output.duration(seconds: seconds)), and disable now"
         try run(.scheduleDeletion(seconds: seconds), in: client, when: when)
     }
 

@@ -116,7 +116,9 @@ struct KeyGenerate: ParsableCommand {
         request.ellipticCurve = type == .ec ? (curve ?? .p256).wire : type.curve
         request.keyOps = operations.ofKey(type.object, request.ellipticCurve, isPrivate: true)
         try padding.apply(to: &request)
-        let key = try options.withKeyManager { $0.view(try $0.generate(try $0.request(request, name: name, object))) }
+        let key = try options.withKeyManager {
+            $0.view(try $0.generate(try $0.request(object.request(request, name: name), group: object.group)))
+        }
         try Output.show(key, asJSON: options.json) { key.text }
     }
 }

@@ -65,7 +65,7 @@ struct KeyImport: ParsableCommand {
         let certificate = try certificate(key, of: content)
         let client = try options.target(for: .keys).connect(options)
         defer { client.close() }
-        let request = try client.request(material, name: name, object)
+        let request = try client.request(object.request(material, name: name), group: object.group)
         for note in key.notes { Output.note(note) }
         let defaultName = client.certificateName(ofKey: name)
         guard let certificate, let certificateName = certName ?? defaultName else {
@@ -81,7 +81,8 @@ struct KeyImport: ParsableCommand {
         try chain.noteBrokenLink()
         var second = try chain.material()
         second.keyOps = operations.management.adding(to: [.verify])
-        let made = try client.create(request, with: try client.request(second, name: certificateName, object))
+        let made = try client.create(
+            request, with: try client.request(object.request(second, name: certificateName), group: object.group))
         KeyFileInput.noteOthers(than: certificate.der, in: content, file)
         let hasMore = content.privateKeys.count > 1 || content.certificates.count > 1
         try show(client.view(made.key), with: client.view(made.certificate), hasMore: hasMore)
@@ -91,7 +92,10 @@ struct KeyImport: ParsableCommand {
         var material = try SecretKeyFile.read(file, type: type, isHex: hex)
         material.keyOps = operations.ofKey(type.object, isPrivate: true)
         try padding.apply(to: &material)
-        try show(try options.withKeyManager { $0.view(try $0.create(try $0.request(material, name: name, object))) })
+        try show(
+            try options.withKeyManager {
+                $0.view(try $0.create(try $0.request(object.request(material, name: name), group: object.group)))
+            })
     }
 
     /// The certificate that is imported with the key; nil: none is.

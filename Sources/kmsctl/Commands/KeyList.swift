@@ -33,7 +33,7 @@ struct KeyList: ParsableCommand {
     }
 
     /// Adds to each key the expiry of its certificate.
-    private static func views(_ objects: [Sobject], _ kms: any KeyReader) -> [KeyView] {
+    private static func views(_ objects: [Sobject], _ kms: any KeyManager) -> [KeyView] {
         let chains = objects.filter(\.isUsable).compactMap(\.certificate).compactMap {
             try? CertificateChain($0, candidates: [])
         }

@@ -34,11 +34,11 @@ extension AdminClient {
     var lackOfGroups: CommandFailure {
         let make = "kmsctl group create NAME."
         let none = "there is no group"
-        guard case .user(let email, let id) = identity, let flags = try? user(id ?? email).accountRole else {
+        guard case .user(let email, _) = identity, let role = ownRole else {
             return CommandFailure(.input, none, remedy: "An administrator of the account can create one: \(make)")
         }
-        return switch UserRole(flags) {
-        case .administrator, nil: CommandFailure(.input, none, remedy: "Create one: \(make)")
+        return switch role {
+        case .administrator: CommandFailure(.input, none, remedy: "Create one: \(make)")
         case .auditor:
             CommandFailure(.input, none, remedy: "An administrator of the account can create one: \(make)")
         case .member:
@@ -47,6 +47,12 @@ extension AdminClient {
                 remedy: "Ask an administrator of the account for one: kmsctl user update \(email)"
                     + " --group NAME=administrator.")
         }
+    }
+
+    /// The caller's role in the account; nil for an app, or if the KMS does not tell.
+    var ownRole: AccountRole? {
+        guard case .user(let email, let id) = identity else { return nil }
+        return (try? user(id ?? email))?.accountRole.lazy.compactMap(AccountRole.init(wire:)).first
     }
 
     func app(_ nameOrID: String) throws -> App {

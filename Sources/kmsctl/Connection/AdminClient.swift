@@ -19,7 +19,7 @@ final class AdminClient {
     private(set) var appID: String?
     /// The node that sent the last response.
     private(set) var node: String
-    private let transport: CurlTransport
+    private let transport: any HTTPTransport
     private let timeoutMilliseconds: Int
     private let showsProgress: Bool
     private var authorization: Secret?
@@ -27,10 +27,10 @@ final class AdminClient {
     private var knownAsKmsd: Bool?
     let names = NameBook()
 
-    init(_ target: Target, options: ConnectionOptions) throws {
+    init(_ target: Target, options: ConnectionOptions, transport: (any HTTPTransport)? = nil) throws {
         self.target = target
         node = target.endpoint.text
-        transport = try target.transport()
+        self.transport = try transport ?? target.transport()
         timeoutMilliseconds = options.timeout * 1000
         showsProgress = !options.json
         identity = .nobody
@@ -228,27 +228,5 @@ final class AdminClient {
             ?? String(decoding: response.body.prefix(1000), as: UTF8.self)
         let line = Output.printable(text)
         return line.allSatisfy({ $0 == " " }) ? "the KMS gives no reason" : line
-    }
-}
-
-extension HTTPResponse {
-    /// For a message. The query may be anything, and is nobody's business.
-    func redirection(to address: String) -> String {
-        let place = Output.printable(String(address.prefix { $0 != "?" }.prefix(200)))
-        return "redirects to \(place) (HTTP \(status)); the redirect was not followed"
-    }
-}
-
-extension CommandFailure {
-    static func unintelligible(_ doing: String, _ target: Target, cause: (any Error)? = nil) -> CommandFailure {
-        let detail = cause.map { ": " + Output.printable(FortanixDSM.describe(decodingError: $0)) } ?? ""
-        return CommandFailure(
-            .invalidResponse, "\(doing): invalid response from \(target.endpoint)\(detail)",
-            remedy: "Check that the endpoint is a KMS.")
-    }
-
-    static func notLoggedIn(_ message: String) -> CommandFailure {
-        CommandFailure(
-            .unauthenticated, message, remedy: "Run `kmsctl login --user EMAIL`, or specify --api-key-file FILE.")
     }
 }

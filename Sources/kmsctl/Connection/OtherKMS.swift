@@ -9,7 +9,7 @@ import KMSTransport
 
 /// The KMS of the module's configuration, when that speaks another API than Fortanix's: then kmsctl sees what programs
 /// see.
-final class OtherKMS: KeyReader {
+final class OtherKMS {
     let slot: Configuration.Slot
     private let isOnlyToken: Bool
     private let connection: Connection
@@ -39,6 +39,7 @@ final class OtherKMS: KeyReader {
 
     func close() { connection.backend.signOut(deadline: Deadline(milliseconds: 1_000)) }
 
+    var hasVersionIDs: Bool { backend.capabilities.contains(.versionIDs) }
     var hasFixedAlgorithms: Bool { backend.capabilities.contains(.fixedAlgorithms) }
 
     func view(_ key: Sobject) -> KeyView {
@@ -119,29 +120,6 @@ final class OtherKMS: KeyReader {
         }
         if let label { last = (label, keys) }
         return keys
-    }
-}
-
-extension CommandFailure {
-    /// - Parameter remedy: for a refusal of what was asked.
-    init(_ error: BackendError, _ slot: Configuration.Slot, remedy: (Remedies) -> String) {
-        self.init(Code(error.kind), error.message, remedy: remedy(slot.remedies))
-        if code == .unreachable { self.remedy = slot.remedies.unavailable }
-        if code == .invalidResponse { self.remedy = "Check that the endpoint matches the configured backend." }
-        if let exact = error.remedy { self.remedy = exact }
-    }
-}
-
-extension CommandFailure.Code {
-    init(_ kind: BackendError.Kind) {
-        self =
-            switch kind {
-            case .unauthenticated: .unauthenticated
-            case .notFound: .notFound
-            case .unavailable, .timedOut, .throttled: .unreachable
-            case .protocolViolation: .invalidResponse
-            case .forbidden, .conflict, .invalid, .tooLong, .unsupported, .noMemory: .refused
-            }
     }
 }
 

@@ -40,8 +40,6 @@ enum Remedy {
         }
     }
 
-    static var newerOpenSSL: String { "Use a system with a newer OpenSSL, or a key and a CA of another type." }
-
     /// For a 404 where the session begins: something answers, but not the API.
     static func notAnAPI(_ url: EndpointURL) -> String {
         let hint = url.path.isEmpty ? "" : " Usually it has no path: try the address without \(url.path)."

@@ -47,11 +47,6 @@ struct Target {
         }
     }
 
-    /// The client for commands that work with every backend.
-    func connect(_ options: ConnectionOptions) throws -> any KeyManager {
-        slot.hasFortanixAPI ? try AdminClient.connect(to: self, options) : try OtherKMS(self, options)
-    }
-
     /// No answer: which step failed, and what usually helps.
     func failure(_ error: TransportError) -> CommandFailure {
         CommandFailure(

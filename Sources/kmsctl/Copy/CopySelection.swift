@@ -23,7 +23,7 @@ struct CopySelection {
     /// The IDs of older versions that a site may still serve, because they have a valid certificate.
     private(set) var served: Set<String?> = []
 
-    init(names: [String], group: String?, newName: String?, from source: AdminClient) throws {
+    init(names: [String], group: String?, newName: String?, from source: AdminClient, now: Timestamp = .now) throws {
         let certificates = try Self.certificates(in: source)
         chains = Dictionary(certificates.map { ($0.object.kid, $0.chain) }) { first, _ in first }
         let chosen =
@@ -34,7 +34,7 @@ struct CopySelection {
         // Anyone can import a certificate for a key into another group.
         let groups = Set((chosen + older).map(\.groupID))
         let trusted = certificates.filter { groups.contains($0.object.groupID) }
-        let valid = trusted.filter { $0.chain.expiry > Timestamp.now.seconds && $0.object.links?.replacement == nil }
+        let valid = trusted.filter { $0.chain.expiry > now.seconds && $0.object.links?.replacement == nil }
         let certified = Set(valid.map(\.chain.publicKeyInfo))
         let named = Set(group == nil ? chosen.map(\.kid) : [])
 

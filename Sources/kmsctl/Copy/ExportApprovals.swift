@@ -57,10 +57,11 @@ final class ExportApprovals {
     private static var operation: String { "/crypto/v1/keys/export" }
 
     private let client: AdminClient
+    private let clock: () -> Timestamp
     private var requestsByKey: [String?: [Request]]?
     private var guardedGroups: [String: Bool?] = [:]
 
-    init(_ client: AdminClient) { self.client = client }
+    init(_ client: AdminClient, clock: @escaping () -> Timestamp) { (self.client, self.clock) = (client, clock) }
 
     /// Whether the key's group has an approval policy; nil if the caller cannot read the group.
     func isGuarded(_ key: Sobject) throws -> Bool? {
@@ -83,7 +84,7 @@ final class ExportApprovals {
             let own = try client.all(Request.self, where: [("requester", caller ?? "")])
             requestsByKey = Dictionary(grouping: own.filter { $0.operation == Self.operation }, by: \.kid)
         }
-        let found = requestsByKey?[key.kid]?.filter { $0.description == purpose && $0.expiry > .now } ?? []
+        let found = requestsByKey?[key.kid]?.filter { $0.description == purpose && $0.expiry > clock() } ?? []
         return found.first(where: \.isApproved) ?? found.first(where: \.isPending) ?? found.first(where: \.isDenied)
     }
 

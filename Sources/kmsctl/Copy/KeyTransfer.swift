@@ -28,12 +28,15 @@ final class KeyTransfer {
         /// The destination, as approvers read it.
         var place: String
         var padding: AlgorithmBinding?
-        var keepsExport: Bool
-        var isDryRun: Bool
+        var keepsExport: Bool = false
+        var isDryRun: Bool = false
         /// Whether a denied approval is requested again.
-        var requestsAgain: Bool
+        var requestsAgain: Bool = false
         /// Decides whether to retry a failed import, while the key of a used approval is still in memory.
-        var shouldRetry: (CommandFailure) -> Bool
+        var shouldRetry: (CommandFailure) -> Bool = { _ in false }
+        var clock: () -> Timestamp = { .now }
+
+        init(place: String) { self.place = place }
     }
 
     private let selection: CopySelection
@@ -50,7 +53,7 @@ final class KeyTransfer {
         _ selection: CopySelection, from source: AdminClient, to destination: any CopyDestination, _ settings: Settings
     ) {
         (self.selection, self.source, self.destination, self.settings) = (selection, source, destination, settings)
-        approvals = ExportApprovals(source)
+        approvals = ExportApprovals(source, clock: settings.clock)
     }
 
     /// Copies each item, and reports its outcome immediately.

@@ -56,18 +56,14 @@ struct CredentialSearch {
 
     /// Searches a file. One that this user cannot read is not readable by every user either, so it is ignored.
     mutating func add(_ path: String, _ format: Format) {
+        var status = stat()
         guard depth < Self.maxDepth, let real = Path.resolved(path),
             visits.insert(Visit(path: real, format: format)).inserted,
-            var file = try? GivenFile(path: real, limit: 16 << 20)
+            stat(real, &status) == 0, let content = Self.content(of: path, format)
         else { return }
         depth += 1
         defer { depth -= 1 }
-        let isExposed = file.isWorldReadable && Self.isReachable(real)
-        var content = PlainText.utf8(Secret(copying: &file.bytes))
-        if format == .keyReference {
-            guard case .reference(let uri)? = try? KeyFileKind(path: real) else { return }
-            content = Secret(uri)
-        }
+        let isExposed = status.st_mode & S_IROTH != 0 && Self.isReachable(real)
         content.withBytes { bytes in
             let lines = bytes.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false).map(Line.init)
             let isOneWord = format == .credential && lines.reduce(0, { $0 + $1.words.count }) == 1
@@ -80,6 +76,14 @@ struct CredentialSearch {
                 findings.append(Finding(path: path, place: place, what: what, isInUnitEnvironment: isInUnit))
             }
         }
+    }
+
+    private static func content(of path: String, _ format: Format) -> Secret? {
+        if format == .keyReference {
+            return if case .reference(let uri, _)? = try? KeyFiles.kind(of: path) { Secret(uri) } else { nil }
+        }
+        guard var file = try? GivenFile(path: path, limit: 16 << 20) else { return nil }
+        return PlainText.utf8(Secret(copying: &file.bytes))
     }
 
     /// Searches the file that a setting names, if it names one.

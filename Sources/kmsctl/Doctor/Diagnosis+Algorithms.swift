@@ -24,6 +24,8 @@ extension Diagnosis {
 
     private mutating func warn(_ step: Step.Name, _ path: String, obstacle: String?) {
         guard let obstacle else { return }
-        warn(step, slot: nil, subject: path, "servers cannot load \(path): \(obstacle)", remedy: Remedy.newerOpenSSL)
+        warn(
+            step, slot: nil, subject: path, "servers cannot load \(path): \(obstacle)",
+            remedy: CertificateRules.newerOpenSSL)
     }
 }

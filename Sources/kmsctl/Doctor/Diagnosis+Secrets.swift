@@ -6,15 +6,13 @@ import OpenSSLCrypto
 
 extension Diagnosis {
     /// Reports secrets on this machine's disk: private keys in the given files, and credentials that every user can read.
-    ///
-    /// - Parameter nginx: the path of nginx.conf; nil for the default.
-    mutating func secrets(keyFiles: [String], nginx: String?) {
+    mutating func secrets(keyFiles: [String], nginx: NginxConfiguration?) {
         for path in keyFiles { keyFile(path) }
         var search = CredentialSearch()
         search.addMachine()
         for path in keyFiles { search.add(path, .keyReference) }
         // The step nginx reports a configuration that cannot be read.
-        if let nginx = try? NginxConfiguration(path: nginx ?? NginxConfiguration.defaultPath) {
+        if let nginx {
             for path in nginx.paths { search.add(path, .other) }
             for directive in ["ssl_certificate_key"] + NginxConfiguration.upstreamKeyDirectives {
                 for value in nginx.values(of: directive) { search.add(nginx.resolve(value), .keyReference) }
@@ -36,7 +34,7 @@ extension Diagnosis {
     private mutating func keyFile(_ path: String) {
         let kind: KeyFileKind
         do {
-            kind = try KeyFileKind(path: path)
+            kind = try KeyFiles.kind(of: path)
         } catch {
             fail(.openssl, subject: Redaction.path(path), error)
             return

@@ -79,8 +79,8 @@ enum NginxKey: CaseIterable {
     }
 
     private static func kind(ofFile path: String, _ loaders: Loaders) -> NginxKey? {
-        switch try? KeyFileKind(path: path) {
-        case .reference(let uri)?:
+        switch try? KeyFiles.kind(of: path) {
+        case .reference(let uri, _)?:
             guard loaders.hasOwnProvider else { return loaders.hasOtherProvider ? .otherLoader : .unloadedReference }
             return uri.contains("?x-public-key=") ? .reference : .nameReference
         case .hsmReference?: return loaders.hasOwnProvider ? .hsmReference : .unloadedHSMReference

@@ -30,7 +30,7 @@ struct ReferenceFile {
     }
 
     private init?(path: String, isStrict: Bool) {
-        guard case .reference(let uri)? = try? KeyFileKind(path: path) else { return nil }
+        guard case .reference(let uri, let isReadable)? = try? KeyFiles.kind(of: path) else { return nil }
         var attributes: [Substring: String] = [:]
         for part in uri.dropFirst("pkcs11:".count).split(whereSeparator: { ";?&".contains($0) }) {
             let halves = part.split(separator: "=", maxSplits: 1)
@@ -41,12 +41,7 @@ struct ReferenceFile {
         (self.path, self.isStrict, self.name, token) = (path, isStrict, name, attributes["token"])
         publicKey = attributes["x-public-key"].flatMap { Data(base64Encoded: $0) }.map(Array.init)
         obstacle = publicKey.flatMap { try? PublicKey(subjectPublicKeyInfo: $0, in: ToolContext.get()) }?.obstacle
-        let lines = String(decoding: (try? GivenFile(path: path).bytes) ?? [], as: UTF8.self).unicodeScalars
-            .drop { $0 == "\u{FEFF}" }.split(separator: "\n")
-        let begin = "-----BEGIN PKCS#11 PROVIDER URI-----".unicodeScalars
-        isReadableByOpenSSL = lines.contains {
-            $0.starts(with: begin) && $0.dropFirst(begin.count).allSatisfy { $0 <= " " }
-        }
+        isReadableByOpenSSL = isReadable
     }
 
     /// As the provider finds it: by the public key, under whatever name.

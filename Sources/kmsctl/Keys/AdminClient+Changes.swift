@@ -51,15 +51,8 @@ extension AdminClient {
         guard change.stopsKey, key.isSecret else { return found }
         let copies = lineage.copies(of: versions)
         var unknown = lineage.missing(near: versions + possible + copies)
-        if !unknown.isEmpty, isListed, seesAllGroups { unknown = [] }
+        if !unknown.isEmpty, isListed, ownRole == .administrator { unknown = [] }
         return found + missed(copies, .copy) + unknown.map { RemainingKey(kid: $0, relation: .unknown) }
-    }
-
-    private var seesAllGroups: Bool {
-        guard case .user(let email, let id) = identity, let flags = try? user(id ?? email).accountRole else {
-            return false
-        }
-        return UserRole(flags) == .administrator
     }
 
     func apply(_ change: KeyChange, to key: KeyTarget) throws -> Sobject? {

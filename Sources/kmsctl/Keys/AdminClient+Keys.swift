@@ -6,11 +6,22 @@ import KMSClient
 import KMSModel
 
 extension AdminClient: KeyManager {
-    func request(_ material: SobjectRequest, name: String, _ options: ObjectOptions) throws -> SobjectRequest {
-        var request = options.request(material, name: name)
-        request.groupID = try group(options.group)
-        request.rsa = OperationOptions.rules(for: material)
+    var hasVersionIDs: Bool { false }
+
+    func request(_ material: SobjectRequest, group: String?) throws -> SobjectRequest {
+        var request = material
+        request.groupID = try self.group(group)
+        request.rsa = Self.rules(for: material)
         return request
+    }
+
+    /// The rules for paddings of a new RSA key. Whoever lets a key decrypt lets it do so with any
+    /// padding, as the module does for keys that it makes: by the API's default only OAEP would work.
+    private static func rules(for key: SobjectRequest) -> RSAOptions? {
+        guard key.objType == .rsa, key.keyOps?.contains(.decrypt) ?? false else { return key.rsa }
+        var options = key.rsa ?? RSAOptions()
+        options.encryptionPolicy = [RSAOptions.Policy(padding: nil)]
+        return options
     }
 
     func generate(_ request: SobjectRequest) throws -> Sobject {
@@ -51,11 +62,6 @@ extension AdminClient: KeyManager {
 
     // MARK: Deletion
 
-    func delete(_ thing: Deletion) throws {
-        let path = "\(thing.path)/\(Self.escaped(thing.id))\(thing.pathSuffix)"
-        try send(.delete, path, doing: "deleting \(thing.kind) \"\(thing.name)\"")
-    }
-
     func deletionNotice(of key: KeyTarget) throws -> String? { try usageNotice(of: key) }
 
     /// Says when the key was last used; nil if it never was.
@@ -82,6 +88,6 @@ extension AdminClient: KeyManager {
     }
 
     private static func ago(_ time: Timestamp) -> String {
-        DurationOption.text(seconds: max(0, Timestamp.now.seconds - time.seconds)) + " ago"
+        Output.duration(seconds: max(0, Timestamp.now.seconds - time.seconds)) + " ago"
     }
 }

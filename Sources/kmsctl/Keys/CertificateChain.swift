@@ -71,8 +71,6 @@ struct CertificateChain {
 
     func pem() throws -> [UInt8] { try KeyFile.text(of: der) }
 
-    func isFor(_ key: Sobject) -> Bool { key.isPrivateKey && key.publicKeyInfo == publicKeyInfo }
-
     // MARK: In a security object
 
     // The object's value is the leaf. The issuers are in its metadata, so one request stores the whole chain, and

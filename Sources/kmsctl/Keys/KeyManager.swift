@@ -1,15 +1,30 @@
-// SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import FortanixAPI
+// SPDX-License-Identifier: Apache-2.0
+import KMSClient
 import KMSModel
 import KMSSupport
 
-/// A KMS of any kind, for commands that create and change keys and certificates. Its functions throw `CommandFailure`.
-protocol KeyManager: AgentKMS {
+/// Opens a session at a KMS.
+typealias Connect = () throws -> any KeyManager
+
+/// A KMS of any kind. Its functions throw `CommandFailure`.
+protocol KeyManager {
+    /// - Throws: `CommandFailure` with the code `notFound` when there is none of this name.
+    func key(_ name: String) throws -> Sobject
+
+    func view(_ key: Sobject) -> KeyView
+
+    /// Ends the session that the command has begun.
+    func close()
+
+    /// Whether a key reference names one version, so that it survives a rotation.
+    var hasVersionIDs: Bool { get }
+
     // MARK: Keys
 
     /// Completes the request for a new object, and rejects options that this KMS does not support.
-    func request(_ material: SobjectRequest, name: String, _ options: ObjectOptions) throws -> SobjectRequest
+    func request(_ material: SobjectRequest, group: String?) throws -> SobjectRequest
 
     func generate(_ request: SobjectRequest) throws -> Sobject
 
@@ -53,22 +68,46 @@ protocol KeyManager: AgentKMS {
 
     /// Stops replaced versions from signing once their certificates have been expired for `grace` seconds.
     func retireVersions(ofKey name: String, grace: Int64) throws
+
+    // MARK: Agents
+
+    /// The object of this name; of several versions the one for servers.
+    func servedObject(_ name: String) throws -> Sobject
+
+    /// The objects behind the name of a certificate, in the order of a chain.
+    func certificateObjects(_ name: String) throws -> [Sobject]
+
+    func allCertificates() throws -> [Sobject]
+
+    var remedies: Remedies { get }
+
+    /// The first endpoint is unavailable, and the node in its place may be an outdated copy.
+    var isAtFallbackNode: Bool { get }
+
+    /// What somebody does whose certificate lacks that of its issuer.
+    var chainRemedy: String { get }
+
+    /// Whether the credential sees any object of this group at all.
+    func sees(group: String?) throws -> Bool
+
+    /// Key material.
+    func export(_ descriptor: SobjectDescriptor) throws -> Secret
+
 }
 
-extension ConnectionOptions {
-    func withKeyManager<Result>(
-        for purpose: TargetResolver.Purpose = .keys, _ body: (any KeyManager) throws -> Result
-    ) throws -> Result {
-        let kms = try target(for: purpose).connect(self)
-        defer { kms.close() }
-        return try body(kms)
+extension KeyManager {
+    /// Runs `body`, and then ends the session.
+    func closing<Result>(_ body: (any KeyManager) throws -> Result) throws -> Result {
+        defer { close() }
+        return try body(self)
     }
-}
 
-extension Sobject {
-    var isUsable: Bool { enabled && state ?? .active == .active }
-
-    var isSecret: Bool { !publicOnly && objType != .certificate }
-
-    var isPrivateKey: Bool { objType.isAsymmetric && !publicOnly }
+    /// Returns nil if there is no such object.
+    func existing(_ name: String?) throws -> Sobject? {
+        do {
+            return try name.map(key)
+        } catch let failure as CommandFailure where failure.code == .notFound {
+            return nil
+        }
+    }
 }

@@ -8,20 +8,23 @@ import KMSModel
 import KMSSupport
 
 extension OtherKMS: KeyManager {
-    func request(_ material: SobjectRequest, name: String, _ options: ObjectOptions) throws -> SobjectRequest {
+    func request(_ request: SobjectRequest, group: String?) throws -> SobjectRequest {
         let features = [
-            ("--group", options.group != nil), ("--description", options.description != nil),
-            ("--id", options.id != nil && backend.administration?.storesAttributes != true),
-            ("--manageable", material.keyOps?.contains(.appManageable) == true),
-            ("a key for one padding only", material.rsa?.signaturePolicy != nil && !hasFixedAlgorithms),
+            ("--group", group != nil), ("--description", request.description != nil),
+            (
+                "--id",
+                request.customMetadata?[PKCS11Metadata.id] != nil && backend.administration?.storesAttributes != true
+            ),
+            ("--manageable", request.keyOps?.contains(.appManageable) == true),
+            ("a key for one padding only", request.rsa?.signaturePolicy != nil && !hasFixedAlgorithms),
         ]
         if let (feature, _) = features.first(where: \.1) {
             throw CommandFailure(
                 .input, "\(feature) requires Fortanix DSM or kmsd, but the configured backend is \"\(slot.backend)\"",
                 remedy: "Omit it, or select another KMS with --slot.")
         }
-        let request = options.request(material, name: name)
-        guard material.objType != .certificate else { return request }
+        let name = request.name ?? ""
+        guard request.objType != .certificate else { return request }
         try administer { try $0.check(KeySpecification(request)) }
         guard try administer({ try $0.wholeKey(named: name, deadline: deadline) }) == nil else {
             throw CommandFailure(.refused, "the key \"\(name)\" already exists", remedy: "Choose another name.")
@@ -109,10 +112,6 @@ extension OtherKMS: KeyManager {
         }
         return try perform { try body(administration) }
     }
-}
-
-extension Sobject {
-    var keyID: KeyID { KeyID(kid ?? "") }
 }
 
 extension KeySpecification {

@@ -40,7 +40,8 @@ struct DeletionOptions: ParsableArguments {
     func delete(_ things: [Deletion], _ client: AdminClient, _ options: ConnectionOptions) throws {
         try confirm(things, when: things.contains(where: \.isForEver) ? " for ever" : "", options)
         for thing in things {
-            try client.delete(thing)
+            let path = "\(thing.path)/\(AdminClient.escaped(thing.id))\(thing.pathSuffix)"
+            try client.send(.delete, path, doing: "deleting \(thing.kind) \"\(thing.name)\"")
             let result: [String: JSONValue] = [
                 thing.idKey: .text(thing.id), thing.nameKey: .text(thing.name), "deleted": .flag(true),
             ]

@@ -4,16 +4,6 @@ import ArgumentParser
 struct DurationOption: ExpressibleByArgument {
     let seconds: Int64
 
-    /// `5 s`, `12 min`, `3 h` or `4 days`.
-    static func text(seconds: Int64) -> String {
-        switch seconds {
-        case ..<60: "\(seconds) s"
-        case ..<3_600: "\(seconds / 60) min"
-        case ..<172_800: "\(seconds / 3_600) h"
-        default: "\(seconds / 86_400) days"
-        }
-    }
-
     init?(argument: String) {
         let units: [Character: Int64] = ["s": 1, "m": 60, "h": 3_600, "d": 86_400]
         guard let unit = argument.last.flatMap({ units[$0] }), let count = UInt32(argument.dropLast()) else {

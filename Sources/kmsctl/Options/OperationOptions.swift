@@ -26,15 +26,6 @@ struct OperationOptions: ParsableArguments {
         return management.adding(to: KeyOperations(values))
     }
 
-    /// The rules for paddings of a new RSA key. Whoever lets a key decrypt lets it do so with any
-    /// padding, as the module does for keys that it makes: by the API's default only OAEP would work.
-    static func rules(for key: SobjectRequest) -> RSAOptions? {
-        guard key.objType == .rsa, key.keyOps?.contains(.decrypt) ?? false else { return key.rsa }
-        var options = key.rsa ?? RSAOptions()
-        options.encryptionPolicy = [RSAOptions.Policy(padding: nil)]
-        return options
-    }
-
     private static func standard(
         _ type: ObjectType, _ curve: EllipticCurve?, isPrivate: Bool
     ) -> Set<KeyOperation> {

@@ -1,18 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-import ArgumentParser
 import CommandSupport
 import FortanixAPI
 import KMSModel
 import OpenSSLCrypto
 
 /// Where a key's current chain is: in the KMS, or in a file.
-struct ChainStore: ParsableArguments {
-    @Option(
-        help: ArgumentHelp(
-            "Use this file for the chain instead of the KMS. AWS, Azure and Google need it.", valueName: "file"))
-    var chainFile: String?
+struct ChainStore {
+    let chainFile: String?
 
-    func validate() throws { try PrivateFile.validate(chainFile, option: "--chain-file") }
+    package init(file: String?) { chainFile = file }
 
     func read(_ key: String, _ kms: any KeyManager) throws -> CertificateChain? {
         if let chainFile { return PrivateFile.exists(chainFile) ? try CertificateChain(file: chainFile) : nil }
@@ -37,12 +33,5 @@ struct ChainStore: ParsableArguments {
         // The next renewal replaces it.
         request.keyOps = [.verify, .appManageable]
         _ = try kms.store(certificate: request, replacing: true)
-    }
-}
-
-extension CertificateChain {
-    func serverCertificate() throws -> ServerCertificate {
-        try ServerCertificate(
-            certificates, rules: CertificateRules(context: ToolContext.get(), acceptsCommonName: false))
     }
 }

@@ -10,15 +10,22 @@ import KMSSupport
 /// Key reference and chain share one file, so one rename replaces both. FILE.previous holds the old content until the
 /// server has reloaded. If it exists at the start, an earlier run was interrupted, and this one completes it.
 struct Deployment {
-    private let command: AgentDeploy
+    private let name: String
+    private let store: ChainStore
+    private let commands: (test: String, reload: String)
+    private let rules: CertificateRules
+    private let connect: Connect
     private let file: String
     private var previous: String { file + ".previous" }
 
     private static var timeoutSeconds: Int { 300 }
 
-    init(_ command: AgentDeploy) {
-        self.command = command
-        file = Path.target(of: command.output)
+    init(
+        key: String, store: ChainStore, output: String, commands: (test: String, reload: String),
+        rules: CertificateRules, connect: @escaping Connect
+    ) {
+        (name, self.store, file) = (key, store, Path.target(of: output))
+        (self.commands, self.rules, self.connect) = (commands, rules, connect)
     }
 
     /// The chain that the server was last told to load.
@@ -35,7 +42,7 @@ struct Deployment {
         }
         // The agents of other sites wait, so that their tests and reloads never see an untested file.
         return try DirectoryLock.holding(Path.parent(of: file), isInherited: false) {
-            if let content = try command.options.withKeyManager(for: .module, newContent) {
+            if let content = try connect().closing(newContent) {
                 try writing {
                     if !PrivateFile.exists(previous) {
                         try PrivateFile.write((try? GivenFile(path: file).bytes) ?? [], to: previous, mode: 0o644)
@@ -53,10 +60,9 @@ struct Deployment {
 
     /// Returns nil if the file is up to date.
     private func newContent(_ kms: any KeyManager) throws -> [UInt8]? {
-        let name = command.key
-        guard let chain = try command.store.read(name, kms) else {
+        guard let chain = try store.read(name, kms) else {
             _ = try kms.key(name)
-            let place = command.store.chainFile ?? "\"\(kms.certificateName(ofKey: name) ?? name)\""
+            let place = store.chainFile ?? "\"\(kms.certificateName(ofKey: name) ?? name)\""
             throw CommandFailure(
                 .notFound, "the key \"\(name)\" has no active certificate in \(place)",
                 remedy: "Store one with `kmsctl cert renew` or `kmsctl cert import`.")
@@ -73,7 +79,7 @@ struct Deployment {
                 .data, "the certificate's key \"\(key.name ?? name)\" is disabled or not active",
                 remedy: "Enable it, or obtain a certificate for an active key.")
         }
-        try chain.serverCertificate().check(host: nil)
+        try ServerCertificate(chain.certificates, rules: rules).check(host: nil)
         if let problem = try chain.brokenLink() {
             throw CommandFailure(.data, problem, remedy: "Get the complete chain from the CA again.")
         }
@@ -86,11 +92,10 @@ struct Deployment {
 
     private func test() throws {
         do {
-            try Subprocess.run(
-                ["/bin/sh", "-c", command.testCommand], environment: .module, seconds: Self.timeoutSeconds)
+            try Subprocess.run(["/bin/sh", "-c", commands.test], environment: .module, seconds: Self.timeoutSeconds)
         } catch {
             // Otherwise two sites without a usable file would undo each other's repair forever.
-            let canRestore = served.map { $0.expiry > Timestamp.now.seconds } ?? false
+            let canRestore = served.map { $0.expiry > rules.now } ?? false
             if canRestore, rename(previous, file) != 0 { throw OutputFolder.failure(file) }
             throw CommandFailure(
                 .input,
@@ -103,8 +108,7 @@ struct Deployment {
 
     private func reload() throws {
         do {
-            try Subprocess.run(
-                ["/bin/sh", "-c", command.reloadCommand], environment: .module, seconds: Self.timeoutSeconds)
+            try Subprocess.run(["/bin/sh", "-c", commands.reload], environment: .module, seconds: Self.timeoutSeconds)
         } catch {
             throw CommandFailure(
                 .unreachable, "\(file) is installed, but the reload command \(error.reason)",

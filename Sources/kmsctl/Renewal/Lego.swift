@@ -6,8 +6,7 @@ import Glibc
 import KMSSupport
 
 /// The ACME client lego, version 4. It sees only the CSR.
-struct Lego {
-    typealias Issued = (path: String, chain: CertificateChain)
+struct Lego: ACMEClient {
 
     private let directory: String
     private let options: [String]
@@ -30,11 +29,12 @@ struct Lego {
         }
     }
 
-    /// Creates the directory.
-    init(directory: String, options: [String]) throws {
-        self.directory = directory
-        self.options = options
+    init(directory: String, options: [String]) { (self.directory, self.options) = (directory, options) }
+
+    /// lego inherits the lock, because it may outlive a kmsctl that is killed.
+    func whileLocked(_ body: () throws -> Bool) throws -> Bool {
         try PrivateFile.makeFolder(of: requestFile)
+        return try DirectoryLock.holding(directory, isInherited: true, body)
     }
 
     private var requestFile: String { directory + "/request.csr" }

@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+
+extension Diagnosis {
+    /// Runs all steps, in order. Without `keys`, it tests every signing key.
+    mutating func examine(_ options: ConnectionOptions, keys: [String], keyFiles: [String], nginxConfiguration: String?)
+    {
+        let nginx = Result { () throws(NginxConfiguration.Failure) in
+            try NginxSetup(path: nginxConfiguration, options: options)
+        }
+        let setup = try? nginx.get()
+        references = ReferenceFile.all(keyFiles: keyFiles, nginx: setup)
+        walk(options, keys: keys, nginx: setup)
+        openSSL(isOptional: setup?.keys.contains { $0.kind.isOwnFile } ?? false)
+        self.keyFiles()
+        referenceAlgorithms()
+        switch nginx {
+        case .success(let setup): self.nginx(setup)
+        case .failure(let error): unreadableNginx(error, isRequested: nginxConfiguration != nil)
+        }
+        secrets(keyFiles: keyFiles, nginx: setup?.configuration)
+        seLinux()
+    }
+
+    private mutating func walk(_ options: ConnectionOptions, keys: [String], nginx: NginxSetup?) {
+        let plan = run(.configuration) { () throws(CommandFailure) in
+            let plan = try DoctorPlan(options)
+            return (plan, plan.notes.joined(separator: "; "))
+        }
+        guard let plan else {
+            for step in Step.Name.usual.dropFirst() { skip(step, slot: nil, "not tried") }
+            return
+        }
+        for warning in plan.warnings {
+            warn(.configuration, slot: nil, subject: warning.variable, warning.detail, remedy: warning.remedy)
+        }
+        for target in plan.targets {
+            if plan.targets.count > 1, !options.json {
+                Output.print("Slot \"\(Output.printable(target.slot.label))\":")
+            }
+            nodes(of: target, keys: keys)
+        }
+        if let folder = plan.countersDirectory { counters(folder, nginx: nginx) }
+        if let nginx { nginxRestart(nginx, settingsFile: plan.source, digest: plan.digest) }
+    }
+}
