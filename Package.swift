@@ -7,6 +7,9 @@ let strict: [SwiftSetting] = [
     .enableUpcomingFeature("ExistentialAny"),
 ]
 
+/// TOMLKit imports all of Foundation. Without this feature, one call of a String method could link Foundation and ICU.
+let withoutFoundation: [SwiftSetting] = strict + [.enableUpcomingFeature("MemberImportVisibility")]
+
 /// Tests run once: to optimise them takes longer than to run them, most of all in a release build.
 let unoptimised: [SwiftSetting] = strict + [.unsafeFlags(["-Onone"])]
 
@@ -157,8 +160,7 @@ let package = Package(
                 "FortanixAPI", "KMSBackend", "KMSConfiguration", "KMSModel", "KMSSupport", "KMSTransport",
                 "OpenSSLCrypto",
             ],
-            // TOMLKit imports all of Foundation, whose methods of String would bring it into the module.
-            swiftSettings: strict + [.enableUpcomingFeature("MemberImportVisibility")]),
+            swiftSettings: withoutFoundation),
         .target(
             name: "Cryptoki",
             dependencies: [
@@ -208,35 +210,25 @@ let package = Package(
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ],
             swiftSettings: strict),
+        .target(name: "KMSAdmin", dependencies: ["CommandSupport", "KMSClient"], swiftSettings: withoutFoundation),
+        .target(name: "KMSAgents", dependencies: ["KMSAdmin"], swiftSettings: withoutFoundation),
+        .target(name: "KMSDoctor", dependencies: ["KMSAdmin"], swiftSettings: withoutFoundation),
         .executableTarget(
-            name: "kmsctl",
-            dependencies: [
-                "CommandSupport", "CProcess", "FortanixAPI", "KMSClient", "KMSConfiguration", "KMSModel", "KMSSupport",
-                "KMSTransport", "OpenSSLCrypto",
-                .product(name: "ArgumentParser", package: "swift-argument-parser"),
-            ],
-            swiftSettings: strict, linkerSettings: programLinkerSettings),
+            name: "kmsctl", dependencies: ["KMSAgents", "KMSDoctor"], swiftSettings: withoutFoundation,
+            linkerSettings: programLinkerSettings),
 
         // Tests. Those with real programs are in Tests/Integration and run by `make test`.
-        .testTarget(
-            name: "CryptokiTests",
-            dependencies: [
-                "CPKCS11", "Cryptoki", "KMSClient", "KMSModel", "KMSSupport", "KMSTransport", "OpenSSLCrypto",
-            ],
-            swiftSettings: unoptimised),
-        .testTarget(
-            name: "KMSClientTests",
-            dependencies: [
-                "FortanixAPI", "KMSClient", "KMSModel", "KMSSupport", "KMSTransport", "OpenSSLCrypto",
-            ],
-            swiftSettings: unoptimised),
+        .testTarget(name: "TestSupport", dependencies: ["KMSAdmin"], swiftSettings: unoptimised),
+        .testTarget(name: "CryptokiTests", dependencies: ["Cryptoki", "TestSupport"], swiftSettings: unoptimised),
+        .testTarget(name: "KMSAdminTests", dependencies: ["KMSAdmin", "TestSupport"], swiftSettings: unoptimised),
+        .testTarget(name: "KMSAgentsTests", dependencies: ["KMSAgents", "TestSupport"], swiftSettings: unoptimised),
+        .testTarget(name: "KMSClientTests", dependencies: ["KMSClient", "TestSupport"], swiftSettings: unoptimised),
         .testTarget(name: "KMSSupportTests", dependencies: ["KMSSupport"], swiftSettings: unoptimised),
         .testTarget(
             name: "KMSServerTests", dependencies: ["KMSMaintenance", "KMSServer"],
             swiftSettings: unoptimised),
         .testTarget(
-            name: "OpenSSLCryptoTests", dependencies: ["COpenSSL", "KMSModel", "KMSSupport", "OpenSSLCrypto"],
-            swiftSettings: unoptimised),
+            name: "OpenSSLCryptoTests", dependencies: ["OpenSSLCrypto", "TestSupport"], swiftSettings: unoptimised),
         .testTarget(name: "ModuleTests", dependencies: ["CPKCS11"], swiftSettings: unoptimised),
     ]
 )

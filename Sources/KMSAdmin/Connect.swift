@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 extension Target {
     /// The client for commands that work with every backend.
-    func connect(_ options: ConnectionOptions) throws -> any KeyManager {
+    package func connect(_ options: ConnectionOptions) throws -> any KeyManager {
         slot.hasFortanixAPI ? try AdminClient.connect(to: self, options) : try OtherKMS(self, options)
     }
 }
 
 extension ConnectionOptions {
-    func connect(for purpose: TargetResolver.Purpose) throws -> any KeyManager {
+    package func connect(for purpose: TargetResolver.Purpose) throws -> any KeyManager {
         try target(for: purpose).connect(self)
     }
 
-    func withKeyManager<Result>(_ body: (any KeyManager) throws -> Result) throws -> Result {
+    package func withKeyManager<Result>(_ body: (any KeyManager) throws -> Result) throws -> Result {
         try connect(for: .keys).closing(body)
     }
 }

@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
+import KMSAdmin
+import KMSClient
 
 extension Diagnosis {
     /// Runs all steps, in order. Without `keys`, it tests every signing key.
-    mutating func examine(_ options: ConnectionOptions, keys: [String], keyFiles: [String], nginxConfiguration: String?)
-    {
+    package mutating func examine(
+        _ options: ConnectionOptions, keys: [String], keyFiles: [String], nginxConfiguration: String?
+    ) {
         let nginx = Result { () throws(NginxConfiguration.Failure) in
             try NginxSetup(path: nginxConfiguration, options: options)
         }

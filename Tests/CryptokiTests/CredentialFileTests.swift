@@ -4,6 +4,7 @@ import Foundation
 import KMSClient
 import KMSSupport
 import OpenSSLCrypto
+import TestSupport
 import Testing
 
 @Suite("A credential in a file that is written anew")

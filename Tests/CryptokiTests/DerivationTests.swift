@@ -3,6 +3,7 @@ import Cryptoki
 import KMSBackend
 import KMSSupport
 import OpenSSLCrypto
+import TestSupport
 import Testing
 
 @Suite("C_DeriveKey")

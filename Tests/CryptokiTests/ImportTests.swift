@@ -3,6 +3,7 @@ import Cryptoki
 import KMSBackend
 import KMSSupport
 import OpenSSLCrypto
+import TestSupport
 import Testing
 
 /// Parts of a template that each are right by themselves and do not belong together.

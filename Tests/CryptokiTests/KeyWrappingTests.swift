@@ -2,6 +2,7 @@ import CPKCS11
 import Cryptoki
 import KMSBackend
 import OpenSSLCrypto
+import TestSupport
 import Testing
 
 /// Where two keys live: at the KMS or in this process.

@@ -2,6 +2,7 @@ import CPKCS11
 import Cryptoki
 import KMSModel
 import OpenSSLCrypto
+import TestSupport
 import Testing
 
 @Suite("Objects")

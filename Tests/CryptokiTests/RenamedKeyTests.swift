@@ -3,6 +3,7 @@ import Cryptoki
 import KMSBackend
 import KMSModel
 import KMSSupport
+import TestSupport
 import Testing
 
 private func key(_ name: String, id: UInt8) -> KeyDescription {

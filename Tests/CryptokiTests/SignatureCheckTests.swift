@@ -1,5 +1,6 @@
 import CPKCS11
 import Cryptoki
+import KMSBackend
 import KMSClient
 import KMSModel
 import KMSSupport

@@ -2,6 +2,7 @@ import CPKCS11
 import Cryptoki
 import KMSModel
 import OpenSSLCrypto
+import TestSupport
 import Testing
 
 /// What a template says is what the object has: at once, and in another process, which knows only what the KMS keeps.

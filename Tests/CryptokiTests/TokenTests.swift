@@ -6,6 +6,7 @@ import KMSClient
 import KMSModel
 import KMSSupport
 import OpenSSLCrypto
+import TestSupport
 import Testing
 
 @Suite("Token: login, search, signature")

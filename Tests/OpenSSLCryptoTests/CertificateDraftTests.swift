@@ -1,5 +1,6 @@
 import KMSModel
 import OpenSSLCrypto
+import TestSupport
 import Testing
 
 @Suite("New certificates")

@@ -1,6 +1,7 @@
 import KMSModel
 import KMSSupport
 import OpenSSLCrypto
+import TestSupport
 import Testing
 
 /// A published result of a mode.

@@ -2,6 +2,7 @@ import COpenSSL
 import KMSModel
 import KMSSupport
 import OpenSSLCrypto
+import TestSupport
 import Testing
 
 /// A host such as NGINX logs whatever is left in the queue as an error of its own.

@@ -1,6 +1,7 @@
 import Foundation
 import KMSSupport
 import OpenSSLCrypto
+import TestSupport
 import Testing
 
 /// The forms in which people save keys and certificates. The integration tests give a few of them to each program.

@@ -1,6 +1,7 @@
 import COpenSSL
 import KMSSupport
 import OpenSSLCrypto
+import TestSupport
 import Testing
 
 /// What is damaged is said to be, and not passed over as if it were text.

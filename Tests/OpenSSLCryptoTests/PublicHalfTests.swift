@@ -1,6 +1,7 @@
 import KMSModel
 import KMSSupport
 import OpenSSLCrypto
+import TestSupport
 import Testing
 
 @Suite("The public half of a private key")

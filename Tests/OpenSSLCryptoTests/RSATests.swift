@@ -2,6 +2,7 @@ import COpenSSL
 import KMSModel
 import KMSSupport
 import OpenSSLCrypto
+import TestSupport
 import Testing
 
 @Suite("RSA keys and encryption")

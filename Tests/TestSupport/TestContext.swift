@@ -1,8 +1,8 @@
 import OpenSSLCrypto
 
 /// One library context for all tests: a process can have some hundred, and they are never freed.
-enum TestContext {
+package enum TestContext {
     private static let context = Result { try LibraryContext() }
 
-    static func get() throws -> LibraryContext { try context.get() }
+    package static func get() throws -> LibraryContext { try context.get() }
 }

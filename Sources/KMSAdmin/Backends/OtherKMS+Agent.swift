@@ -6,7 +6,7 @@ import OpenSSLCrypto
 
 /// These KMSs keep certificates with their key and under its name, or none at all.
 extension OtherKMS {
-    func servedObject(_ name: String) throws -> Sobject {
+    package func servedObject(_ name: String) throws -> Sobject {
         try key(try certificate(of: name, among: objects(near: name))?.name ?? name, near: name)
     }
 
@@ -21,7 +21,7 @@ extension OtherKMS {
         }
     }
 
-    func certificateObjects(_ name: String) throws -> [Sobject] {
+    package func certificateObjects(_ name: String) throws -> [Sobject] {
         let all = try objects(near: name)
         guard let own = certificate(of: name, among: all), let name = own.name else {
             // A certificate would not help a key that cannot leave the KMS.
@@ -36,14 +36,14 @@ extension OtherKMS {
         return [own] + issuers.filter { $0.rootCertificate(in: context) == nil }
     }
 
-    func allCertificates() throws -> [Sobject] { try objects().filter { $0.objType == .certificate } }
+    package func allCertificates() throws -> [Sobject] { try objects().filter { $0.objType == .certificate } }
 
-    var remedies: Remedies { slot.remedies }
+    package var remedies: Remedies { slot.remedies }
 
     /// The nodes of OpenBao and AWS KMS share their data.
-    var isAtFallbackNode: Bool { false }
+    package var isAtFallbackNode: Bool { false }
 
-    var chainRemedy: String { "store the whole chain with the key" }
+    package var chainRemedy: String { "store the whole chain with the key" }
 
-    func sees(group: String?) throws -> Bool { try seesAnyObject() }
+    package func sees(group: String?) throws -> Bool { try seesAnyObject() }
 }

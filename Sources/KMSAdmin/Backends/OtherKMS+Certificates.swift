@@ -1,17 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import FortanixAPI
+import KMSBackend
 import KMSClient
 import KMSModel
 
 /// These KMSs store a chain with each key version, or no certificates at all.
 extension OtherKMS {
-    func certificateName(ofKey name: String) -> String? {
+    package func certificateName(ofKey name: String) -> String? {
         backend.administration?.storesCertificates == true ? name : nil
     }
 
-    func create(_ key: SobjectRequest, with certificate: SobjectRequest) throws -> (key: Sobject, certificate: Sobject)
-    {
+    package func create(_ key: SobjectRequest, with certificate: SobjectRequest) throws -> (
+        key: Sobject, certificate: Sobject
+    ) {
         guard certificate.name == certificateName(ofKey: key.name ?? "") else {
             throw CommandFailure(
                 .input, "this KMS stores a certificate under its key's name, or not at all",
@@ -26,7 +28,7 @@ extension OtherKMS {
         }
     }
 
-    func store(certificate request: SobjectRequest, replacing: Bool) throws -> Sobject {
+    package func store(certificate request: SobjectRequest, replacing: Bool) throws -> Sobject {
         guard let name = certificateName(ofKey: request.name ?? "") else {
             throw CommandFailure(
                 .refused, "kmsctl stores no certificates in this KMS",
@@ -50,21 +52,21 @@ extension OtherKMS {
     }
 
     /// Only policies restrict a renewal here.
-    func checkRenewable(key name: String, rotates: Bool) {}
+    package func checkRenewable(key name: String, rotates: Bool) {}
 
-    func chain(ofKey name: String) throws -> CertificateChain? {
+    package func chain(ofKey name: String) throws -> CertificateChain? {
         for key in try versions(name).reversed() {
             if let chain = try chain(of: key, near: name) { return chain }
         }
         return nil
     }
 
-    func version(ofKey name: String, for chain: CertificateChain) throws -> Sobject? {
+    package func version(ofKey name: String, for chain: CertificateChain) throws -> Sobject? {
         try versions(name).last(where: chain.isFor) ?? existing(name).flatMap { chain.isFor($0) ? $0 : nil }
     }
 
     /// A version without a certificate may serve one that the KMS does not know. It is retired only with a newer one.
-    func retireVersions(ofKey name: String, grace: Int64) throws {
+    package func retireVersions(ofKey name: String, grace: Int64) throws {
         let certified = try versions(name).filter { $0.keyOps.contains(.sign) }.compactMap { key in
             try chain(of: key, near: name).map { (key: key, expiry: $0.expiry) }
         }

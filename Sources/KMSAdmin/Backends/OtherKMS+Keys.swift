@@ -8,7 +8,7 @@ import KMSModel
 import KMSSupport
 
 extension OtherKMS: KeyManager {
-    func request(_ request: SobjectRequest, group: String?) throws -> SobjectRequest {
+    package func request(_ request: SobjectRequest, group: String?) throws -> SobjectRequest {
         let features = [
             ("--group", group != nil), ("--description", request.description != nil),
             (
@@ -32,11 +32,11 @@ extension OtherKMS: KeyManager {
         return request
     }
 
-    func generate(_ request: SobjectRequest) throws -> Sobject {
+    package func generate(_ request: SobjectRequest) throws -> Sobject {
         created(try perform { try backend.generate(KeySpecification(request), deadline: deadline) }, request)
     }
 
-    func create(_ request: SobjectRequest) throws -> Sobject {
+    package func create(_ request: SobjectRequest) throws -> Sobject {
         created(try importKey(request, value: (request.value ?? Data()).withUnsafeBytes { Secret($0) }), request)
     }
 
@@ -51,14 +51,14 @@ extension OtherKMS: KeyManager {
         return Sobject(key)
     }
 
-    func rotate(key name: String) throws -> Sobject {
+    package func rotate(key name: String) throws -> Sobject {
         guard try existing(name)?.enabled != false else {
             throw CommandFailure(.refused, "this KMS cannot rotate a disabled key", remedy: "Enable it first.")
         }
         return Sobject(try administer { try $0.rotate(wholeKey: try wholeKey(name), deadline: deadline) })
     }
 
-    func plans(for change: KeyChange, keys names: [String], allVersions: Bool) throws -> [KeyChangePlan] {
+    package func plans(for change: KeyChange, keys names: [String], allVersions: Bool) throws -> [KeyChangePlan] {
         let keyName = { (text: String) in self.backend.administration?.keyName(ofVersion: text) ?? text }
         var selected: Set<String> = []
         let keys = try names.map { allVersions ? keyName($0) : $0 }.map { KeyTarget(id: try wholeKey($0), name: $0) }
@@ -79,9 +79,11 @@ extension OtherKMS: KeyManager {
         }
     }
 
-    func deletionNotice(of key: KeyTarget) -> String? { backend.administration?.deletionNotice(wholeKey: key.id) }
+    package func deletionNotice(of key: KeyTarget) -> String? {
+        backend.administration?.deletionNotice(wholeKey: key.id)
+    }
 
-    func apply(_ change: KeyChange, to key: KeyTarget) throws -> Sobject? {
+    package func apply(_ change: KeyChange, to key: KeyTarget) throws -> Sobject? {
         switch change {
         case .disable, .enable:
             try administer { try $0.setEnabled(change == .enable, wholeKey: key.id, deadline: deadline) }
@@ -92,7 +94,7 @@ extension OtherKMS: KeyManager {
         return nil
     }
 
-    func sign(_ input: [UInt8], with algorithm: SigningAlgorithm, key: Sobject) throws -> [UInt8] {
+    package func sign(_ input: [UInt8], with algorithm: SigningAlgorithm, key: Sobject) throws -> [UInt8] {
         try perform {
             try backend.sign(SignatureRequest(input, .standard(algorithm), key: key.keyID), deadline: deadline)
         }

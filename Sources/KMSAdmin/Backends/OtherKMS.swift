@@ -9,15 +9,15 @@ import KMSTransport
 
 /// The KMS of the module's configuration, when that speaks another API than Fortanix's: then kmsctl sees what programs
 /// see.
-final class OtherKMS {
-    let slot: Configuration.Slot
+package final class OtherKMS {
+    package let slot: Configuration.Slot
     private let isOnlyToken: Bool
     private let connection: Connection
     private let seconds: Int
     /// The last answer for a label. A key and its certificate must be of one moment: a rotation changes their names.
     private var last: (label: String, keys: [KeyDescription])?
 
-    init(_ target: Target, _ options: ConnectionOptions) throws {
+    package init(_ target: Target, _ options: ConnectionOptions) throws {
         slot = target.slot
         isOnlyToken = target.configuredSlotCount == 1
         seconds = options.timeout
@@ -31,30 +31,30 @@ final class OtherKMS {
         }
     }
 
-    var backend: any Backend { connection.backend }
+    package var backend: any Backend { connection.backend }
 
-    var deadline: Deadline { Deadline(milliseconds: seconds * 1_000) }
+    package var deadline: Deadline { Deadline(milliseconds: seconds * 1_000) }
 
     private var slotKeys: SlotKeys { SlotKeys(connection.backend, of: slot) { Output.note($0) } }
 
-    func close() { connection.backend.signOut(deadline: Deadline(milliseconds: 1_000)) }
+    package func close() { connection.backend.signOut(deadline: Deadline(milliseconds: 1_000)) }
 
-    var hasVersionIDs: Bool { backend.capabilities.contains(.versionIDs) }
-    var hasFixedAlgorithms: Bool { backend.capabilities.contains(.fixedAlgorithms) }
+    package var hasVersionIDs: Bool { backend.capabilities.contains(.versionIDs) }
+    package var hasFixedAlgorithms: Bool { backend.capabilities.contains(.fixedAlgorithms) }
 
-    func view(_ key: Sobject) -> KeyView {
+    package func view(_ key: Sobject) -> KeyView {
         var view = KeyView(key, token: slot.label, isOnlyToken: isOnlyToken, group: nil)
         view.algorithm = key.customMetadata?["algorithm"]
         return view
     }
 
-    func key(_ name: String) throws -> Sobject {
+    package func key(_ name: String) throws -> Sobject {
         let short = backend.shortName(name)
         return try key(short, near: short)
     }
 
     /// A key comes before the certificate that has its label.
-    func key(_ name: String, near label: String) throws -> Sobject {
+    package func key(_ name: String, near label: String) throws -> Sobject {
         var found = try descriptions(near: label).filter { $0.label == Array(name.utf8) || $0.id.text == name }
         if found.isEmpty, name == label, slot.keys.isEmpty || slot.keys.contains(name) { found = try unlisted(name) }
         let keys = found.filter { $0.type != .certificate && !$0.isPublicOnly }
@@ -79,9 +79,11 @@ final class OtherKMS {
     }
 
     /// - Parameter label: what has it, and what the KMS tells together with that; nil: everything.
-    func objects(near label: String? = nil) throws -> [Sobject] { try descriptions(near: label).map { Sobject($0) } }
+    package func objects(near label: String? = nil) throws -> [Sobject] {
+        try descriptions(near: label).map { Sobject($0) }
+    }
 
-    func export(_ descriptor: SobjectDescriptor) throws -> Secret {
+    package func export(_ descriptor: SobjectDescriptor) throws -> Secret {
         do {
             return try connection.backend.export(KeyID(descriptor.kid ?? ""), deadline: deadline)
         } catch {
@@ -90,7 +92,7 @@ final class OtherKMS {
     }
 
     /// Runs requests that may change a key.
-    func perform<Result>(_ body: () throws -> Result) throws -> Result {
+    package func perform<Result>(_ body: () throws -> Result) throws -> Result {
         last = nil
         do {
             return try Progress.during("a request to the KMS", isShown: false, body)
@@ -125,7 +127,7 @@ final class OtherKMS {
 
 extension Sobject {
     /// As Fortanix's API would show it.
-    init(_ key: KeyDescription) {
+    package init(_ key: KeyDescription) {
         self.init(
             kid: key.id.text, name: key.name, objType: key.type, keyOps: key.operations, enabled: key.isEnabled,
             publicOnly: key.isPublicOnly)

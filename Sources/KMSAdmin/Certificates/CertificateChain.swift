@@ -2,22 +2,23 @@
 import CommandSupport
 import FortanixAPI
 import FoundationEssentials
+import KMSModel
 import KMSSupport
 import OpenSSLCrypto
 
 /// A leaf certificate and its intermediates, as a server sends them.
-struct CertificateChain {
-    let leaf: Certificate
-    private(set) var issuers: [Certificate] = []
+package struct CertificateChain {
+    package let leaf: Certificate
+    package private(set) var issuers: [Certificate] = []
     /// The leaf's notAfter, in seconds since 1970.
-    let expiry: Int64
+    package let expiry: Int64
     /// The leaf's SubjectPublicKeyInfo, comparable with `Sobject.publicKeyInfo`.
-    let publicKeyInfo: [UInt8]
+    package let publicKeyInfo: [UInt8]
     /// The candidates that have the name of the last certificate's issuer.
     private var namesakes: [Certificate] = []
 
     /// - Parameter candidates: possible issuers. Roots and unrelated certificates are left out.
-    init(_ leaf: Certificate, candidates: [Certificate]) throws {
+    package init(_ leaf: Certificate, candidates: [Certificate]) throws {
         let context = try ToolContext.get()
         self.leaf = leaf
         expiry = (try? leaf.validity(in: context).upperBound) ?? 0
@@ -40,7 +41,7 @@ struct CertificateChain {
     }
 
     /// Says why the chain ends early; nil if it does not, or if OpenSSL lacks the signature's algorithm.
-    func brokenLink() throws -> String? {
+    package func brokenLink() throws -> String? {
         let (context, last) = (try ToolContext.get(), issuers.last ?? leaf)
         guard !namesakes.isEmpty, try last.securityBits(in: context).signature != 0,
             try !namesakes.contains(where: { try last.isIssued(by: $0, in: context) })
@@ -50,13 +51,13 @@ struct CertificateChain {
     }
 
     /// Warns before an import, which stores the chain only up to a broken link.
-    func noteBrokenLink() throws {
+    package func noteBrokenLink() throws {
         if let problem = try brokenLink() { Output.note("\(problem). Clients may reject it") }
     }
 
     private static var maxIssuers: Int { 8 }
 
-    init(file path: String) throws {
+    package init(file path: String) throws {
         let remedy = "Provide the certificate chain as PEM."
         let content = try KeyFileInput.read(path, what: "the certificate chain", remedy: remedy)
         guard let all = try? content.chain(in: ToolContext.get()), let leaf = all.first else {
@@ -65,11 +66,11 @@ struct CertificateChain {
         try self.init(leaf, candidates: all)
     }
 
-    var certificates: [Certificate] { [leaf] + issuers }
+    package var certificates: [Certificate] { [leaf] + issuers }
 
-    var der: [[UInt8]] { certificates.map(\.der) }
+    package var der: [[UInt8]] { certificates.map(\.der) }
 
-    func pem() throws -> [UInt8] { try KeyFile.text(of: der) }
+    package func pem() throws -> [UInt8] { try KeyFile.text(of: der) }
 
     // MARK: In a security object
 
@@ -78,7 +79,7 @@ struct CertificateChain {
     static var metadataPrefix: String { "issuers-" }
 
     /// The request that stores this chain.
-    func material() throws -> SobjectRequest {
+    package func material() throws -> SobjectRequest {
         var request = SobjectRequest()
         request.objType = .certificate
         request.keyOps = [.verify]
@@ -91,7 +92,7 @@ struct CertificateChain {
         return request
     }
 
-    init(value: Data?, metadata: [String: String]?, candidates: [Certificate] = []) throws {
+    package init(value: Data?, metadata: [String: String]?, candidates: [Certificate] = []) throws {
         let parts = (1...).lazy.map { metadata?[Self.metadataPrefix + "\($0)"] }.prefix { $0 != nil }
         let text = Array(parts).compactMap(\.self).joined()
         do {
@@ -108,9 +109,9 @@ struct CertificateChain {
 
 extension Sobject {
     /// The key's SubjectPublicKeyInfo, in an encoding that does not depend on the KMS.
-    var publicKeyInfo: [UInt8]? { pubKey.map { normalized(Array($0)) } }
+    package var publicKeyInfo: [UInt8]? { pubKey.map { normalized(Array($0)) } }
 
-    var certificate: Certificate? {
+    package var certificate: Certificate? {
         objType == .certificate ? value.flatMap { try? Certificate(der: Array($0), in: ToolContext.get()) } : nil
     }
 }

@@ -1,10 +1,10 @@
 import ArgumentParser
 
 /// The name of a virtual server, as clients send it in SNI.
-enum HostName {
+package enum HostName {
     /// In lower case; nil for what is no DNS name. It becomes a key of NGINX's store and the name of a file, so nothing
     /// but letters, digits, hyphens, underscores and dots gets through.
-    static func parse(_ text: String) -> String? {
+    package static func parse(_ text: String) -> String? {
         let name = text.lowercased()
         guard (1...253).contains(name.utf8.count) else { return nil }
         let labels = name.utf8.split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false)
@@ -23,7 +23,7 @@ enum HostName {
     }
 
     /// For ArgumentParser.
-    static func argument(_ text: String) throws -> String {
+    package static func argument(_ text: String) throws -> String {
         guard let name = parse(text) else {
             throw ValidationError(
                 "\"\(text)\" is not a host name; use the name that clients send in SNI, without a wildcard")

@@ -5,18 +5,18 @@ import KMSSupport
 import OpenSSLCrypto
 
 /// A TLS server's certificate and those between it and the root, in the order in which clients want them.
-struct ServerCertificate {
+package struct ServerCertificate {
     /// Never empty; the server's own is the first.
-    let chain: [Certificate]
+    package let chain: [Certificate]
     /// Of the server's own, in seconds since 1970.
-    let validity: ClosedRange<Int64>
+    package let validity: ClosedRange<Int64>
     /// SHA-256 of the server's own, in hexadecimal digits.
-    let fingerprint: String
+    package let fingerprint: String
     private let publicKey: [UInt8]
     private let rules: CertificateRules
 
     /// - Throws: `CommandFailure` when `chain` is empty or cannot be read.
-    init(_ chain: [Certificate], rules: CertificateRules) throws {
+    package init(_ chain: [Certificate], rules: CertificateRules) throws {
         guard let first = chain.first else { throw CommandFailure(.data, "there is no certificate") }
         self.chain = chain
         self.rules = rules
@@ -32,17 +32,17 @@ struct ServerCertificate {
     }
 
     /// - Parameter info: DER SubjectPublicKeyInfo.
-    func isOf(publicKey info: [UInt8]) -> Bool {
+    package func isOf(publicKey info: [UInt8]) -> Bool {
         (try? Self.normal(info, rules.context)).map { $0 == publicKey } ?? false
     }
 
-    func isSame(as other: ServerCertificate) -> Bool { chain.map(\.der) == other.chain.map(\.der) }
+    package func isSame(as other: ServerCertificate) -> Bool { chain.map(\.der) == other.chain.map(\.der) }
 
     /// Whether NGINX would load it, and clients would accept it for `host` now.
     ///
     /// - Parameter host: nil accepts any names.
     /// - Throws: `CommandFailure` that says why not.
-    func check(host: String?) throws {
+    package func check(host: String?) throws {
         for (index, certificate) in chain.enumerated() {
             let name = Self.name(index)
             let validity = try certificate.validity(in: rules.context)
@@ -96,48 +96,48 @@ struct ServerCertificate {
     }
 
     /// When it ends so soon that somebody should care: within its last third, and 14 days at most.
-    var isNearEnd: Bool {
+    package var isNearEnd: Bool {
         let length = validity.upperBound - validity.lowerBound
         return validity.upperBound - rules.now < min(14 * 86_400, length / 3)
     }
 
     /// Seconds until it ends; not less than 0.
-    var remaining: Int { Int(clamping: max(0, validity.upperBound - rules.now)) }
+    package var remaining: Int { Int(clamping: max(0, validity.upperBound - rules.now)) }
 
     /// Seconds until it is to be renewed: at two thirds of its lifetime, less up to a tenth, which differs from
     /// certificate to certificate, so that a hundred servers do not come at once. It is in the certificate's own hash, so
     /// that an agent that starts again comes to the same time.
-    var untilRenewal: Int {
+    package var untilRenewal: Int {
         let length = validity.upperBound - validity.lowerBound
         let jitter = length * Int64(chain[0].checkValue.first ?? 0) / 2_560
         return Int(clamping: max(0, validity.lowerBound + length * 2 / 3 - jitter - rules.now))
     }
 
-    func pem() throws -> [UInt8] { try chain.flatMap { try $0.pem() } }
+    package func pem() throws -> [UInt8] { try chain.flatMap { try $0.pem() } }
 }
 
 /// By what certificates are judged.
-struct CertificateRules {
-    let context: LibraryContext
+package struct CertificateRules {
+    package let context: LibraryContext
     /// Also a common name where there is no alternative name.
     var acceptsCommonName: Bool
 
     /// Seconds since 1970.
-    var now: Int64 { clock().seconds }
+    package var now: Int64 { clock().seconds }
     private let clock: () -> Timestamp
 
     package init(acceptsCommonName: Bool = false, clock: @escaping () -> Timestamp = { .now }) throws {
         (context, self.acceptsCommonName, self.clock) = (try ToolContext.get(), acceptsCommonName, clock)
     }
 
-    static var newerOpenSSL: String { "Use a system with a newer OpenSSL, or a key and a CA of another type." }
+    package static var newerOpenSSL: String { "Use a system with a newer OpenSSL, or a key and a CA of another type." }
 
     /// OpenSSL's security level 2, the default of Debian, Ubuntu and RHEL.
     private static var minSecurityBits: Int { 112 }
 
     /// - Parameter name: what the error calls the certificate.
     /// - Throws: `CommandFailure` if NGINX or its clients would refuse the certificate.
-    func checkStrength(_ certificate: Certificate, _ name: String) throws {
+    package func checkStrength(_ certificate: Certificate, _ name: String) throws {
         if let obstacle = certificate.obstacle(in: context) {
             throw CommandFailure(
                 .data, "\(name) is unusable on this machine: \(obstacle)", remedy: CertificateRules.newerOpenSSL)

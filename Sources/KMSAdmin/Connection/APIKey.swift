@@ -6,12 +6,12 @@ import KMSSupport
 
 /// An API key: base64 of `<app uuid>:<secret>`, which is what HTTP's Basic scheme wants as it is. Anything else is
 /// refused before it leaves this machine: a file named by mistake may hold any secret.
-enum APIKey {
+package enum APIKey {
     /// - Parameters:
     ///   - path: what the module takes as PIN `file:PATH`: a file with the key, or with `api_key = "…"`; also a
     ///     pipe, and `-` for standard input.
     ///   - slot: whose credential it is; another KMS than Fortanix's has credentials of another form.
-    static func file(_ path: String, for slot: Configuration.Slot = Configuration.Slot()) throws -> Secret {
+    package static func file(_ path: String, for slot: Configuration.Slot = Configuration.Slot()) throws -> Secret {
         var status = stat()
         let isFile = path != "-" && stat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFREG
         // The module has absolute paths only, and takes two slashes at the beginning for a host.
@@ -32,7 +32,7 @@ enum APIKey {
     }
 
     /// - Parameter text: the value of FORTANIX_API_KEY as the module understands it, `file:` and `env:` included.
-    static func variable(_ text: String) throws -> Secret {
+    package static func variable(_ text: String) throws -> Secret {
         do {
             return try checked(
                 try CredentialSource.resolve(text, environment: Environment.value), origin: "FORTANIX_API_KEY")
@@ -42,13 +42,13 @@ enum APIKey {
     }
 
     /// The slot's own; nil: programs give it as the PIN. An app with a client certificate has an empty secret.
-    static func of(_ slot: Configuration.Slot) throws -> Secret? {
+    package static func of(_ slot: Configuration.Slot) throws -> Secret? {
         if let key = slot.apiKey { return try checked(key, origin: "api_key of slot \"\(slot.label)\"") }
         return slot[FortanixSettings.self].appID.map { Secret(text(app: $0, secret: "")) }
     }
 
     /// As somebody types it: the key itself, `file:PATH` or `env:NAME`.
-    static func argument(_ typed: Secret) throws -> Secret {
+    package static func argument(_ typed: Secret) throws -> Secret {
         do {
             return try checked(
                 try CredentialSource.resolve(typed, environment: Environment.value), origin: "the supplied value")
@@ -57,7 +57,9 @@ enum APIKey {
         }
     }
 
-    static func text(app: String, secret: String) -> String { Data("\(app):\(secret)".utf8).base64EncodedString() }
+    package static func text(app: String, secret: String) -> String {
+        Data("\(app):\(secret)".utf8).base64EncodedString()
+    }
 
     private static func checked(_ key: Secret, origin: String) throws -> Secret {
         do {

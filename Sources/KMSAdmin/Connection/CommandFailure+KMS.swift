@@ -6,21 +6,21 @@ import KMSTransport
 
 extension CommandFailure {
     /// - Parameter remedy: for a refusal of what was asked.
-    init(_ error: BackendError, _ slot: Configuration.Slot, remedy: (Remedies) -> String) {
+    package init(_ error: BackendError, _ slot: Configuration.Slot, remedy: (Remedies) -> String) {
         self.init(Code(error.kind), error.message, remedy: remedy(slot.remedies))
         if code == .unreachable { self.remedy = slot.remedies.unavailable }
         if code == .invalidResponse { self.remedy = "Check that the endpoint matches the configured backend." }
         if let exact = error.remedy { self.remedy = exact }
     }
 
-    static func unintelligible(_ doing: String, _ target: Target, cause: (any Error)? = nil) -> CommandFailure {
+    package static func unintelligible(_ doing: String, _ target: Target, cause: (any Error)? = nil) -> CommandFailure {
         let detail = cause.map { ": " + Output.printable(FortanixDSM.describe(decodingError: $0)) } ?? ""
         return CommandFailure(
             .invalidResponse, "\(doing): invalid response from \(target.endpoint)\(detail)",
             remedy: "Check that the endpoint is a KMS.")
     }
 
-    static func notLoggedIn(_ message: String) -> CommandFailure {
+    package static func notLoggedIn(_ message: String) -> CommandFailure {
         CommandFailure(
             .unauthenticated, message, remedy: "Run `kmsctl login --user EMAIL`, or specify --api-key-file FILE.")
     }
@@ -41,7 +41,7 @@ extension CommandFailure.Code {
 
 extension HTTPResponse {
     /// For a message. The query may be anything, and is nobody's business.
-    func redirection(to address: String) -> String {
+    package func redirection(to address: String) -> String {
         let place = Output.printable(String(address.prefix { $0 != "?" }.prefix(200)))
         return "redirects to \(place) (HTTP \(status)); the redirect was not followed"
     }

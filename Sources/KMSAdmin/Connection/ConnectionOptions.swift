@@ -3,39 +3,41 @@ import CommandSupport
 import KMSClient
 
 /// What every command takes: where the KMS is, whom to trust, as whom to act, how to print.
-struct ConnectionOptions: ParsableArguments {
+package struct ConnectionOptions: ParsableArguments {
     @Option(
         help: ArgumentHelp(
             "URL of the KMS. Default, in order: KMSCTL_ENDPOINT, FORTANIX_API_ENDPOINT, the configuration"
                 + " file, the last login.",
             valueName: "url"))
-    var endpoint: String?
+    package var endpoint: String?
 
     @Option(
         help: ArgumentHelp(
             "CA certificate file for verifying the KMS. Default, in order: KMSCTL_CA_FILE, the file used to log in to"
                 + " this endpoint, ca_certs_file in the configuration, the system trust store.",
             valueName: "file"))
-    var caFile: String?
+    package var caFile: String?
 
     @Option(
         help: ArgumentHelp(
             "Act as the app whose API key is in this file (plain text, or TOML with api_key)."
                 + " Default: FORTANIX_API_KEY.",
             valueName: "file"))
-    var apiKeyFile: String?
+    package var apiKeyFile: String?
 
     @Option(
         help: ArgumentHelp(
             "Token label of the configured slot to use. Default: the first slot; doctor tests all slots.",
             valueName: "label"))
-    var slot: String?
+    package var slot: String?
 
     @Option(help: ArgumentHelp("Request timeout.", valueName: "seconds"))
-    var timeout: Int = 30
+    package var timeout: Int = 30
 
     @Flag(help: "Print results and errors as JSON.")
-    var json = false
+    package var json = false
+
+    package init() {}
 
     /// The address in the environment; nil with --slot, which may name another KMS.
     var endpointVariable: String? {
@@ -53,7 +55,7 @@ struct ConnectionOptions: ParsableArguments {
         return found
     }
 
-    func validate() throws {
+    package func validate() throws {
         guard (1...3600).contains(timeout) else { throw ValidationError("--timeout must be from 1 to 3600 seconds.") }
     }
 }

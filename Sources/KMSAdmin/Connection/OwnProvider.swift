@@ -6,12 +6,12 @@ import KMSSupport
 import OpenSSLCrypto
 
 /// The provider of kms-pkcs11 in an openssl.cnf.
-struct OwnProvider {
-    enum Folder: String {
+package struct OwnProvider {
+    package enum Folder: String {
         case engine, provider
 
         /// Where OpenSSL looks; a variable of the program's environment counts more than what was built in.
-        var path: String? {
+        package var path: String? {
             switch self {
             case .engine: Environment.value("OPENSSL_ENGINES") ?? OpenSSLConfiguration.enginesFolder
             case .provider: Environment.value("OPENSSL_MODULES") ?? OpenSSLConfiguration.providersFolder
@@ -19,14 +19,14 @@ struct OwnProvider {
         }
     }
 
-    var name: String
+    package var name: String
     private var section: String
     /// All that the file loads, in its order.
     private var loaded: [(name: String, section: String)]
     private let configuration: OpenSSLConfiguration
 
     /// nil: the file does not load it.
-    init?(_ configuration: OpenSSLConfiguration) {
+    package init?(_ configuration: OpenSSLConfiguration) {
         loaded = configuration.loaded("providers")
         let own = loaded.first { name, section in
             let library = configuration.value("module", in: section) ?? "\(name).so"
@@ -38,7 +38,7 @@ struct OwnProvider {
     }
 
     /// What is wrong, and what to do.
-    var problem: (String, String)? {
+    package var problem: (String, String)? {
         let standard = loaded.firstIndex { ["default", "fips"].contains($0.name) }
         guard let standard else {
             return (
@@ -89,23 +89,23 @@ struct OwnProvider {
         return nil
     }
 
-    var assumesFIPS: Bool { configuration.value("assume_fips", in: section) == "yes" }
+    package var assumesFIPS: Bool { configuration.value("assume_fips", in: section) == "yes" }
 
     /// Whether the provider is in one of the places where the NGINX module searches for it.
-    static var isInstalled: Bool {
+    package static var isInstalled: Bool {
         access("\(Folder.provider.path ?? "")/kms.so", R_OK) == 0
             || access("/usr/lib/kms-pkcs11/kms_openssl.so", R_OK) == 0
     }
 
     /// In the openssl.cnf that holds here.
-    static var configured: (path: String, provider: OwnProvider)? {
+    package static var configured: (path: String, provider: OwnProvider)? {
         guard let path = OpenSSLConfiguration.defaultPath, let configuration = try? OpenSSLConfiguration(path: path)
         else { return nil }
         return OwnProvider(configuration).map { (path, $0) }
     }
 
     /// What it logs in with at the first slot; nil: CLOUDHSM_PIN is not set, or OpenSSL does not know this provider.
-    static func credential() throws -> Secret? {
+    package static func credential() throws -> Secret? {
         guard let pin = Environment.value("CLOUDHSM_PIN"),
             configured != nil || !links(in: .engine).isEmpty || !links(in: .provider).isEmpty
         else { return nil }
@@ -122,14 +122,14 @@ struct OwnProvider {
     }
 
     /// The links in one of OpenSSL's folders, with what a program calls them.
-    static func links(in folder: Folder) -> [String] {
+    package static func links(in folder: Folder) -> [String] {
         guard let path = folder.path, let names = try? GivenFile.names(inFolder: path) else { return [] }
         return names.sorted().filter { $0.hasSuffix(".so") && isOwn("\(path)/\($0)") }.map {
             "\(folder.rawValue) \($0.dropLast(3)) (\(path)/\($0))"
         }
     }
 
-    static func isOwn(_ path: String) -> Bool {
+    package static func isOwn(_ path: String) -> Bool {
         ["kms_openssl.so", "libkms_openssl.so"].contains(Path.resolved(path)?.split(separator: "/").last ?? "")
     }
 }

@@ -1,16 +1,16 @@
 import KMSTransport
 
 /// What helps against a connection that does not come about.
-enum Remedy {
+package enum Remedy {
     /// Where the reader gives what is missing.
-    enum Place {
+    package enum Place {
         /// Options and variables of kmsctl.
         case commandLine
         /// The module's configuration.
         case module
     }
 
-    static func of(
+    package static func of(
         _ error: TransportError, at url: EndpointURL, place: Place, proxy: ProxySettings, hasClientCertificate: Bool
     ) -> String? {
         switch error.kind {
@@ -41,7 +41,7 @@ enum Remedy {
     }
 
     /// For a 404 where the session begins: something answers, but not the API.
-    static func notAnAPI(_ url: EndpointURL) -> String {
+    package static func notAnAPI(_ url: EndpointURL) -> String {
         let hint = url.path.isEmpty ? "" : " Usually it has no path: try the address without \(url.path)."
         return "Is \(url) the API of the KMS?" + hint
     }

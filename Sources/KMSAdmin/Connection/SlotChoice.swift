@@ -3,13 +3,13 @@ import KMSClient
 import KMSTransport
 
 /// The slot that a command's options and variables select. An address that belongs to a slot selects that slot.
-struct SlotChoice {
+package struct SlotChoice {
     /// The position in the configuration of the slot that supplies the settings.
-    let index: Int
+    package let index: Int
     /// The connection settings and the endpoints, without secrets.
-    let slot: Configuration.Slot
+    package let slot: Configuration.Slot
     /// The endpoints are the slot's own, so its secrets may be sent there.
-    let isOwnKMS: Bool
+    package let isOwnKMS: Bool
     /// The address is that of no slot, and has only the first slot's CAs and their pins.
     private(set) var borrowsTrust = false
 
@@ -18,7 +18,7 @@ struct SlotChoice {
     ///   - named: the position of the slot of --slot.
     ///   - address: nil selects all endpoints of the named or the first slot.
     ///   - keepsSettings: an address of no slot gets all connection settings of the named or the first slot.
-    init(among slots: [Configuration.Slot], named: Int?, address: String?, keepsSettings: Bool) {
+    package init(among slots: [Configuration.Slot], named: Int?, address: String?, keepsSettings: Bool) {
         let base = named ?? 0
         let owner = ([base] + slots.indices).first { index in address.map(slots[index].endpoints.contains) ?? true }
         index = owner ?? base

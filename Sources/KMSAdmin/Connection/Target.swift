@@ -5,8 +5,8 @@ import KMSSupport
 import KMSTransport
 
 /// The KMS of a command: its slot, endpoints, trust and credential. Only `TargetResolver` creates one.
-struct Target {
-    enum Credential {
+package struct Target {
+    package enum Credential {
         case user(UserSession)
         /// An API key or token. It is empty if a client certificate or the machine's role identifies the app.
         case app(Secret)
@@ -14,7 +14,7 @@ struct Target {
         case missing(CommandFailure)
 
         /// The credential for a backend, which knows no users.
-        func appSecret() throws(CommandFailure) -> Secret {
+        package func appSecret() throws(CommandFailure) -> Secret {
             switch self {
             case .app(let secret): return secret
             case .missing(let failure): throw failure
@@ -24,20 +24,20 @@ struct Target {
     }
 
     /// Every connection setting, in the form that the module uses.
-    let slot: Configuration.Slot
+    package let slot: Configuration.Slot
     /// The first of the slot's endpoints.
-    let endpoint: EndpointURL
-    let credential: Credential
+    package let endpoint: EndpointURL
+    package let credential: Credential
     /// The absolute path of a CA file that replaces the configured CAs.
-    let caFile: String?
+    package let caFile: String?
     /// The endpoint that the configuration lists first; nil if the user chose one.
-    let primaryEndpoint: String?
+    package let primaryEndpoint: String?
     /// The slots in which a PKCS#11 program finds this KMS. There is at least one.
     let tokens: [Configuration.Slot]
-    let configuredSlotCount: Int
+    package let configuredSlotCount: Int
 
     /// A command stays with one node, because a session may exist only there.
-    func transport() throws -> CurlTransport {
+    package func transport() throws -> CurlTransport {
         var slot = slot
         slot.endpointChoice = .lastGood
         do {
@@ -48,7 +48,7 @@ struct Target {
     }
 
     /// No answer: which step failed, and what usually helps.
-    func failure(_ error: TransportError) -> CommandFailure {
+    package func failure(_ error: TransportError) -> CommandFailure {
         CommandFailure(
             .unreachable, "cannot reach the KMS: \(error.message)",
             remedy: Remedy.of(
@@ -56,12 +56,12 @@ struct Target {
                 hasClientCertificate: slot.tls.clientCertificate != nil))
     }
 
-    static func absolute(_ path: String) -> String {
+    package static func absolute(_ path: String) -> String {
         path.hasPrefix("/") ? path : FileManager.default.currentDirectoryPath + "/" + path
     }
 }
 
 extension Configuration.Slot {
     /// Whether the slot's KMS is a Fortanix DSM or a kmsd.
-    var hasFortanixAPI: Bool { backend == Configuration.Slot().backend }
+    package var hasFortanixAPI: Bool { backend == Configuration.Slot().backend }
 }

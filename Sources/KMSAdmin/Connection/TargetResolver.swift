@@ -8,8 +8,8 @@ import KMSTransport
 ///
 /// A credential goes only to its own KMS: a slot's to that slot's endpoints, a login to the KMS that issued it. Any other
 /// address gets only a credential that the command names.
-struct TargetResolver {
-    enum Purpose {
+package struct TargetResolver {
+    package enum Purpose {
         /// The command needs the API of Fortanix DSM and kmsd.
         case administration
         /// The command works with every backend.
@@ -34,9 +34,9 @@ struct TargetResolver {
     /// The last login, if it can be read.
     private let session: Result<UserSession?, CommandFailure>
     /// The value of KMSCTL_ENDPOINT, if doctor has ignored it.
-    private(set) var ignoredEndpoint: String?
+    package private(set) var ignoredEndpoint: String?
 
-    init(_ options: ConnectionOptions, for purpose: Purpose) throws {
+    package init(_ options: ConnectionOptions, for purpose: Purpose) throws {
         self.options = options
         self.purpose = purpose
         session =
@@ -82,7 +82,7 @@ struct TargetResolver {
         }
     }
 
-    mutating func resolve() throws -> Target {
+    package mutating func resolve() throws -> Target {
         let address = try chosenAddress()
         let choice = SlotChoice(
             among: slots, named: named, address: address, keepsSettings: named != nil || isDiagnosis)
@@ -281,7 +281,7 @@ struct TargetResolver {
 }
 
 extension ConnectionOptions {
-    func target(for purpose: TargetResolver.Purpose) throws -> Target {
+    package func target(for purpose: TargetResolver.Purpose) throws -> Target {
         var resolver = try TargetResolver(self, for: purpose)
         return try resolver.resolve()
     }

@@ -5,16 +5,22 @@ import KMSClient
 import KMSSupport
 
 /// What `kmsctl login` leaves for the commands after it: a bearer token, and where it is good.
-struct UserSession: Codable {
-    var endpoint: String
+package struct UserSession: Codable {
+    package var endpoint: String
     /// Absolute path of the certificate authority that the login trusted.
-    var caFile: String?
-    var user: String
-    var userID: String?
-    var acctID: String
-    var accessToken: String
+    package var caFile: String?
+    package var user: String
+    package var userID: String?
+    package var acctID: String
+    package var accessToken: String
 
-    enum CodingKeys: String, CodingKey {
+    package init(endpoint: String, caFile: String?, user: String, userID: String?, acctID: String, accessToken: String)
+    {
+        (self.endpoint, self.caFile, self.user) = (endpoint, caFile, user)
+        (self.userID, self.acctID, self.accessToken) = (userID, acctID, accessToken)
+    }
+
+    package enum CodingKeys: String, CodingKey {
         case endpoint
         case caFile = "ca_file"
         case user
@@ -24,7 +30,7 @@ struct UserSession: Codable {
     }
 
     /// `KMSCTL_SESSION`, else `~/.config/kmsctl/session.json`.
-    static func path() throws(CommandFailure) -> String {
+    package static func path() throws(CommandFailure) -> String {
         if let path = Environment.value("KMSCTL_SESSION") {
             guard Redaction.isMisplacedSecret(path) else { return path }
             throw CommandFailure(.input, "KMSCTL_SESSION: cannot use \(Redaction.hiddenPath)")
@@ -37,7 +43,7 @@ struct UserSession: Codable {
     }
 
     /// nil when nobody has logged in.
-    static func load() throws(CommandFailure) -> UserSession? {
+    package static func load() throws(CommandFailure) -> UserSession? {
         guard let path = try? path(), PrivateFile.exists(path) else { return nil }
         var bytes: [UInt8]
         do {
@@ -72,7 +78,7 @@ struct UserSession: Codable {
             "\(path) can be read by other users, and holds your session token; chmod 600 it, then log out and in again")
     }
 
-    func save() throws {
+    package func save() throws {
         let path = try Self.path()
         try PrivateFile.makeFolder(of: path)
         try PrivateFile.write(Array(try JSONEncoder().encode(self)), to: path)
@@ -80,7 +86,7 @@ struct UserSession: Codable {
 
     /// - Returns: whether there was a file, and it is gone.
     @discardableResult
-    static func remove() throws -> Bool { try PrivateFile.remove(try path()) }
+    package static func remove() throws -> Bool { try PrivateFile.remove(try path()) }
 
     var authorization: Secret { Secret("Bearer " + accessToken) }
 }

@@ -8,12 +8,12 @@ import KMSSupport
 import OpenSSLCrypto
 
 /// A KMS without Fortanix's API as the destination of a copy. Its backend wraps each import, if the KMS supports that.
-final class BackendDestination: CopyDestination {
+package final class BackendDestination: CopyDestination {
     private let other: OtherKMS
     /// The keys by label. One listing replaces a search per key, which AWS KMS would answer with a listing each.
     private var keys: [String: Sobject] = [:]
 
-    init(_ target: Target, _ options: ConnectionOptions, group: String?) throws {
+    package init(_ target: Target, _ options: ConnectionOptions, group: String?) throws {
         guard group == nil else {
             throw CommandFailure(.input, "the destination has no groups", remedy: "Omit --to-group.")
         }
@@ -28,23 +28,23 @@ final class BackendDestination: CopyDestination {
         }
     }
 
-    var kms: any KeyManager { other }
+    package var kms: any KeyManager { other }
 
-    var hasCertificateObjects: Bool { false }
+    package var hasCertificateObjects: Bool { false }
 
-    func object(named name: String) -> Sobject? { keys[name] }
+    package func object(named name: String) -> Sobject? { keys[name] }
 
-    func check(_ request: SobjectRequest) throws {
+    package func check(_ request: SobjectRequest) throws {
         try other.administer { try $0.check(KeySpecification(storable(request))) }
     }
 
-    func prepare(_ request: SobjectRequest) throws {
+    package func prepare(_ request: SobjectRequest) throws {
         try other.administer { try $0.prepareImport(KeySpecification(storable(request)), deadline: other.deadline) }
     }
 
-    func test(_ body: () throws -> Bool?) throws -> Bool? { try body() }
+    package func test(_ body: () throws -> Bool?) throws -> Bool? { try body() }
 
-    func create(_ request: SobjectRequest, value: Secret, isSecret: Bool) throws -> Sobject {
+    package func create(_ request: SobjectRequest, value: Secret, isSecret: Bool) throws -> Sobject {
         Sobject(try other.importKey(storable(request), value: value))
     }
 
@@ -54,7 +54,7 @@ final class BackendDestination: CopyDestination {
         return request
     }
 
-    func matches(_ key: Sobject, value: Secret) throws -> Bool? {
+    package func matches(_ key: Sobject, value: Secret) throws -> Bool? {
         let (backend, deadline) = (other.backend, other.deadline)
         return try other.perform { () -> Bool? in
             if key.objType == .hmac {

@@ -6,7 +6,7 @@ import KMSSupport
 import OpenSSLCrypto
 
 /// The KMS into which `kmsctl key copy` writes.
-protocol CopyDestination: AnyObject {
+package protocol CopyDestination: AnyObject {
     var kms: any KeyManager { get }
 
     /// Whether certificates are independent objects, and not parts of their keys.

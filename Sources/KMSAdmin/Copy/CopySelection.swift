@@ -1,29 +1,32 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import FortanixAPI
+import KMSBackend
 import KMSModel
 import OpenSSLCrypto
 
 /// The objects that a copy covers, and their names at the destination.
-struct CopySelection {
-    struct Item {
-        var object: Sobject
-        var name: String
+package struct CopySelection {
+    package struct Item {
+        package var object: Sobject
+        package var name: String
         /// Whether the operator specified this object, and not only its group or its key.
         var isNamed: Bool
 
         /// Whether this is an older version that the operator did not specify.
-        var isReplaced: Bool { object.links?.replacement != nil && !isNamed }
+        package var isReplaced: Bool { object.links?.replacement != nil && !isNamed }
     }
 
     /// The keys, then their certificates.
-    private(set) var items: [Item] = []
+    package private(set) var items: [Item] = []
     /// The chains of the source's active certificates, by their IDs.
     let chains: [String?: CertificateChain]
     /// The IDs of older versions that a site may still serve, because they have a valid certificate.
-    private(set) var served: Set<String?> = []
+    package private(set) var served: Set<String?> = []
 
-    init(names: [String], group: String?, newName: String?, from source: AdminClient, now: Timestamp = .now) throws {
+    package init(names: [String], group: String?, newName: String?, from source: AdminClient, now: Timestamp = .now)
+        throws
+    {
         let certificates = try Self.certificates(in: source)
         chains = Dictionary(certificates.map { ($0.object.kid, $0.chain) }) { first, _ in first }
         let chosen =

@@ -2,28 +2,30 @@
 import CommandSupport
 import FortanixAPI
 import FoundationEssentials
+import KMSBackend
 import KMSModel
 import KMSSupport
+import KMSTransport
 
 /// The caller's approval requests for exports. The KMS keeps them, so a later run finds them again.
-final class ExportApprovals {
-    struct Request: Listed {
-        var request_id: String
-        var status: String
+package final class ExportApprovals {
+    package struct Request: Listed {
+        package var request_id: String
+        package var status: String
         var operation: String
-        var description: String?
-        var body: JSONValue?
-        var expiry: Timestamp
+        package var description: String?
+        package var body: JSONValue?
+        package var expiry: Timestamp
         /// When the result was read. Only kmsd reports it.
         var started_at: Timestamp?
 
-        static var list: ObjectList { .approvals }
-        var listedID: String? { request_id }
-        var listedName: String? { nil }
+        package static var list: ObjectList { .approvals }
+        package var listedID: String? { request_id }
+        package var listedName: String? { nil }
 
         var isPending: Bool { status == "PENDING" }
         var isApproved: Bool { status == "APPROVED" && started_at == nil }
-        var isDenied: Bool { status == "DENIED" }
+        package var isDenied: Bool { status == "DENIED" }
 
         fileprivate var path: String { "\(Self.list.path)/\(AdminClient.escaped(request_id))" }
 
@@ -52,7 +54,7 @@ final class ExportApprovals {
     }
 
     /// The start of each request's description.
-    static var purposePrefix: String { "kmsctl key copy to " }
+    package static var purposePrefix: String { "kmsctl key copy to " }
 
     private static var operation: String { "/crypto/v1/keys/export" }
 
@@ -77,7 +79,7 @@ final class ExportApprovals {
     }
 
     /// The unexpired request for this key. An approval for another purpose is not used.
-    func find(_ key: Sobject, purpose: String) throws -> Request? {
+    package func find(_ key: Sobject, purpose: String) throws -> Request? {
         if requestsByKey == nil {
             var caller = client.appID
             if case .user(let email, let id) = client.identity { caller = try id ?? client.user(email).userID }
@@ -88,7 +90,7 @@ final class ExportApprovals {
         return found.first(where: \.isApproved) ?? found.first(where: \.isPending) ?? found.first(where: \.isDenied)
     }
 
-    func create(_ key: Sobject, purpose: String) throws -> Request {
+    package func create(_ key: Sobject, purpose: String) throws -> Request {
         let draft: [String: JSONValue] = [
             "method": .text("POST"), "operation": .text(Self.operation), "description": .text(purpose),
             "body": .object(["kid": .text(key.keyID.text)]),

@@ -4,30 +4,31 @@ import FortanixAPI
 import FoundationEssentials
 import KMSModel
 import KMSSupport
+import KMSTransport
 import OpenSSLCrypto
 
 /// Fortanix DSM or kmsd as the destination of a copy.
-final class FortanixDestination: CopyDestination {
+package final class FortanixDestination: CopyDestination {
     private let client: AdminClient
     private let group: String?
     /// The AES key that wraps the copies, and its transient twin in the KMS.
     private var transport: (value: Secret, key: Sobject)?
 
-    init(_ target: Target, _ options: ConnectionOptions, group: String?) throws {
+    package init(_ target: Target, _ options: ConnectionOptions, group: String?) throws {
         client = try AdminClient.connect(to: target, options)
         self.group = try client.group(group)
     }
 
-    var kms: any KeyManager { client }
+    package var kms: any KeyManager { client }
 
-    var hasCertificateObjects: Bool { true }
+    package var hasCertificateObjects: Bool { true }
 
-    func object(named name: String) throws -> Sobject? { try client.existing(name).map(client.withValue) }
+    package func object(named name: String) throws -> Sobject? { try client.existing(name).map(client.withValue) }
 
-    func check(_ request: SobjectRequest) {}
+    package func check(_ request: SobjectRequest) {}
 
     /// The transport key needs the same permissions as a copy.
-    func prepare(_ request: SobjectRequest) throws {
+    package func prepare(_ request: SobjectRequest) throws {
         _ = try transportKey()
         guard let type = request.objType, ParameterSet.of(type, bits: request.keySize) != nil else { return }
         var trial = SobjectRequest()
@@ -36,9 +37,9 @@ final class FortanixDestination: CopyDestination {
         _ = try client.generate(trial)
     }
 
-    func test(_ body: () throws -> Bool?) throws -> Bool? { try client.unlessApprovalIsNeeded(body) ?? nil }
+    package func test(_ body: () throws -> Bool?) throws -> Bool? { try client.unlessApprovalIsNeeded(body) ?? nil }
 
-    func create(_ request: SobjectRequest, value: Secret, isSecret: Bool) throws -> Sobject {
+    package func create(_ request: SobjectRequest, value: Secret, isSecret: Bool) throws -> Sobject {
         var request = request
         request.groupID = group
         // The KMS reads both from the value.
@@ -86,7 +87,7 @@ final class FortanixDestination: CopyDestination {
         return try client.send(.post, "/crypto/v1/unwrapkey", body: request, doing: "unwrapping", as: Sobject.self)
     }
 
-    func matches(_ key: Sobject, value: Secret) throws -> Bool? {
+    package func matches(_ key: Sobject, value: Secret) throws -> Bool? {
         guard key.objType == .hmac, key.keyOps.contains(.macGenerate) else { return nil }
         return try matchesHMAC(value) { message, hash in
             let request = MACRequest(key: key.descriptor(""), alg: hash, data: Data(message))

@@ -1,42 +1,43 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import FortanixAPI
+import KMSBackend
 import KMSModel
 import KMSSupport
 import OpenSSLCrypto
 
 /// One run of `kmsctl key copy`. It keeps no state: a repeated run verifies what is there, and copies the rest.
-final class KeyTransfer {
-    enum Status: String, CaseIterable {
+package final class KeyTransfer {
+    package enum Status: String, CaseIterable {
         case copied, present, skipped, failed
         case wouldCopy = "would_copy"
         case needsApproval = "needs_approval"
     }
 
-    struct Outcome {
-        var status: Status
-        var detail: String?
+    package struct Outcome {
+        package var status: Status
+        package var detail: String?
         /// The ID of the approval request that the copy waits for.
-        var requestID: String?
+        package var requestID: String?
 
         init(_ status: Status, _ detail: String?, requestID: String? = nil) {
             (self.status, self.detail, self.requestID) = (status, detail, requestID)
         }
     }
 
-    struct Settings {
+    package struct Settings {
         /// The destination, as approvers read it.
-        var place: String
-        var padding: AlgorithmBinding?
-        var keepsExport: Bool = false
-        var isDryRun: Bool = false
+        package var place: String
+        package var padding: AlgorithmBinding?
+        package var keepsExport: Bool = false
+        package var isDryRun: Bool = false
         /// Whether a denied approval is requested again.
-        var requestsAgain: Bool = false
+        package var requestsAgain: Bool = false
         /// Decides whether to retry a failed import, while the key of a used approval is still in memory.
-        var shouldRetry: (CommandFailure) -> Bool = { _ in false }
-        var clock: () -> Timestamp = { .now }
+        package var shouldRetry: (CommandFailure) -> Bool = { _ in false }
+        package var clock: () -> Timestamp = { .now }
 
-        init(place: String) { self.place = place }
+        package init(place: String) { self.place = place }
     }
 
     private let selection: CopySelection
@@ -49,7 +50,7 @@ final class KeyTransfer {
     /// The public keys of the private keys that wait for approval.
     private var waiting: Set<[UInt8]> = []
 
-    init(
+    package init(
         _ selection: CopySelection, from source: AdminClient, to destination: any CopyDestination, _ settings: Settings
     ) {
         (self.selection, self.source, self.destination, self.settings) = (selection, source, destination, settings)
@@ -57,7 +58,7 @@ final class KeyTransfer {
     }
 
     /// Copies each item, and reports its outcome immediately.
-    func run(report: (CopySelection.Item, Outcome) throws -> Void) throws {
+    package func run(report: (CopySelection.Item, Outcome) throws -> Void) throws {
         for item in selection.items {
             let outcome: Outcome
             do {

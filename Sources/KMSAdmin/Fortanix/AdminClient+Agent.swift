@@ -4,24 +4,25 @@ import FoundationEssentials
 import KMSClient
 import KMSModel
 import KMSSupport
+import KMSTransport
 
 /// In Fortanix DSM and kmsd each key and each certificate has a name of its own.
 extension AdminClient {
-    func servedObject(_ name: String) throws -> Sobject { try key(name) }
+    package func servedObject(_ name: String) throws -> Sobject { try key(name) }
 
-    func certificateObjects(_ name: String) throws -> [Sobject] { [try usableObject(name)] }
+    package func certificateObjects(_ name: String) throws -> [Sobject] { [try usableObject(name)] }
 
-    func allCertificates() throws -> [Sobject] {
+    package func allCertificates() throws -> [Sobject] {
         try all(Sobject.self, where: [("obj_type", ObjectType.certificate.rawValue)])
     }
 
-    var remedies: Remedies { Configuration.Slot().remedies }
+    package var remedies: Remedies { Configuration.Slot().remedies }
 
-    var chainRemedy: String {
+    package var chainRemedy: String {
         "import the intermediate certificate and specify it with --chain (chain in the hosts file)"
     }
 
-    func sees(group: String?) throws -> Bool {
+    package func sees(group: String?) throws -> Bool {
         let filter = group.map { "group_id=\(Self.escaped($0))&" } ?? ""
         let objects = try get(
             "/crypto/v1/keys?\(filter)limit=1&offset=0", doing: "listing the keys", as: [Sobject].self)
@@ -29,7 +30,7 @@ extension AdminClient {
     }
 
     /// Key material. Our copies of it are zeroed, but for those that the JSON decoder makes.
-    func export(_ descriptor: SobjectDescriptor) throws -> Secret {
+    package func export(_ descriptor: SobjectDescriptor) throws -> Secret {
         let doing = "exporting the key"
         var answer = try sendRaw(
             .post, "/crypto/v1/keys/export", body: Array(try JSONEncoder().encode(descriptor)), doing: doing)

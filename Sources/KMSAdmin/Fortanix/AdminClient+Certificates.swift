@@ -3,12 +3,13 @@ import CommandSupport
 import FortanixAPI
 import KMSClient
 import KMSModel
+import KMSTransport
 
 /// In kmsd and Fortanix DSM, a certificate is an object of its own, and a rotation links the new object to the old one.
 extension AdminClient {
-    func certificateName(ofKey name: String) -> String? { name + "-cert" }
+    package func certificateName(ofKey name: String) -> String? { name + "-cert" }
 
-    func store(certificate: SobjectRequest, replacing: Bool) throws -> Sobject {
+    package func store(certificate: SobjectRequest, replacing: Bool) throws -> Sobject {
         var request = certificate
         let name = request.name ?? ""
         var metadata = request.customMetadata ?? [:]
@@ -41,18 +42,18 @@ extension AdminClient {
         return new
     }
 
-    func checkRenewable(key name: String, rotates: Bool) throws {
+    package func checkRenewable(key name: String, rotates: Bool) throws {
         if rotates { try requireManageable(try key(name)) }
         if let certificate = try existing(certificateName(ofKey: name)) { try requireManageable(certificate) }
     }
 
-    func chain(ofKey name: String) throws -> CertificateChain? {
+    package func chain(ofKey name: String) throws -> CertificateChain? {
         guard let object = try existing(certificateName(ofKey: name)), object.isUsable else { return nil }
         return try chain(in: object)
     }
 
     /// Returns nil if the object is no certificate.
-    func chain(in object: Sobject) throws -> CertificateChain? {
+    package func chain(in object: Sobject) throws -> CertificateChain? {
         guard object.objType == .certificate, object.state != .destroyed else { return nil }
         return try CertificateChain(value: try withValue(object).value, metadata: object.customMetadata)
     }
@@ -65,7 +66,7 @@ extension AdminClient {
             as: Sobject.self)
     }
 
-    func version(ofKey name: String, for chain: CertificateChain) throws -> Sobject? {
+    package func version(ofKey name: String, for chain: CertificateChain) throws -> Sobject? {
         var key = try key(name)
         for _ in 0..<FortanixDSM.maxPredecessors {
             guard !chain.isFor(key), let older = try existing(key.links?.replaced) else { break }
@@ -75,7 +76,7 @@ extension AdminClient {
     }
 
     /// Sets a deactivation date on the key of the previous certificate.
-    func retireVersions(ofKey name: String, grace: Int64) throws {
+    package func retireVersions(ofKey name: String, grace: Int64) throws {
         guard let current = try existing(certificateName(ofKey: name)),
             let previous = try existing(current.links?.replaced).flatMap(chain(in:)),
             let key = try version(ofKey: name, for: previous), key.name != name, key.deactivationDate == nil,

@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import FortanixAPI
+import KMSBackend
 import KMSModel
+import KMSTransport
 
 /// In kmsd and Fortanix DSM, each version of a key is an object with its own state.
 extension AdminClient {
-    func plans(for change: KeyChange, keys names: [String], allVersions: Bool) throws -> [KeyChangePlan] {
+    package func plans(for change: KeyChange, keys names: [String], allVersions: Bool) throws -> [KeyChangePlan] {
         let keys = try names.map(key)
         var lineage = KeyLineage(keys)
         var isListed = false
@@ -55,7 +57,7 @@ extension AdminClient {
         return found + missed(copies, .copy) + unknown.map { RemainingKey(kid: $0, relation: .unknown) }
     }
 
-    func apply(_ change: KeyChange, to key: KeyTarget) throws -> Sobject? {
+    package func apply(_ change: KeyChange, to key: KeyTarget) throws -> Sobject? {
         let (path, name) = (path(ofKey: key.id), "\"\(key.name)\"")
         switch change {
         case .disable, .enable:

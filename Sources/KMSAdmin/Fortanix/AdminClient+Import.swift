@@ -1,18 +1,21 @@
 import CommandSupport
 import FortanixAPI
+import KMSModel
+import KMSTransport
 import OpenSSLCrypto
 
 /// New objects that come from files.
 extension AdminClient {
-    func create(_ request: SobjectRequest) throws -> Sobject {
+    package func create(_ request: SobjectRequest) throws -> Sobject {
         try send(
             .put, "/crypto/v1/keys", body: request, doing: "importing \"\(request.name ?? "")\"", as: Sobject.self)
     }
 
     /// A key and its certificate: both, or none. The certificate comes first, because it is worth nothing without the key
     /// and can be taken back.
-    func create(_ key: SobjectRequest, with certificate: SobjectRequest) throws -> (key: Sobject, certificate: Sobject)
-    {
+    package func create(_ key: SobjectRequest, with certificate: SobjectRequest) throws -> (
+        key: Sobject, certificate: Sobject
+    ) {
         let certificate = try create(certificate)
         do {
             return (try create(key), certificate)

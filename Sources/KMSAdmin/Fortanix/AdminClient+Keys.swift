@@ -2,13 +2,15 @@
 import CommandSupport
 import FortanixAPI
 import FoundationEssentials
+import KMSBackend
 import KMSClient
 import KMSModel
+import KMSTransport
 
 extension AdminClient: KeyManager {
-    var hasVersionIDs: Bool { false }
+    package var hasVersionIDs: Bool { false }
 
-    func request(_ material: SobjectRequest, group: String?) throws -> SobjectRequest {
+    package func request(_ material: SobjectRequest, group: String?) throws -> SobjectRequest {
         var request = material
         request.groupID = try self.group(group)
         request.rsa = Self.rules(for: material)
@@ -24,12 +26,12 @@ extension AdminClient: KeyManager {
         return options
     }
 
-    func generate(_ request: SobjectRequest) throws -> Sobject {
+    package func generate(_ request: SobjectRequest) throws -> Sobject {
         let doing = "generating " + (request.name.map { "\"\($0)\"" } ?? "a transient key")
         return try send(.post, "/crypto/v1/keys", body: request, doing: doing, as: Sobject.self)
     }
 
-    func rotate(key name: String) throws -> Sobject {
+    package func rotate(key name: String) throws -> Sobject {
         try rekey(try key(name), RekeyRequest(object: SobjectRequest()), doing: "rotating \"\(name)\"")
     }
 
@@ -50,22 +52,22 @@ extension AdminClient: KeyManager {
                 : "Rotate it as a user, or use a key that was created with --manageable.")
     }
 
-    func sign(_ input: [UInt8], with algorithm: SigningAlgorithm, key: Sobject) throws -> [UInt8] {
+    package func sign(_ input: [UInt8], with algorithm: SigningAlgorithm, key: Sobject) throws -> [UInt8] {
         let request = SignRequest(input, algorithm, key: key.descriptor(""))
         let doing = "signing with \"\(key.name ?? "")\""
         return Array(try send(.post, "/crypto/v1/sign", body: request, doing: doing, as: SignResponse.self).signature)
     }
 
-    func path(of key: Sobject) -> String { path(ofKey: key.keyID.text) }
+    package func path(of key: Sobject) -> String { path(ofKey: key.keyID.text) }
 
-    func path(ofKey kid: String) -> String { "/crypto/v1/keys/\(Self.escaped(kid))" }
+    package func path(ofKey kid: String) -> String { "/crypto/v1/keys/\(Self.escaped(kid))" }
 
     // MARK: Deletion
 
-    func deletionNotice(of key: KeyTarget) throws -> String? { try usageNotice(of: key) }
+    package func deletionNotice(of key: KeyTarget) throws -> String? { try usageNotice(of: key) }
 
     /// Says when the key was last used; nil if it never was.
-    func usageNotice(of key: KeyTarget) throws -> String? {
+    package func usageNotice(of key: KeyTarget) throws -> String? {
         // The audit log also has the import, which is no use. Once it is read, the KMS has counted all uses.
         let recorded = lastUse(of: key.id)
         let counted = try info(SobjectDescriptor(kid: key.id)).lastusedAt

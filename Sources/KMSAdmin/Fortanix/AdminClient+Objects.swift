@@ -2,13 +2,14 @@ import CommandSupport
 import FortanixAPI
 import FoundationEssentials
 import KMSModel
+import KMSTransport
 
 /// Groups, apps, users, plugins and security objects, found by name or id.
 extension AdminClient {
     /// Id of the group with this name or id.
-    func groupID(_ nameOrID: String) throws -> String { try group(named: nameOrID).groupID }
+    package func groupID(_ nameOrID: String) throws -> String { try group(named: nameOrID).groupID }
 
-    func group(named nameOrID: String) throws -> GroupResponse {
+    package func group(named nameOrID: String) throws -> GroupResponse {
         guard let group = try find(nameOrID, GroupResponse.self) else {
             throw CommandFailure(
                 .notFound, "there is no group \"\(nameOrID)\"",
@@ -18,7 +19,7 @@ extension AdminClient {
     }
 
     /// Where a new object goes: the named group; else, for a user, the only one. nil: the app's default group.
-    func group(_ name: String?) throws -> String? {
+    package func group(_ name: String?) throws -> String? {
         if let name { return try groupID(name) }
         guard case .user = identity else { return nil }
         let groups = try get("\(ObjectList.groups.path)?limit=2", doing: "listing the groups", as: [GroupResponse].self)
@@ -31,7 +32,7 @@ extension AdminClient {
 
     /// Why the caller sees no group, and what to do: members see those in which they have a role, and only administrators
     /// make new ones.
-    var lackOfGroups: CommandFailure {
+    package var lackOfGroups: CommandFailure {
         let make = "kmsctl group create NAME."
         let none = "there is no group"
         guard case .user(let email, _) = identity, let role = ownRole else {
@@ -55,21 +56,21 @@ extension AdminClient {
         return (try? user(id ?? email))?.accountRole.lazy.compactMap(AccountRole.init(wire:)).first
     }
 
-    func app(_ nameOrID: String) throws -> App {
+    package func app(_ nameOrID: String) throws -> App {
         guard let app = try find(nameOrID, App.self) else {
             throw CommandFailure(.notFound, "there is no app \"\(nameOrID)\"", remedy: "See `kmsctl app list`.")
         }
         return app
     }
 
-    func user(_ emailOrID: String) throws -> User {
+    package func user(_ emailOrID: String) throws -> User {
         guard let user = try find(emailOrID.lowercased(), User.self) else {
             throw CommandFailure(.notFound, "there is no user \"\(emailOrID)\"", remedy: "See `kmsctl user list`.")
         }
         return user
     }
 
-    func plugin(_ nameOrID: String) throws -> Plugin {
+    package func plugin(_ nameOrID: String) throws -> Plugin {
         guard let plugin = try find(nameOrID, Plugin.self) else {
             throw CommandFailure(.notFound, "there is no plugin \"\(nameOrID)\"", remedy: "See `kmsctl plugin list`.")
         }
@@ -94,7 +95,7 @@ extension AdminClient {
     }
 
     /// A security object by name, or by kid.
-    func key(_ nameOrKID: String) throws -> Sobject {
+    package func key(_ nameOrKID: String) throws -> Sobject {
         do {
             return try info(SobjectDescriptor(name: nameOrKID))
         } catch let failure as CommandFailure where failure.code == .notFound {
@@ -107,10 +108,10 @@ extension AdminClient {
         }
     }
 
-    func info(_ descriptor: SobjectDescriptor) throws -> Sobject {
+    package func info(_ descriptor: SobjectDescriptor) throws -> Sobject {
         try send(.post, "/crypto/v1/keys/info", body: descriptor, doing: "looking up the key", as: Sobject.self)
     }
 
     /// For a query string.
-    static func escaped(_ text: String) -> String { PercentCoding.encode(text.utf8) }
+    package static func escaped(_ text: String) -> String { PercentCoding.encode(text.utf8) }
 }

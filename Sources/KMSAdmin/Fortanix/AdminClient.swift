@@ -6,28 +6,28 @@ import KMSSupport
 import KMSTransport
 
 /// The KMS's REST API as kmsctl uses it: one request, JSON in and out, failures as `CommandFailure`.
-final class AdminClient {
-    enum Identity {
+package final class AdminClient {
+    package enum Identity {
         case user(email: String, id: String?)
         case app
         case nobody
     }
 
-    let target: Target
-    private(set) var identity: Identity
+    package let target: Target
+    package private(set) var identity: Identity
     /// Of the app that is logged in.
-    private(set) var appID: String?
+    package private(set) var appID: String?
     /// The node that sent the last response.
-    private(set) var node: String
+    package private(set) var node: String
     private let transport: any HTTPTransport
     private let timeoutMilliseconds: Int
     private let showsProgress: Bool
     private var authorization: Secret?
     private lazy var tokens = TokenLabels(target)
     private var knownAsKmsd: Bool?
-    let names = NameBook()
+    package let names = NameBook()
 
-    init(_ target: Target, options: ConnectionOptions, transport: (any HTTPTransport)? = nil) throws {
+    package init(_ target: Target, options: ConnectionOptions, transport: (any HTTPTransport)? = nil) throws {
         self.target = target
         node = target.endpoint.text
         self.transport = try transport ?? target.transport()
@@ -36,14 +36,14 @@ final class AdminClient {
         identity = .nobody
     }
 
-    var isAtFallbackNode: Bool { target.primaryEndpoint.map { $0 != node } ?? false }
+    package var isAtFallbackNode: Bool { target.primaryEndpoint.map { $0 != node } ?? false }
 
     /// The client of a command, with the target's credential.
-    static func connect(_ options: ConnectionOptions) throws -> AdminClient {
+    package static func connect(_ options: ConnectionOptions) throws -> AdminClient {
         try connect(to: try options.target(for: .administration), options)
     }
 
-    static func connect(to target: Target, _ options: ConnectionOptions) throws -> AdminClient {
+    package static func connect(to target: Target, _ options: ConnectionOptions) throws -> AdminClient {
         let client = try AdminClient(target, options: options)
         switch target.credential {
         case .missing(let failure): throw failure
@@ -62,7 +62,7 @@ final class AdminClient {
     ///
     /// - Parameter basic: base64 of `name:secret`; an API key is that already.
     @discardableResult
-    func authenticate(basic: Secret, proof: SecondFactorProof? = nil) throws -> AuthResponse {
+    package func authenticate(basic: Secret, proof: SecondFactorProof? = nil) throws -> AuthResponse {
         authorization = Secret(joining: [Secret("Basic "), basic])
         let answer = try send(
             .post, "/sys/v1/session/auth", body: proof, doing: "authenticating", as: AuthResponse.self)
@@ -70,20 +70,20 @@ final class AdminClient {
         return answer
     }
 
-    func beginEnrollment(basic: Secret, proof: SecondFactorProof?) throws -> TOTPEnrollment {
+    package func beginEnrollment(basic: Secret, proof: SecondFactorProof?) throws -> TOTPEnrollment {
         authorization = Secret(joining: [Secret("Basic "), basic])
         return try send(
             .post, "/sys/v1/totp/enroll", body: proof, doing: "setting up the second factor", as: TOTPEnrollment.self)
     }
 
     /// Ends the session that `connect` opened for an app. Failures do not matter: it ends by itself.
-    func close() {
+    package func close() {
         guard case .app = identity else { return }
         _ = try? perform(.post, "/sys/v1/session/terminate", body: nil, doing: "ending the session")
     }
 
     /// Whether the KMS is kmsd. Any other server gets only requests that Fortanix's published API has.
-    func isKmsd() throws -> Bool {
+    package func isKmsd() throws -> Bool {
         if let knownAsKmsd { return knownAsKmsd }
         do {
             knownAsKmsd = try get("/sys/v1/version", doing: "reading the KMS's version", as: VersionResponse.self)
@@ -96,7 +96,7 @@ final class AdminClient {
     }
 
     /// - Parameter feature: a command or option that Fortanix DSM has no request for.
-    func requireKmsd(for feature: String, remedy: String) throws {
+    package func requireKmsd(for feature: String, remedy: String) throws {
         guard try !isKmsd() else { return }
         throw CommandFailure(
             .refused, "only kmsd supports \(feature), and \(node) does not identify itself as kmsd", remedy: remedy)
@@ -111,17 +111,17 @@ final class AdminClient {
         }
     }
 
-    func view(_ key: Sobject) -> KeyView {
+    package func view(_ key: Sobject) -> KeyView {
         KeyView(
             key, token: tokens.label(of: key, self), isOnlyToken: !tokens.areSeveral,
             group: key.groupID.flatMap { names.name(of: $0, in: .groups, self) })
     }
 
-    func get<Answer: Decodable>(_ path: String, doing: String, as type: Answer.Type) throws -> Answer {
+    package func get<Answer: Decodable>(_ path: String, doing: String, as type: Answer.Type) throws -> Answer {
         try send(.get, path, doing: doing, as: type)
     }
 
-    func send<Answer: Decodable>(
+    package func send<Answer: Decodable>(
         _ method: HTTPRequest.Method, _ path: String, body: (some Encodable)? = String?.none, doing: String,
         as type: Answer.Type
     ) throws -> Answer {
@@ -133,14 +133,15 @@ final class AdminClient {
         }
     }
 
-    func send(
+    package func send(
         _ method: HTTPRequest.Method, _ path: String, body: (some Encodable)? = String?.none, doing: String
     ) throws {
         _ = try perform(method, path, body: body.map { try encode($0) }, doing: doing)
     }
 
     /// A body and an answer of the caller's own making; the answer's bytes are JSON, or nothing.
-    func sendRaw(_ method: HTTPRequest.Method, _ path: String, body: [UInt8]?, doing: String) throws -> [UInt8] {
+    package func sendRaw(_ method: HTTPRequest.Method, _ path: String, body: [UInt8]?, doing: String) throws -> [UInt8]
+    {
         Array(try perform(method, path, body: body, doing: doing).body)
     }
 

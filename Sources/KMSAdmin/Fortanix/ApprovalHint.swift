@@ -4,8 +4,8 @@ import FortanixAPI
 import FoundationEssentials
 
 /// The remedy for a request that needs approval.
-enum ApprovalHint {
-    static func remedy(method: String, path: String, body: [UInt8]?) -> String {
+package enum ApprovalHint {
+    package static func remedy(method: String, path: String, body: [UInt8]?) -> String {
         let command =
             (keyCopy(for: path).map { $0 + " " } ?? "")
             + "Request approval: kmsctl approval request \(method) \(path.shellWord)"
@@ -20,7 +20,7 @@ enum ApprovalHint {
     }
 
     /// The safer alternative to an export; nil for other paths.
-    static func keyCopy(for path: String) -> String? {
+    package static func keyCopy(for path: String) -> String? {
         guard path.hasSuffix("/export") else { return nil }
         return
             "To move a key to another KMS, use `kmsctl key copy`, which requests the approval and never prints the key."

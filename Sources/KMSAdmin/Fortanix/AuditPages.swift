@@ -2,27 +2,31 @@ import FortanixAPI
 import KMSModel
 
 /// Which entries of the audit log are wanted, as parameters of GET /sys/v1/logs.
-struct AuditFilter {
+package struct AuditFilter {
     private(set) var query = ""
 
-    mutating func add(_ name: String, _ value: String?) {
+    package init() {}
+
+    package mutating func add(_ name: String, _ value: String?) {
         if let value { query += "&\(name)=\(AdminClient.escaped(value))" }
     }
 }
 
 /// The audit log in pages, which the API answers newest first.
-struct AuditPages {
+package struct AuditPages {
     /// Entries of one request; the API gives no more.
     private static let most = 1000
 
     let client: AdminClient
-    let filter: AuditFilter
+    package let filter: AuditFilter
+
+    package init(client: AdminClient, filter: AuditFilter) { (self.client, self.filter) = (client, filter) }
 
     /// - Parameters:
     ///   - id: only entries older than this one.
     ///   - last: only entries newer than this one, if the KMS can leave out the others.
     ///   - skipped: how many of these are left out.
-    func page(
+    package func page(
         size: Int, before id: String? = nil, after last: String? = nil, skipped: Int = 0
     ) throws -> [AuditHit] {
         var path = "/sys/v1/logs?size=\(size)" + filter.query
@@ -33,13 +37,13 @@ struct AuditPages {
     }
 
     /// Since when the KMS has all entries in its log; nil: it has moved none of them to archives, or does not tell.
-    static func archivedBefore(_ client: AdminClient) -> Timestamp? {
+    package static func archivedBefore(_ client: AdminClient) -> Timestamp? {
         try? client.get("/sys/v1/logs?size=1", doing: "reading the audit log", as: AuditResponse.self).archivedBefore
     }
 
     /// Hands over the newest `count` entries, or all, oldest first. Two pages are in memory, however many there are:
     /// on the way to the oldest it only notes where the pages begin, and reads them again on the way back.
-    func forEach(newest count: Int?, _ body: (AuditHit) throws -> Void) throws {
+    package func forEach(newest count: Int?, _ body: (AuditHit) throws -> Void) throws {
         var left = count ?? .max
         var size = min(Self.most, left)
         let newest = try page(size: size)
@@ -61,7 +65,7 @@ struct AuditPages {
     }
 
     /// All entries, a page at a time, or those of the newest pages.
-    func forEachNewestFirst(pages: Int = .max, _ body: (AuditHit) throws -> Void) throws {
+    package func forEachNewestFirst(pages: Int = .max, _ body: (AuditHit) throws -> Void) throws {
         var last: String?
         for _ in 0..<pages {
             let hits = try page(size: Self.most, before: last)
@@ -73,7 +77,7 @@ struct AuditPages {
 
     /// How many entries are older than the one with this id, as a word: counting goes no further than one page, of which
     /// a long log needs only the last entry.
-    func countOlder(than id: String) throws -> String? {
+    package func countOlder(than id: String) throws -> String? {
         guard try page(size: 1, before: id, skipped: Self.most - 1).isEmpty else { return "\(Self.most) or more" }
         let count = try page(size: Self.most, before: id).count
         return count == 0 ? nil : "\(count)"
@@ -84,7 +88,7 @@ struct AuditPages {
     /// - Parameter isSameLog: the KMS was there all the time. Else it may have been restored from a backup, and its log be
     ///   shorter than it was.
     /// - Returns: also the id to ask with next. In a shorter log it is lower, and nothing is handed over twice.
-    func newer(than id: String?, isSameLog: Bool) throws -> (hits: [AuditHit], newest: String?) {
+    package func newer(than id: String?, isSameLog: Bool) throws -> (hits: [AuditHit], newest: String?) {
         let size = 100
         var hits: [AuditHit] = []
         var newest: String?
@@ -105,7 +109,7 @@ struct AuditPages {
 }
 
 /// Values of `severity` in the API.
-enum AuditSeverity: String, CaseIterable {
+package enum AuditSeverity: String, CaseIterable {
     case info = "INFO"
     case warning = "WARNING"
     case error = "ERROR"
@@ -113,7 +117,7 @@ enum AuditSeverity: String, CaseIterable {
 }
 
 /// Values of `action_type` in the API.
-enum AuditAction: String, CaseIterable {
+package enum AuditAction: String, CaseIterable {
     case administrative = "ADMINISTRATIVE"
     case authentication = "AUTH"
     case cryptoOperation = "CRYPTOOPERATION"

@@ -2,15 +2,15 @@ import FortanixAPI
 import KMSModel
 
 /// A group as kmsd or DSM describes it. The policy stays plain JSON, because DSM's can have more than kmsd's.
-struct GroupResponse: Decodable {
-    var groupID: String
-    var name: String
-    var description: String?
-    var createdAt: Timestamp?
-    var approvalPolicy: JSONValue?
-    var approversWithAssignedPassword: [String]?
+package struct GroupResponse: Decodable {
+    package var groupID: String
+    package var name: String
+    package var description: String?
+    package var createdAt: Timestamp?
+    package var approvalPolicy: JSONValue?
+    package var approversWithAssignedPassword: [String]?
 
-    enum CodingKeys: String, CodingKey {
+    package enum CodingKeys: String, CodingKey {
         case groupID = "group_id"
         case name, description
         case createdAt = "created_at"
@@ -19,7 +19,7 @@ struct GroupResponse: Decodable {
     }
 
     /// Whether the policy names an approver. In DSM a policy without one is a removed policy.
-    var needsApproval: Bool {
+    package var needsApproval: Bool {
         guard case .object(let fields)? = approvalPolicy else { return false }
         return ["quorum", "user", "app"].contains { if case .null = fields[$0] ?? .null { false } else { true } }
     }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import FortanixAPI
 import FoundationEssentials
+import KMSBackend
 import KMSModel
 
 /// The versions and copies among objects of kmsd or Fortanix DSM.

@@ -54,7 +54,7 @@ struct ListPages<Item: Listed> {
 
 extension AdminClient {
     /// A whole list.
-    func all<Item: Listed>(
+    package func all<Item: Listed>(
         _ type: Item.Type = Item.self, where filter: [(String, String)] = []
     ) throws -> [Item] {
         var pages = ListPages<Item>(where: filter)
@@ -64,7 +64,7 @@ extension AdminClient {
     }
 
     /// A whole list, in the order of the names' bytes. DSM sorts most lists only by ID.
-    func allByName<Item: Listed>(_ type: Item.Type, where filter: [(String, String)] = []) throws -> [Item] {
+    package func allByName<Item: Listed>(_ type: Item.Type, where filter: [(String, String)] = []) throws -> [Item] {
         try all(type, where: filter).sorted {
             ($0.listedName ?? "").utf8.lexicographicallyPrecedes(($1.listedName ?? "").utf8)
         }

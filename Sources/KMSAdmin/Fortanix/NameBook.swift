@@ -3,7 +3,7 @@ import FortanixAPI
 
 /// Names of what has an id in the KMS. They are asked for as they are needed, and after every hundredth question a page of
 /// the whole list is read as well: neither few names out of a long list nor many names take long.
-final class NameBook {
+package final class NameBook {
     private final class Source {
         let ask: (AdminClient, String) throws -> String?
         /// Ids and names of the next page; nil after the last one.
@@ -37,10 +37,10 @@ final class NameBook {
     ]
 
     /// What is known without a question.
-    func learn(_ name: String, of id: String) { names[id] = name }
+    package func learn(_ name: String, of id: String) { names[id] = name }
 
     /// nil: the KMS does not tell.
-    func name(of id: String, in list: ObjectList, _ client: AdminClient) -> String? {
+    package func name(of id: String, in list: ObjectList, _ client: AdminClient) -> String? {
         if let name = names[id] { return name }
         guard let source = sources[list], !source.isClosed else { return nil }
         do {

@@ -1,11 +1,11 @@
 import FortanixAPI
 
 /// The lists of the API, by what is in them.
-enum ObjectList: String, CaseIterable {
+package enum ObjectList: String, CaseIterable {
     case groups, apps, users, plugins, keys
     case approvals = "approval requests"
 
-    var path: String {
+    package var path: String {
         switch self {
         case .groups: "/sys/v1/groups"
         case .apps: "/sys/v1/apps"
@@ -29,38 +29,38 @@ enum ObjectList: String, CaseIterable {
 }
 
 /// An element of such a list.
-protocol Listed: Decodable {
+package protocol Listed: Decodable {
     static var list: ObjectList { get }
     var listedID: String? { get }
     var listedName: String? { get }
 }
 
 extension GroupResponse: Listed {
-    static var list: ObjectList { .groups }
-    var listedID: String? { groupID }
-    var listedName: String? { name }
+    package static var list: ObjectList { .groups }
+    package var listedID: String? { groupID }
+    package var listedName: String? { name }
 }
 
 extension App: Listed {
-    static var list: ObjectList { .apps }
-    var listedID: String? { appID }
-    var listedName: String? { name }
+    package static var list: ObjectList { .apps }
+    package var listedID: String? { appID }
+    package var listedName: String? { name }
 }
 
 extension User: Listed {
-    static var list: ObjectList { .users }
-    var listedID: String? { userID }
-    var listedName: String? { userEmail }
+    package static var list: ObjectList { .users }
+    package var listedID: String? { userID }
+    package var listedName: String? { userEmail }
 }
 
 extension Plugin: Listed {
-    static var list: ObjectList { .plugins }
-    var listedID: String? { pluginID }
-    var listedName: String? { name }
+    package static var list: ObjectList { .plugins }
+    package var listedID: String? { pluginID }
+    package var listedName: String? { name }
 }
 
 extension Sobject: Listed {
-    static var list: ObjectList { .keys }
-    var listedID: String? { kid }
-    var listedName: String? { name }
+    package static var list: ObjectList { .keys }
+    package var listedID: String? { kid }
+    package var listedName: String? { name }
 }

@@ -2,6 +2,7 @@ import CommandSupport
 import FortanixAPI
 import FoundationEssentials
 import KMSClient
+import KMSSupport
 
 /// The tokens in which PKCS#11 programs find the objects of one KMS. Several slots for it log in as an app each, and each
 /// sees the groups of its app.

@@ -4,12 +4,12 @@ import FortanixAPI
 import KMSModel
 
 /// A change that stops a key, or undoes that.
-enum KeyChange: Equatable {
+package enum KeyChange: Equatable {
     case disable, enable, delete, restore
     case revoke(isCompromised: Bool)
     case scheduleDeletion(seconds: Int64)
 
-    var stopsKey: Bool { self != .enable && self != .restore }
+    package var stopsKey: Bool { self != .enable && self != .restore }
 
     /// Whether the change would have an effect on this version.
     func alters(_ key: Sobject) -> Bool {
@@ -35,16 +35,18 @@ enum KeyChange: Equatable {
 }
 
 /// A key or one of its versions.
-struct KeyTarget {
-    var id: String
-    var name: String
+package struct KeyTarget {
+    package var id: String
+    package var name: String
 
-    var label: String { id == name ? id : "\(name) (\(id))" }
+    package init(id: String, name: String) { (self.id, self.name) = (id, name) }
+
+    package var label: String { id == name ? id : "\(name) (\(id))" }
 }
 
 /// A key that a change has left out.
-struct RemainingKey: Encodable {
-    enum Relation: String, Encodable {
+package struct RemainingKey: Encodable {
+    package enum Relation: String, Encodable {
         case version, copy
         /// No link leads to it, but its name or a broken link fits.
         case possibleVersion = "possible_version"
@@ -52,31 +54,31 @@ struct RemainingKey: Encodable {
         case unknown
     }
 
-    var kid: String
-    var name: String?
-    var relation: Relation
-    var enabled: Bool?
+    package var kid: String
+    package var name: String?
+    package var relation: Relation
+    package var enabled: Bool?
 
-    var label: String { KeyTarget(id: kid, name: name ?? kid).label }
+    package var label: String { KeyTarget(id: kid, name: name ?? kid).label }
 }
 
 /// What a change does to one key and its versions.
-struct KeyChangePlan {
-    var targets: [KeyTarget]
-    var remaining: [RemainingKey] = []
+package struct KeyChangePlan {
+    package var targets: [KeyTarget]
+    package var remaining: [RemainingKey] = []
 }
 
-struct KeyChangeResult {
+package struct KeyChangeResult {
     /// The changed targets, with their new state if the KMS returns it.
-    var changed: [(target: KeyTarget, object: Sobject?)] = []
-    var failed: [(target: KeyTarget, failure: CommandFailure)] = []
+    package var changed: [(target: KeyTarget, object: Sobject?)] = []
+    package var failed: [(target: KeyTarget, failure: CommandFailure)] = []
     /// The plan's remaining keys, and the targets that failed.
-    var remaining: [RemainingKey]
+    package var remaining: [RemainingKey]
 }
 
 extension KeyManager {
     /// Continues after a refusal, because in an incident every stopped version matters.
-    func apply(_ change: KeyChange, following plan: KeyChangePlan) throws -> KeyChangeResult {
+    package func apply(_ change: KeyChange, following plan: KeyChangePlan) throws -> KeyChangeResult {
         var result = KeyChangeResult(remaining: plan.remaining)
         for target in plan.targets {
             do {

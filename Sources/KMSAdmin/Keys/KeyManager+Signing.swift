@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import FortanixAPI
+import KMSClient
 import KMSModel
 import OpenSSLCrypto
 
 extension KeyManager {
     /// Looks up a private key that can sign now.
-    func signingKey(_ name: String) throws -> Sobject {
+    package func signingKey(_ name: String) throws -> Sobject {
         let key = try key(name)
         guard key.isPrivateKey, key.keyOps.contains(.sign) else {
             throw CommandFailure(
@@ -21,7 +22,7 @@ extension KeyManager {
     }
 
     /// Returns a CSR as PEM.
-    func signingRequest(for names: [AlternativeName], key: Sobject) throws -> String {
+    package func signingRequest(for names: [AlternativeName], key: Sobject) throws -> String {
         try withPublicKey(of: key) { publicKey, context in
             try SigningRequest.pem(names: names, key: publicKey, rsa: key.rsa?.binding?.signingAlgorithm, in: context) {
                 try sign($0, with: $1, key: key)
@@ -33,7 +34,7 @@ extension KeyManager {
     ///
     /// - Returns: false if this machine's OpenSSL cannot verify it.
     @discardableResult
-    func testSignature(with key: Sobject) throws -> Bool {
+    package func testSignature(with key: Sobject) throws -> Bool {
         try withPublicKey(of: key) { publicKey, context in
             guard let algorithm = try key.rsa?.binding?.signingAlgorithm ?? publicKey.kind().family.row.signatures.last
             else {

@@ -1,15 +1,15 @@
+// SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import FortanixAPI
-// SPDX-License-Identifier: Apache-2.0
 import KMSClient
 import KMSModel
 import KMSSupport
 
 /// Opens a session at a KMS.
-typealias Connect = () throws -> any KeyManager
+package typealias Connect = () throws -> any KeyManager
 
 /// A KMS of any kind. Its functions throw `CommandFailure`.
-protocol KeyManager {
+package protocol KeyManager {
     /// - Throws: `CommandFailure` with the code `notFound` when there is none of this name.
     func key(_ name: String) throws -> Sobject
 
@@ -92,18 +92,17 @@ protocol KeyManager {
 
     /// Key material.
     func export(_ descriptor: SobjectDescriptor) throws -> Secret
-
 }
 
 extension KeyManager {
     /// Runs `body`, and then ends the session.
-    func closing<Result>(_ body: (any KeyManager) throws -> Result) throws -> Result {
+    package func closing<Result>(_ body: (any KeyManager) throws -> Result) throws -> Result {
         defer { close() }
         return try body(self)
     }
 
     /// Returns nil if there is no such object.
-    func existing(_ name: String?) throws -> Sobject? {
+    package func existing(_ name: String?) throws -> Sobject? {
         do {
             return try name.map(key)
         } catch let failure as CommandFailure where failure.code == .notFound {

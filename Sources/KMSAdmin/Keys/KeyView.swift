@@ -1,56 +1,57 @@
 import CommandSupport
 import FortanixAPI
+import FoundationEssentials
 import KMSClient
 import KMSModel
 import KMSSupport
 import OpenSSLCrypto
 
 /// A security object as kmsctl shows it; the names of the JSON are the API's where it has one.
-struct KeyView: Encodable {
-    var kid: String?
-    var name: String?
-    var description: String?
+package struct KeyView: Encodable {
+    package var kid: String?
+    package var name: String?
+    package var description: String?
     var obj_type: String
     var key_size: Int?
     var elliptic_curve: String?
     var parameter_set: String?
     var key_ops: [String]
-    var enabled: Bool
-    var state: String?
-    var origin: String?
+    package var enabled: Bool
+    package var state: String?
+    package var origin: String?
     var public_only: Bool
     var never_exportable: Bool?
     /// Base64 of the DER SubjectPublicKeyInfo.
     var pub_key: String?
     /// Base64 of a certificate's DER.
-    var certificate: String?
+    package var certificate: String?
     /// Of a certificate.
-    var subject: String?
+    package var subject: String?
     /// When a certificate ends.
-    var not_after: String?
+    package var not_after: String?
     /// When the last of a key's active certificates expires. Only `key list` sets it.
-    var certificate_not_after: String?
+    package var certificate_not_after: String?
     /// The last use, or "never"; nil if the KMS does not track it.
-    var last_used: String?
-    var group_id: String?
+    package var last_used: String?
+    package var group_id: String?
     /// The group's name.
-    var group: String?
-    var created_at: String?
+    package var group: String?
+    package var created_at: String?
     var activation_date: String?
-    var deactivation_date: String?
+    package var deactivation_date: String?
     /// When a scheduled deletion is due.
     var deletion_date: String?
     /// CKA_ID in hexadecimal, when the KMS stores one.
-    var id: String?
+    package var id: String?
     /// CKA_LABEL, when it is not the name.
-    var label: String?
+    package var label: String?
     var pkcs11_uri: String?
     /// The command that writes a private key's reference.
     var reference_command: String?
     /// The NGINX directive for that reference.
     var nginx_reference: String?
     /// NGINX's line for a private key, by OpenSSL's engine.
-    var nginx: String?
+    package var nginx: String?
     /// By OpenSSL's provider, for NGINX 1.29 and later.
     var nginx_store: String?
     /// The further lines that NGINX needs for a key with one padding.
@@ -62,7 +63,7 @@ struct KeyView: Encodable {
     ///   - token: the label of the token that the object is in, for its URI.
     ///   - isOnlyToken: programs see no other one.
     ///   - group: the name of its group.
-    init(_ key: Sobject, token: String, isOnlyToken: Bool = true, group: String?) {
+    package init(_ key: Sobject, token: String, isOnlyToken: Bool = true, group: String?) {
         kid = key.kid
         name = key.name
         description = key.description
@@ -101,32 +102,32 @@ struct KeyView: Encodable {
         (reference_command, nginx_reference) = (hint.command, hint.directive)
     }
 
-    var kindName: String {
+    package var kindName: String {
         obj_type == ObjectType.certificate.rawValue || !public_only ? obj_type : "\(obj_type) public"
     }
 
-    var isPrivate: Bool { nginx_store != nil }
+    package var isPrivate: Bool { nginx_store != nil }
 
     /// The key reference as PEM; nil if this is no private key.
-    func reference() throws -> String? {
+    package func reference() throws -> String? {
         guard let pkcs11_uri, isPrivate else { return nil }
         // RFC 7512 allows vendor attributes in the query, and Base64 needs no escaping there.
         return try KeyReference.pem(uri: pkcs11_uri + (pub_key.map { "?x-public-key=" + $0 } ?? ""))
     }
 
     /// Whether the object is worth stealing.
-    var isSecret: Bool { !public_only && obj_type != ObjectType.certificate.rawValue }
+    package var isSecret: Bool { !public_only && obj_type != ObjectType.certificate.rawValue }
 
-    var sizeName: String? { elliptic_curve ?? parameter_set ?? key_size.map { "\($0)" } }
+    package var sizeName: String? { elliptic_curve ?? parameter_set ?? key_size.map { "\($0)" } }
 
-    var stateName: String? { enabled ? state : deletion_date == nil ? "disabled" : "pending-deletion" }
+    package var stateName: String? { enabled ? state : deletion_date == nil ? "disabled" : "pending-deletion" }
 
     private var exportName: String? {
         if key_ops.contains(KeyOperation.export.rawValue) { return "yes" }
         return never_exportable.map { $0 ? "never" : "no, but it was" }
     }
 
-    var text: String {
+    package var text: String {
         Table.list([
             ("Name", name),
             ("Kid", kid),
@@ -159,5 +160,5 @@ struct KeyView: Encodable {
 
 extension Timestamp {
     /// The API reports the year 1970 for an object or app that was never used.
-    var asLastUse: String { seconds == 0 ? "never" : rfc3339 }
+    package var asLastUse: String { seconds == 0 ? "never" : rfc3339 }
 }

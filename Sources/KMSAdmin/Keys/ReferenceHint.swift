@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import CommandSupport
 import KMSModel
 
 /// The command that writes a key's reference, and the NGINX directive that uses it.

@@ -1,26 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
 import FortanixAPI
 import KMSBackend
+import KMSModel
 import OpenSSLCrypto
 
 extension Sobject {
-    var isUsable: Bool { enabled && state ?? .active == .active }
+    package var isUsable: Bool { enabled && state ?? .active == .active }
 
-    var isSecret: Bool { !publicOnly && objType != .certificate }
+    package var isSecret: Bool { !publicOnly && objType != .certificate }
 
-    var isPrivateKey: Bool { objType.isAsymmetric && !publicOnly }
+    package var isPrivateKey: Bool { objType.isAsymmetric && !publicOnly }
 
-    var keyID: KeyID { KeyID(kid ?? "") }
+    package var keyID: KeyID { KeyID(kid ?? "") }
 
-    func descriptor(_ name: String) -> SobjectDescriptor { kid.map { SobjectDescriptor(kid: $0) } ?? .init(name: name) }
+    package func descriptor(_ name: String) -> SobjectDescriptor {
+        kid.map { SobjectDescriptor(kid: $0) } ?? .init(name: name)
+    }
 
     /// The certificate in this object, if that is its own issuer.
-    func rootCertificate(in context: LibraryContext) -> Certificate? {
+    package func rootCertificate(in context: LibraryContext) -> Certificate? {
         guard let value, let certificate = try? Certificate(der: Array(value), in: context) else { return nil }
         return certificate.subject == certificate.issuer ? certificate : nil
     }
 }
 
 extension CertificateChain {
-    func isFor(_ key: Sobject) -> Bool { key.isPrivateKey && key.publicKeyInfo == publicKeyInfo }
+    package func isFor(_ key: Sobject) -> Bool { key.isPrivateKey && key.publicKeyInfo == publicKeyInfo }
 }

@@ -1,6 +1,8 @@
 import CommandSupport
 import FortanixAPI
 import FoundationEssentials
+import KMSClient
+import KMSModel
 import KMSSupport
 import OpenSSLCrypto
 
@@ -9,7 +11,7 @@ extension KeyManager {
     /// A security object that may be used.
     ///
     /// - Throws: an absence when it is not to be seen, disabled, or at the end of its life.
-    func usableObject(_ name: String) throws -> Sobject {
+    package func usableObject(_ name: String) throws -> Sobject {
         let object: Sobject
         do {
             object = try servedObject(name)
@@ -36,7 +38,7 @@ extension KeyManager {
     }
 
     /// The certificates of an object: one of type CERTIFICATE is one, any other may hold a chain.
-    func certificates(_ object: Sobject, _ name: String, _ context: LibraryContext) throws -> [Certificate] {
+    package func certificates(_ object: Sobject, _ name: String, _ context: LibraryContext) throws -> [Certificate] {
         var bytes: [UInt8]
         if object.objType == .certificate, let value = object.value {
             bytes = Array(value)
@@ -58,7 +60,7 @@ extension KeyManager {
         }
     }
 
-    func checkExportable(_ key: Sobject, _ name: String) throws {
+    package func checkExportable(_ key: Sobject, _ name: String) throws {
         guard !key.keyOps.contains(.export) else { return }
         throw CommandFailure(
             .refused, "\"\(name)\" is not exportable",
@@ -66,7 +68,7 @@ extension KeyManager {
     }
 
     /// A private key, out of the KMS.
-    func exportKey(_ descriptor: SobjectDescriptor, _ context: LibraryContext) throws -> PrivateKey {
+    package func exportKey(_ descriptor: SobjectDescriptor, _ context: LibraryContext) throws -> PrivateKey {
         do {
             return try PrivateKey(der: try export(descriptor), in: context)
         } catch let error as CryptoError {

@@ -1,10 +1,11 @@
 import ArgumentParser
 import CommandSupport
 import Glibc
+import KMSAdmin
 import OpenSSLCrypto
 
 /// Runs a source's entries into a store, once or until SIGTERM.
-final class Agent {
+package final class Agent {
     /// Longest time between two tries after a failure, in seconds.
     private static let longestBackoff = 60
     /// The same while the KMS or NGINX is away. Sites wait for them after a reboot.
@@ -38,7 +39,7 @@ final class Agent {
     /// The same for every agent: makes source and store, runs, and ends with the exit code of the first failure.
     ///
     /// - Throws: `ExitCode`.
-    static func run(
+    package static func run(
         _ options: AgentOptions, zone: String?, _ credential: () throws -> AgentCredential = { AgentCredential() },
         source: (CertificateRules) -> any EntrySource
     ) throws {

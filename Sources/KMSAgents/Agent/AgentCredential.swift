@@ -1,17 +1,18 @@
 import CProcess
 import Glibc
+import KMSAdmin
 import KMSSupport
 
 /// As whom an agent acts: the API key of a file, of FORTANIX_API_KEY or of the terminal, or the user who logged in.
 /// Other kinds of KMS take the credential of a file or of the configuration.
-struct AgentCredential {
+package struct AgentCredential {
     /// From the command line of the vendor's spelling, or typed.
     private var key: Secret?
 
-    init(key: Secret? = nil) { self.key = key }
+    package init(key: Secret? = nil) { self.key = key }
 
     /// Files and variables are read again each time, so that a replaced API key is used.
-    mutating func connect(_ options: ConnectionOptions) throws -> any KeyManager {
+    package mutating func connect(_ options: ConnectionOptions) throws -> any KeyManager {
         let target = try options.target(for: key.map { .apiKey($0) } ?? .keys)
         guard case .missing = target.credential, target.slot.hasFortanixAPI, isatty(STDIN_FILENO) == 1,
             let typed = Terminal.askSecret("API key: "), !typed.isEmpty
@@ -23,7 +24,7 @@ struct AgentCredential {
     }
 
     /// What `ps` shows of this process no longer has the key.
-    static func hideFromProcessList(_ text: String) {
+    package static func hideFromProcessList(_ text: String) {
         for index in 1..<max(1, program_argument_count()) {
             let argument = program_argument(index)
             guard strcmp(argument, text) == 0 else { continue }

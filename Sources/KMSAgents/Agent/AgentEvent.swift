@@ -1,11 +1,12 @@
 import CommandSupport
+import KMSAdmin
 import KMSModel
 import KMSSupport
 import OpenSSLCrypto
 
 /// What an agent did or could not do: a line for people, or under --json one object a line. Never anything of a key.
-struct AgentEvent: Encodable {
-    enum Kind: String, Encodable {
+package struct AgentEvent: Encodable {
+    package enum Kind: String, Encodable {
         case loaded
         case unchanged
         case removed
@@ -19,33 +20,33 @@ struct AgentEvent: Encodable {
         case stopped
     }
 
-    var time = Timestamp.now.rfc3339
+    package var time = Timestamp.now.rfc3339
     var event: Kind
     var host: String?
-    var store: String
-    var not_after: String?
+    package var store: String
+    package var not_after: String?
     /// SHA-256 of the certificate.
     var fingerprint: String?
-    var message: String?
-    var remedy: String?
-    var code: String?
+    package var message: String?
+    package var remedy: String?
+    package var code: String?
     var exit_code: Int32?
     /// Seconds until --watch tries again.
     var retry_in: Int?
 
-    init(_ event: Kind, _ host: String?, _ store: String) {
+    package init(_ event: Kind, _ host: String?, _ store: String) {
         self.event = event
         self.host = host
         self.store = store
     }
 
-    init(_ event: Kind, _ host: String, _ store: String, _ certificate: ServerCertificate) {
+    package init(_ event: Kind, _ host: String, _ store: String, _ certificate: ServerCertificate) {
         self.init(event, host, store)
         not_after = Timestamp(seconds: certificate.validity.upperBound).rfc3339
         fingerprint = certificate.fingerprint
     }
 
-    init(_ failure: CommandFailure, _ host: String?, _ store: String) {
+    package init(_ failure: CommandFailure, _ host: String?, _ store: String) {
         self.init(.failed, host, store)
         message = failure.message
         remedy = failure.remedy
@@ -53,7 +54,7 @@ struct AgentEvent: Encodable {
         exit_code = failure.code.exit.agent.status
     }
 
-    func show(asJSON: Bool) throws {
+    package func show(asJSON: Bool) throws {
         if asJSON {
             try Output.line(self)
         } else if event == .failed || event == .expiring {

@@ -1,9 +1,10 @@
 import ArgumentParser
 import CommandSupport
+import KMSAdmin
 
 /// What all agents take: where entries go, and how often.
-struct AgentOptions: ParsableArguments {
-    @OptionGroup var connection: ConnectionOptions
+package struct AgentOptions: ParsableArguments {
+    @OptionGroup package var connection: ConnectionOptions
 
     @Option(
         help: ArgumentHelp(
@@ -18,25 +19,27 @@ struct AgentOptions: ParsableArguments {
             "Write HOST.crt and HOST.key under this directory instead of to a key-value zone. The directory must"
                 + " be in memory (tmpfs).",
             valueName: "directory"))
-    var output: String?
+    package var output: String?
     @Option(
         help: ArgumentHelp(
             "Unix group (name or GID) that can read the files, usually the group of the NGINX workers. Default: keep"
                 + " the directory's group access.",
             valueName: "group"))
-    var group: String?
+    package var group: String?
     @Flag(help: "Allow an --output directory on disk.")
     var allowDisk = false
     @Flag(help: "Keep loading, renewing and removing entries until SIGTERM. SIGHUP polls immediately.")
-    var watch = false
+    package var watch = false
     @Option(help: ArgumentHelp("Polling interval for --watch.", valueName: "seconds"))
     var interval: Int = 300
     @Flag(help: "Report what the agent would do, and change nothing.")
     var dryRun = false
     @Flag(help: "Accept certificates with the host name only in the common name (CN). Browsers reject them.")
-    var acceptCommonName = false
+    package var acceptCommonName = false
 
-    func validate() throws {
+    package init() {}
+
+    package func validate() throws {
         guard (1...86_400).contains(interval) else {
             throw ValidationError("--interval must be from 1 to 86400 seconds.")
         }
@@ -47,7 +50,7 @@ struct AgentOptions: ParsableArguments {
     }
 
     /// - Parameter zone: of NGINX Plus; nil: --output.
-    func store(zone: String?) throws -> any EntryStore {
+    package func store(zone: String?) throws -> any EntryStore {
         if let output {
             return FolderStore(
                 try OutputFolder(output, group: group, allowsDisk: allowDisk), isDryRun: dryRun)
@@ -58,7 +61,7 @@ struct AgentOptions: ParsableArguments {
     }
 
     /// The name of the zone that the user gave, checked against --output.
-    func checkDestination(_ zone: String?) throws {
+    package func checkDestination(_ zone: String?) throws {
         guard (zone == nil) != (output == nil) else {
             throw ValidationError("Specify either the name of NGINX's key-value store or --output DIRECTORY.")
         }

@@ -1,4 +1,5 @@
 import CommandSupport
+import KMSAdmin
 import KMSSupport
 
 /// One look at all hosts.

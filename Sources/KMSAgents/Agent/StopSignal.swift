@@ -20,7 +20,7 @@ final class StopSignal: @unchecked Sendable {
     /// - Parameter exitCode: of an end by force.
     init(exitCode: CInt) {
         var ends: [CInt] = [-1, -1]
-        pipe(&ends)
+        _ = pipe(&ends)
         for end in ends { _ = fcntl(end, F_SETFD, FD_CLOEXEC) }
         reader = ends[0]
         writer = ends[1]

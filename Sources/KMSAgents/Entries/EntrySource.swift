@@ -1,8 +1,9 @@
 import CommandSupport
+import KMSAdmin
 import KMSSupport
 
 /// Where an agent's keys and certificates come from.
-protocol EntrySource: AnyObject {
+package protocol EntrySource: AnyObject {
     /// Asked before each pass. All functions throw `CommandFailure`.
     func hosts() throws -> [String]
 
@@ -18,7 +19,7 @@ protocol EntrySource: AnyObject {
     func due(_ certificate: ServerCertificate) -> Int?
 }
 
-enum EntryPlan {
+package enum EntryPlan {
     case keep
     /// Makes or fetches the entry.
     case replace(make: () throws -> TLSEntry)

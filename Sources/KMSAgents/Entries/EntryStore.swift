@@ -2,7 +2,7 @@ import CommandSupport
 import KMSSupport
 
 /// Where NGINX takes keys and certificates from.
-protocol EntryStore: AnyObject {
+package protocol EntryStore: AnyObject {
     /// For people.
     var name: String { get }
 

@@ -1,15 +1,16 @@
 import CommandSupport
+import KMSAdmin
 import KMSSupport
 import OpenSSLCrypto
 
 /// What NGINX needs for one host.
-struct TLSEntry {
+package struct TLSEntry {
     let host: String
     /// PEM.
-    let key: Secret
+    package let key: Secret
     /// PEM, the server's own first.
-    let chain: [UInt8]
-    let certificate: ServerCertificate
+    package let chain: [UInt8]
+    package let certificate: ServerCertificate
     /// What somebody should look at, although it works.
     var advice: String?
 
@@ -31,14 +32,14 @@ struct TLSEntry {
     }
 
     /// Key and certificates in one text, as `ssl_certificate data:` and `ssl_certificate_key data:` take it.
-    var pem: Secret { chain.withUnsafeBytes { Self.text(key, $0) } }
+    package var pem: Secret { chain.withUnsafeBytes { Self.text(key, $0) } }
 
     /// The longest line of NGINX's error log (NGX_MAX_ERROR_STR). NGINX logs the start of a `data:` value if it cannot
     /// use the value, and always at the level `debug`.
     static var maxLogLine: Int { 2048 }
 
     /// The chain, then padding up to `maxLogLine`, then the key. OpenSSL ignores text between PEM blocks.
-    static func text(_ key: Secret, _ chain: UnsafeRawBufferPointer) -> Secret {
+    package static func text(_ key: Secret, _ chain: UnsafeRawBufferPointer) -> Secret {
         let padding = "# This padding keeps the private key out of NGINX's error log.\n".utf8
         var bytes: [UInt8] = []
         bytes.reserveCapacity(max(chain.count, maxLogLine + padding.count) + key.count)
@@ -50,8 +51,8 @@ struct TLSEntry {
 }
 
 /// What a store has for a host already, as far as it can be used at all.
-struct HeldEntry {
-    let certificate: ServerCertificate
+package struct HeldEntry {
+    package let certificate: ServerCertificate
 
     /// nil: no key, no certificate, they do not belong together, or NGINX could log the key.
     init?(_ pem: Secret, rules: CertificateRules) {

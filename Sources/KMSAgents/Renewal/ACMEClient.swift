@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import FortanixAPI
+import KMSAdmin
 
 /// Orders certificates, and keeps each in a file until the renewal has stored it.
-protocol ACMEClient {
+package protocol ACMEClient {
     typealias Issued = (path: String, chain: CertificateChain)
 
     /// Runs `body` while no other renewal uses the client's state.

@@ -1,16 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import FortanixAPI
+import KMSAdmin
 import KMSModel
 import OpenSSLCrypto
 
 /// Where a key's current chain is: in the KMS, or in a file.
-struct ChainStore {
-    let chainFile: String?
+package struct ChainStore {
+    package let chainFile: String?
 
     package init(file: String?) { chainFile = file }
 
-    func read(_ key: String, _ kms: any KeyManager) throws -> CertificateChain? {
+    package func read(_ key: String, _ kms: any KeyManager) throws -> CertificateChain? {
         if let chainFile { return PrivateFile.exists(chainFile) ? try CertificateChain(file: chainFile) : nil }
         guard kms.certificateName(ofKey: key) != nil else {
             throw CommandFailure(.input, "kmsctl stores no certificates in this KMS", remedy: "Specify --chain-file.")
@@ -25,7 +26,7 @@ struct ChainStore {
         try PrivateFile.checkContent(of: chainFile, isOnly: "a certificate chain", labels: ["CERTIFICATE"])
     }
 
-    func write(_ chain: CertificateChain, name: String, key: Sobject, _ kms: any KeyManager) throws {
+    package func write(_ chain: CertificateChain, name: String, key: Sobject, _ kms: any KeyManager) throws {
         if let chainFile { return try PrivateFile.write(try chain.pem(), to: chainFile, mode: 0o644) }
         var request = try chain.material()
         request.name = kms.certificateName(ofKey: name)

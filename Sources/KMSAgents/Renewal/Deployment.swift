@@ -2,6 +2,7 @@
 import CommandSupport
 import FortanixAPI
 import Glibc
+import KMSAdmin
 import KMSModel
 import KMSSupport
 
@@ -9,7 +10,7 @@ import KMSSupport
 ///
 /// Key reference and chain share one file, so one rename replaces both. FILE.previous holds the old content until the
 /// server has reloaded. If it exists at the start, an earlier run was interrupted, and this one completes it.
-struct Deployment {
+package struct Deployment {
     private let name: String
     private let store: ChainStore
     private let commands: (test: String, reload: String)
@@ -20,7 +21,7 @@ struct Deployment {
 
     private static var timeoutSeconds: Int { 300 }
 
-    init(
+    package init(
         key: String, store: ChainStore, output: String, commands: (test: String, reload: String),
         rules: CertificateRules, connect: @escaping Connect
     ) {
@@ -29,10 +30,12 @@ struct Deployment {
     }
 
     /// The chain that the server was last told to load.
-    var served: CertificateChain? { try? CertificateChain(file: PrivateFile.exists(previous) ? previous : file) }
+    package var served: CertificateChain? {
+        try? CertificateChain(file: PrivateFile.exists(previous) ? previous : file)
+    }
 
     /// Returns whether the server was reloaded.
-    func run() throws -> Bool {
+    package func run() throws -> Bool {
         try writing {
             for path in [file, previous] {
                 try PrivateFile.checkPlace(path)

@@ -3,10 +3,11 @@ import ArgumentParser
 import CommandSupport
 import FortanixAPI
 import Glibc
+import KMSAdmin
 import KMSSupport
 
 /// The ACME client lego, version 4. It sees only the CSR.
-struct Lego: ACMEClient {
+package struct Lego: ACMEClient {
 
     private let directory: String
     private let options: [String]
@@ -14,7 +15,7 @@ struct Lego: ACMEClient {
     /// DNS changes can take many minutes to propagate.
     private static var timeoutSeconds: Int { 3_600 }
 
-    static func validate(_ options: [String]) throws {
+    package static func validate(_ options: [String]) throws {
         guard !options.isEmpty else {
             throw ValidationError("Specify lego's options after --, such as: -- --email ADDRESS --accept-tos --http")
         }
@@ -29,10 +30,10 @@ struct Lego: ACMEClient {
         }
     }
 
-    init(directory: String, options: [String]) { (self.directory, self.options) = (directory, options) }
+    package init(directory: String, options: [String]) { (self.directory, self.options) = (directory, options) }
 
     /// lego inherits the lock, because it may outlive a kmsctl that is killed.
-    func whileLocked(_ body: () throws -> Bool) throws -> Bool {
+    package func whileLocked(_ body: () throws -> Bool) throws -> Bool {
         try PrivateFile.makeFolder(of: requestFile)
         return try DirectoryLock.holding(directory, isInherited: true, body)
     }
@@ -50,7 +51,7 @@ struct Lego: ACMEClient {
     }
 
     /// Registers an account if there is none, and orders a certificate.
-    func run(_ request: String) throws {
+    package func run(_ request: String) throws {
         removeEmptyAccountFiles()
         try PrivateFile.write(Array(request.utf8), to: requestFile)
         let arguments = ["lego", "--path", directory, "--csr", requestFile] + options
@@ -66,7 +67,7 @@ struct Lego: ACMEClient {
     }
 
     /// lego names the files after a domain, so they are recognized by their public key.
-    func certificates(for key: Sobject) -> [Issued] {
+    package func certificates(for key: Sobject) -> [Issued] {
         Self.paths(in: directory + "/certificates").filter { $0.hasSuffix(".crt") }.compactMap { path in
             (try? CertificateChain(file: path)).flatMap { $0.isFor(key) ? (path, $0) : nil }
         }

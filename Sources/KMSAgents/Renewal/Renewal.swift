@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import FortanixAPI
+import KMSAdmin
 import OpenSSLCrypto
 
 /// One run of `kmsctl cert renew`.
 ///
 /// Storing the chain is the only step that servers see. Each earlier step is found and reused by the next run: a key
 /// version without a certificate, or a certificate in lego's directory.
-final class Renewal {
+package final class Renewal {
     private let keyName: String
     private let names: [AlternativeName]
     private let rotatesKey: Bool
@@ -16,14 +17,14 @@ final class Renewal {
     private let acme: any ACMEClient
     private let rules: CertificateRules
     private let connect: Connect
-    var onRotation: () -> Void = {}
+    package var onRotation: () -> Void = {}
     /// The stored chain, once it is known.
-    private(set) var current: CertificateChain?
+    package private(set) var current: CertificateChain?
 
     /// How long a replaced key outlives its certificate, in seconds. NGINX does not start with a retired key.
     private static var grace: Int64 { 30 * 86_400 }
 
-    init(
+    package init(
         key: String, names: [AlternativeName], rotatesKey: Bool, isForced: Bool, store: ChainStore,
         acme: any ACMEClient, rules: CertificateRules, connect: @escaping Connect
     ) {
@@ -32,7 +33,7 @@ final class Renewal {
     }
 
     /// Returns whether a new certificate was stored.
-    func run() throws -> Bool {
+    package func run() throws -> Bool {
         try store.checkWritable()
         return try acme.whileLocked {
             let order = try withKMS(prepare)

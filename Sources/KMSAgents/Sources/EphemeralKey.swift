@@ -1,12 +1,14 @@
 import CommandSupport
 import FortanixAPI
 import FoundationEssentials
+import KMSAdmin
 import KMSModel
+import KMSTransport
 import OpenSSLCrypto
 
 /// A key that the KMS makes and has no copy of afterwards.
-enum EphemeralKey {
-    enum KeyType: String, CaseIterable, Sendable {
+package enum EphemeralKey {
+    package enum KeyType: String, CaseIterable, Sendable {
         /// 2048 bits.
         case rsa
         /// P-256.

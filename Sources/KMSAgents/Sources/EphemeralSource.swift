@@ -1,25 +1,36 @@
 import CommandSupport
 import FortanixAPI
 import FoundationEssentials
+import KMSAdmin
 import KMSSupport
+import KMSTransport
 import OpenSSLCrypto
 
 /// Keys that are made for this purpose and short-lived certificates that the X.509 CA plugin issues for them. When they
 /// are loaded, the KMS has no copy of the key.
-final class EphemeralSource: EntrySource {
-    struct Order {
+package final class EphemeralSource: EntrySource {
+    package struct Order {
         var hosts: [String]
         /// Name or id.
-        var plugin: String
+        package var plugin: String
         var issuerKey: String
         var issuerCertificate: String
         /// Between the issuer's certificate and the root.
-        var chain: [String]
+        package var chain: [String]
         /// In seconds.
         var lifetime: Int
         var keyType: EphemeralKey.KeyType
         /// Make a stored key and delete it, also where the KMS has transient ones.
         var storesKey: Bool
+
+        package init(
+            hosts: [String], plugin: String, issuerKey: String, issuerCertificate: String, chain: [String],
+            lifetime: Int, keyType: EphemeralKey.KeyType, storesKey: Bool
+        ) {
+            (self.hosts, self.plugin, self.chain, self.lifetime) = (hosts, plugin, chain, lifetime)
+            (self.issuerKey, self.issuerCertificate) = (issuerKey, issuerCertificate)
+            (self.keyType, self.storesKey) = (keyType, storesKey)
+        }
     }
 
     private let order: Order
@@ -29,18 +40,18 @@ final class EphemeralSource: EntrySource {
     /// Leftovers have been looked for at this look.
     private var isSwept = false
 
-    init(_ order: Order, rules: CertificateRules, isWatching: Bool) {
+    package init(_ order: Order, rules: CertificateRules, isWatching: Bool) {
         self.order = order
         self.rules = rules
         self.isWatching = isWatching
     }
 
-    func hosts() -> [String] {
+    package func hosts() -> [String] {
         isSwept = false
         return order.hosts
     }
 
-    func plan(_ host: String, held: HeldEntry?, _ kms: any KeyManager) throws -> EntryPlan {
+    package func plan(_ host: String, held: HeldEntry?, _ kms: any KeyManager) throws -> EntryPlan {
         guard let client = kms as? AdminClient else {
             throw CommandFailure(
                 .input,
@@ -86,7 +97,7 @@ final class EphemeralSource: EntrySource {
 
     /// Nothing to remember: an entry is only replaced. Its certificate ends soon by itself, and clients can use it until
     /// then, whatever becomes of the issuer.
-    func confirm(_ host: String) {}
+    package func confirm(_ host: String) {}
 
     /// Once a look and not for each host, because it lists all keys. What a killed agent left ends by itself; that it cannot
     /// be listed or deleted is no reason to stop.
@@ -102,7 +113,7 @@ final class EphemeralSource: EntrySource {
         return "note: omitted \(spare) of the --chain certificates, because clients already have the root"
     }
 
-    func due(_ certificate: ServerCertificate) -> Int? { max(1, certificate.untilRenewal) }
+    package func due(_ certificate: ServerCertificate) -> Int? { max(1, certificate.untilRenewal) }
 }
 
 extension EphemeralSource.Order {

@@ -1,18 +1,24 @@
 import CommandSupport
+import KMSAdmin
 import KMSConfiguration
+import KMSSupport
 
 /// A host and the names of its objects in the KMS.
-struct HostObjects {
+package struct HostObjects {
     var host: String
-    var key: String
-    var certificate: String
+    package var key: String
+    package var certificate: String
     /// Objects with the certificates between the host's own and the root, in this order.
-    var chain: [String] = []
+    package var chain: [String]
+
+    package init(host: String, key: String, certificate: String, chain: [String] = []) {
+        (self.host, self.key, self.certificate, self.chain) = (host, key, certificate, chain)
+    }
 }
 
 /// The file of `--hosts-file`: TOML with a `[[host]]` table for each.
-enum HostList {
-    static func read(_ path: String) throws -> [HostObjects] {
+package enum HostList {
+    package static func read(_ path: String) throws -> [HostObjects] {
         let file = try InputFile.read(path, what: "the hosts file")
         let root: ConfigurationDocument.Table
         do {

@@ -1,10 +1,11 @@
 import CommandSupport
 import FortanixAPI
+import KMSAdmin
 import KMSModel
 import OpenSSLCrypto
 
 /// Keys and certificates that the KMS keeps: security objects by name.
-final class StoredSource: EntrySource {
+package final class StoredSource: EntrySource {
     private let list: () throws -> [HostObjects]
     private let rules: CertificateRules
     private var objects: [String: HostObjects] = [:]
@@ -13,19 +14,19 @@ final class StoredSource: EntrySource {
     private var roots: Set<[UInt8]>?
 
     /// - Parameter list: asked before each pass.
-    init(rules: CertificateRules, list: @escaping () throws -> [HostObjects]) {
+    package init(rules: CertificateRules, list: @escaping () throws -> [HostObjects]) {
         self.rules = rules
         self.list = list
     }
 
-    func hosts() throws -> [String] {
+    package func hosts() throws -> [String] {
         let list = try list()
         roots = nil
         objects = Dictionary(list.map { ($0.host, $0) }) { first, _ in first }
         return list.map(\.host)
     }
 
-    func plan(_ host: String, held: HeldEntry?, _ client: any KeyManager) throws -> EntryPlan {
+    package func plan(_ host: String, held: HeldEntry?, _ client: any KeyManager) throws -> EntryPlan {
         guard let names = objects[host] else { throw CommandFailure(.input, "\(host) is not in the list") }
         do {
             let plan = try plan(names, held, client)
@@ -39,7 +40,7 @@ final class StoredSource: EntrySource {
         }
     }
 
-    func confirm(_ host: String) { withdrawals.confirm(host) }
+    package func confirm(_ host: String) { withdrawals.confirm(host) }
 
     private func plan(_ names: HostObjects, _ held: HeldEntry?, _ client: any KeyManager) throws -> EntryPlan {
         let host = names.host
@@ -85,7 +86,7 @@ final class StoredSource: EntrySource {
     }
 
     /// Close to the end, more often: a renewed certificate must not come too late.
-    func due(_ certificate: ServerCertificate) -> Int? {
+    package func due(_ certificate: ServerCertificate) -> Int? {
         certificate.isNearEnd ? max(1, certificate.remaining / 4) : nil
     }
 }

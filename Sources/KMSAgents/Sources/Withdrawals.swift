@@ -1,5 +1,6 @@
 import CommandSupport
 import FortanixAPI
+import KMSAdmin
 
 /// Tells keys and certificates that were taken back from those that only cannot be seen: a mistyped name, or an app that
 /// lost its group, must not take a working host off the net.

@@ -1,5 +1,6 @@
 import CommandSupport
 import FoundationEssentials
+import KMSAdmin
 import KMSSupport
 import KMSTransport
 

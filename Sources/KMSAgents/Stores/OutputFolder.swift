@@ -1,6 +1,7 @@
 import CProcess
 import CommandSupport
 import Glibc
+import KMSAdmin
 import KMSConfiguration
 
 /// The folder of `--output`, before anything is written into it: in memory, the agent's own, and for nobody but its

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-package import KMSBackend
-package import KMSSupport
+internal import KMSBackend
+internal import KMSSupport
 
 extension VersionedBackend {
     var administration: (any KeyAdministration)? { self }

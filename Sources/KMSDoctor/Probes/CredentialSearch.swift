@@ -2,6 +2,7 @@
 import CommandSupport
 import FoundationEssentials
 import Glibc
+import KMSAdmin
 import KMSClient
 import KMSSupport
 

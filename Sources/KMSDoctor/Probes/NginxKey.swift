@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
+import KMSAdmin
 import OpenSSLCrypto
 
 /// How NGINX reaches the key of an `ssl_certificate_key` line, which decides whether its signatures can pause.

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
+import KMSAdmin
 
 /// An NGINX configuration, the installed program, and the keys that they load.
 struct NginxSetup {

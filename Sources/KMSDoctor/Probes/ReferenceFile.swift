@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import FoundationEssentials
+import KMSAdmin
 import KMSBackend
 import KMSClient
 import KMSModel

@@ -1,5 +1,6 @@
 import CommandSupport
 import Glibc
+import KMSAdmin
 import KMSClient
 import KMSSupport
 

@@ -1,3 +1,5 @@
+import KMSAdmin
+
 // How programs that read a key file come to the module: by OpenSSL's provider and engine of kms-pkcs11.
 
 extension Diagnosis {

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
+import KMSAdmin
 import KMSBackend
 import KMSClient
+import KMSModel
 import KMSSupport
 
 // Doctor's step `list`: finds the keys to test.

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
+import KMSAdmin
 import KMSBackend
 import KMSClient
+import KMSTransport
 
 // Tests each node of a slot, and reports where the nodes differ.
 

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
+import KMSAdmin
 import KMSBackend
 import KMSClient
 import KMSSupport

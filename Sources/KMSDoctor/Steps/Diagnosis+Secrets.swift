@@ -1,6 +1,7 @@
-import CommandSupport
-import KMSClient
 // SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import KMSAdmin
+import KMSClient
 import KMSSupport
 import OpenSSLCrypto
 

@@ -1,4 +1,5 @@
 import CommandSupport
+import KMSAdmin
 import KMSBackend
 import KMSClient
 import KMSModel

@@ -6,9 +6,9 @@ import KMSTransport
 import OpenSSLCrypto
 
 /// Walks the way of a signature step by step, with the module's own configuration, transport and backend.
-struct Diagnosis {
-    struct Step: Encodable {
-        enum Name: String, Encodable, CaseIterable {
+package struct Diagnosis {
+    package struct Step: Encodable {
+        package enum Name: String, Encodable, CaseIterable {
             case configuration, dns, tcp, proxy, tls, clock, authentication, list, signature, nodes, counters, openssl,
                 nginx, selinux
 
@@ -17,36 +17,36 @@ struct Diagnosis {
         }
 
         /// A warning is a step that passes and will not for long, or not for everybody.
-        enum State: String, Encodable { case ok, warning, failed, skipped }
+        package enum State: String, Encodable { case ok, warning, failed, skipped }
 
-        var step: Name
-        var state: State
+        package var step: Name
+        package var state: State
         var slot: String?
         /// The endpoint, if the slot has several.
-        var node: String?
+        package var node: String?
         /// What was looked at: endpoint, host, key.
         var subject: String?
-        var detail: String
-        var remedy: String?
+        package var detail: String
+        package var remedy: String?
         var milliseconds: Int?
     }
 
-    private(set) var steps: [Step] = []
-    private(set) var failure: CommandFailure.Code?
+    package private(set) var steps: [Step] = []
+    package private(set) var failure: CommandFailure.Code?
     /// The endpoint that the following steps test, if the slot has several.
-    var node: String?
+    package var node: String?
     var references: [ReferenceFile] = []
     /// Called with every step as it ends.
     private let report: (Step) -> Void
     private let showsProgress: Bool
 
-    init(showsProgress: Bool, report: @escaping (Step) -> Void) {
+    package init(showsProgress: Bool, report: @escaping (Step) -> Void) {
         self.showsProgress = showsProgress
         self.report = report
     }
 
     /// How it ended, if no step failed.
-    var summary: String {
+    package var summary: String {
         switch steps.count(where: { $0.state == .warning }) {
         case 0: "All steps pass."
         case 1: "No step fails, but one has a warning."
@@ -54,7 +54,7 @@ struct Diagnosis {
         }
     }
 
-    var failedStep: Step.Name? { steps.first { $0.state == .failed }?.step }
+    package var failedStep: Step.Name? { steps.first { $0.state == .failed }?.step }
 
     /// Runs a step and notes how it ended; nil when it failed.
     mutating func run<Result>(

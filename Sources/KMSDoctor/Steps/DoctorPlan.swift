@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
+import KMSAdmin
 import KMSClient
+import KMSSupport
+import KMSTransport
 
 /// The slots that doctor tests, and how kmsctl's options and variables make them differ from what programs use.
 struct DoctorPlan {

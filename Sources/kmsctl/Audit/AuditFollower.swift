@@ -2,6 +2,7 @@ import CommandSupport
 import FortanixAPI
 import FoundationEssentials
 import Glibc
+import KMSAdmin
 
 /// `kmsctl audit --follow`: prints every new entry once, over restarts of the KMS and new sessions.
 struct AuditFollower {

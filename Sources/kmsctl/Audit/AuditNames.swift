@@ -1,4 +1,5 @@
 import FortanixAPI
+import KMSAdmin
 
 /// Names of the ids that entries of the audit log have, whatever they are of. What may not be listed keeps its id.
 final class AuditNames {

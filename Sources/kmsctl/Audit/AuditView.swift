@@ -1,5 +1,6 @@
 import CommandSupport
 import FortanixAPI
+import KMSAdmin
 
 /// An entry of the audit log as kmsctl shows it; its names are those of the JSON.
 struct AuditView: Encodable {

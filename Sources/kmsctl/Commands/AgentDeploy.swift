@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import ArgumentParser
 import CommandSupport
+import KMSAdmin
+import KMSAgents
 
 struct AgentDeploy: ParsableCommand {
     static var configuration: CommandConfiguration {

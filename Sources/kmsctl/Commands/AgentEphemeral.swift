@@ -1,4 +1,6 @@
 import ArgumentParser
+import KMSAdmin
+import KMSAgents
 
 /// `kmsctl agent ephemeral`: keys and certificates that are made for a short time.
 struct AgentEphemeral: ParsableCommand {

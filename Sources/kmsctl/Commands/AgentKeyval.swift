@@ -1,4 +1,6 @@
 import ArgumentParser
+import KMSAdmin
+import KMSAgents
 
 /// `kmsctl agent keyval`: keys and certificates that are kept in the KMS.
 struct AgentKeyval: ParsableCommand {

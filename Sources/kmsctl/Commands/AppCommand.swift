@@ -1,6 +1,9 @@
 import ArgumentParser
 import CommandSupport
 import FortanixAPI
+import KMSAdmin
+import KMSModel
+import KMSTransport
 
 struct AppCommand: ParsableCommand {
     static var configuration: CommandConfiguration {

@@ -2,6 +2,10 @@ import ArgumentParser
 import CommandSupport
 import FortanixAPI
 import Glibc
+import KMSAdmin
+import KMSModel
+import KMSSupport
+import KMSTransport
 
 /// The API key of an app: reading it, and replacing one that others may know.
 extension AppCommand {

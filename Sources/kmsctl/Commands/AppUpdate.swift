@@ -1,6 +1,8 @@
 import ArgumentParser
 import CommandSupport
 import FortanixAPI
+import KMSAdmin
+import KMSTransport
 
 /// What an app may do, where it is used, and whether at all.
 extension AppCommand {

@@ -2,6 +2,7 @@ import ArgumentParser
 import CommandSupport
 import FortanixAPI
 import FoundationEssentials
+import KMSAdmin
 import KMSTransport
 
 struct ApprovalCommand: ParsableCommand {

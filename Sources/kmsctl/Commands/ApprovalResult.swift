@@ -4,6 +4,7 @@ import CommandSupport
 import FortanixAPI
 import FoundationEssentials
 import Glibc
+import KMSAdmin
 import KMSTransport
 
 extension ApprovalCommand {

@@ -1,6 +1,8 @@
 import ArgumentParser
 import CommandSupport
 import FortanixAPI
+import KMSAdmin
+import KMSModel
 
 struct AuditCommand: ParsableCommand {
     static var configuration: CommandConfiguration {

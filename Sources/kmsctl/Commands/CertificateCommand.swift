@@ -1,6 +1,8 @@
 import ArgumentParser
 import CommandSupport
 import FortanixAPI
+import KMSAdmin
+import KMSModel
 import OpenSSLCrypto
 
 struct CertificateCommand: ParsableCommand {

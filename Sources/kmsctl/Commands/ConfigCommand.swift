@@ -1,6 +1,7 @@
 import ArgumentParser
 import CommandSupport
 import Glibc
+import KMSAdmin
 import KMSClient
 import KMSSupport
 

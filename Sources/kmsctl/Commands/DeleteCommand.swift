@@ -1,4 +1,5 @@
 import ArgumentParser
+import KMSAdmin
 
 /// A group of commands whose objects are deleted by name or id.
 protocol DeletesByName {

@@ -1,5 +1,7 @@
 import ArgumentParser
 import CommandSupport
+import KMSAdmin
+import KMSDoctor
 
 struct DoctorCommand: ParsableCommand {
     static var configuration: CommandConfiguration {

@@ -1,6 +1,8 @@
 import ArgumentParser
 import CommandSupport
 import FortanixAPI
+import KMSAdmin
+import KMSTransport
 
 /// What a group is for, and whose approval it asks for.
 extension GroupCommand {

@@ -1,5 +1,6 @@
 import ArgumentParser
 import CommandSupport
+import KMSAdmin
 import KMSModel
 
 struct KeyCommand: ParsableCommand {

@@ -3,7 +3,9 @@ import ArgumentParser
 import CommandSupport
 import FortanixAPI
 import Glibc
+import KMSAdmin
 import KMSClient
+import KMSTransport
 
 struct KeyCopy: ParsableCommand {
     static var configuration: CommandConfiguration {

@@ -1,6 +1,7 @@
 import ArgumentParser
 import CommandSupport
 import FortanixAPI
+import KMSAdmin
 
 struct KeyDelete: ParsableCommand {
     static var configuration: CommandConfiguration {

@@ -1,6 +1,7 @@
 import ArgumentParser
 import CommandSupport
 import FortanixAPI
+import KMSAdmin
 import KMSModel
 
 struct KeyGenerate: ParsableCommand {

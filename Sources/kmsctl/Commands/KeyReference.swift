@@ -1,5 +1,6 @@
 import ArgumentParser
 import CommandSupport
+import KMSAdmin
 
 extension KeyCommand {
     struct Reference: ParsableCommand {

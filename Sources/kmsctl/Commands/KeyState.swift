@@ -3,6 +3,8 @@ import ArgumentParser
 import CommandSupport
 import FortanixAPI
 import Glibc
+import KMSAdmin
+import KMSBackend
 
 /// The commands that change whether and as what a key is used.
 extension KeyCommand {

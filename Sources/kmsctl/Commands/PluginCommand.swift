@@ -2,6 +2,9 @@ import ArgumentParser
 import CommandSupport
 import FortanixAPI
 import FoundationEssentials
+import KMSAdmin
+import KMSModel
+import KMSTransport
 
 struct PluginCommand: ParsableCommand {
     static var configuration: CommandConfiguration {

@@ -1,6 +1,10 @@
 import ArgumentParser
 import CommandSupport
 import FortanixAPI
+import KMSAdmin
+import KMSModel
+import KMSSupport
+import KMSTransport
 
 struct UserCommand: ParsableCommand {
     static var configuration: CommandConfiguration {

@@ -1,4 +1,6 @@
 import ArgumentParser
+import KMSAdmin
+import KMSAgents
 import KMSSupport
 
 /// The vendor's two scripts: names that kmsctl goes by, with their positional arguments in their order.

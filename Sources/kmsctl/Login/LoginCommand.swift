@@ -2,7 +2,9 @@ import ArgumentParser
 import CommandSupport
 import FortanixAPI
 import FoundationEssentials
+import KMSAdmin
 import KMSSupport
+import KMSTransport
 
 struct LoginCommand: ParsableCommand {
     static var configuration: CommandConfiguration {

@@ -1,7 +1,9 @@
 import ArgumentParser
 import CommandSupport
 import FortanixAPI
+import KMSAdmin
 import KMSSupport
+import KMSTransport
 
 struct PasswordCommand: ParsableCommand {
     static var configuration: CommandConfiguration {

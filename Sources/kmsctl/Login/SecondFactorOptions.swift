@@ -3,6 +3,7 @@ import ArgumentParser
 import CommandSupport
 import FortanixAPI
 import Glibc
+import KMSAdmin
 import KMSSupport
 
 /// The part of `kmsctl login` that follows the password.

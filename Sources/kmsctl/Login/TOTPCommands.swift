@@ -2,6 +2,8 @@
 import ArgumentParser
 import CommandSupport
 import FortanixAPI
+import KMSAdmin
+import KMSTransport
 
 /// An administrator's commands for two-factor authentication.
 extension UserCommand {

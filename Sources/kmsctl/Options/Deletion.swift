@@ -1,6 +1,8 @@
 import ArgumentParser
 import CommandSupport
 import FortanixAPI
+import KMSAdmin
+import KMSTransport
 
 /// What a delete command deletes.
 struct Deletion {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import ArgumentParser
 import Glibc
+import KMSAdmin
 import OpenSSLCrypto
 
 /// The subject alternative names of a new certificate.

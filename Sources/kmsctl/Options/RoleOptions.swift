@@ -1,5 +1,6 @@
 import ArgumentParser
 import FortanixAPI
+import KMSAdmin
 
 /// `--role`: what a user is in the account.
 enum UserRole: String, WordArgument {

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import ArgumentParser
+import KMSAdmin
 
 /// The option and the common steps of the commands that stop a key or undo that.
 struct VersionsOption: ParsableArguments {

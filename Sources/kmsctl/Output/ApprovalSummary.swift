@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import FortanixAPI
+import KMSAdmin
 
 /// What an approval request concerns and would change, with names instead of IDs.
 struct ApprovalSummary {

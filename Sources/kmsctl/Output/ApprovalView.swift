@@ -1,5 +1,6 @@
 import CommandSupport
 import FortanixAPI
+import KMSAdmin
 import KMSModel
 
 /// An approval request as kmsctl reads and shows it; the names of the JSON are the API's.

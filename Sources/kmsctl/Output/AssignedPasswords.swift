@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import FortanixAPI
+import KMSAdmin
 
 /// Warnings about approvers whose password an administrator chose. JSON output has a field instead.
 extension AdminClient {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import FortanixAPI
+import KMSAdmin
 
 /// Prints a line for each object of a copy, and a summary.
 struct CopyReport {

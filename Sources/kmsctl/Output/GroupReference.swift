@@ -1,3 +1,5 @@
+import KMSAdmin
+
 /// A group that an app or a plugin is in, as the JSON of both shows it.
 struct GroupReference: Encodable {
     var group_id: String

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import FortanixAPI
+import KMSAdmin
 import KMSModel
 
 /// Prints what a change did to a key, and which related keys it left out.

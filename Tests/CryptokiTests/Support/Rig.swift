@@ -5,6 +5,7 @@ import KMSClient
 import KMSModel
 import KMSSupport
 import OpenSSLCrypto
+import TestSupport
 import Testing
 
 /// A token in front of a fake KMS, with a session.

@@ -1,6 +1,7 @@
 import Foundation
 import KMSClient
 import KMSSupport
+import TestSupport
 import Testing
 
 /// What a slot of AWS KMS is told by file, variables and the files of AWS's own tools.

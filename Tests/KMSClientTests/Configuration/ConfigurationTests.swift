@@ -2,6 +2,7 @@ import Foundation
 import KMSClient
 import KMSSupport
 import KMSTransport
+import TestSupport
 import Testing
 
 private let certificate = TestIdentity.certificate

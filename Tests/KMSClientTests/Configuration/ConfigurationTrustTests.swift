@@ -2,6 +2,7 @@ import Foundation
 import KMSClient
 import KMSSupport
 import KMSTransport
+import TestSupport
 import Testing
 
 /// What the configuration says about TLS, proxies and the log; who may read its files; where values come from.

@@ -3,6 +3,7 @@ import Foundation
 import KMSClient
 import KMSSupport
 import KMSTransport
+import TestSupport
 import Testing
 
 /// The settings, variables and credential files of a slot for OpenBao or Vault.
