@@ -1,11 +1,13 @@
 # make demo     NGINX in front of a key in a KMS, from nothing, on this machine (CHECK=1: verify and exit)
 # make test     lint, build and the quick tests, as continuous integration runs them
 # make test-all also the slow tests: sanitizers, fuzzers, browser, systemd, newer Debians; needs root and namespaces
+# make soak     the long tests, or one of them (TEST=fuzz)
 # make bench    NGINX with a key in the KMS beside a key file and SoftHSM; kmsd and the module beside their alternatives
 # make growth   what commands and queries cost with up to 100,000 keys and a million audit records
 # make image    container images of NGINX with a key in the KMS, and of kmsd, with podman or docker
 # make stacks   the AWS stacks that run the first image behind a load balancer, as templates
 # make products module, kmsd and kmsctl, in .build/release
+# make client   everything but kmsd, for any other KMS; make install-client installs it
 # make provider only OpenSSL's provider, for another OpenSSL (OPENSSL_PREFIX=/opt/openssl-4); needs no Swift
 # make install  module, programs, samples and manual pages (DESTDIR, PREFIX); make uninstall removes them
 # make deb      packages for Debian and Ubuntu, in .build/packages; make rpm and make tarball for other systems
@@ -22,41 +24,9 @@ PYTHON ?= python3
 CONTAINERS ?= $(shell command -v podman || echo docker)
 INSTALL ?= install
 MICROMAMBA ?= micromamba
-# Swift 6.3 caches incomplete and complete type metadata in the same variable. If two threads use a generic type for the
-# first time concurrently, one can get a wrong layout and crash. With this option, only complete metadata is cached.
-SAFE_METADATA := -Xswiftc -Xfrontend -Xswiftc -disable-concrete-type-metadata-mangled-name-accessors
-# Large pages make the compilers about a tenth faster, where Linux gives them only to who asks.
-# SwiftPM orders a package's traits by their hash, and would compile Hummingbird again whenever that order changes.
-BUILD := GLIBC_TUNABLES=glibc.malloc.hugetlb=1 SWIFT_DETERMINISTIC_HASHING=1 $(SWIFT) build $(SAFE_METADATA)
-# `dwarf` for a debugger. Installed programs have none anyway, and names of functions are there without it.
-DEBUG_INFO ?= none
-# The first: code that several files of a module share is made once. The second leaves out a hash that is another one in
-# each build.
-SWIFT_FRONTEND := -enable-single-module-llvm-emission -disable-incremental-llvm-codegen
-# Its files say what they are for.
-TOOLSET := .ci/toolset
-CXX_MODULE := -fmodules -fcxx-modules -fno-implicit-module-maps -fmodules-cache-path="$$PWD/.build/cxx" \
-	-fmodule-map-file="$$PWD/$(TOOLSET)/common.modulemap" --include="$$PWD/$(TOOLSET)/common.h"
-LINKER_OPTION := -Wl,%
-HARDENING := $(shell grep ^- Sources/NginxModule/hardening.flags)
-RELEASE := -c release --disable-local-rpath -debug-info-format $(DEBUG_INFO) --toolset $(TOOLSET)/toolset.json \
-	--explicit-target-dependency-import-check error -Xcc -I"$$PWD/.build/commit" \
-	$(patsubst %,-Xcc %,$(filter-out $(LINKER_OPTION),$(HARDENING))) \
-	$(SWIFT_FRONTEND:%=-Xswiftc -Xfrontend -Xswiftc %) $(CXX_MODULE:%=-Xcxx %) -Xcc -ffile-prefix-map="$$PWD"=.
 BUILT := .build/release
-SOAK_SIGNATURES ?= 1000000
 GROWTH_KEYS ?= 100000
 GROWTH_RECORDS ?= 1000000
-FUZZ_SECONDS ?= 600
-FUZZ_API_REQUESTS ?= 40
-KILL_ROUNDS ?= 200
-KEY_REPLACEMENTS ?= 10000
-LOG_LIMIT_SIGNATURES ?= 2000000
-FAILOVER_SECONDS ?= 60
-CLUSTER_SECONDS ?= 60
-RELOAD_SECONDS ?= 600
-LIVE_LOG_SECONDS ?= 3600
-PAUSED_HANDSHAKES ?= 100000
 # One more than there are processors: many tests wait.
 TEST_PROCESSES ?= $(shell echo $$(($$(nproc) + 1)))
 PYTEST_ALL := .venv/bin/pytest Tests/Integration --numprocesses=$(TEST_PROCESSES) --dist=loadfile
@@ -68,9 +38,6 @@ SETPRIV = setpriv --bounding-set=-all$(shell printf ',+%s' $(CAPABILITIES))
 UNPRIVILEGED = $(AS_ROOT) $(shell $(AS_ROOT) $(SETPRIV) echo $(SETPRIV) 2>/dev/null)
 CONDA_PROGRAMS := vault-2.0.1 openssl-3.5.9 openssl-4.0.1
 ROOTS := Tests/Integration/roots
-# Builds the NGINX module in the root $(1), and runs pytest there with the variables $(2).
-pytest-in-root = root=$$($(ROOTS)/make-root $(1)) && $(ROOTS)/in-root "$$root" Sources/NginxModule/build .build/nginx && \
-	$(ROOTS)/in-root "$$root" env $(2) python3 -m pytest -p no:cacheprovider -m 'not soak'
 # Runs pytest on this machine. Its tests boot the root $(1).
 pytest-with-systemd = root=$$($(ROOTS)/make-root $(1)) && DEBIAN13_ROOT="$$root" .venv/bin/pytest -m 'not soak'
 # These need this machine's apt or browser, so they do not run in a root.
@@ -105,16 +72,14 @@ IMAGES := pkcs11-conf/container
 AWS := pkcs11-conf/aws
 
 .PHONY: help packages test-packages test-all-packages lint-packages products nginx-module provider build lint format man pictures venv venv-all \
-	commit-header conda-programs privileges unit-tests integration-tests whole-tests dsm-tests test test-all sanitizer-build bounds \
-	demo image-files image stacks install clean debian13 debian-testing unit-asan tsan tsan-build asan asan-build \
-	fuzz fuzz-api fork-soak kill-rounds key-replacements failover cluster reloads pauses nginx-pauses live-log verification-cost soak signature-soak log-limit bench \
+	client conda-programs privileges unit-tests integration-tests whole-tests dsm-tests test test-all sanitizer-build bounds \
+	demo image-files image stacks install clean debian13 debian-testing tsan-build asan-build soak bench \
 	bench-packages bench-programs bench-shortcuts growth
 
 help:
 	@sed -n 's/^# \(make .*\)/\1/p' Makefile
 	@echo 'Also: build lint format man pictures venv venv-all conda-programs clean unit-tests integration-tests whole-tests dsm-tests debian13' \
-		'debian-testing unit-asan tsan asan fuzz fuzz-api fork-soak kill-rounds failover cluster reloads pauses nginx-pauses live-log verification-cost' \
-		'key-replacements bounds soak signature-soak log-limit packaging-tests'
+		'debian-testing packaging-tests'
 
 packages:
 	@.ci/packages
@@ -135,16 +100,15 @@ bench-packages:
 	@.ci/packages bench
 
 # What users get. `build` adds the tests, with the same flags, so that one release build serves everything.
-products: packages nginx-module commit-header
+products: packages nginx-module
 	@echo '== Building module, kmsd and kmsctl (the first time takes some minutes)'
-	@$(BUILD) $(RELEASE)
+	@.ci/build release
 
-# The commit for `--version`. An unchanged header keeps its timestamp, so nothing is rebuilt.
-commit-header:
-	@mkdir -p .build/commit
-	@commit=$$(git --git-dir=.git describe --always --abbrev=8 --exclude='*' --dirty=.modified 2>/dev/null || :); \
-	line="#define VERSION_SUFFIX \"$${commit:++$$commit}\""; header=.build/commit/kms_commit.h; \
-	grep -sqxF "$$line" $$header || echo "$$line" >$$header
+client:
+	@.ci/packages client
+	@$(MAKE) --no-print-directory --old-file=packages nginx-module
+	@echo '== Building module, provider and kmsctl (the first time takes some minutes)'
+	@KMS_PKCS11_CLIENT_ONLY=1 .ci/build release
 
 # In .build/nginx/VERSION. Exit code 69: this system has no headers of NGINX, and the other products do not need them.
 nginx-module: packages
@@ -162,14 +126,14 @@ provider:
 		flags=(-isystem "$$prefix/include" -L "$$lib" -Xlinker -rpath -Xlinker "$$lib"); \
 	fi; \
 	mkdir -p "$$(dirname '$(PROVIDER)')"; \
-	$(CC) -std=gnu17 -O2 -Wall -Wextra -fPIC $(HARDENING) -shared -ISources/OpenSSLProvider/include \
+	$(CC) -std=gnu17 -O2 -Wall -Wextra -fPIC $$(grep ^- Sources/NginxModule/hardening.flags) -shared -ISources/OpenSSLProvider/include \
 		"$${flags[@]}" $(CFLAGS) -o '$(PROVIDER)' $(wildcard Sources/OpenSSLProvider/*.c Sources/OpenSSLProvider/*/*.c) $(LDFLAGS) -lcrypto -ldl \
 		-Wl,--version-script=Sources/OpenSSLProvider/exports.map,-Bsymbolic,-z,nodelete
 	@echo '$(PROVIDER)'
 
-build: packages nginx-module commit-header
+build: packages nginx-module
 	@echo '== Building module, kmsd, kmsctl and tests (the first time takes some minutes)'
-	@$(BUILD) $(RELEASE) --build-tests
+	@.ci/build release --build-tests
 
 # Swift's formatter for all Swift files; ruff, mypy and shellcheck for what is not in .ci/lint-exempt; the types of the
 # console's modules.
@@ -259,14 +223,14 @@ dsm-tests: privileges test-all-packages build venv-all
 # The release build, made here, in a Debian 13 with OpenSSL 3.5, libcurl 8.14, NGINX 1.26 and the provider pkcs11.
 debian13: test-all-packages build venv
 	@echo '== Integration tests in Debian 13'
-	$(call pytest-in-root,$@) --numprocesses=auto --dist=loadfile $(DEBIAN13_TESTS:%=Tests/Integration/%) \
+	$(ROOTS)/pytest-in-root $@ --numprocesses=auto --dist=loadfile $(DEBIAN13_TESTS:%=Tests/Integration/%) \
 		-k 'not ($(DEBIAN13_LACKS))' $(addprefix --ignore=Tests/Integration/,$(DEBIAN13_PAGES) $(HOST_TESTS))
 	$(call pytest-with-systemd,$@) $(DEBIAN13_PAGES:%=Tests/Integration/%)
 
 # The tests of NGINX with its current stable version.
 debian-testing: test-all-packages build venv-all
 	@echo '== NGINX tests in Debian testing'
-	$(call pytest-in-root,$@) --numprocesses=$(TEST_PROCESSES) --dist=loadfile $(TESTING_TESTS:%=Tests/Integration/%) \
+	$(ROOTS)/pytest-in-root $@ --numprocesses=$(TEST_PROCESSES) --dist=loadfile $(TESTING_TESTS:%=Tests/Integration/%) \
 		-k 'not ($(DEBIAN13_LACKS))' $(addprefix --ignore=Tests/Integration/,$(TESTING_PAGES) $(HOST_TESTS))
 	$(call pytest-with-systemd,$@) --numprocesses=$(TEST_PROCESSES) --dist=loadfile $(TESTING_PAGES:%=Tests/Integration/%)
 
@@ -306,95 +270,17 @@ sanitizer-build: tsan-build asan-build
 
 tsan-build: packages
 	@echo '== Building a threaded host with the thread sanitizer'
-	KMS_PKCS11_SANITIZE=thread $(BUILD) --sanitize=thread --scratch-path .build-tsan --product cryptoki-threads
+	KMS_PKCS11_SANITIZE=thread .ci/build --sanitize=thread --scratch-path .build-tsan --product cryptoki-threads
 
 asan-build: packages
 	@echo '== Building the bad-input host and the fuzzer with the address sanitizer'
-	KMS_PKCS11_SANITIZE=address $(BUILD) --sanitize=address --scratch-path .build-asan \
+	KMS_PKCS11_SANITIZE=address .ci/build --sanitize=address --scratch-path .build-asan \
 		--product cryptoki-badinput
-	KMS_PKCS11_SANITIZE=address $(BUILD) --sanitize=address --scratch-path .build-asan --product cryptoki-threads
-	KMS_PKCS11_SANITIZE=address $(BUILD) --sanitize=address --scratch-path .build-asan --product cryptoki-fuzz
+	KMS_PKCS11_SANITIZE=address .ci/build --sanitize=address --scratch-path .build-asan --product cryptoki-threads
+	KMS_PKCS11_SANITIZE=address .ci/build --sanitize=address --scratch-path .build-asan --product cryptoki-fuzz
 
-tsan asan: export SANITIZED_SIGNATURES := 200
-tsan: build tsan-build venv
-	.venv/bin/pytest Tests/Integration/threads -k 'not memory'
-
-asan: build asan-build venv
-	.venv/bin/pytest Tests/Integration/threads -k memory
-
-# The unit tests under the address sanitizer; the module itself is left out.
-unit-asan: packages
-	KMS_PKCS11_SANITIZE=unit $(BUILD) -c release --sanitize=address --scratch-path .build-asan-unit --build-tests
-	ASAN_OPTIONS=detect_leaks=0 .build-asan-unit/release/kms-pkcs11PackageTests.xctest --testing-library swift-testing
-
-# Long runs, in neither tier. What the fuzzer finds is kept for its next run.
-fuzz: build asan-build venv conda-programs
-	FUZZ_SECONDS=$(FUZZ_SECONDS) FUZZ_CORPUS=$(CURDIR)/.build-asan/fuzz-corpus .venv/bin/pytest -s \
-		Tests/Integration/fuzz
-
-# Requests to kmsd made out of its OpenAPI description, so many to each operation and caller: over 6,000 in all.
-fuzz-api: build venv-all
-	FUZZ_API_REQUESTS=$(FUZZ_API_REQUESTS) .venv/bin/pytest -s -o timeout=3600 \
-		Tests/Integration/kmsd/test_api_description.py --bounds
-
-fork-soak: build venv
-	.venv/bin/pytest Tests/Integration/fork -m soak
-
-# kmsd is killed during a mixed load that many times.
-kill-rounds: build venv
-	KILL_ROUNDS=$(KILL_ROUNDS) .venv/bin/pytest -s Tests/Integration/kmsd/data/test_kill_rounds.py -m soak
-
-# With a limit for the audit log, so many signatures stay within it.
-log-limit: build venv
-	LOG_LIMIT_SIGNATURES=$(LOG_LIMIT_SIGNATURES) .venv/bin/pytest -s -o timeout=7200 \
-		Tests/Integration/kmsd/data/test_audit_archives.py -k limit
-
-# NGINX with two endpoints that are killed, hung and restarted in turn, for so many seconds.
-failover: test-packages build venv
-	FAILOVER_SECONDS=$(FAILOVER_SECONDS) .venv/bin/pytest -s Tests/Integration/failover -m soak
-
-# NGINX with a cluster of three OpenBao nodes that fail one after the other, for so many seconds.
-cluster: test-packages build venv
-	CLUSTER_SECONDS=$(CLUSTER_SECONDS) .venv/bin/pytest -s Tests/Integration/backends/test_cluster.py -m soak
-	OPENBAO_KEYS=1000 .venv/bin/pytest -s Tests/Integration/backends/test_many_openbao_keys.py
-
-# 24 NGINX workers, four reloads and three restarts of the KMS in so many seconds; then waits until its sessions end.
-reloads: test-packages build venv
-	RELOAD_SECONDS=$(RELOAD_SECONDS) .venv/bin/pytest -s Tests/Integration/reloads -m soak
-
-# HAProxy pauses so many handshakes while it reloads, nodes of the KMS restart and hang, and visitors leave.
-pauses: test-packages build venv
-	PAUSED_HANDSHAKES=$(PAUSED_HANDSHAKES) .venv/bin/pytest -s Tests/Integration/cloudhsm/test_pauses.py -k everything --bounds
-
-# The same with NGINX and its module, and briefly under the address sanitizer and valgrind. The two roots cover both of
-# NGINX's QUIC interfaces.
-nginx-pauses: privileges test-packages build venv
-	$(call pytest-in-root,debian13,PAUSED_HANDSHAKES=$(PAUSED_HANDSHAKES)) -s Tests/Integration/pause/test_long_run.py --bounds
-	$(call pytest-in-root,debian-testing,PAUSED_HANDSHAKES=$(PAUSED_HANDSHAKES)) -s Tests/Integration/pause/test_long_run.py --bounds
-
-# An API key is replaced so many times while its app logs in.
-key-replacements: build
-	KEY_REPLACEMENTS=$(KEY_REPLACEMENTS) $(BUILT)/kms-pkcs11PackageTests.xctest --testing-library swift-testing \
-		--filter RevocationTests/keyReplacements
-
-# The console's audit log is open for so many seconds while keys are used.
-live-log: test-all-packages build venv-all
-	LIVE_LOG_SECONDS=$(LIVE_LOG_SECONDS) .venv/bin/pytest -s Tests/Integration/console/test_live_log.py --bounds
-
-# What verify_signatures costs for each kind of key.
-verification-cost: build venv
-	.venv/bin/pytest -s Tests/Integration/faults/test_verification_cost.py -m soak
-
-# The upper bounds on time and resident memory, one test at a time. They need free cores.
-bounds: test-all-packages build venv-all
-	.venv/bin/pytest Tests/Integration -m 'bounded and not soak' --bounds
-
-soak: test-all-packages build venv-all
-	.venv/bin/pytest Tests/Integration -m 'soak or bounded' --bounds
-
-# kmsd's memory during a million signatures.
-signature-soak:
-	BENCH_SIGNATURES=$(SOAK_SIGNATURES) $(MAKE) bench ONLY='Memory of kmsd'
+soak:
+	@.ci/soak $(TEST)
 
 bench-programs: $(BENCH_PROGRAMS:%=.bench/%) .bench/loading
 
@@ -421,8 +307,8 @@ bench: bench-packages products venv .venv-bench/installed bench-programs
 # The benchmarks start kmsd with the harness of the tests.
 bench growth: export PYTHONPATH := Tests/Integration/support
 
-bench-shortcuts: packages commit-header
-	@KMS_PKCS11_BENCH=1 $(BUILD) $(RELEASE) --product shortcuts >&2
+bench-shortcuts: packages
+	@KMS_PKCS11_BENCH=1 .ci/build release --product shortcuts >&2
 	@$(BUILT)/shortcuts
 
 # The tables are written to Benchmarks/GROWTH.md. GROWTH_KEYS and GROWTH_RECORDS are the most that there are.
@@ -439,12 +325,18 @@ growth: bench-packages products .venv-bench/installed
 # Nothing that changes what a program does: configurations are samples, and units are not where systemd looks. Each part is
 # also a package (pkcs11-conf/packaging).
 PARTS := kms-pkcs11 kmsctl kmsd kms-openssl-cloudhsm
-.PHONY: $(PARTS:%=install-%) uninstall deb nginx-deb rpm tarball packaging-tests
-install: $(PARTS:%=install-%)
+.PHONY: $(PARTS:%=install-%) install-client uninstall deb nginx-deb rpm tarball packaging-tests
+install: check-kmsd install-client install-kmsd
+install-client: check-libkms_pkcs11.so check-kmsctl check-libkms_openssl.so $(filter-out install-kmsd,$(PARTS:%=install-%))
 	$(INSTALL) -d -m 0755 $(DESTDIR)/etc/kms-pkcs11
 
-install-kms-pkcs11:
-	@test -e $(BUILT)/libkms_pkcs11.so || { echo 'Nothing is built yet: run `make products` first.' >&2; exit 1; }
+check-%:
+	@test -e $(BUILT)/$* || { echo '$* is not built: run `make products` first. Without kmsd, run `make client` and' \
+		'`make install-client`.' >&2; exit 1; }
+	@grep -qa kms_safe_metadata $(BUILT)/$* || { echo '$(BUILT)/$* was not built by make, so it lacks the workaround for' \
+		'a crash in Swift: run `make products` or `make client`.' >&2; exit 1; }
+
+install-kms-pkcs11: check-libkms_pkcs11.so
 	$(INSTALL) -D -m 0644 -s $(BUILT)/libkms_pkcs11.so $(DESTDIR)$(MODULE_DIR)/kms_pkcs11.so
 	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES) pkcs11-conf/kms-pkcs11.conf
 	$(call install-text,$(SAMPLES),pkcs11-conf/openssl.cnf pkcs11-conf/openssl-provider.cnf pkcs11-conf/openssl-cloudhsm.cnf)
@@ -463,7 +355,7 @@ install-kms-pkcs11:
 	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES)/Benchmarks Benchmarks/*.md Benchmarks/handshakes.svg
 	$(call install-text,$(PREFIX)/share/man/man5,docs/man/*.5)
 
-install-kmsctl:
+install-kmsctl: check-kmsctl
 	$(INSTALL) -D -m 0755 -s $(BUILT)/kmsctl $(DESTDIR)$(PREFIX)/bin/kmsctl
 	ln -sf kmsctl $(DESTDIR)$(PREFIX)/bin/sdkms_agent.sh
 	$(INSTALL) -D -m 0755 -t $(DESTDIR)$(PREFIX)/bin pkcs11-conf/agent/sdkms_get_ephemeral_tls_cert.py
@@ -472,7 +364,7 @@ install-kmsctl:
 	$(call install-text,$(PREFIX)/share/man/man1,docs/man/*.1)
 	$(call install-completions,kmsctl)
 
-install-kmsd:
+install-kmsd: check-kmsd
 	$(INSTALL) -D -m 0755 -s $(BUILT)/kmsd $(DESTDIR)$(PREFIX)/bin/kmsd
 	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES) pkcs11-conf/kmsd.conf
 	$(call install-text,$(SAMPLES)/systemd,pkcs11-conf/systemd/kmsd*)

@@ -1,10 +1,13 @@
-// swift-tools-version: 6.1
+// swift-tools-version: 6.3
 import Foundation
 import PackageDescription
 
 let strict: [SwiftSetting] = [
-    .swiftLanguageMode(.v6),
     .enableUpcomingFeature("ExistentialAny"),
+    // Swift 6.3 caches incomplete and complete type metadata in the same variable. If two threads use a generic type for
+    // the first time concurrently, one can get a wrong layout and crash. With this option, only complete metadata is
+    // cached. A manifest cannot give it to dependencies, so `.ci/build` does.
+    .unsafeFlags(["-Xfrontend", "-disable-concrete-type-metadata-mangled-name-accessors"]),
 ]
 
 /// TOMLKit imports all of Foundation. Without this feature, one call of a String method could link Foundation and ICU.
@@ -13,11 +16,12 @@ let withoutFoundation: [SwiftSetting] = strict + [.enableUpcomingFeature("Member
 /// Tests run once: to optimise them takes longer than to run them, most of all in a release build.
 let unoptimised: [SwiftSetting] = strict + [.unsafeFlags(["-Onone"])]
 
-let hardening: [String] = try String(
-    contentsOfFile: Context.packageDirectory + "/Sources/NginxModule/hardening.flags", encoding: .utf8
-).split(separator: "\n").filter { $0.hasPrefix("-") }.map(String.init)
+/// While SwiftPM resolves versions for another package, it runs this manifest without the other files.
+let hardeningFile: String? = try? String(
+    contentsOfFile: Context.packageDirectory + "/Sources/NginxModule/hardening.flags", encoding: .utf8)
+let hardening: [String] = (hardeningFile ?? "").split(separator: "\n").filter { $0.hasPrefix("-") }.map(String.init)
 
-/// `_FORTIFY_SOURCE` needs an optimized build. The Makefile gives the same options to the C code of dependencies.
+/// `_FORTIFY_SOURCE` needs an optimized build. `.ci/build` gives the same options to the C code of dependencies.
 let hardenedC: [CSetting] = [
     .unsafeFlags(["-Wall"] + hardening.filter { !$0.hasPrefix("-Wl,") }, .when(configuration: .release))
 ]
@@ -102,9 +106,26 @@ let fuzzer = Target.executableTarget(
     cSettings: hostSettings + [.unsafeFlags(["-fsanitize=undefined", "-fno-sanitize-recover=undefined"])],
     linkerSettings: [.unsafeFlags(["-sanitize=address,fuzzer"])])
 
+let clientPackages: [Package.Dependency] = [
+    .package(url: "https://github.com/apple/swift-argument-parser", exact: "1.8.2"),
+    .package(url: "https://github.com/LebJe/TOMLKit", exact: "0.6.0"),
+]
+
+let serverPackages: [Package.Dependency] = [
+    .package(url: "https://github.com/apple/swift-configuration", exact: "1.4.0", traits: []),
+    .package(url: "https://github.com/apple/swift-http-types", exact: "1.8.0", traits: []),
+    .package(url: "https://github.com/apple/swift-log", exact: "1.16.2"),
+    .package(url: "https://github.com/apple/swift-nio", exact: "2.101.2"),
+    .package(url: "https://github.com/apple/swift-nio-extras", exact: "1.35.2"),
+    // It contains the BoringSSL behind kmsd's TLS.
+    .package(url: "https://github.com/apple/swift-nio-ssl", exact: "2.37.6"),
+    .package(url: "https://github.com/groue/GRDB.swift", exact: "7.10.0"),
+    .package(url: "https://github.com/hummingbird-project/hummingbird", exact: "2.28.1"),
+    .package(url: "https://github.com/swift-server/swift-service-lifecycle", exact: "2.13.0"),
+]
+
 let package = Package(
     name: "kms-pkcs11",
-    platforms: [.macOS(.v15)],
     products: [
         .library(name: "kms_pkcs11", type: .dynamic, targets: ["PKCS11Module"]),
         .library(name: "kms_openssl", type: .dynamic, targets: ["OpenSSLProvider"]),
@@ -112,16 +133,7 @@ let package = Package(
         .executable(name: "kmsd", targets: ["kmsd", "CVersion"]),
         .executable(name: "kmsctl", targets: ["kmsctl", "CVersion"]),
     ],
-    dependencies: [
-        .package(url: "https://github.com/apple/swift-argument-parser", from: "1.5.0"),
-        .package(url: "https://github.com/apple/swift-log", from: "1.6.0"),
-        .package(url: "https://github.com/apple/swift-http-types", from: "1.3.0", traits: []),
-        .package(url: "https://github.com/apple/swift-nio", from: "2.83.0"),
-        .package(url: "https://github.com/apple/swift-configuration", from: "1.0.2", traits: []),
-        .package(url: "https://github.com/hummingbird-project/hummingbird", from: "2.20.0"),
-        .package(url: "https://github.com/groue/GRDB.swift", from: "7.5.0"),
-        .package(url: "https://github.com/LebJe/TOMLKit", from: "0.6.0"),
-    ],
+    dependencies: clientPackages + serverPackages,
     // `make` refuses an import that does not follow from these dependencies. docs/architecture.md draws them.
     targets: [
         // C: system libraries and the places where Swift cannot say what must be said.
@@ -193,7 +205,15 @@ let package = Package(
                 "CConsole", "CQRCode", "KMSConfiguration", "KMSStore",
                 .product(name: "Configuration", package: "swift-configuration"),
                 .product(name: "Hummingbird", package: "hummingbird"),
+                .product(name: "HummingbirdCore", package: "hummingbird"),
                 .product(name: "HummingbirdTLS", package: "hummingbird"),
+                .product(name: "NIOCore", package: "swift-nio"),
+                .product(name: "NIOHTTP1", package: "swift-nio"),
+                .product(name: "NIOTLS", package: "swift-nio"),
+                .product(name: "NIOHTTPTypes", package: "swift-nio-extras"),
+                .product(name: "NIOSSL", package: "swift-nio-ssl"),
+                .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
+                .product(name: "UnixSignals", package: "swift-service-lifecycle"),
             ],
             swiftSettings: strict),
         .executableTarget(
@@ -225,11 +245,11 @@ let package = Package(
         .testTarget(name: "KMSClientTests", dependencies: ["KMSClient", "TestSupport"], swiftSettings: unoptimised),
         .testTarget(name: "KMSSupportTests", dependencies: ["KMSSupport"], swiftSettings: unoptimised),
         .testTarget(
-            name: "KMSServerTests", dependencies: ["KMSMaintenance", "KMSServer"],
+            name: "KMSServerTests",
+            dependencies: ["KMSMaintenance", "KMSServer", .product(name: "NIOEmbedded", package: "swift-nio")],
             swiftSettings: unoptimised),
         .testTarget(
             name: "OpenSSLCryptoTests", dependencies: ["OpenSSLCrypto", "TestSupport"], swiftSettings: unoptimised),
-        .testTarget(name: "ModuleTests", dependencies: ["CPKCS11"], swiftSettings: unoptimised),
     ]
 )
 
@@ -249,12 +269,20 @@ for target in package.targets where target.swiftSettings != nil {
     target.dependencies += all.subtracting(direct).sorted().map { .byName(name: $0) }
 }
 
+// `make client` neither fetches nor builds anything of kmsd.
+if Context.environment["KMS_PKCS11_CLIENT_ONLY"] != nil {
+    let server: Set<String> = ["CConsole", "CQRCode", "CStorage", "KMSStore", "KMSMaintenance", "KMSServer", "kmsd"]
+    package.targets.removeAll { $0.isTest || server.contains($0.name) }
+    package.products.removeAll { server.contains($0.name) }
+    package.dependencies = clientPackages
+}
+
 // An ordinary build has no use for them.
 if sanitizer != nil && sanitizer != "unit" { package.targets += hostPrograms }
 
 // Sanitizers of the unit tests: their runtime belongs to the program, and libraries are linked without undefined symbols.
 if sanitizer == "unit" {
-    package.targets.removeAll { ["PKCS11Module", "ModuleTests", "OpenSSLProvider"].contains($0.name) }
+    package.targets.removeAll { ["PKCS11Module", "OpenSSLProvider"].contains($0.name) }
     package.products.removeAll { ["kms_pkcs11", "kms_openssl"].contains($0.name) }
 }
 

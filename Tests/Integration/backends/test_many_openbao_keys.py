@@ -14,7 +14,7 @@ from samples import render_openssl_cnf
 
 pytestmark = pytest.mark.slow
 
-# `make cluster` has 1,000.
+# `make soak TEST=cluster` has 1,000.
 KEYS = int(os.environ.get("OPENBAO_KEYS", "200"))
 
 

@@ -17,7 +17,7 @@ from services.distant_kms import DistantKMS
 from services.tls_services import HAProxy
 from services.traffic_server import TrafficServer
 
-# `make pauses` has 100,000.
+# `make soak TEST=pauses` has 100,000.
 HANDSHAKES = int(os.environ.get("PAUSED_HANDSHAKES", "1600"))
 
 

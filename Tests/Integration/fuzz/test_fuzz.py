@@ -2,7 +2,7 @@
 sanitizers.
 
 FUZZ_SECONDS: how long, for each version of OpenSSL.
-FUZZ_CORPUS: a directory to begin with and to keep inputs in. `make fuzz` sets both.
+FUZZ_CORPUS: a directory to begin with and to keep inputs in. `make soak TEST=fuzz` sets both.
 """
 
 import os

@@ -43,7 +43,7 @@ def test_only_kmsd_carries_icu(binaries):
 
 @pytest.mark.parametrize("program", ["module", "kmsd", "kmsctl"])
 def test_no_type_has_a_racy_metadata_cache(binaries, program):
-    """See SAFE_METADATA in the Makefile. The name of such a cache ends in MD or Md, that of a safe one in ML."""
+    """See `strict` in Package.swift. The name of such a cache ends in MD or Md, that of a safe one in ML."""
     symbols = [line for line in lines_of("nm", getattr(binaries, program)) if re.search(r"KMS|Cryptoki|NIOCore", line)]
     assert [line for line in symbols if line.endswith("ML")]
     assert [line for line in symbols if line.endswith(("MD", "Md"))] == []

@@ -19,7 +19,7 @@ from services.distant_kms import DistantKMS
 
 pytestmark = pytest.mark.slow
 
-# `make nginx-pauses` has 100,000.
+# `make soak TEST=nginx-pauses` has 100,000.
 HANDSHAKES = int(os.environ.get("PAUSED_HANDSHAKES", "1200"))
 # The longest failover timeout that the module accepts, in seconds.
 NO_FAILOVER = 600

@@ -1,6 +1,6 @@
 """The C hosts linked with Cryptoki itself, built with a sanitizer: `make tsan-build` and `make asan-build`.
 
-SANITIZED_SIGNATURES: how many each thread makes. `make tsan` and `make asan` take 200.
+SANITIZED_SIGNATURES: how many each thread makes. `make soak TEST=sanitizers` takes 200.
 """
 
 import os

@@ -333,7 +333,7 @@ def size(files) -> int:
 def test_the_database_keeps_to_its_limit(new_kms):
     """The limit holds at each moment under load, also for what SQLite writes beside the database.
 
-    `make log-limit` does it with two million signatures.
+    `make soak TEST=log-limit` does it with two million signatures.
     """
     count = int(os.environ.get("LOG_LIMIT_SIGNATURES", "90000"))
     limit, archive_limit = 64_000_000, 12_000_000
