@@ -1,68 +1,202 @@
-"""Programs that use keys of the KMS by OpenSSL's provider pkcs11: they need Debian 13 (`make debian13`)."""
+"""A site that was set up for the OpenSSL engine of a hardware module, with our file as its engine."""
 
 import os
 import pwd
 import shutil
-import sys
 import tempfile
+from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
 
-sys.path.insert(0, str(Path(__file__).parent))
+from clients.reference_pem import write_hardware_reference
+from kms import KMS, write_configuration
+from processes import clean_environment, run
 
-from kms import write_configuration
-from processes import clean_environment
-from samples import render_provider_cnf
+OPENSSL4 = Path(__file__).resolve().parents[3] / ".build-conda/openssl"
+
+OPENSSL_CNF = """openssl_conf = openssl_init
+extensions = no_extensions
+[no_extensions]
+[openssl_init]
+providers = providers
+[providers]
+{lines}
+[active]
+activate = 1
+[own]
+activate = 1
+{own}
+"""
 
 
-class ProviderFiles:
-    """What a program needs to use the provider: module, configuration, API key; in a folder that every user enters."""
+@dataclass(frozen=True)
+class OpenSSL:
+    """An installation of OpenSSL, and our provider for it. The system's has no prefix."""
 
-    def __init__(self, directory: Path, binaries, kms):
-        self.directory, self.kms = directory, kms
-        self.module = shutil.copy(binaries.module, directory / "kms_pkcs11.so")
-        self.ca_file = shutil.copy(kms.ca_file, directory / "ca.pem")
-        self.api_key = directory / "api-key"
-        self.api_key.write_text(kms.api_key + "\n")
+    provider: Path
+    prefix: Path | None = None
+
+    def compile(self, source: Path, program: Path) -> Path:
+        folders = [f"-I{self.prefix}/include", f"-L{self.prefix}/lib", f"-Wl,-rpath,{self.prefix}/lib"]
+        run("cc", "-Wall", "-Wextra", "-Werror", *(folders if self.prefix else []), "-o", program, source, "-lcrypto")
+        return program
+
+
+def pytest_configure(config):
+    config.addinivalue_line("markers", "every_openssl: runs once more with OpenSSL 4, in the slow tier")
+    config.addinivalue_line(
+        "markers", "system_openssl: an exception to every_openssl, for engines and Debian's programs"
+    )
+
+
+def pytest_generate_tests(metafunc):
+    has = metafunc.definition.get_closest_marker
+    is_repeated = has("every_openssl") and not has("system_openssl")
+    fourth = [pytest.param("openssl4", "provider", marks=pytest.mark.slow)] if is_repeated else []
+    if "way" in metafunc.fixturenames and has("every_openssl"):
+        # OpenSSL 4 has no engines.
+        metafunc.parametrize(("openssl", "way"), [("system", "engine"), ("system", "provider"), *fourth], indirect=True)
+    elif is_repeated:
+        metafunc.parametrize("openssl", ["system", pytest.param("openssl4", marks=pytest.mark.slow)], indirect=True)
+
+
+@pytest.fixture(scope="session")
+def openssl4(root, binaries, tmp_path_factory) -> OpenSSL:
+    assert (OPENSSL4 / "bin/openssl").exists(), f"{OPENSSL4} is missing: run `make conda-programs` first."
+    folder = tmp_path_factory.mktemp("openssl4")
+    (folder / "kms_pkcs11.so").symlink_to(binaries.module)
+    return OpenSSL(compile_provider(root, folder, prefix=OPENSSL4), OPENSSL4)
+
+
+@pytest.fixture
+def openssl(request, binaries, kms, monkeypatch) -> OpenSSL:
+    """The OpenSSL of the test. Its `openssl` is the first in PATH."""
+    if getattr(request, "param", "system") == "system":
+        return OpenSSL(binaries.module.parent / "libkms_openssl.so")
+    monkeypatch.setenv("PATH", f"{OPENSSL4}/bin", prepend=":")
+    return request.getfixturevalue("openssl4")
+
+
+class Site:
+    """Files in a folder that every user enters. OpenSSL finds `cloudhsm.so` there, as engine and as provider."""
+
+    # Further lines in our provider's section of openssl.cnf.
+    own_settings = ""
+
+    def __init__(self, directory: Path, kms: KMS, openssl: OpenSSL):
+        self.directory, self.kms, self.openssl = directory, kms, openssl
+        self.ca_file = shutil.copy(kms.ca_file, directory / "kms-ca.pem")
         self.settings = write_configuration(directory / "kms-pkcs11.conf", self.ca_file)
-        self.openssl_cnf = directory / "openssl.cnf"
-        self.use_pin(f"file:{self._pin_file()}")
+        self.library = openssl.provider
+        (directory / "openssl").mkdir()
+        self.use(self.library)
 
-    def _pin_file(self) -> Path:
-        """The provider reads 31 characters of it, so it has the path of the API key."""
-        path = self.directory / "pin"
-        path.write_text(f"file:{self.api_key}\n")
-        assert path.stat().st_size <= 32, "a longer path is cut"
+    def use(self, library: Path):
+        link = self.directory / "openssl/cloudhsm.so"
+        link.unlink(missing_ok=True)
+        link.symlink_to(library)
+
+    @property
+    def engine(self) -> dict[str, str]:
+        """The environment of a program that is told to use the engine."""
+        folder = str(self.directory / "openssl")
+        return clean_environment(
+            OPENSSL_ENGINES=folder, OPENSSL_MODULES=folder, CLOUDHSM_PIN=self.kms.api_key,
+            FORTANIX_API_ENDPOINT=self.kms.url, KMS_PKCS11_CONF=str(self.settings),
+        )  # fmt: skip
+
+    @property
+    def provider(self) -> dict[str, str]:
+        """The environment of a program that does not know of engines."""
+        return self.engine | {"OPENSSL_CONF": str(self.openssl_cnf("default", "cloudhsm"))}
+
+    def openssl_cnf(self, *providers: str) -> Path:
+        path = self.directory / f"{'-'.join(providers)}.cnf"
+        lines = "\n".join(f"{name} = {'own' if name == 'cloudhsm' else 'active'}" for name in providers)
+        path.write_text(OPENSSL_CNF.format(lines=lines, own=self.own_settings))
         return path
 
-    def use_pin(self, pin: str | None):
-        render_provider_cnf(self.openssl_cnf, self.module, pin)
-
-    def environment(self, user: str = "root") -> dict[str, str]:
-        """Of a program that `user` starts; nobody else can read what is secret."""
-        account = pwd.getpwnam(user)
-        for path in (self.openssl_cnf, self.settings, self.api_key, self.directory / "pin"):
-            os.chown(path, account.pw_uid, account.pw_gid)
-            path.chmod(0o600)
-        return clean_environment(
-            OPENSSL_CONF=str(self.openssl_cnf), FORTANIX_API_ENDPOINT=self.kms.url, KMS_PKCS11_CONF=str(self.settings)
-        )
+    def new_key(self, kind: str) -> str:
+        name = f"{self.directory.name}-{kind}"
+        self.kms.run_kmsctl("key", "generate", name, "--type", kind, "--group", self.kms.group)
+        return name
 
     def reference(self, key: str) -> Path:
-        """The key file that only names a key."""
         path = self.directory / f"{key}.pem"
         path.write_bytes(self.kms.run_kmsctl("key", "reference", key).stdout)
         return path
 
+    def hardware_reference(self, key: str) -> Path:
+        """In the form of a hardware module's."""
+        return write_hardware_reference(self.kms.public_key_pem(key), self.directory / f"{key}-hardware.pem")
+
     def certificate(self, key: str) -> Path:
         return Path(shutil.copy(self.kms.certificates[key], self.directory / f"{key}.crt"))
 
+    def give_to(self, user: str):
+        """Who can then read what is secret, and nobody else."""
+        account = pwd.getpwnam(user)
+        os.chown(self.settings, account.pw_uid, account.pw_gid)
+
 
 @pytest.fixture
-def files(binaries, kms):
-    # A short path, for the PIN.
-    directory = Path(tempfile.mkdtemp(prefix="p", dir="/tmp"))
+def site(kms, openssl):
+    directory = Path(tempfile.mkdtemp(prefix="cloudhsm-", dir="/tmp"))
     directory.chmod(0o755)
-    yield ProviderFiles(directory, binaries, kms)
+    yield Site(directory, kms, openssl)
     shutil.rmtree(directory)
+
+
+@pytest.fixture
+def way(request, site) -> tuple[dict[str, str], list[str]]:
+    """Environment and options of openssl(1), for a test with the mark every_openssl."""
+    return (site.engine, ["-engine", "cloudhsm"]) if request.param == "engine" else (site.provider, [])
+
+
+def compile_provider(root: Path, folder: Path, *sanitizer: str, prefix: Path | str = "") -> Path:
+    """With the command of cloudhsm.md."""
+    library = folder / "cloudhsm.so"
+    flags = " ".join(["-Werror", *(["-g", "-O1", *sanitizer] if sanitizer else [])])
+    run(
+        "make",
+        "-C",
+        root,
+        "provider",
+        f"OPENSSL_PREFIX={prefix}",
+        f"PROVIDER={library}",
+        f"CFLAGS={flags}",
+        timeout=200,
+    )
+    return library
+
+
+def runtime(name: str) -> str:
+    return run("cc", f"-print-file-name={name}").stdout.decode().strip()
+
+
+@pytest.fixture(scope="session")
+def sanitized_library(root, tmp_path_factory) -> Path:
+    folder = tmp_path_factory.mktemp("sanitized")
+    return compile_provider(root, folder, "-fsanitize=address,undefined", "-fno-sanitize-recover=undefined")
+
+
+@pytest.fixture
+def sanitized(binaries, site, sanitized_library) -> dict[str, str]:
+    """Gives the site a provider with sanitizers; answers what programs need for it."""
+    site.use(sanitized_library)
+    return {
+        "LD_PRELOAD": runtime("libasan.so"),
+        # What the program itself and the module leave at the end says nothing about this file.
+        "ASAN_OPTIONS": "detect_leaks=0",
+        "KMS_PKCS11_MODULE": str(binaries.module),
+    }
+
+
+@pytest.fixture
+def thread_sanitized(root, binaries, site, tmp_path) -> dict[str, str]:
+    """The same with the thread sanitizer. That keeps no callers, because jobs change stacks without telling it."""
+    site.use(compile_provider(root, tmp_path, "-fsanitize=thread", "--param=tsan-instrument-func-entry-exit=0"))
+    jumps = tmp_path / "jumps.so"
+    run("cc", "-Wall", "-Wextra", "-Werror", "-fPIC", "-shared", "-o", jumps, Path(__file__).with_name("job_jumps.c"))
+    return {"LD_PRELOAD": f"{jumps} {runtime('libtsan.so')}", "KMS_PKCS11_MODULE": str(binaries.module)}
