@@ -37,26 +37,27 @@ CAPABILITIES := chown dac_override fowner fsetid kill net_bind_service setfcap s
 SETPRIV = setpriv --bounding-set=-all$(shell printf ',+%s' $(CAPABILITIES))
 UNPRIVILEGED = $(AS_ROOT) $(shell $(AS_ROOT) $(SETPRIV) echo $(SETPRIV) 2>/dev/null)
 CONDA_PROGRAMS := vault-2.0.1 openssl-3.5.9 openssl-4.0.1
-ROOTS := Tests/Integration/roots
+ROOTS := Tests/Integration/support/roots
 # Runs pytest on this machine. Its tests boot the root $(1).
 pytest-with-systemd = root=$$($(ROOTS)/make-root $(1)) && DEBIAN13_ROOT="$$root" .venv/bin/pytest -m 'not soak'
-# These need this machine's apt or browser, so they do not run in a root.
-HOST_TESTS := $(patsubst %,pause/test_%.py,build_script http3_clients static_build) cloudhsm/test_nginx_without_engines.py
-TESTING_TESTS := pause nginx cloudhsm/test_nginx.py
-TESTING_PAGES := nginx/test_installed.py documents/test_site_life.py
-DEBIAN13_TESTS := provider cloudhsm demo/test_demo.py nginx pause openssl pkcs11-tool p11tool fork faults python transport \
-	linkage
+# These need this machine's apt, browser or Swift, so they do not run in a root.
+HOST_TESTS := $(patsubst %,nginx/module/test_%.py,build_script http3_clients static_build) \
+	provider/test_nginx_without_engines.py module/linkage/test_swift_host.py
+TESTING_TESTS := nginx provider/test_nginx.py
+TESTING_PAGES := nginx/test_installed.py delivery/documents/test_site_life.py
+DEBIAN13_TESTS := provider nginx delivery/test_demo.py $(addprefix module/,fork faults transport linkage) \
+	$(addprefix clients/,pkcs11-provider openssl pkcs11-tool p11tool python)
 # Followed on a machine with a systemd, which begins with that Debian 13.
-DEBIAN13_PAGES := documents/test_provider.py documents/test_ml_dsa_page.py nginx/test_installed.py cloudhsm/test_page.py
+DEBIAN13_PAGES := $(patsubst %,delivery/documents/test_%.py,provider ml_dsa_page) nginx/test_installed.py provider/test_page.py
 # That Debian 13 has no Traffic Server, libFuzzer of Swift, OpenSSL 4, Squid, acme-tiny or Node.js.
 DEBIAN13_LACKS := test_traffic_server or test_reader_of_references or openssl4 or test_other_programs
 # Together they cause every kind of request that the module, kmsctl and the agents send.
-DSM_TESTS := kmsctl $(patsubst %,agents/test_%.py,ephemeral keyval withdrawal) \
-	$(patsubst %,conformance/test_%.py,mechanisms states_derivation states_objects states_searching states_wrapping) \
-	conformance/test_states_encryption.py::test_every_way_to_cut vectors/test_properties.py::test_rsa_encryption \
-	pkcs11-tool/test_written_objects.py
-# These have servers or a proxy of their own.
-DSM_SKIPS := kmsctl/test_targets.py kmsctl/test_dsm.py
+DSM_TESTS := kmsctl $(patsubst %,module/conformance/test_%.py,mechanisms $(addprefix states_,derivation objects searching wrapping)) \
+	module/conformance/test_states_encryption.py::test_every_way_to_cut module/vectors/test_properties.py::test_rsa_encryption \
+	clients/pkcs11-tool/test_written_objects.py
+# These have servers or a proxy of their own, or add no kind of request.
+DSM_SKIPS := kmsctl/test_targets.py kmsctl/test_dsm.py kmsctl/files \
+	$(patsubst %,kmsctl/agents/test_%.py,ended faults nginx_log open_source_nginx outdated_node output_folder secrecy units unread_log)
 BENCH_PROGRAMS := load request sign handshakes quic_handshakes distance
 SWIFT_FILES := Sources Tests Benchmarks/shortcuts Package.swift
 MAN := docs/man
@@ -72,7 +73,7 @@ IMAGES := pkcs11-conf/container
 AWS := pkcs11-conf/aws
 
 .PHONY: help packages test-packages test-all-packages lint-packages products nginx-module provider build lint format man pictures venv venv-all \
-	client conda-programs privileges unit-tests integration-tests whole-tests dsm-tests test test-all sanitizer-build bounds \
+	client conda-programs privileges unit-tests integration-tests whole-tests dsm-tests test test-all sanitizer-build \
 	demo image-files image stacks install clean debian13 debian-testing tsan-build asan-build soak bench \
 	bench-packages bench-programs bench-shortcuts growth
 
@@ -154,7 +155,7 @@ man: venv
 
 # The pictures of docs/console.md, from a KMS that is filled for them.
 pictures: test-all-packages products venv-all
-	PYTHONPATH=Tests/Integration/support .venv/bin/python Tests/Integration/console/pictures.py $(BUILT)
+	PYTHONPATH=Tests/Integration/support .venv/bin/python Tests/Integration/kmsd/console/pictures.py $(BUILT)
 
 venv: .venv/installed
 venv-all: .venv/installed-all
@@ -256,7 +257,7 @@ stacks: lint-packages products image-files venv .venv-aws/installed
 	cd $(AWS) && tsc && CDK_OUTDIR=cdk.out node build/bin/app.js
 	.venv-aws/bin/cfn-lint --ignore-checks W3005 --template $(AWS)/cdk.out/*.template.json
 
-.venv-aws/installed: Tests/Integration/stacks/requirements.txt
+.venv-aws/installed: Tests/Integration/delivery/stacks/requirements.txt
 	@echo '== Preparing the Python environment that checks the AWS stacks (.venv-aws)'
 	$(PYTHON) -m venv --clear .venv-aws
 	.venv-aws/bin/pip install --no-compile --quiet --disable-pip-version-check --no-input -r $<
@@ -421,7 +422,7 @@ nginx-deb:
 # The packages in bare roots of Debian 12 and 13, those for rpm, the archive, and what lintian and rpmlint say.
 packaging-tests: build venv
 	@.ci/packages packaging-tests
-	.venv/bin/pytest -m 'soak or not soak' --bounds Tests/Integration/packages Tests/Integration/container Tests/Integration/stacks
+	.venv/bin/pytest -m 'soak or not soak' --bounds Tests/Integration/delivery/packages Tests/Integration/delivery/container Tests/Integration/delivery/stacks
 
 clean:
 	rm -rf .build .build-test .build-conda .build-tsan .build-asan .venv .venv-aws .venv-bench .bench .demo .pytest_cache

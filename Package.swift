@@ -82,17 +82,17 @@ let providerLinkerSettings: [LinkerSetting] = [
 /// The C host programs of Tests/Integration, linked with Cryptoki itself instead of the .so, for the sanitizer that
 /// KMS_PKCS11_SANITIZE names.
 let sanitizer = Context.environment["KMS_PKCS11_SANITIZE"]
-let hostSettings: [CSetting] = [.headerSearchPath("../../../Include"), .define("STATIC_MODULE")]
+let hostSettings: [CSetting] = [.headerSearchPath("../../../../Include"), .define("STATIC_MODULE")]
 let hostPrograms: [Target] = [
     .target(
         name: "HostSupport", dependencies: ["COpenSSL"], path: "Tests/Integration/support/c",
         sources: ["calls.c", "children.c", "host.c", "report.c", "return_values.c", "signature.c"],
-        publicHeadersPath: ".", cSettings: [.headerSearchPath("../../../../Include"), .define("STATIC_MODULE")]),
+        publicHeadersPath: ".", cSettings: hostSettings),
     .executableTarget(
-        name: "cryptoki-threads", dependencies: ["Cryptoki", "HostSupport"], path: "Tests/Integration/threads",
+        name: "cryptoki-threads", dependencies: ["Cryptoki", "HostSupport"], path: "Tests/Integration/module/threads",
         sources: ["errands.c", "threads.c", "worker.c"], cSettings: hostSettings),
     .executableTarget(
-        name: "cryptoki-badinput", dependencies: ["Cryptoki", "HostSupport"], path: "Tests/Integration/badinput",
+        name: "cryptoki-badinput", dependencies: ["Cryptoki", "HostSupport"], path: "Tests/Integration/module/badinput",
         sources: [
             "attributes.c", "badinput.c", "check.c", "ciphers.c", "find.c", "initialise.c", "interfaces.c", "objects.c",
             "sessions.c", "sign.c", "sign_init.c", "slots.c", "sweep.c",
@@ -101,7 +101,7 @@ let hostPrograms: [Target] = [
 
 /// libFuzzer brings `main`.
 let fuzzer = Target.executableTarget(
-    name: "cryptoki-fuzz", dependencies: ["Cryptoki", "HostSupport"], path: "Tests/Integration/fuzz",
+    name: "cryptoki-fuzz", dependencies: ["Cryptoki", "HostSupport"], path: "Tests/Integration/module/fuzz",
     sources: ["buffers.c", "call.c", "fuzz.c", "material.c", "mechanisms.c", "objects.c", "source.c", "templates.c"],
     cSettings: hostSettings + [.unsafeFlags(["-fsanitize=undefined", "-fno-sanitize-recover=undefined"])],
     linkerSettings: [.unsafeFlags(["-sanitize=address,fuzzer"])])

@@ -3,7 +3,7 @@ import Glibc
 import KMSSupport
 import Testing
 
-/// What users name where a file belongs. Tests/Integration/badinput has the same with the real programs.
+/// What users name where a file belongs. Tests/Integration/module/badinput has the same with the real programs.
 @Suite("A file that somebody named")
 final class GivenFileTests {
     private let folder = NSTemporaryDirectory() + "given-file-" + UUID().uuidString

@@ -188,7 +188,7 @@ def test_group_may_be_left_out_when_there_is_one(populated_kms, tmp_path):
 
 
 def test_key_file_that_names_a_key(admin, kms, name, tmp_path):
-    """As pkcs11-provider describes it; Tests/Integration/provider and cloudhsm have programs that use it."""
+    """As pkcs11-provider describes it; the tests of both providers have programs that use it."""
     key = admin.done("key", "generate", f"{name} ä", "--type", "ec", "--group", kms.group, "--json").json
     reference = admin.done("key", "reference", key["kid"])
     assert reference.out.startswith("-----BEGIN PKCS#11 PROVIDER URI-----\n")

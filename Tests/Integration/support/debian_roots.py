@@ -1,4 +1,4 @@
-"""The file systems of newer Debian releases (Tests/Integration/roots), for tests and benchmarks on this machine."""
+"""The file systems of newer Debian releases (Tests/Integration/support/roots), for tests and benchmarks on this machine."""
 
 import os
 from functools import cache
@@ -6,7 +6,7 @@ from pathlib import Path
 
 from processes import run
 
-SCRIPTS = Path(__file__).resolve().parents[1] / "roots"
+SCRIPTS = Path(__file__).resolve().parent / "roots"
 
 
 @cache
@@ -30,5 +30,5 @@ def program_of(name: str, path: str) -> list[str]:
 @cache
 def nginx_module_for(name: str) -> Path:
     """Builds the NGINX module of this clone for a root's NGINX."""
-    built = run(*in_root(name), "Sources/NginxModule/build", ".build/nginx", cwd=SCRIPTS.parents[2], timeout=300)
+    built = run(*in_root(name), "Sources/NginxModule/build", ".build/nginx", cwd=SCRIPTS.parents[3], timeout=300)
     return Path(built.stdout.decode().strip())

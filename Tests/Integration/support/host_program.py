@@ -16,12 +16,12 @@ SUPPORT = INTEGRATION / "support/c"
 
 # What each program is made of, beside the C files of this directory.
 PROGRAMS = {
-    "fork": "fork/*.c",
-    "threads": "threads/*.c",
-    "badinput": "badinput/*.c",
-    "dlclose": "linkage/dlclose.c",
-    "guest": "linkage/guest*.c",
-    "engines": "openssl/engines.c",
+    "fork": "module/fork/*.c",
+    "threads": "module/threads/*.c",
+    "badinput": "module/badinput/*.c",
+    "dlclose": "module/linkage/dlclose.c",
+    "guest": "module/linkage/guest*.c",
+    "engines": "clients/openssl/engines.c",
 }
 FLAGS = ["-std=c11", "-Wall", "-Wextra", "-Werror", "-O1", "-g"]
 LIBRARIES = ["-lcrypto", "-lpthread", "-ldl", "-lm"]

@@ -140,7 +140,7 @@ def test_programs(reader):
 
 def test_agents(reader, root):
     """With the stand-in for NGINX Plus where the page says that its API is."""
-    stand_in = (root / "Tests/Integration/agents/plus_api.py").read_bytes()
+    stand_in = (root / "Tests/Integration/kmsctl/agents/plus_api.py").read_bytes()
     reader.machine.write("/opt/plus_api.py", stand_in)
     reader.machine("systemd-run", "--unit=plus", "--setenv=PYTHONPATH=/opt", "python3", "-c", PLUS)
     asked = ("curl", "--silent", "http://127.0.0.1:8443/api/")
@@ -201,8 +201,8 @@ def test_console(reader):
 
 
 def test_every_page_is_followed():
-    tests = "".join(file.read_text() for file in Path(__file__).parents[1].glob("*/test_*.py"))
-    # Tests/Integration/packages installs.
+    tests = "".join(file.read_text() for file in Path(__file__).parents[2].rglob("test_*.py"))
+    # Tests/Integration/delivery/packages installs.
     followed = set(re.findall(r'follow\("([\w-]+)"\)', tests)) | {"approvals", "code-signing", "install", "migration"}
     assert followed == {page.stem for page in FOLDER.glob("*.md") if examples(page)}
 

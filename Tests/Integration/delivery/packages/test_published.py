@@ -96,7 +96,7 @@ class Site:
         self.start({"/etc/ssl/openssl.cnf": openssl, "/etc/nginx/conf.d/app.conf": FORTANIX_SITE})
 
     def start_cloudhsm(self):
-        published = Path(__file__).parents[1] / "cloudhsm/published.conf"
+        published = Path(__file__).parents[2] / "provider/published.conf"
         self.start({"/etc/nginx/nginx.conf": published.read_text()}, CLOUDHSM_PIN=self.api_key)
 
     def apt(self, arguments: str):

@@ -1,6 +1,6 @@
 """Records what a released version offers and stores, for test_released.py. Run it once for each release:
 
-PYTHONPATH=Tests/Integration/support .venv/bin/python Tests/Integration/released/record.py CLONE BUILD FOLDER
+PYTHONPATH=Tests/Integration/support .venv/bin/python Tests/Integration/delivery/released/record.py CLONE BUILD FOLDER
 
 CLONE is at the released commit, BUILD has its programs, FOLDER is new and beside this file.
 """

@@ -95,7 +95,7 @@ def assert_refused(copy, sentence):
 
 def create(root, copy):
     """What the emulator has after it has created the stacks."""
-    script = 'ip link set lo up && exec .venv-aws/bin/python Tests/Integration/stacks/create_stacks.py "$1"'
+    script = 'ip link set lo up && exec .venv-aws/bin/python Tests/Integration/delivery/stacks/create_stacks.py "$1"'
     return json.loads(run("unshare", "--net", "sh", "-c", script, "sh", copy, cwd=root, timeout=300).stdout)
 
 

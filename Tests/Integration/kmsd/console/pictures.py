@@ -14,7 +14,7 @@ from clients.browser import Visitor, chromium
 from kms import KMS, Binaries, running_kms
 from kmsd_checks.people import Person
 
-ROOT = Path(__file__).resolve().parents[3]
+ROOT = Path(__file__).resolve().parents[4]
 PLACE = ROOT / "docs/console"
 SITES = {"shop.example.com": 140, "www.example.com": 95, "mail.example.com": 60, "api.example.com": 38}
 

@@ -21,7 +21,7 @@ def test_the_mechanisms_are_those_of_the_document(token):
 
 def test_every_function_is_in_the_document(module):
     text = (DOCUMENTS / "functions.md").read_text()
-    header = (Path(__file__).parents[3] / "Include" / "pkcs11.h").read_text()
+    header = (Path(__file__).parents[4] / "Include" / "pkcs11.h").read_text()
     body = re.search(r"struct CK_FUNCTION_LIST_3_2 \{(.*?)\n\}", header, re.S).group(1)
     functions = set(re.findall(r"\bC_\w+", body))
     assert functions and functions - set(re.findall(r"\bC_\w+", text)) == set()

@@ -27,7 +27,7 @@ def test_cost_of_verification(kms, binaries, tmp_path):
             path = write_configuration(
                 tmp_path / f"{setting}.conf", kms.ca_file, api_endpoint=kms.url, verify_signatures=setting
             )
-            env = clean_environment(KMS_PKCS11_CONF=str(path), PYTHONPATH=str(SCRIPT.parents[1] / "support"))
+            env = clean_environment(KMS_PKCS11_CONF=str(path), PYTHONPATH=str(SCRIPT.parents[2] / "support"))
             output = run(
                 sys.executable, SCRIPT, binaries.module, kms.api_key_file, COUNT, *KEYS, env=env, timeout=300
             )

@@ -18,7 +18,7 @@ from processes import clean_environment
 
 pytestmark = pytest.mark.slow
 
-ROOT = Path(__file__).resolve().parents[3]
+ROOT = Path(__file__).resolve().parents[4]
 BUILD = ROOT / ".build-asan"
 SECONDS = int(os.environ.get("FUZZ_SECONDS", "20"))
 # What a KMS leaves to its administrator, what is refused for good, and what waits for a KMS to go.

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from processes import run
 
-INCLUDE = Path(__file__).resolve().parents[3] / "Include"
+INCLUDE = Path(__file__).resolve().parents[4] / "Include"
 OWN_TARGETS = "Cryptoki KMSBackend KMSClient KMSTransport KMSSupport KMSModel OpenSSLCrypto PKCS11Module".split()
 
 

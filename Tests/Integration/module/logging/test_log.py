@@ -137,7 +137,7 @@ def test_no_secret_in_any_place(tool, kms, authority, identity, tmp_path, system
 
 def test_the_debug_log_has_the_reason_of_an_error(binaries, root, tool):
     environment = tool(level="debug").env | {"PYTHONPATH": str(root / "Tests/Integration/support")}
-    host = root / "Tests/Integration/logging/refused_template.py"
+    host = root / "Tests/Integration/module/logging/refused_template.py"
     log = run(sys.executable, host, binaries.module, env=environment).stderr.decode()
     assert re.findall(r"debug: C_CreateObject: (.*) \(Cryptoki/\w+\.swift:\d+\)$", log, re.MULTILINE) == [
         "CKR_TEMPLATE_INCOMPLETE: CKA_VALUE is missing",

@@ -14,7 +14,7 @@ from services.dsm_proxy import DSMProxy
 from tls_material import written
 
 OLD, NEW = "system", "3.5"
-PREFIX = Path(__file__).resolve().parents[3] / ".build-conda/openssl-3.5"
+PREFIX = Path(__file__).resolve().parents[4] / ".build-conda/openssl-3.5"
 KINDS = ("kmsd", "dsm", "openbao", "aws", "google")
 
 

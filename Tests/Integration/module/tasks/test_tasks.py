@@ -8,7 +8,7 @@ from processes import clean_environment, output_of, run
 
 pytestmark = pytest.mark.slow
 
-SOURCES = [Path(__file__).resolve().parents[3] / "Sources" / name for name in ("CTaskScheduler", "CForkSupport")]
+SOURCES = [Path(__file__).resolve().parents[4] / "Sources" / name for name in ("CTaskScheduler", "CForkSupport")]
 
 
 # The thread sanitizer cannot follow a child of a process that changes stacks.

@@ -11,7 +11,7 @@ from host_program import HostPrograms, host, program_directory  # noqa: F401, fi
 
 pytestmark = pytest.mark.slow
 
-ROOT = Path(__file__).resolve().parents[3]
+ROOT = Path(__file__).resolve().parents[4]
 # Enough for every errand of errands.c twice.
 SIGNATURES = int(os.environ.get("SANITIZED_SIGNATURES", "50"))
 

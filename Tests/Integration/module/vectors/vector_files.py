@@ -6,7 +6,7 @@ from pathlib import Path
 
 from vector_calls import Call
 
-DIRECTORY = Path(__file__).resolve().parents[2] / "Vectors"
+DIRECTORY = Path(__file__).resolve().parents[3] / "Vectors"
 
 
 @dataclass(frozen=True)

@@ -14,7 +14,7 @@ from processes import run, wait_until
 from services.custom_nginx import server
 from services.reloading import api_key_file, assert_reload_fails, failures, install_new_app, new_key
 
-sys.path.insert(0, str(Path(__file__).parents[1] / "backends"))
+sys.path.insert(0, str(Path(__file__).parents[2] / "backends"))
 
 from any_backend import make_backend
 

@@ -13,7 +13,7 @@ from systemd_machine import SystemdMachine
 def bare_server(suite: str, directory: Path):
     """`suite` is Debian's name of the release."""
     home = clean_environment(HOME=str(Path.home()))
-    made = run(ROOT / "Tests/Integration/packages/make-root", suite, env=home, timeout=900)
+    made = run(ROOT / "Tests/Integration/delivery/packages/make-root", suite, env=home, timeout=900)
     with SystemdMachine(directory, None, alone=True, system=Path(made.stdout.decode().strip())) as machine:
         # Nobody is there to answer.
         machine.write("/etc/apt/apt.conf.d/90yes", 'APT::Get::Assume-Yes "true";\n')
