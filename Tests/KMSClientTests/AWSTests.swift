@@ -77,6 +77,15 @@ struct AWSTests {
         #expect(second.keys.map(\.name) == ["two"] && second.next == nil)
     }
 
+    @Test func aRepeatedMarkerEndsTheListOfAliases() throws {
+        let page = answer(200, #"{"Aliases":[],"Truncated":true,"NextMarker":"again"}"#)
+        let backend = try signedIn(to: aws { $0 == "ListAliases" ? page : twoKeys($0, $1) })
+        let error = #expect(throws: BackendError.self) {
+            try backend.listKeys(matching: KeyQuery(), page: nil, deadline: soon)
+        }
+        #expect(error?.kind == .protocolViolation)
+    }
+
     @Test func aLabelIsOneKey() throws {
         let transport = aws(twoKeys)
         let backend = try signedIn(to: transport)

@@ -79,6 +79,9 @@ def test_backup_writes_over_nothing_but_files_elsewhere(new_kms, refused, tmp_pa
     key = make_rsa_key(tmp_path / "site.key")
     assert "may hold a key" in refused(CANNOT_CREATE, "backup", "--data", kms.data, "--force", key)
 
+    key.write_text("MTExMTExMTEtMjIyMi0zMzMzLTQ0NDQtNTU1NTU1NTU1NTU1OmFuIEFQSSBrZXk=\n")
+    assert "may hold a key" in refused(CANNOT_CREATE, "backup", "--data", kms.data, "--force", key)
+
     key.write_text('{"value": "an exported key"}')
     assert "may hold a key" in refused(CANNOT_CREATE, "backup", "--data", kms.data, "--force", key)
     key.write_bytes((kms.data / "kmsd.sqlite").read_bytes())

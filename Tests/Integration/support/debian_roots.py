@@ -1,4 +1,4 @@
-"""The file systems of newer Debian releases (Tests/Integration/support/roots), for tests and benchmarks on this machine."""
+"""The file systems of newer Debian releases (see `roots`), for tests and benchmarks on this machine."""
 
 import os
 from functools import cache

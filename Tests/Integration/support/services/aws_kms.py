@@ -263,6 +263,8 @@ class Metadata:
 
             def do_POST(self):
                 body = self.rfile.read(int(self.headers["Content-Length"]))
+                if b"Action=AssumeRoleWithWebIdentity" in body:
+                    return self.assume(body.decode(), "AssumeRoleWithWebIdentity", None)
                 problem = signature_problem(self, body, dict([ACCESS_KEY]), REGION, "sts")
                 self.assume(body.decode(), "AssumeRole", problem)
 
@@ -281,8 +283,6 @@ class Metadata:
                 return self.reply(200, "text/xml", credentials_xml(operation, key).encode())
 
             def do_GET(self):
-                if self.path.startswith("/?"):
-                    return self.assume(self.path[2:], "AssumeRoleWithWebIdentity", None)
                 metadata.requests.append(f"GET {self.path}")
                 role = "/latest/meta-data/iam/security-credentials/"
                 if self.path.startswith("/latest/") and self.headers["X-aws-ec2-metadata-token"] != "session-token":

@@ -1,0 +1,88 @@
+"""The manifest is true by itself, and only a safe build is installed."""
+
+import json
+import os
+import re
+
+import pytest
+
+from processes import clean_environment, output_of, run
+
+PRODUCTS = ("libkms_pkcs11.so", "libkms_openssl.so", "kmsctl", "kmsd")
+TOOLCHAIN = {"Dispatch", "Foundation", "FoundationEssentials", "Glibc", "Synchronization", "Testing"}
+
+
+def swift(*arguments, cwd, **variables):
+    return run("swift", *arguments, cwd=cwd, env=os.environ | variables, timeout=3600).stdout
+
+
+def install(root, built, tree, target="install"):
+    return run("make", target, f"BUILT={built}", f"DESTDIR={tree}", cwd=root, env=clean_environment(), check=False)
+
+
+@pytest.fixture
+def built(binaries, tmp_path):
+    for name in PRODUCTS:
+        (tmp_path / name).symlink_to(binaries.kmsd.with_name(name))
+    return tmp_path
+
+
+@pytest.fixture
+def clone(root, tmp_path):
+    run("git", "clone", "--quiet", root, tmp_path / "kms-pkcs11")
+    return tmp_path / "kms-pkcs11"
+
+
+def test_the_manifest_names_every_import(root):
+    files = [*root.glob("Sources/**/*.swift"), *root.glob("Tests/*Tests/**/*.swift")]
+    imports = {name for file in files for name in re.findall(r"^(?:\w+ )?import (\w+)$", file.read_text(), re.M)}
+    assert imports - set(re.findall(r'"(\w+)"', (root / "Package.swift").read_text())) == TOOLCHAIN
+
+
+@pytest.mark.parametrize("name", ["libkms_pkcs11.so", "kmsctl", "kmsd"])
+def test_nothing_is_installed_if_a_product_lacks_the_workaround(root, binaries, built, name):
+    (built / name).unlink()
+    run("objcopy", "--strip-symbol=kms_safe_metadata", binaries.kmsd.with_name(name), built / name)
+    result = install(root, built, built / "tree")
+    assert result.returncode != 0 and f"{name} was not built by make" in output_of(result)
+    assert not (built / "tree").exists()
+
+
+def test_the_client_is_installed_without_kmsd(root, built):
+    (built / "kmsd").unlink()
+    assert "make install-client" in output_of(install(root, built, built / "tree"))
+    assert not (built / "tree").exists()
+    assert install(root, built, built / "tree", "install-client").returncode == 0
+    assert {"kms_pkcs11.so", "kms_openssl.so", "kmsctl"} <= {file.name for file in (built / "tree").rglob("*")}
+
+
+@pytest.mark.slow
+def test_the_client_needs_no_package_of_kmsd(root, tmp_path):
+    dump = swift("package", "--scratch-path", tmp_path, "dump-package", cwd=root, KMS_PKCS11_CLIENT_ONLY="1")
+    packages = {one["sourceControl"][0]["identity"] for one in json.loads(dump)["dependencies"]}
+    assert packages == {"swift-argument-parser", "tomlkit"}
+
+
+@pytest.mark.soak
+@pytest.mark.timeout(0)
+def test_swift_build_and_swift_test(clone, tmp_path):
+    swift("build", cwd=clone)
+    assert "was not built by make" in output_of(install(clone, ".build/debug", tmp_path / "tree"))
+    assert re.search(rb"Test run with \d{3,} tests.* passed", swift("test", cwd=clone))
+
+
+@pytest.mark.soak
+@pytest.mark.timeout(0)
+def test_another_package_depends_on_a_version(clone, tmp_path):
+    run("git", "tag", "99.0.0", cwd=clone)
+    package = tmp_path / "other"
+    (package / "Sources/other").mkdir(parents=True)
+    (package / "Sources/other/main.swift").write_text("import CPKCS11\nprint(C_Initialize(nil), C_Finalize(nil))")
+    (package / "Package.swift").write_text(f"""// swift-tools-version: 6.3
+import PackageDescription
+let module = Target.Dependency.product(name: "kms_pkcs11", package: "kms-pkcs11")
+let package = Package(
+    name: "other", dependencies: [.package(url: "file://{clone}", from: "99.0.0")],
+    targets: [.executableTarget(name: "other", dependencies: [module])])
+""")
+    assert swift("run", cwd=package) == b"0 0\n"
