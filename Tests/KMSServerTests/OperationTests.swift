@@ -1,6 +1,7 @@
 import FoundationEssentials
 import KMSServer
 import KMSStore
+import KMSSupport
 import Logging
 import NIOCore
 import NIOEmbedded

@@ -42,7 +42,7 @@ def test_the_manifest_names_every_import(root):
 @pytest.mark.parametrize("name", ["libkms_pkcs11.so", "kmsctl", "kmsd"])
 def test_nothing_is_installed_if_a_product_lacks_the_workaround(root, binaries, built, name):
     (built / name).unlink()
-    run("objcopy", "--strip-symbol=kms_safe_metadata", binaries.kmsd.with_name(name), built / name)
+    (built / name).write_bytes(binaries.kmsd.with_name(name).read_bytes().replace(b"kms_safe_metadata", bytes(17)))
     result = install(root, built, built / "tree")
     assert result.returncode != 0 and f"{name} was not built by make" in output_of(result)
     assert not (built / "tree").exists()

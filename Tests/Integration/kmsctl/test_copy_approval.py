@@ -40,6 +40,8 @@ class Move:
         self.tool = type(kmsctl)(kmsctl.binary, KMS_PKCS11_CONF=str(self.file), HOME=str(folder))
         self.as_app = ["--slot", "old", "--api-key-file", written(folder / "app", self.slots[0]["api_key"].encode())]
         self.arguments = ["key", "copy", "--group", self.name, "--to", "new", *self.as_app]
+        # The destination generates an RSA-4096 key, which has no upper bound on a busy machine.
+        self.arguments += ["--timeout", "600"]
 
     def configure(self, **source):
         slots = (self.slots[0] | source, self.slots[1])

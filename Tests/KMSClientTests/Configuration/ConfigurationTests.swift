@@ -287,7 +287,7 @@ private let privateKey = TestIdentity.privateKey
 
     private func installed(_ name: String) throws -> String {
         let root = URL(fileURLWithPath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
-            .deletingLastPathComponent()
+            .deletingLastPathComponent().deletingLastPathComponent()
         return try String(contentsOfFile: root.appendingPathComponent(name).path, encoding: .utf8)
     }
 

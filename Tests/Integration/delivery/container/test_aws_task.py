@@ -16,7 +16,7 @@ RUN = "podman run --network host --read-only --tmpfs /run:mode=1777 $OPTIONS"
 @pytest.fixture(scope="module")
 def services(host):
     """They end with the host's namespaces."""
-    host.shell(f"PYTHONPATH={HERE.parent}/support {sys.executable} -B {HERE}/aws_services.py >aws.log 2>&1 &")
+    host.shell(f"PYTHONPATH={HERE.parents[1]}/support {sys.executable} -B {HERE}/aws_services.py >aws.log 2>&1 &")
     wait_until((host.folder / "task.env").exists, f"the emulator's start (see {host.folder}/aws.log)")
 
 

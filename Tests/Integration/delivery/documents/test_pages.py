@@ -222,4 +222,4 @@ def test_commands_for_developers_exist(root, page):
             run(*command.split(), "--collect-only", "-q", cwd=root)
         if command.startswith("swift test"):
             suite = command.split()[-1]
-            assert any(f"struct {suite}" in file.read_text() for file in (root / "Tests").glob("*Tests/*.swift"))
+            assert any(f"struct {suite}" in file.read_text() for file in (root / "Tests").glob("*Tests/**/*.swift"))

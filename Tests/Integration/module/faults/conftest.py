@@ -34,7 +34,7 @@ class Host:
 
     def __init__(self, module: Path, pin_file: Path, env: dict[str, str], log: Path, timeout: float):
         command = [sys.executable, HERE / "host.py", module, pin_file, SIGNING, DECRYPTING]
-        env = env | {"PYTHONPATH": str(HERE.parent / "support")}
+        env = env | {"PYTHONPATH": str(HERE.parents[1] / "support")}
         with open(log, "ab") as errors:
             self._process = subprocess.Popen(
                 [str(word) for word in command], env=env, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors

@@ -4,7 +4,7 @@ import re
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
-SUPPORT = HERE.parent / "support/c"
+SUPPORT = HERE.parents[1] / "support/c"
 
 # From where data comes: so and so many bytes, or what an earlier call gave.
 SIZED, KEPT = 0, 80

@@ -15,7 +15,7 @@ DEADLINE = 8.0
 
 
 def test_packets_that_are_swallowed(binaries, tmp_path, bound):
-    environment = clean_environment(PYTHONPATH=str(HERE.parent / "support"))
+    environment = clean_environment(PYTHONPATH=str(HERE.parents[1] / "support"))
     command = [*as_root(), "unshare", "--net", "env", *(f"{name}={value}" for name, value in environment.items())]
     programs = [binaries.module, binaries.kmsd, binaries.kmsctl]
     output = run(*command, sys.executable, HERE / "dead_peer.py", *programs, tmp_path, timeout=300).stdout
