@@ -7,7 +7,7 @@
 # make image    container images of NGINX with a key in the KMS, and of kmsd, with podman or docker
 # make stacks   the AWS stacks that run the first image behind a load balancer, as templates
 # make products module, kmsd and kmsctl, in .build/release
-# make client   everything but kmsd, for any other KMS; make install-client installs it
+# make client   the products without kmsd, for any other KMS; then use make install-client
 # make provider only OpenSSL's provider, for another OpenSSL (OPENSSL_PREFIX=/opt/openssl-4); needs no Swift
 # make install  module, programs, samples and manual pages (DESTDIR, PREFIX); make uninstall removes them
 # make deb      packages for Debian and Ubuntu, in .build/packages; make rpm and make tarball for other systems
@@ -105,15 +105,16 @@ products: packages nginx-module
 	@echo '== Building module, kmsd and kmsctl (the first time takes some minutes)'
 	@.ci/build release
 
+# The NGINX module uses the core that Swift leaves idle at times.
 client:
 	@.ci/packages client
-	@$(MAKE) --no-print-directory --old-file=packages nginx-module
 	@echo '== Building module, provider and kmsctl (the first time takes some minutes)'
-	@KMS_PKCS11_CLIENT_ONLY=1 .ci/build release
+	@nice -n 19 $(NGINX_MODULE) & KMS_PKCS11_CLIENT_ONLY=1 .ci/build release && wait $$!
 
 # In .build/nginx/VERSION. Exit code 69: this system has no headers of NGINX, and the other products do not need them.
+NGINX_MODULE = Sources/NginxModule/build .build/nginx >/dev/null || [ $$? -eq 69 ]
 nginx-module: packages
-	@Sources/NginxModule/build .build/nginx >/dev/null || [ $$? -eq 69 ]
+	@$(NGINX_MODULE)
 
 # For the OpenSSL below OPENSSL_PREFIX, or for the compiler's own. The link options are those of Package.swift.
 PROVIDER ?= .build/provider/kms_openssl.so
@@ -398,7 +399,7 @@ endef
 # What `make install` wrote. Configurations, keys and kmsd's data stay.
 uninstall:
 	rm -rf $(DESTDIR)$(MODULE_DIR) $(DESTDIR)$(SAMPLES)
-	cd $(DESTDIR)$(PREFIX)/bin && rm -f kmsd kmsctl sdkms_agent.sh sdkms_get_ephemeral_tls_cert.py
+	rm -f $(DESTDIR)$(PREFIX)/bin/{kmsd,kmsctl,sdkms_agent.sh,sdkms_get_ephemeral_tls_cert.py}
 	for page in docs/man/*.[1-8]; do \
 		rm -f $(DESTDIR)$(PREFIX)/share/man/man$${page##*.}/$${page##*/}; \
 	done
