@@ -139,6 +139,7 @@ let package = Package(
         // C: system libraries and the places where Swift cannot say what must be said.
         .systemLibrary(name: "CPKCS11", path: "Include"),
         .systemLibrary(name: "CCurl", providers: [.apt(["libcurl4-openssl-dev"])]),
+        .systemLibrary(name: "CLibSSL", pkgConfig: "openssl", providers: [.apt(["libssl-dev"])]),
         .systemLibrary(name: "COpenSSL", pkgConfig: "openssl", providers: [.apt(["libssl-dev"])]),
         .systemLibrary(name: "CQRCode", providers: [.apt(["libqrcodegen-dev"])]),
         .systemLibrary(name: "CStorage", providers: [.apt(["libsqlite3-dev", "zlib1g-dev"])]),
@@ -159,6 +160,7 @@ let package = Package(
         .target(name: "FortanixAPI", dependencies: ["KMSModel"], swiftSettings: strict),
         .target(name: "KMSConfiguration", dependencies: ["KMSSupport", "TOMLKit"], swiftSettings: strict),
         .target(name: "OpenSSLCrypto", dependencies: ["COpenSSL", "KMSModel", "KMSSupport"], swiftSettings: strict),
+        .target(name: "KMSChains", dependencies: ["FortanixAPI", "OpenSSLCrypto"], swiftSettings: strict),
 
         // The module, from the network up.
         .target(
@@ -202,7 +204,7 @@ let package = Package(
         .target(
             name: "KMSServer",
             dependencies: [
-                "CConsole", "CQRCode", "KMSConfiguration", "KMSStore",
+                "CConsole", "CQRCode", "KMSChains", "KMSConfiguration", "KMSStore",
                 .product(name: "Configuration", package: "swift-configuration"),
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "HummingbirdCore", package: "hummingbird"),
@@ -226,11 +228,13 @@ let package = Package(
         .target(
             name: "CommandSupport",
             dependencies: [
-                "CProcess", "FortanixAPI", "KMSModel", "KMSSupport", "OpenSSLCrypto",
+                "CProcess", "KMSChains",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ],
             swiftSettings: strict),
-        .target(name: "KMSAdmin", dependencies: ["CommandSupport", "KMSClient"], swiftSettings: withoutFoundation),
+        .target(
+            name: "KMSAdmin", dependencies: ["CLibSSL", "CommandSupport", "KMSClient"], swiftSettings: withoutFoundation
+        ),
         .target(name: "KMSAgents", dependencies: ["KMSAdmin"], swiftSettings: withoutFoundation),
         .target(name: "KMSDoctor", dependencies: ["KMSAdmin"], swiftSettings: withoutFoundation),
         .executableTarget(
@@ -242,6 +246,7 @@ let package = Package(
         .testTarget(name: "CryptokiTests", dependencies: ["Cryptoki", "TestSupport"], swiftSettings: unoptimised),
         .testTarget(name: "KMSAdminTests", dependencies: ["KMSAdmin", "TestSupport"], swiftSettings: unoptimised),
         .testTarget(name: "KMSAgentsTests", dependencies: ["KMSAgents", "TestSupport"], swiftSettings: unoptimised),
+        .testTarget(name: "KMSChainsTests", dependencies: ["KMSChains", "TestSupport"], swiftSettings: unoptimised),
         .testTarget(name: "KMSClientTests", dependencies: ["KMSClient", "TestSupport"], swiftSettings: unoptimised),
         .testTarget(name: "KMSSupportTests", dependencies: ["KMSSupport"], swiftSettings: unoptimised),
         .testTarget(

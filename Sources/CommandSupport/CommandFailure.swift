@@ -1,4 +1,5 @@
 import FortanixAPI
+import KMSChains
 
 /// The error of every command, agent and step of doctor: a sentence, a remedy, and the exit code.
 package struct CommandFailure: Error {
@@ -56,7 +57,11 @@ package struct CommandFailure: Error {
     }
 
     /// Other errors come from OpenSSL, and concern a key or a certificate.
-    package init(_ error: any Error) { self = error as? CommandFailure ?? CommandFailure(.data, "\(error)") }
+    package init(_ error: any Error) {
+        let problem = error as? ChainProblem
+        self =
+            error as? CommandFailure ?? CommandFailure(.data, problem?.message ?? "\(error)", remedy: problem?.remedy)
+    }
 
     /// Whether the server responded without a usable result.
     package var isRefusal: Bool { code == .refused || code == .invalidResponse }

@@ -62,11 +62,11 @@ package enum KeyFileInput {
     package static func noteOthers(than certificate: [UInt8], in file: KeyFile, _ path: String) {
         let count = file.certificates.count - 1
         guard count > 0 else { return }
-        let subject = CertificateFacts(der: certificate)?.subject ?? "the server"
+        let subject =
+            CertificateFacts(der: certificate).flatMap { $0.subject.isEmpty ? nil : $0.subject } ?? "the server"
         Output.note(
-            "\(path) has \(count) more certificate\(count == 1 ? "" : "s"); only the one for \(subject) was imported."
-                + " Its intermediates are stored with it for `kmsctl agent deploy`. With kmsd and DSM, `kmsctl agent"
-                + " keyval --chain NAME` needs each as a separate object.")
+            "\(path) has \(count) more certificate\(count == 1 ? "" : "s"); only the one for \(subject) was imported,"
+                + " together with its intermediates.")
     }
 
     private static func askPassphrase(of path: String) throws -> Secret {

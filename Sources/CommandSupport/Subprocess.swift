@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import FoundationEssentials
 import Glibc
 import KMSSupport
 
@@ -8,6 +9,27 @@ package enum Subprocess {
         /// The predicate of a sentence, such as "exited with status 1".
         package let reason: String
         package var hasStarted: Bool = true
+    }
+
+    /// Runs a program, and returns what it prints.
+    ///
+    /// - Parameter command: gets a private directory, which is deleted afterwards.
+    package static func capture(
+        environment: ChildEnvironment, _ command: (String) throws -> [String]
+    ) throws -> (output: String, failure: Failure?) {
+        // TMPDIR can be too long for the path of a socket.
+        guard let folder = TemporaryPath.makeFolder("/tmp/kmsctl-") else {
+            throw CommandFailure(.input, "cannot create a directory in /tmp: \(String(cString: strerror(errno)))")
+        }
+        defer { try? FileManager.default.removeItem(atPath: folder) }
+        let (arguments, file) = (try command(folder), folder + "/output")
+        var failure: Failure?
+        do {
+            try run(arguments, environment: environment, seconds: 120, outputFile: file)
+        } catch {
+            failure = error
+        }
+        return (String(decoding: (try? GivenFile(path: file).bytes) ?? [], as: UTF8.self), failure)
     }
 
     /// - Parameter arguments: the first is looked up in PATH.

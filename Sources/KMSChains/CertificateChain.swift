@@ -1,5 +1,4 @@
 // SPDX-License-Identifier: Apache-2.0
-import CommandSupport
 import FortanixAPI
 import FoundationEssentials
 import KMSModel
@@ -10,20 +9,28 @@ import OpenSSLCrypto
 package struct CertificateChain {
     package let leaf: Certificate
     package private(set) var issuers: [Certificate] = []
-    /// The leaf's notAfter, in seconds since 1970.
-    package let expiry: Int64
+    /// The leaf's notBefore and notAfter, in seconds since 1970.
+    package let validity: ClosedRange<Int64>
+    package var expiry: Int64 { validity.upperBound }
+    package var notes: ChainNotes = ChainNotes()
+    let context: LibraryContext
     /// The leaf's SubjectPublicKeyInfo, comparable with `Sobject.publicKeyInfo`.
     package let publicKeyInfo: [UInt8]
+    private let candidates: [Certificate]
     /// The candidates that have the name of the last certificate's issuer.
-    private var namesakes: [Certificate] = []
+    private var namesakes: [Certificate] { candidates.filter { $0.subject == top.issuer && top.subject != top.issuer } }
 
     /// - Parameter candidates: possible issuers. Roots and unrelated certificates are left out.
-    package init(_ leaf: Certificate, candidates: [Certificate]) throws {
-        let context = try ToolContext.get()
-        self.leaf = leaf
-        expiry = (try? leaf.validity(in: context).upperBound) ?? 0
-        publicKeyInfo = normalized(leaf.subjectPublicKeyInfo)
+    package init(_ leaf: Certificate, candidates: [Certificate], in context: LibraryContext) throws {
+        (self.leaf, self.candidates, self.context) = (leaf, candidates, context)
+        validity = (try? leaf.validity(in: context)) ?? 0...0
+        publicKeyInfo = PublicKey.normalized(leaf.subjectPublicKeyInfo, in: context)
+        // A bundle can have an intermediate twice: expired and renewed.
+        func isValid(_ issuer: Certificate) -> Bool {
+            (try? issuer.validity(in: context).contains(Timestamp.now.seconds)) == true
+        }
         var rest = candidates.filter { $0.subject != $0.issuer && $0.der != leaf.der }
+        rest = rest.filter(isValid) + rest.filter { !isValid($0) }
         var last = leaf
         while issuers.count < Self.maxIssuers,
             let next = try rest.firstIndex(where: {
@@ -37,12 +44,11 @@ package struct CertificateChain {
             last = rest.remove(at: next)
             issuers.append(last)
         }
-        namesakes = candidates.filter { $0.subject == last.issuer && last.subject != last.issuer }
     }
 
     /// Says why the chain ends early; nil if it does not, or if OpenSSL lacks the signature's algorithm.
     package func brokenLink() throws -> String? {
-        let (context, last) = (try ToolContext.get(), issuers.last ?? leaf)
+        let last = top
         guard !namesakes.isEmpty, try last.securityBits(in: context).signature != 0,
             try !namesakes.contains(where: { try last.isIssued(by: $0, in: context) })
         else { return nil }
@@ -50,20 +56,20 @@ package struct CertificateChain {
             "the chain is broken: certificate \(certificates.count) is damaged, or was not issued by the CA certificate that comes with it"
     }
 
-    /// Warns before an import, which stores the chain only up to a broken link.
-    package func noteBrokenLink() throws {
-        if let problem = try brokenLink() { Output.note("\(problem). Clients may reject it") }
-    }
-
     private static var maxIssuers: Int { 8 }
 
-    package init(file path: String) throws {
-        let remedy = "Provide the certificate chain as PEM."
-        let content = try KeyFileInput.read(path, what: "the certificate chain", remedy: remedy)
-        guard let all = try? content.chain(in: ToolContext.get()), let leaf = all.first else {
-            throw KeyFileInput.failure(content.lacks("certificate"), path, remedy: remedy)
-        }
-        try self.init(leaf, candidates: all)
+    /// The last certificate. Its issuer is the trust anchor that clients need.
+    var top: Certificate { issuers.last ?? leaf }
+
+    /// The trust anchor, if it was among the candidates.
+    var root: Certificate? {
+        namesakes.first { $0.subject == $0.issuer && (try? top.isIssued(by: $0, in: context)) == true }
+    }
+
+    func keeping(issuers count: Int) -> CertificateChain {
+        var chain = self
+        chain.issuers = Array(issuers.prefix(count))
+        return chain
     }
 
     package var certificates: [Certificate] { [leaf] + issuers }
@@ -72,50 +78,54 @@ package struct CertificateChain {
 
     package func pem() throws -> [UInt8] { try KeyFile.text(of: der) }
 
+    /// The leaf's serial number, as `openssl x509 -serial` prints it.
+    package var serial: String {
+        let digits = serialBytes.count > 1 && serialBytes.first == 0 ? serialBytes.dropFirst() : serialBytes
+        return String(decoding: Hex.encode(Array(digits)), as: UTF8.self).uppercased()
+    }
+
+    /// The content of the DER integer. RFC 5280 allows 20 bytes, so the header has two.
+    package var serialBytes: ArraySlice<UInt8> { leaf.serialNumber.dropFirst(2) }
+
+    /// The SHA-256 of the leaf, in hexadecimal.
+    package var fingerprint: String { digest(of: leaf.der) }
+
+    package var issuerName: String { leaf.issuerText(in: context) }
+
+    func digest(of bytes: [UInt8]) -> String {
+        String(decoding: Hex.encode((try? Digest.hash(bytes, .sha256, in: context)) ?? []), as: UTF8.self)
+    }
+
     // MARK: In a security object
 
-    // The object's value is the leaf. The issuers are in its metadata, so one request stores the whole chain, and
-    // reading it needs no EXPORT permission. Their PEM is split, because an entry holds at most 4,096 bytes.
-    static var metadataPrefix: String { "issuers-" }
-
     /// The request that stores this chain.
-    package func material() throws -> SobjectRequest {
+    package func material() -> SobjectRequest {
         var request = SobjectRequest()
         request.objType = .certificate
         request.keyOps = [.verify]
         request.value = Data(leaf.der)
-        let text = try KeyFile.text(of: issuers.map(\.der)).filter { $0 != UInt8(ascii: "\n") }
-        let parts = stride(from: 0, to: text.count, by: 4_096).enumerated().map { index, start in
-            (Self.metadataPrefix + "\(index + 1)", String(decoding: text[start...].prefix(4_096), as: UTF8.self))
-        }
-        if !parts.isEmpty { request.customMetadata = Dictionary(parts) { first, _ in first } }
+        var fields = ChainMetadata.fields(issuers: issuers.map(\.der))
+        fields[ChainMetadata.notes] = notesText
+        if !fields.isEmpty { request.customMetadata = fields }
         return request
     }
 
-    package init(value: Data?, metadata: [String: String]?, candidates: [Certificate] = []) throws {
-        let parts = (1...).lazy.map { metadata?[Self.metadataPrefix + "\($0)"] }.prefix { $0 != nil }
-        let text = Array(parts).compactMap(\.self).joined()
-        do {
-            let context = try ToolContext.get()
-            let stored = text.isEmpty ? [] : try KeyFile(Secret(text), in: context).chain(in: context)
-            try self.init(try Certificate(der: Array(value ?? Data()), in: context), candidates: stored + candidates)
-        } catch {
-            throw CommandFailure(
-                .refused, "a stored certificate chain is damaged: \(error)",
-                remedy: "Store it again with `kmsctl cert import --replace`.")
+    package init(value: Data?, metadata: [String: String]?, candidates: [Certificate] = [], in context: LibraryContext)
+        throws
+    {
+        guard let issuers = ChainMetadata.issuers(in: metadata) else {
+            throw CryptoError("its intermediates are not PEM")
         }
+        let stored = try issuers.map { try Certificate(der: $0, in: context) }
+        try self.init(
+            try Certificate(der: Array(value ?? Data()), in: context), candidates: stored + candidates, in: context)
+        readNotes(metadata?[ChainMetadata.notes])
     }
 }
 
-extension Sobject {
-    /// The key's SubjectPublicKeyInfo, in an encoding that does not depend on the KMS.
-    package var publicKeyInfo: [UInt8]? { pubKey.map { normalized(Array($0)) } }
-
-    package var certificate: Certificate? {
-        objType == .certificate ? value.flatMap { try? Certificate(der: Array($0), in: ToolContext.get()) } : nil
+extension PublicKey {
+    /// A SubjectPublicKeyInfo in an encoding that does not depend on the KMS.
+    package static func normalized(_ info: [UInt8], in context: LibraryContext) -> [UInt8] {
+        (try? PublicKey(subjectPublicKeyInfo: info, in: context).subjectPublicKeyInfo()) ?? info
     }
-}
-
-private func normalized(_ info: [UInt8]) -> [UInt8] {
-    (try? PublicKey(subjectPublicKeyInfo: info, in: ToolContext.get()).subjectPublicKeyInfo()) ?? info
 }

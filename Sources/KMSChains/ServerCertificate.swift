@@ -1,4 +1,3 @@
-import CommandSupport
 import FoundationEssentials
 import KMSModel
 import KMSSupport
@@ -15,9 +14,11 @@ package struct ServerCertificate {
     private let publicKey: [UInt8]
     private let rules: CertificateRules
 
-    /// - Throws: `CommandFailure` when `chain` is empty or cannot be read.
+    /// - Throws: `ChainProblem` when `chain` is empty or cannot be read.
     package init(_ chain: [Certificate], rules: CertificateRules) throws {
-        guard let first = chain.first else { throw CommandFailure(.data, "there is no certificate") }
+        guard let first = chain.first else {
+            throw ChainProblem(.unusable, "there is no certificate", remedy: "Import one.")
+        }
         self.chain = chain
         self.rules = rules
         validity = try first.validity(in: rules.context)
@@ -41,40 +42,36 @@ package struct ServerCertificate {
     /// Whether NGINX would load it, and clients would accept it for `host` now.
     ///
     /// - Parameter host: nil accepts any names.
-    /// - Throws: `CommandFailure` that says why not.
+    /// - Throws: `ChainProblem` that says why not.
     package func check(host: String?) throws {
-        for (index, certificate) in chain.enumerated() {
-            let name = Self.name(index)
-            let validity = try certificate.validity(in: rules.context)
-            if rules.now > validity.upperBound {
-                throw CommandFailure(
-                    .data, "\(name) expired on \(Timestamp(seconds: validity.upperBound).rfc3339)",
-                    remedy: "Import a renewed certificate into the KMS.")
-            }
-            if rules.now < validity.lowerBound {
-                throw CommandFailure(
-                    .data, "\(name) is not valid before \(Timestamp(seconds: validity.lowerBound).rfc3339)",
-                    remedy: "Check the clock of this machine.")
-            }
-        }
+        for (index, certificate) in chain.enumerated() { try rules.checkDates(certificate, Self.name(index)) }
         if let host, try !chain[0].covers(host: host, acceptsCommonName: rules.acceptsCommonName, in: rules.context) {
-            throw CommandFailure(
-                .data, "the certificate is not for this host: it has no such subject alternative name",
+            throw ChainProblem(
+                .unusable, "the certificate is not for this host: it has no such subject alternative name",
                 remedy: "Specify the host's own certificate, or have one issued with this name.")
         }
         try checkKey()
         for (index, certificate) in chain.enumerated() { try rules.checkStrength(certificate, Self.name(index)) }
         guard try chain[0].isForServers(in: rules.context) else {
-            throw CommandFailure(
-                .data, "the certificate is not for TLS servers: its (extended) key usage forbids it",
+            throw ChainProblem(
+                .unusable, "the certificate is not for TLS servers: its (extended) key usage forbids it",
                 remedy: "Use a certificate for server authentication.")
         }
         for (index, pair) in zip(chain, chain.dropFirst()).enumerated() {
             guard try pair.0.isIssued(by: pair.1, in: rules.context) else {
-                throw CommandFailure(
-                    .data, "the chain is not in order: certificate \(index + 2) did not issue certificate \(index + 1)",
+                throw ChainProblem(
+                    .unusable,
+                    "the chain is not in order: certificate \(index + 2) did not issue certificate \(index + 1)",
                     remedy: "List the server's certificate first, then the one that issued it, and so on.")
             }
+        }
+        if let top = chain.dropFirst().last,
+            try chain[0].objection(trusting: top, through: chain, in: rules.context) != nil
+        {
+            throw ChainProblem(
+                .unusable, "the constraints of an intermediate do not permit the certificate",
+                remedy: "Use a CA that can issue server certificates for these names. `openssl verify` has the details."
+            )
         }
     }
 
@@ -89,8 +86,8 @@ package struct ServerCertificate {
         switch curve {
         case .nistP256, .nistP384, .nistP521, .ed25519, .ed448: break
         case .nistP224, .secP256K1, .x25519, .x448:
-            throw CommandFailure(
-                .data, "TLS servers cannot use a key on the curve \(curve.rawValue)",
+            throw ChainProblem(
+                .unusable, "TLS servers cannot use a key on the curve \(curve.rawValue)",
                 remedy: "Use RSA, P-256, P-384, P-521 or Ed25519.")
         }
     }
@@ -107,51 +104,20 @@ package struct ServerCertificate {
     /// Seconds until it is to be renewed: at two thirds of its lifetime, less up to a tenth, which differs from
     /// certificate to certificate, so that a hundred servers do not come at once. It is in the certificate's own hash, so
     /// that an agent that starts again comes to the same time.
-    package var untilRenewal: Int {
+    package var untilRenewal: Int { Int(clamping: max(0, renewalTime - rules.now)) }
+
+    package var renewalTime: Int64 {
         let length = validity.upperBound - validity.lowerBound
-        let jitter = length * Int64(chain[0].checkValue.first ?? 0) / 2_560
-        return Int(clamping: max(0, validity.lowerBound + length * 2 / 3 - jitter - rules.now))
+        return validity.lowerBound + length * 2 / 3 - jitter(upTo: length / 10)
     }
+
+    /// A time in the window that the CA suggests. At least a quarter of the lifetime remains for retries and alerts.
+    package func renewalTime(in window: ClosedRange<Int64>) -> Int64 {
+        let latest = validity.upperBound - (validity.upperBound - validity.lowerBound) / 4
+        return min(latest, window.lowerBound + jitter(upTo: window.upperBound - window.lowerBound))
+    }
+
+    private func jitter(upTo seconds: Int64) -> Int64 { seconds * Int64(chain[0].checkValue.first ?? 0) / 256 }
 
     package func pem() throws -> [UInt8] { try chain.flatMap { try $0.pem() } }
-}
-
-/// By what certificates are judged.
-package struct CertificateRules {
-    package let context: LibraryContext
-    /// Also a common name where there is no alternative name.
-    var acceptsCommonName: Bool
-
-    /// Seconds since 1970.
-    package var now: Int64 { clock().seconds }
-    private let clock: () -> Timestamp
-
-    package init(acceptsCommonName: Bool = false, clock: @escaping () -> Timestamp = { .now }) throws {
-        (context, self.acceptsCommonName, self.clock) = (try ToolContext.get(), acceptsCommonName, clock)
-    }
-
-    package static var newerOpenSSL: String { "Use a system with a newer OpenSSL, or a key and a CA of another type." }
-
-    /// OpenSSL's security level 2, the default of Debian, Ubuntu and RHEL.
-    private static var minSecurityBits: Int { 112 }
-
-    /// - Parameter name: what the error calls the certificate.
-    /// - Throws: `CommandFailure` if NGINX or its clients would refuse the certificate.
-    package func checkStrength(_ certificate: Certificate, _ name: String) throws {
-        if let obstacle = certificate.obstacle(in: context) {
-            throw CommandFailure(
-                .data, "\(name) is unusable on this machine: \(obstacle)", remedy: CertificateRules.newerOpenSSL)
-        }
-        let bits = try certificate.securityBits(in: context)
-        guard bits.key >= Self.minSecurityBits else {
-            throw CommandFailure(
-                .data, "\(name) has a weak key, which NGINX refuses",
-                remedy: "Replace it with a certificate for an RSA key of at least 2048 bits, or for a P-256 key.")
-        }
-        if let signature = bits.signature, signature < Self.minSecurityBits {
-            throw CommandFailure(
-                .data, "\(name) has a weak signature, such as SHA-1 or MD5, which NGINX or its clients refuse",
-                remedy: "Replace it with a certificate that is signed with SHA-256 or stronger.")
-        }
-    }
 }

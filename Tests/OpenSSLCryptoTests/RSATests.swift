@@ -232,7 +232,9 @@ struct RSATests {
             #expect(try open(given, [1])?.equals(Secret("text")) == true)
             #expect(try open(given, []) == nil)
         }
-        for wrong in [[], [0], [0] + block, Array(block.drop { $0 == 0 }.dropFirst())] { #expect(try open(wrong, [1]) == nil) }
+        for wrong in [[], [0], [0] + block, Array(block.drop { $0 == 0 }.dropFirst())] {
+            #expect(try open(wrong, [1]) == nil)
+        }
     }
 
     @Test("what a signature signs is recovered")

@@ -4,6 +4,7 @@ import FortanixAPI
 import FoundationEssentials
 import KMSAdmin
 import KMSBackend
+import KMSChains
 import KMSClient
 import KMSModel
 import KMSSupport
@@ -34,6 +35,7 @@ package final class MemoryKMS: KeyManager {
     package func certificateName(ofKey name: String) -> String? { name + "-cert" }
     package func checkRenewable(key name: String, rotates: Bool) {}
     package func chain(ofKey name: String) -> CertificateChain? { stored }
+    package func chains(ofKey name: String) -> [CertificateChain] { stored?.history ?? [] }
     package func retireVersions(ofKey name: String, grace: Int64) {}
 
     package func rotate(key name: String) throws -> Sobject {
@@ -47,7 +49,8 @@ package final class MemoryKMS: KeyManager {
 
     package func store(certificate: SobjectRequest, replacing: Bool) throws -> Sobject {
         guard canStore else { throw CommandFailure(.unreachable, "the KMS is down") }
-        stored = try CertificateChain(value: certificate.value, metadata: certificate.customMetadata)
+        stored = try CertificateChain(value: certificate.value, metadata: certificate.customMetadata).overwriting(
+            stored)
         return try key("www")
     }
 

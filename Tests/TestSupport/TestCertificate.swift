@@ -13,13 +13,35 @@ extension ManualClock {
 }
 
 extension PrivateKey {
-    /// A self-signed server certificate that is valid for 90 days.
-    package func certificate(from start: Timestamp, name: String = "www.example.com") throws -> Certificate {
-        try CertificateDraft(
+    /// A server certificate, by default self-signed and valid for 90 days.
+    package func certificate(
+        from start: Timestamp, names: [String] = ["www.example.com"], lifetime: Int64 = 90 * day, by ca: TestCA? = nil
+    ) throws -> Certificate {
+        try certificate(
+            names[0], start.seconds...start.seconds + lifetime,
+            [.isNoAuthority, .alternativeNames(names.map { .dns($0) })], ca)
+    }
+
+    fileprivate func certificate(
+        _ name: String, _ validity: ClosedRange<Int64>, _ extensions: [CertificateExtension], _ ca: TestCA?
+    ) throws -> Certificate {
+        let issuer = try ca?.certificate.subjectKeyIdentifier(in: context)
+        return try CertificateDraft(
             serialNumber: CertificateDraft.serialNumber(bytes: 8, in: context), subject: [.commonName(name)],
-            notBefore: start.seconds, notAfter: start.seconds + 90 * day,
+            notBefore: validity.lowerBound, notAfter: validity.upperBound,
             publicKey: PublicKey(subjectPublicKeyInfo: subjectPublicKeyInfo(), in: context),
-            extensions: [.isNoAuthority, .alternativeNames([.dns(name)], isCritical: false)]
-        ).signed(by: self, .sha256, issuer: nil, in: context)
+            extensions: extensions + (issuer.map { [.authorityKeyIdentifier($0)] } ?? [])
+        ).signed(by: ca?.key ?? self, .sha256, issuer: ca?.certificate, in: context)
+    }
+}
+
+/// A root CA that issues server certificates itself.
+package struct TestCA {
+    fileprivate let key: PrivateKey
+    package let certificate: Certificate
+
+    package init(_ name: String) throws {
+        key = try PrivateKey.generateEC(.nistP256, in: TestContext.get())
+        certificate = try key.certificate(name, 0...4_000_000_000, [.isAuthority, .subjectKeyIdentifier], nil)
     }
 }

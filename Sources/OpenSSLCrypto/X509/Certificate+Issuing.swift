@@ -21,6 +21,13 @@ extension Certificate {
         }
     }
 
+    /// The identifier of the issuer's key; nil when the certificate has none.
+    package func authorityKeyIdentifier(in context: LibraryContext) throws(CryptoError) -> [UInt8]? {
+        try Certificate.withParsed(der, in: context) { certificate in
+            context.asDefault { X509_get0_authority_key_id(certificate).map { Array(ASN1String.bytes($0)) } }
+        }
+    }
+
     /// nil when the certificate has none.
     package func subjectKeyIdentifier(in context: LibraryContext) throws(CryptoError) -> [UInt8]? {
         try Certificate.withParsed(der, in: context) { certificate in

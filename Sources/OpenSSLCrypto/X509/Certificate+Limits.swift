@@ -42,6 +42,30 @@ extension Certificate {
         }
     }
 
+    /// Verifies the path of a TLS server's certificate to a trust anchor. It ignores all dates.
+    package func objection(
+        trusting anchor: Certificate, through intermediates: [Certificate], in context: LibraryContext
+    ) throws(CryptoError) -> Objection? {
+        let untrusted = OPENSSL_sk_new_null()
+        defer { OPENSSL_sk_pop_free(untrusted) { X509_free(OpaquePointer($0)) } }
+        for intermediate in intermediates {
+            try Certificate.withParsed(intermediate.der, in: context) {
+                _ = X509_add_cert(untrusted, $0, X509_ADD_FLAG_UP_REF)
+            }
+        }
+        return try Certificate.withParsed(anchor.der, in: context) { (anchor) throws(CryptoError) in
+            try Certificate.withParsed(der, in: context) { (certificate) throws(CryptoError) in
+                try context.asDefault { () throws(CryptoError) in
+                    try Certificate.verify(certificate, anchor, context) { work in
+                        X509_STORE_CTX_set0_untrusted(work, untrusted)
+                        X509_STORE_CTX_set_flags(work, UInt(X509_V_FLAG_NO_CHECK_TIME))
+                        return X509_STORE_CTX_set_purpose(work, X509_PURPOSE_SSL_SERVER) == 1
+                    }
+                }
+            }
+        }
+    }
+
     /// Whether this certificate proves who a client is to somebody who trusts the issuer: it has issued it, it is valid
     /// now, and it is not for other purposes only.
     package func isOfClient(trusting issuer: Certificate, in context: LibraryContext) throws(CryptoError) -> Bool {

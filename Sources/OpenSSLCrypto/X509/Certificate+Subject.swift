@@ -11,6 +11,10 @@ extension Certificate {
         }
     }
 
+    package func issuerText(in context: LibraryContext) -> String {
+        (try? Certificate.withParsed(der, in: context) { Certificate.text(ofName: X509_get_issuer_name($0)) }) ?? ""
+    }
+
     static func text(ofName name: OpaquePointer?) -> String? {
         MemoryOutput.collect { X509_NAME_print_ex($0, name, 0, COPENSSL_NAME_IN_ONE_LINE) >= 0 }?.text
     }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-import CommandSupport
 import KMSAdmin
+import KMSChains
 import KMSSupport
 import OpenSSLCrypto
 import TestSupport
@@ -19,18 +19,18 @@ struct ServerCertificateTests {
         clock.advance(days: 90)
         try certificate.check(host: "www.example.com")
         clock.advance(seconds: 1)
-        let failure = #expect(throws: CommandFailure.self) { try certificate.check(host: "www.example.com") }
-        #expect(failure?.code == .data && failure?.message.hasPrefix("the certificate expired") == true)
+        let failure = #expect(throws: ChainProblem.self) { try certificate.check(host: "www.example.com") }
+        #expect(failure?.cause == .expired && failure?.message.hasPrefix("the certificate expired") == true)
     }
 
     @Test func itMustCoverTheHost() throws {
         let certificate = try certificate()
-        #expect(throws: CommandFailure.self) { try certificate.check(host: "shop.example.com") }
+        #expect(throws: ChainProblem.self) { try certificate.check(host: "shop.example.com") }
     }
 
     @Test func tlsMustSupportItsCurve() throws {
         let certificate = try certificate(PrivateKey.generateEC(.secP256K1, in: TestContext.get()))
-        #expect(throws: CommandFailure.self) { try certificate.check(host: nil) }
+        #expect(throws: ChainProblem.self) { try certificate.check(host: nil) }
     }
 
     @Test(arguments: [(50, false, false), (60, true, false), (77, true, true)])

@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+import FoundationEssentials
+import OpenSSLCrypto
+
+/// What is stored with a chain, for the agents and for a rollback. Its text is the base64 of its JSON.
+package struct ChainNotes: Codable, Equatable {
+    /// The SHA-256 of the chain, so that copied notes do not apply to another one.
+    fileprivate var chain: String?
+    /// When an operator last allowed a downgrade. Later chains inherit it, for servers that missed that chain.
+    package var downgradeAllowedAt: Int64?
+    /// The chains that this one has overwritten, the newest first. After a rollback, the list includes this one.
+    fileprivate var history: [[Data]]?
+    /// Whether a rollback stored it.
+    package var isRestored: Bool?
+    /// The fingerprint of the chain that it replaced, if a rollback had stored that one.
+    package var predecessor: String?
+    /// The fingerprint of an older key version's chain that is current instead of this one.
+    package var replacedBy: String?
+}
+
+extension CertificateChain {
+    private static var maxHistory: Int { 3 }
+
+    /// Nil if there is nothing to store.
+    package var notesText: String? {
+        guard notes != ChainNotes() else { return nil }
+        var bound = notes
+        bound.chain = digest(of: Array(der.joined()))
+        let encoder = JSONEncoder()
+        encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
+        return try? encoder.encode(bound).base64EncodedString()
+    }
+
+    /// Ignores notes that are damaged or belong to another chain.
+    package mutating func readNotes(_ text: String?) {
+        guard let data = text.flatMap({ Data(base64Encoded: $0) }),
+            let found = try? JSONDecoder().decode(ChainNotes.self, from: data),
+            found.chain == digest(of: Array(der.joined()))
+        else { return }
+        notes = found
+        notes.chain = nil
+    }
+
+    /// This chain and those that it has overwritten, the newest first.
+    package var history: [CertificateChain] {
+        let earlier = (notes.history ?? []).compactMap { chain -> CertificateChain? in
+            let all = chain.compactMap { try? Certificate(der: Array($0), in: context) }
+            return all.first.flatMap { try? CertificateChain($0, candidates: all, in: context) }
+        }
+        return earlier.contains { $0.der == der } ? earlier : [self] + earlier
+    }
+
+    /// Keeps the history in a store that has room for only one chain.
+    package func overwriting(_ old: CertificateChain?) -> CertificateChain {
+        var (new, earlier) = (self, old?.history ?? [])
+        if earlier.first?.der == der { earlier.removeFirst() }
+        if !earlier.contains(where: { $0.der == der }) { earlier = Array(earlier.prefix(Self.maxHistory)) }
+        new.notes.history = earlier.isEmpty ? nil : earlier.map { $0.der.map { Data($0) } }
+        return new
+    }
+}

@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+import KMSSupport
+import OpenSSLCrypto
+
+/// The CAs that clients are assumed to trust. They are read when they are first needed.
+package final class TrustAnchors {
+    /// Which clients trust a chain.
+    enum Reach: Comparable {
+        /// The trust store lacks its CA.
+        case unknown
+        /// An administrator has added its CA to the trust store.
+        case local
+        case everyone
+    }
+
+    private let context: LibraryContext
+    private lazy var all: [Certificate] = certificates(in: SystemCertificates.read() ?? [])
+    private lazy var added: [Certificate] = SystemCertificates.additions().flatMap(certificates)
+
+    /// The system's trust store.
+    init(in context: LibraryContext) { self.context = context }
+
+    package init(_ anchors: [Certificate], added: [Certificate] = [], in context: LibraryContext) {
+        self.context = context
+        (all, self.added) = (anchors + added, added)
+    }
+
+    /// Only the dates of the anchors are checked.
+    func reach(of chain: CertificateChain, at time: Int64) -> Reach {
+        let issuers = Set(chain.certificates.map(\.issuer))
+        let found = all.filter { anchor in
+            issuers.contains(anchor.subject) && (try? anchor.validity(in: context).contains(time)) == true
+                && (try? chain.leaf.objection(trusting: anchor, through: chain.issuers, in: context) == nil) == true
+        }
+        return found.map { anchor in added.contains { $0.der == anchor.der } ? .local : .everyone }.max() ?? .unknown
+    }
+
+    /// Each block is parsed alone, because a system's collection may have an unreadable one.
+    private func certificates(in file: [UInt8]) -> [Certificate] {
+        var blocks: [[UInt8]] = [[]]
+        for line in file.split(whereSeparator: { $0 == UInt8(ascii: "\n") }) {
+            if line.starts(with: "-----BEGIN ".utf8) { blocks.append([]) }
+            blocks[blocks.count - 1] += line + [UInt8(ascii: "\n")]
+        }
+        return blocks.flatMap {
+            (try? KeyFile(Secret(String(decoding: $0, as: UTF8.self)), in: context).chain(in: context)) ?? []
+        }
+    }
+}
