@@ -40,7 +40,7 @@ package protocol KeyAdministration: Sendable {
     /// Replaces the chain of a key version in one step.
     ///
     /// - Parameter chain: DER certificates, the leaf first.
-    func setCertificates(_ chain: [[UInt8]], of version: KeyID, deadline: Deadline) throws(BackendError)
+    func setCertificates(_ chain: [[UInt8]], notes: String?, of version: KeyID, deadline: Deadline) throws(BackendError)
 }
 
 extension KeyAdministration {

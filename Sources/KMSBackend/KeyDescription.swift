@@ -29,6 +29,8 @@ package struct KeyDescription: Sendable, Hashable {
     package var publicKey: [UInt8]?
     /// The DER certificate.
     package var value: [UInt8]?
+    /// What `setCertificates` stored with this leaf certificate.
+    package var chainNotes: String?
     /// CKA_CHECK_VALUE of a secret key: 3 bytes.
     package var checkValue: [UInt8]?
     /// What PKCS#11 knows of an object and the KMS has no field for, by the names of `StoredAttribute`: "id", "label",

@@ -74,7 +74,9 @@ extension AWSKMS: KeyAdministration {
         throw BackendError(.unsupported, "AWS KMS has no key versions")
     }
 
-    package func setCertificates(_ chain: [[UInt8]], of version: KeyID, deadline: Deadline) throws(BackendError) {
+    package func setCertificates(_ chain: [[UInt8]], notes: String?, of version: KeyID, deadline: Deadline)
+        throws(BackendError)
+    {
         throw BackendError(.unsupported, "AWS KMS stores no certificates")
     }
 }

@@ -57,8 +57,8 @@ extension FortanixDSM {
 
     /// The objects of that name, and those that keep the label in their metadata, where they keep it percent-coded.
     private static func filters(of label: String) -> [String] {
-        var filters: [String] = []
-        if FortanixName.isPossible(label) { filters.append("&name=" + PercentCoding.encode(label.utf8)) }
+        let names = [label, IssuerLabel.leafName(of: label)].compactMap(\.self).filter(FortanixName.isPossible)
+        let filters = names.map { "&name=" + PercentCoding.encode($0.utf8) }
         let coded = PercentCoding.encode(label.utf8)
         guard coded != label else { return filters }
         return filters + ["&custom_metadata.\(PKCS11Metadata.label)=" + PercentCoding.encode(coded.utf8)]
@@ -101,7 +101,9 @@ extension FortanixDSM {
                     continue
                 }
                 let value = try certificate(sobject, kid: kid, deadline: deadline)
-                keys.append(KeyDescription(sobject, id: KeyID(kid), certificate: value))
+                let key = KeyDescription(sobject, id: KeyID(kid), certificate: value)
+                keys.append(key)
+                keys += FortanixIssuers.descriptions(of: key, metadata: sobject.customMetadata)
             }
         }
         // A listing ends with an empty page: a KMS may allow less per page than asked for. So few that the KMS has looked
@@ -134,6 +136,15 @@ extension FortanixDSM {
 
     /// POST /crypto/v1/keys/info.
     package func describe(_ key: KeyID, deadline: Deadline) throws(BackendError) -> KeyDescription {
+        if let id = FortanixIssuers.leaf(of: key) {
+            let leaf = try sobject(id, doing: "describe \(id)", deadline: deadline)
+            let issuers = FortanixIssuers.descriptions(
+                of: KeyDescription(leaf, id: id, certificate: nil), metadata: leaf.customMetadata)
+            guard let issuer = issuers.first(where: { $0.id == key }) else {
+                throw BackendError(.notFound, "describe \(key): the certificate has no such intermediate")
+            }
+            return issuer
+        }
         let sobject = try sobject(key, doing: "describe \(key)", deadline: deadline)
         let value =
             key.kind == .stored ? try certificate(sobject, kid: key.text, deadline: deadline) : sobject.value

@@ -79,11 +79,18 @@ extension OpenBaoTransit: KeyAdministration {
         try order("keys/\(id.name)/config", body, doing: doing, deadline: deadline)
     }
 
-    package func setCertificates(_ chain: [[UInt8]], of version: KeyID, deadline: Deadline) throws(BackendError) {
+    package func setCertificates(_ chain: [[UInt8]], notes: String?, of version: KeyID, deadline: Deadline)
+        throws(BackendError)
+    {
         let doing = "import a certificate"
         let id = try OpenBaoKeyID(version, doing: doing)
         var body = JSONText()
+        let context = try libraryContext(doing: doing)
         do throws(CryptoError) {
+            var chain = chain
+            if let notes, let leaf = chain.first {
+                chain.append(try OpenBaoChainNotes.certificate(with: notes, leaf: leaf, in: context))
+            }
             body.add("certificate_chain", String(decoding: try KeyFile.text(of: chain), as: UTF8.self))
         } catch {
             throw BackendError(.invalid, "\(doing): \(error)")

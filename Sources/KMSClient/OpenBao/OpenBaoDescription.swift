@@ -68,13 +68,16 @@ extension OpenBaoTransit {
     private func certificates(
         _ chain: String, of key: KeyDescription, in context: LibraryContext
     ) throws -> [KeyDescription] {
-        try KeyFile(Secret(chain), in: context).certificates.enumerated().map { place, der in
+        var certificates = try KeyFile(Secret(chain), in: context).certificates
+        let notes = OpenBaoChainNotes.take(from: &certificates, in: context)
+        return certificates.enumerated().map { place, der in
             var certificate = KeyDescription(
-                id: KeyID("\(key.id.text)/\(place)"), name: place == 0 ? key.name : "\(key.name) issuer \(place)",
+                id: KeyID("\(key.id.text)/\(place)"),
+                name: place == 0 ? key.name : IssuerLabel.text(place, of: key.name),
                 type: .certificate, operations: [])
             certificate.value = der
             certificate.isChangeable = false
-            if place == 0 { certificate.attributes = key.attributes }
+            if place == 0 { (certificate.attributes, certificate.chainNotes) = (key.attributes, notes) }
             return certificate
         }
     }

@@ -95,7 +95,7 @@ extension OpenBaoTransit {
             throw BackendError(
                 .invalid, "\(doing): the KMS stores a certificate with its key; use the key's label")
         }
-        try setCertificates([certificate.withBytes { Array($0) }], of: key.id, deadline: deadline)
+        try setCertificates([certificate.withBytes { Array($0) }], notes: nil, of: key.id, deadline: deadline)
         return try describe(KeyID("\(key.id.text)/0"), deadline: deadline)
     }
 }

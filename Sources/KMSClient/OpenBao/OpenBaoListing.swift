@@ -11,7 +11,7 @@ extension OpenBaoTransit {
         if let id = query.storedID {
             return KeyPage(keys: try keys(OpenBaoKeyID(String(decoding: id, as: UTF8.self))?.name, deadline), next: nil)
         }
-        if let label = query.label {
+        if let label = query.label.map({ IssuerLabel.leafName(of: $0) ?? $0 }) {
             let name = OpenBaoKeyID.isName(label) ? label : OpenBaoKeyID(label)?.name
             return KeyPage(keys: try keys(name, deadline), next: nil)
         }

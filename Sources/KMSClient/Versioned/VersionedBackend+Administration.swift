@@ -73,7 +73,8 @@ extension VersionedBackend {
             .unsupported, "kmsctl does not retire versions in this KMS", remedy: "Use `kmsctl key disable`.")
     }
 
-    func setCertificates(_ chain: [[UInt8]], of version: KeyID, deadline: Deadline) throws(BackendError) {
+    func setCertificates(_ chain: [[UInt8]], notes: String?, of version: KeyID, deadline: Deadline) throws(BackendError)
+    {
         throw BackendError(.unsupported, "this KMS cannot add a certificate to a key")
     }
 }
