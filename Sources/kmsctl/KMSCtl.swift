@@ -2,6 +2,7 @@ import ArgumentParser
 import CProcess
 import CommandSupport
 import Glibc
+import KMSAgents
 import KMSSupport
 
 /// The command line tool of the KMS. Commands parse, call `AdminClient` and print; one file per group of commands.
@@ -21,6 +22,7 @@ struct KMSCtl: ParsableCommand {
                   KMSCTL_SESSION               path of the session file
                   KMSCTL_PASSWORD              your password, for `login` and `password`
                   KMSCTL_CODE                  your TOTP or recovery code, for `login`
+                  KMSCTL_OPTIONS_FILE          options file of a renewal or deployment unit
                   FORTANIX_API_KEY             API key of the app to act as
                   KMS_PKCS11_CONF              path of the module's configuration file
                   FORTANIX_PKCS11_CONFIG_PATH  used if KMS_PKCS11_CONF is not set
@@ -58,6 +60,10 @@ struct KMSCtl: ParsableCommand {
         let arguments = Array(Environment.arguments.dropFirst())
         let root = VendorAgents.command(for: Environment.arguments.first ?? "") ?? KMSCtl.self
         do {
+            // A mistake in a unit's file garbles the arguments, so it is reported first.
+            if let path = Environment.value("KMSCTL_OPTIONS_FILE"), access(path, R_OK) == 0 {
+                _ = try OptionsFile(path: path)
+            }
             var command = try root.parseAsRoot(arguments)
             try command.run()
             try Output.check()

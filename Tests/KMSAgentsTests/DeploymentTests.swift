@@ -2,6 +2,7 @@
 import CommandSupport
 import KMSAdmin
 import KMSAgents
+import KMSChains
 import KMSModel
 import KMSSupport
 import OpenSSLCrypto
@@ -24,14 +25,15 @@ struct DeploymentTests {
 
     private func deployment(test: String = "true", reload: String = "true") throws -> Deployment {
         Deployment(
-            key: "www", store: ChainStore(file: nil), output: folder.path + "/www.pem", commands: (test, reload),
+            key: "www", store: ChainStore(file: nil), output: folder.path + "/www.pem",
+            server: WebServer(test: test, reload: reload),
             rules: try CertificateRules { clock.time }, connect: { kms })
     }
 
     @Test func aFailedReloadIsRepeatedOnce() throws {
         #expect(throws: CommandFailure.self) { try deployment(reload: "false").run() }
-        #expect(try deployment().run())
-        #expect(try !deployment().run())
+        #expect(try deployment().run() == .installed)
+        #expect(try deployment().run() == .unchanged)
     }
 
     @Test func anExpiredCertificateIsNotInstalled() throws {
@@ -42,7 +44,7 @@ struct DeploymentTests {
 
     @Test(arguments: [(89, true), (91, false)])
     func aFailedTestRestoresOnlyAValidCertificate(days: Int, isRestored: Bool) throws {
-        #expect(try deployment().run())
+        #expect(try deployment().run() == .installed)
         let old = kms.stored
         clock.advance(days: days)
         try issue()

@@ -1,5 +1,6 @@
 import CommandSupport
 import FortanixAPI
+import KMSChains
 import KMSClient
 import KMSModel
 import OpenSSLCrypto
@@ -15,10 +16,13 @@ extension OtherKMS {
     /// - Parameter name: of a key, or the id of one version.
     private func certificate(of name: String, among objects: [Sobject]) -> Sobject? {
         // Those of issuers have no id.
-        objects.last {
+        let leaves = objects.filter {
             $0.objType == .certificate && $0.customMetadata?[PKCS11Metadata.id] != nil
                 && $0.kid?.hasPrefix("\(name)/") == true
         }
+        // After a rollback, an older version has the current one.
+        let current = try? chain(ofKey: name)
+        return leaves.last { $0.certificate?.der == current?.leaf.der } ?? leaves.last
     }
 
     package func certificateObjects(_ name: String) throws -> [Sobject] {

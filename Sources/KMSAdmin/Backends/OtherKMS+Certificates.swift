@@ -2,6 +2,7 @@
 import CommandSupport
 import FortanixAPI
 import KMSBackend
+import KMSChains
 import KMSClient
 import KMSModel
 
@@ -40,10 +41,17 @@ extension OtherKMS {
                 .notFound, "there is no key \"\(name)\" that matches the certificate",
                 remedy: "This KMS stores a certificate with its key. Check the file and the key's name.")
         }
-        guard try replacing || self.chain(of: key, near: name) == nil else {
+        let (old, newest) = (try self.chain(of: key, near: name), try newestCertified(name))
+        guard replacing || old == nil else {
             throw CommandFailure(.refused, "\"\(name)\" already has a certificate", remedy: "Use --replace.")
         }
-        try administer { try $0.setCertificates(chain.der, of: key.keyID, deadline: deadline) }
+        let later = try versions(name).drop { $0.kid != key.kid }.dropFirst()
+        try set(chain.overwriting(old), of: key)
+        // A newer version's chain cannot be deleted, so it points to the current one.
+        if replacing, var newest, later.contains(where: { $0.kid == newest.key.kid }) {
+            newest.chain.notes.replacedBy = chain.fingerprint
+            try set(newest.chain, of: newest.key)
+        }
         // A standby node may still return the old certificate.
         var stored = Sobject(
             kid: nil, name: key.name, objType: .certificate, keyOps: [], enabled: true, publicOnly: false)
@@ -51,12 +59,31 @@ extension OtherKMS {
         return stored
     }
 
+    private func set(_ chain: CertificateChain, of key: Sobject) throws {
+        try administer { try $0.setCertificates(chain.der, notes: chain.notesText, of: key.keyID, deadline: deadline) }
+    }
+
     /// Only policies restrict a renewal here.
     package func checkRenewable(key name: String, rotates: Bool) {}
 
     package func chain(ofKey name: String) throws -> CertificateChain? {
+        let newest = try newestCertified(name)?.chain
+        guard let wanted = newest?.notes.replacedBy else { return newest }
+        // The history matters if a second replacement was interrupted between its two requests.
+        return try newestCertified(name) { $0.history.contains { $0.fingerprint == wanted } }?.chain ?? newest
+    }
+
+    package func chains(ofKey name: String) throws -> [CertificateChain] {
+        try versions(name).reversed().prefix(FortanixDSM.maxPredecessors + 1).flatMap {
+            try chain(of: $0, near: name)?.history ?? []
+        }
+    }
+
+    private func newestCertified(_ name: String, where matches: (CertificateChain) -> Bool = { _ in true }) throws -> (
+        key: Sobject, chain: CertificateChain
+    )? {
         for key in try versions(name).reversed() {
-            if let chain = try chain(of: key, near: name) { return chain }
+            if let chain = try chain(of: key, near: name), matches(chain) { return (key, chain) }
         }
         return nil
     }
@@ -82,7 +109,9 @@ extension OtherKMS {
 
     private func chain(of key: Sobject, near name: String) throws -> CertificateChain? {
         let all = try objects(near: name).filter { $0.kid?.hasPrefix("\(key.keyID.text)/") == true }
-            .compactMap(\.certificate)
-        return try all.first.map { try CertificateChain($0, candidates: all) }
+        return try all.first.map {
+            try CertificateChain(
+                value: $0.value, metadata: $0.customMetadata, candidates: all.compactMap(\.certificate))
+        }
     }
 }

@@ -143,6 +143,7 @@ extension Sobject {
         rsa = RSAOptions()
         rsa?.binding = key.binding
         customMetadata = [:]
+        customMetadata?[ChainMetadata.notes] = key.chainNotes
         customMetadata?["algorithm"] = key.binding?.name
         customMetadata?[PKCS11Metadata.id] = key.attributes["id"].map { PercentCoding.encode($0) }
         customMetadata?[PKCS11Metadata.label] = key.attributes["label"].map { PercentCoding.encode($0) }

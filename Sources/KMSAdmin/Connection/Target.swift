@@ -47,6 +47,13 @@ package struct Target {
         }
     }
 
+    /// The KMS's clock in seconds since 1970, if it reports it.
+    package func serverTime() -> Int64? {
+        var request = slot.healthRequest
+        request.isProbe = true
+        return (try? transport().perform(request, deadline: Deadline(milliseconds: 10_000)).serverTime).map(Int64.init)
+    }
+
     /// No answer: which step failed, and what usually helps.
     package func failure(_ error: TransportError) -> CommandFailure {
         CommandFailure(

@@ -2,6 +2,7 @@
 import CommandSupport
 import FortanixAPI
 import KMSBackend
+import KMSChains
 import KMSModel
 import OpenSSLCrypto
 

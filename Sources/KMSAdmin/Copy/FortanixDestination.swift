@@ -16,7 +16,7 @@ package final class FortanixDestination: CopyDestination {
 
     package init(_ target: Target, _ options: ConnectionOptions, group: String?) throws {
         client = try AdminClient.connect(to: target, options)
-        self.group = try client.group(group)
+        self.group = try client.group(group, option: "--to-group")
     }
 
     package var kms: any KeyManager { client }

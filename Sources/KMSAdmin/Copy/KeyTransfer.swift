@@ -2,6 +2,7 @@
 import CommandSupport
 import FortanixAPI
 import KMSBackend
+import KMSChains
 import KMSModel
 import KMSSupport
 import OpenSSLCrypto
@@ -265,7 +266,7 @@ package final class KeyTransfer {
         }
         guard !settings.isDryRun else { return Outcome(.wouldCopy, nil) }
         for key in lacking {
-            var request = try chain.material()
+            var request = chain.material()
             request.name = key.name
             _ = try kms.store(certificate: request, replacing: false)
         }

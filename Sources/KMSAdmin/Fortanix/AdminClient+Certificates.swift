@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import FortanixAPI
+import KMSChains
 import KMSClient
 import KMSModel
 import KMSTransport
@@ -26,7 +27,7 @@ extension AdminClient {
                 .refused, "\"\(name)\" is not a certificate, and was not replaced", remedy: "Choose another name.")
         }
         let kept = old.customMetadata?.filter { entry in
-            entry.key != PKCS11Metadata.id && !entry.key.hasPrefix(CertificateChain.metadataPrefix)
+            entry.key != PKCS11Metadata.id && !ChainMetadata.isField(entry.key)
         }
         request.customMetadata = metadata.merging(kept ?? [:]) { new, _ in new }
         request.keyOps = nil
@@ -52,6 +53,15 @@ extension AdminClient {
         return try chain(in: object)
     }
 
+    package func chains(ofKey name: String) throws -> [CertificateChain] {
+        var (objects, next): ([Sobject], String?) = ([], certificateName(ofKey: name))
+        while objects.count <= FortanixDSM.maxPredecessors, let object = try existing(next) {
+            objects.append(object)
+            next = object.links?.replaced
+        }
+        return try objects.map(withValue).compactMap { try? chain(in: $0) }
+    }
+
     /// Returns nil if the object is no certificate.
     package func chain(in object: Sobject) throws -> CertificateChain? {
         guard object.objType == .certificate, object.state != .destroyed else { return nil }
@@ -59,7 +69,7 @@ extension AdminClient {
     }
 
     /// Some versions of DSM return a certificate's value only on request.
-    func withValue(_ object: Sobject) throws -> Sobject {
+    package func withValue(_ object: Sobject) throws -> Sobject {
         guard object.objType == .certificate, object.value == nil else { return object }
         return try send(
             .post, "/crypto/v1/keys/info?show_value=true", body: object.descriptor(""), doing: "reading a certificate",

@@ -32,7 +32,13 @@ extension AdminClient: KeyManager {
     }
 
     package func rotate(key name: String) throws -> Sobject {
-        try rekey(try key(name), RekeyRequest(object: SobjectRequest()), doing: "rotating \"\(name)\"")
+        let old = try key(name)
+        guard old.objType != .certificate else {
+            throw CommandFailure(
+                .refused, "\"\(name)\" is a certificate, which cannot be generated",
+                remedy: "Use `kmsctl cert renew` or `kmsctl cert import --replace`.")
+        }
+        return try rekey(old, RekeyRequest(object: SobjectRequest()), doing: "rotating \"\(name)\"")
     }
 
     /// Creates an object under the name of `old`, which the KMS renames.

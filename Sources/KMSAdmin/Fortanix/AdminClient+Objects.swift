@@ -19,13 +19,13 @@ extension AdminClient {
     }
 
     /// Where a new object goes: the named group; else, for a user, the only one. nil: the app's default group.
-    package func group(_ name: String?) throws -> String? {
+    package func group(_ name: String?, option: String = "--group") throws -> String? {
         if let name { return try groupID(name) }
         guard case .user = identity else { return nil }
         let groups = try get("\(ObjectList.groups.path)?limit=2", doing: "listing the groups", as: [GroupResponse].self)
         if groups.count == 1 { return groups[0].groupID }
         guard groups.isEmpty else {
-            throw CommandFailure(.input, "there are several groups", remedy: "Specify one with --group.")
+            throw CommandFailure(.input, "there are several groups", remedy: "Specify one with \(option).")
         }
         throw lackOfGroups
     }

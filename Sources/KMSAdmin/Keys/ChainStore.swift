@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import FortanixAPI
-import KMSAdmin
+import KMSChains
 import KMSModel
 import OpenSSLCrypto
 
@@ -19,18 +19,41 @@ package struct ChainStore {
         return try kms.chain(ofKey: key)
     }
 
+    /// Like `read`, but a missing chain is an error.
+    package func current(_ key: String, _ kms: any KeyManager) throws -> CertificateChain {
+        if let chain = try read(key, kms) { return chain }
+        _ = try kms.key(key)
+        throw CommandFailure(
+            .notFound,
+            "the key \"\(key)\" has no active certificate"
+                + (chainFile.map { ": \($0) does not exist" } ?? " in \"\(kms.certificateName(ofKey: key) ?? key)\""),
+            remedy: "Store one with `kmsctl cert renew` or `kmsctl cert import`.")
+    }
+
+    /// The current and the earlier chains, the newest first. A rollback does not change the order.
+    package func history(_ key: String, _ kms: any KeyManager) throws -> [CertificateChain] {
+        let current = try read(key, kms)
+        var seen: Set<[[UInt8]]> = []
+        let all = try chainFile == nil ? kms.chains(ofKey: key) : current?.history ?? []
+        return all.reversed().filter { seen.insert($0.der).inserted }.reversed()
+    }
+
     /// Fails before a certificate is ordered if it could not be written.
-    func checkWritable() throws {
+    package func checkWritable() throws {
         guard let chainFile else { return }
         try PrivateFile.checkPlace(chainFile)
         try PrivateFile.checkContent(of: chainFile, isOnly: "a certificate chain", labels: ["CERTIFICATE"])
     }
 
     package func write(_ chain: CertificateChain, name: String, key: Sobject, _ kms: any KeyManager) throws {
-        if let chainFile { return try PrivateFile.write(try chain.pem(), to: chainFile, mode: 0o644) }
-        var request = try chain.material()
+        if let chainFile {
+            try checkWritable()
+            let old = try? CertificateChain(file: chainFile)
+            return try PrivateFile.write(try chain.overwriting(old).fileContent(), to: chainFile, mode: 0o644)
+        }
+        var request = chain.material()
         request.name = kms.certificateName(ofKey: name)
-        request.groupID = key.groupID
+        request.groupID = try kms.existing(request.name)?.groupID ?? key.groupID
         // The next renewal replaces it.
         request.keyOps = [.verify, .appManageable]
         _ = try kms.store(certificate: request, replacing: true)

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import FortanixAPI
+import KMSChains
 import KMSClient
 import KMSModel
 import KMSSupport
@@ -62,6 +63,9 @@ package protocol KeyManager {
 
     /// The current chain of a key or of an earlier version of it; nil if there is none.
     func chain(ofKey name: String) throws -> CertificateChain?
+
+    /// The current and the earlier chains of a key, the newest first. A rollback can repeat one.
+    func chains(ofKey name: String) throws -> [CertificateChain]
 
     /// The version of a key that the chain certifies.
     func version(ofKey name: String, for chain: CertificateChain) throws -> Sobject?

@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 import FortanixAPI
 import KMSBackend
+import KMSChains
 import KMSModel
 import OpenSSLCrypto
 
 extension Sobject {
     package var isUsable: Bool { enabled && state ?? .active == .active }
+
+    package var canSign: Bool { isUsable && keyOps.contains(.sign) }
 
     package var isSecret: Bool { !publicOnly && objType != .certificate }
 

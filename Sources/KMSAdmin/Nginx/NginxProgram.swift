@@ -21,14 +21,13 @@ package struct NginxProgram {
     /// The words of `nginx -V`.
     private let build: [Substring]
 
-    private static var timeoutSeconds: Int { 120 }
-
     /// Returns nil if no `nginx` in PATH or in the usual directories can be run.
     package init?() {
         let folders = (Environment.value("PATH") ?? "") + ":/usr/local/sbin:/usr/sbin:/usr/local/nginx/sbin"
         let candidates: [String] = folders.split(separator: ":").map { "\($0)/nginx" }
         let programs = candidates.filter { access($0, X_OK) == 0 }
-        guard let path = programs.first, let result = try? Self.run(environment: .basic, { _ in [path, "-V"] }),
+        guard let path = programs.first,
+            let result = try? Subprocess.capture(environment: .basic, { _ in [path, "-V"] }),
             result.failure == nil
         else { return nil }
         self.path = path
@@ -39,6 +38,13 @@ package struct NginxProgram {
         let strings: [ArraySlice<UInt8>]? = binary?.split { $0 == 0 }
         hasStaticModule = strings?.contains { $0.elementsEqual(Self.moduleName.utf8) } ?? false
         supportsEngines = strings?.contains { $0.starts(with: "ENGINE_by_id".utf8) } ?? true
+    }
+
+    /// The configuration file that it reads without `-c`.
+    package var configurationPath: String {
+        func option(_ name: String) -> Substring? { build.last { $0.hasPrefix(name) }?.dropFirst(name.count) }
+        let path = option("--conf-path=") ?? "conf/nginx.conf"
+        return path.hasPrefix("/") ? String(path) : "\(option("--prefix=") ?? "/usr/local/nginx")/\(path)"
     }
 
     /// Whether a reload reuses the keys of unchanged files by default.
@@ -60,7 +66,7 @@ package struct NginxProgram {
         let log = version?.lexicographicallyPrecedes([1, 19, 5]) == true ? [] : ["-e", "stderr"]
         var file = ""
         do {
-            let (output, failure) = try Self.run(environment: .module) { folder in
+            let (output, failure) = try Subprocess.capture(environment: .module) { folder in
                 file = folder + "/nginx.conf"
                 try PrivateFile.write(Array(configuration(pairs, site, in: folder).utf8), to: file)
                 return [path, "-t", "-q", "-c", file] + log
@@ -101,27 +107,6 @@ package struct NginxProgram {
             lines += [line("ssl_certificate_key", [absolute(key)]), "}"]
         }
         return lines.joined(separator: "\n") + "}\n"
-    }
-
-    /// - Parameter command: gets a private directory, which is deleted afterwards.
-    private static func run(
-        environment: ChildEnvironment, _ command: (String) throws -> [String]
-    ) throws -> (output: String, failure: Subprocess.Failure?) {
-        // TMPDIR can be too long for the path of a socket.
-        var template = Array("/tmp/kmsctl-XXXXXX".utf8CString)
-        guard mkdtemp(&template) != nil else {
-            throw CommandFailure(.input, "cannot create a directory in /tmp: \(String(cString: strerror(errno)))")
-        }
-        let folder = String(decoding: template.dropLast().map(UInt8.init(truncatingIfNeeded:)), as: UTF8.self)
-        defer { try? FileManager.default.removeItem(atPath: folder) }
-        let (arguments, file) = (try command(folder), folder + "/output")
-        var failure: Subprocess.Failure?
-        do {
-            try Subprocess.run(arguments, environment: environment, seconds: timeoutSeconds, outputFile: file)
-        } catch {
-            failure = error
-        }
-        return (String(decoding: (try? GivenFile(path: file).bytes) ?? [], as: UTF8.self), failure)
     }
 }
 

@@ -2,6 +2,7 @@ import ArgumentParser
 import CommandSupport
 import Glibc
 import KMSAdmin
+import KMSChains
 import OpenSSLCrypto
 
 /// Runs a source's entries into a store, once or until SIGTERM.

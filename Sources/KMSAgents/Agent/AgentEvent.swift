@@ -1,5 +1,6 @@
 import CommandSupport
 import KMSAdmin
+import KMSChains
 import KMSModel
 import KMSSupport
 import OpenSSLCrypto

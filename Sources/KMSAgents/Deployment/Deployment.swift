@@ -3,39 +3,46 @@ import CommandSupport
 import FortanixAPI
 import Glibc
 import KMSAdmin
+import KMSChains
 import KMSModel
 import KMSSupport
 
 /// One run of `kmsctl agent deploy`.
 ///
 /// Key reference and chain share one file, so one rename replaces both. FILE.previous holds the old content until the
-/// server has reloaded. If it exists at the start, an earlier run was interrupted, and this one completes it.
-package struct Deployment {
+/// new one is served. If it exists at the start, an earlier run failed or was interrupted, and this one completes it.
+package final class Deployment {
+    package enum Outcome {
+        case unchanged, deployed
+        /// The file is in place, but the agent has not seen that it is served.
+        case installed
+    }
+
     private let name: String
     private let store: ChainStore
-    private let commands: (test: String, reload: String)
+    private let server: WebServer
     private let rules: CertificateRules
     private let connect: Connect
     private let file: String
     private var previous: String { file + ".previous" }
-
-    private static var timeoutSeconds: Int { 300 }
+    /// The last chain that clients were found to get.
+    private var observed: CertificateChain?
+    package var allowsDowngrade: Bool = false
 
     package init(
-        key: String, store: ChainStore, output: String, commands: (test: String, reload: String),
-        rules: CertificateRules, connect: @escaping Connect
+        key: String, store: ChainStore, output: String, server: WebServer, rules: CertificateRules,
+        connect: @escaping Connect
     ) {
         (name, self.store, file) = (key, store, Path.target(of: output))
-        (self.commands, self.rules, self.connect) = (commands, rules, connect)
+        (self.server, self.rules, self.connect) = (server, rules, connect)
     }
 
-    /// The chain that the server was last told to load.
+    /// The chain that clients get. Without a handshake, it is the last one that the server loaded.
     package var served: CertificateChain? {
-        try? CertificateChain(file: PrivateFile.exists(previous) ? previous : file)
+        observed ?? (try? CertificateChain(file: PrivateFile.exists(previous) ? previous : file))
     }
 
-    /// Returns whether the server was reloaded.
-    package func run() throws -> Bool {
+    package func run() throws -> Outcome {
         try writing {
             for path in [file, previous] {
                 try PrivateFile.checkPlace(path)
@@ -45,7 +52,9 @@ package struct Deployment {
         }
         // The agents of other sites wait, so that their tests and reloads never see an untested file.
         return try DirectoryLock.holding(Path.parent(of: file), isInherited: false) {
-            if let content = try connect().closing(newContent) {
+            let installed = try? CertificateChain(file: file)
+            let before = try installed.map { observe(try check($0).now(), of: $0) }
+            if let content = try connect().closing({ try newContent($0, replacing: installed) }) {
                 try writing {
                     if !PrivateFile.exists(previous) {
                         try PrivateFile.write((try? GivenFile(path: file).bytes) ?? [], to: previous, mode: 0o644)
@@ -53,24 +62,72 @@ package struct Deployment {
                     try PrivateFile.write(content, to: file, mode: 0o644)
                 }
             }
-            guard PrivateFile.exists(previous) else { return false }
-            try test()
-            try reload()
-            try writing { _ = try PrivateFile.remove(previous) }
-            return true
+            if !PrivateFile.exists(previous), let before, let installed {
+                guard let failure = try check(installed).failure(before) else { return .unchanged }
+                if case .unused = before { throw failure }
+                for case let problem? in try check(installed).endangered.map({ downgrade(from: $0, to: installed) }) {
+                    throw CommandFailure(
+                        .data,
+                        "NGINX was not reloaded, because \(file) does not suit a server block that uses it: \(problem.message)",
+                        remedy: "Check which blocks use the file. If the change is intended, reload NGINX yourself.")
+                }
+            }
+            return try activate(before: before)
         }
     }
 
-    /// Returns nil if the file is up to date.
-    private func newContent(_ kms: any KeyManager) throws -> [UInt8]? {
-        guard let chain = try store.read(name, kms) else {
-            _ = try kms.key(name)
-            let place = store.chainFile ?? "\"\(kms.certificateName(ofKey: name) ?? name)\""
+    /// Tests, reloads and confirms the file.
+    ///
+    /// - Parameter before: what was served at the start; nil if the file is new.
+    private func activate(before: ServedCheck.Finding?) throws -> Outcome {
+        let start = Deadline.now
+        try test()
+        // A reload takes about as long as the test, and NGINX retries a busy port for 2.5 seconds.
+        let seconds = 10 + 3 * Int((Deadline.now - start) / 1_000_000_000)
+        let chain = try CertificateChain(file: file)
+        let check = try check(chain)
+        let workers = check.workers
+        try reload()
+        let finding = observe(check.afterReload(replacing: workers, seconds: seconds), of: chain)
+        var outcome = Outcome.installed
+        switch (finding, before) {
+        case (.served, _): outcome = .deployed
+        case (.unknown(let reason), _): Output.note("not confirmed that \(file) is served: \(reason)")
+        // NGINX can neither name a file nor start with it before it exists.
+        case (.unused, nil), (.stopped, nil):
+            if let failure = check.failure(finding) { Output.note("\(failure.message). \(failure.remedy ?? "")") }
+        case (.handshakeFailed(let probe, let reason), .served?) where try restore():
+            let workers = check.workers
+            try reload()
+            _ = try self.check(CertificateChain(file: file)).afterReload(replacing: workers, seconds: seconds)
             throw CommandFailure(
-                .notFound, "the key \"\(name)\" has no active certificate in \(place)",
-                remedy: "Store one with `kmsctl cert renew` or `kmsctl cert import`.")
+                .unreachable,
+                "with the new certificate, the handshake with \(probe.text) failed: \(reason); \(file) was rolled back",
+                remedy: "See the server's error log, and run `kmsctl doctor`. The next run tries again.")
+        default: if let failure = check.failure(finding) { throw failure }
         }
-        if kms.isAtFallbackNode, let installed = try? CertificateChain(file: file), installed.expiry > chain.expiry {
+        try writing { _ = try PrivateFile.remove(previous) }
+        return outcome
+    }
+
+    private func check(_ chain: CertificateChain) throws -> ServedCheck {
+        try ServedCheck(file: file, chain: chain, server: server)
+    }
+
+    private func observe(_ finding: ServedCheck.Finding, of chain: CertificateChain) -> ServedCheck.Finding {
+        switch finding {
+        case .served: observed = chain
+        case .other(_, let other): observed = other
+        case .unused: observed = try? check(chain).configured.first?.chain
+        default: break
+        }
+        return finding
+    }
+
+    /// Returns nil if the file is up to date.
+    private func newContent(_ kms: any KeyManager, replacing installed: CertificateChain?) throws -> [UInt8]? {
+        let chain = try store.current(name, kms)
+        if kms.isAtFallbackNode, let installed, installed.expiry > chain.expiry {
             Output.note("the standby KMS has an older certificate, which is ignored")
             return nil
         }
@@ -82,24 +139,69 @@ package struct Deployment {
                 .data, "the certificate's key \"\(key.name ?? name)\" is disabled or not active",
                 remedy: "Enable it, or obtain a certificate for an active key.")
         }
-        try ServerCertificate(chain.certificates, rules: rules).check(host: nil)
-        if let problem = try chain.brokenLink() {
-            throw CommandFailure(.data, problem, remedy: "Get the complete chain from the CA again.")
-        }
-        let content = Array(reference.utf8) + (try chain.pem())
+        let replacement = Replacement(of: installed, by: chain, rules: rules)
+        if let flaw = replacement.flaw { throw CommandFailure(flaw) }
+        let content = Array(reference.utf8) + (try replacement.chain.pem())
         guard (try? GivenFile(path: file).bytes) != content else { return nil }
+        if let installed, !allowsDowngrade, let problem = replacement.downgrade {
+            try checkDecision(on: problem, stored: chain, installed: installed, kms)
+        }
+        if installed == nil, server.isNginx {
+            // The operator is about to switch the site to this file. Of several blocks, any may be the intended one.
+            let problems = try check(chain).configured.map { downgrade(from: $0, to: chain) }
+            if let problem = problems.first ?? nil, !problems.contains(where: { $0 == nil }) { throw refusal(problem) }
+        }
+        if let notice = replacement.notice { Output.note(notice) }
         // The configuration test does not sign, so it would miss a lacking permission.
         try kms.testSignature(with: key)
         return content
     }
 
+    /// Refuses a downgrade that no operator has allowed since the installed certificate was issued.
+    private func checkDecision(
+        on problem: ChainProblem, stored: CertificateChain, installed: CertificateChain, _ kms: any KeyManager
+    ) throws {
+        guard try installed.names.overlap(stored.names) || kms.version(ofKey: name, for: installed) != nil else {
+            throw CommandFailure(
+                .data, "\(file) belongs to another site (\(installed.names.text)), and was not changed",
+                remedy: "Check the key's name and --output. If the change is intended, add --allow-downgrade.")
+        }
+        if !isAllowed(stored, over: installed) { throw refusal(problem) }
+    }
+
+    private func isAllowed(_ stored: CertificateChain, over old: CertificateChain) -> Bool {
+        // The clocks of the CA and of the operator's machine can differ.
+        allowsDowngrade || old.expiry < rules.now
+            || stored.notes.downgradeAllowedAt ?? .min >= old.validity.lowerBound - 3_600
+    }
+
+    private func downgrade(from old: ServedCheck.Predecessor, to new: CertificateChain) -> ChainProblem? {
+        var replacement = Replacement(of: old.chain, by: new, rules: rules)
+        replacement.usedNames = old.names
+        return isAllowed(new, over: old.chain) ? nil : replacement.downgrade
+    }
+
+    private func refusal(_ problem: ChainProblem) -> CommandFailure {
+        CommandFailure(
+            .data, "\(problem.message); \(file) was not written",
+            remedy:
+                "\(problem.remedy) If the change is intended, add --allow-downgrade to `cert renew --force` or `cert import --replace`."
+        )
+    }
+
+    /// Returns false if there is no valid predecessor. Otherwise two sites without a usable file would undo each
+    /// other's repair forever.
+    private func restore() throws -> Bool {
+        guard let old = try? CertificateChain(file: previous), old.expiry > rules.now else { return false }
+        guard rename(previous, file) == 0 else { throw OutputFolder.failure(file) }
+        return true
+    }
+
     private func test() throws {
         do {
-            try Subprocess.run(["/bin/sh", "-c", commands.test], environment: .module, seconds: Self.timeoutSeconds)
+            try server.run(server.testCommand)
         } catch {
-            // Otherwise two sites without a usable file would undo each other's repair forever.
-            let canRestore = served.map { $0.expiry > rules.now } ?? false
-            if canRestore, rename(previous, file) != 0 { throw OutputFolder.failure(file) }
+            let canRestore = try restore()
             throw CommandFailure(
                 .input,
                 "the configuration test \(error.reason); "
@@ -111,7 +213,7 @@ package struct Deployment {
 
     private func reload() throws {
         do {
-            try Subprocess.run(["/bin/sh", "-c", commands.reload], environment: .module, seconds: Self.timeoutSeconds)
+            try server.run(server.reloadCommand)
         } catch {
             throw CommandFailure(
                 .unreachable, "\(file) is installed, but the reload command \(error.reason)",

@@ -1,5 +1,6 @@
 import CommandSupport
 import KMSAdmin
+import KMSChains
 import KMSSupport
 
 /// Where an agent's keys and certificates come from.

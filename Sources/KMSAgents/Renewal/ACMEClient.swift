@@ -1,16 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
-import FortanixAPI
-import KMSAdmin
+import KMSChains
+import OpenSSLCrypto
 
-/// Orders certificates, and keeps each in a file until the renewal has stored it.
+/// Orders certificates from one CA.
 package protocol ACMEClient {
-    typealias Issued = (path: String, chain: CertificateChain)
+    /// The URL of the CA's directory.
+    var server: String { get }
 
-    /// Runs `body` while no other renewal uses the client's state.
-    func whileLocked(_ body: () throws -> Bool) throws -> Bool
+    /// Everything that the operator has configured. A change ends a back-off.
+    var settings: [String] { get }
 
-    /// Orders a certificate for a CSR.
-    func run(_ request: String) throws
+    /// Asks the CA for its time and for renewal information. Nothing is known if it does not respond.
+    func advice(on chain: CertificateChain?) -> RenewalAdvice
 
-    func certificates(for key: Sobject) -> [Issued]
+    /// Fails if an order could not even be sent.
+    func checkReady() throws
+
+    /// Orders a certificate for a CSR, and saves it as `certificates/*.crt` in an empty directory.
+    func order(_ request: String, for names: [AlternativeName], in directory: String) throws
 }

@@ -2,51 +2,269 @@
 import CommandSupport
 import FortanixAPI
 import KMSAdmin
+import KMSChains
+import KMSModel
 import OpenSSLCrypto
 
 /// One run of `kmsctl cert renew`.
 ///
 /// Storing the chain is the only step that servers see. Each earlier step is found and reused by the next run: a key
-/// version without a certificate, or a certificate in lego's directory.
+/// version without a certificate, or a certificate in the order's directory.
 package final class Renewal {
+    package struct Options {
+        /// Empty for the names of the current certificate.
+        package var names: [AlternativeName] = []
+        package var rotatesKey: Bool = false
+        package var isForced: Bool = false
+        package var allowsDowngrade: Bool = false
+
+        package init() {}
+    }
+
     private let keyName: String
-    private let names: [AlternativeName]
-    private let rotatesKey: Bool
-    private let isForced: Bool
+    private var options: Options
     private let store: ChainStore
     private let acme: any ACMEClient
-    private let rules: CertificateRules
+    private let state: RenewalState
+    private var record: RenewalState.Record = RenewalState.Record()
+    private var rules: CertificateRules
+    private var advice: RenewalAdvice = RenewalAdvice()
     private let connect: Connect
     package var onRotation: () -> Void = {}
+    /// The KMS's clock, which is asked if the CA's is unknown.
+    package var kmsTime: () -> Int64? = { nil }
     /// The stored chain, once it is known.
     package private(set) var current: CertificateChain?
 
-    /// How long a replaced key outlives its certificate, in seconds. NGINX does not start with a retired key.
+    /// How long a replaced key outlives its certificate, in seconds.
     private static var grace: Int64 { 30 * 86_400 }
+    private static var clockRemedy: String { "Synchronize the clock with NTP (timedatectl set-ntp true)." }
 
     package init(
-        key: String, names: [AlternativeName], rotatesKey: Bool, isForced: Bool, store: ChainStore,
-        acme: any ACMEClient, rules: CertificateRules, connect: @escaping Connect
+        key: String, options: Options, store: ChainStore, acme: any ACMEClient, state: RenewalState,
+        rules: CertificateRules, connect: @escaping Connect
     ) {
-        (keyName, self.names, self.rotatesKey, self.isForced) = (key, names, rotatesKey, isForced)
-        (self.store, self.acme, self.rules, self.connect) = (store, acme, rules, connect)
+        (keyName, self.options, self.store, self.acme) = (key, options, store, acme)
+        (self.state, self.rules, self.connect) = (state, rules, connect)
     }
 
     /// Returns whether a new certificate was stored.
     package func run() throws -> Bool {
-        try store.checkWritable()
-        return try acme.whileLocked {
-            let order = try withKMS(prepare)
-            if let (key, request) = order {
-                let issued = try pending(for: key) ?? obtain(request, for: key)
-                // The challenges can take longer than a session lasts.
-                try withKMS { try store.write(issued.chain, name: keyName, key: key, $0) }
-                current = issued.chain
-                _ = try PrivateFile.remove(issued.path)
+        try state.whileLocked {
+            let (key, isCertified) = try begin()
+            record = state.read()
+            if record.certificate != current?.fingerprint { adoptCurrent() }
+            let isDue = try isDue(isCertified: isCertified)
+            if isDue {
+                let advised =
+                    record.suggestedTime ?? .max <= rules.now ? record.advisedOrders.suffix(1) + [rules.now] : []
+                try renew(key)
+                record.advisedOrders = Array(advised)
+            } else if let failure = droppedNames {
+                Output.note("warning: the next renewal will fail. \(failure.sentence)")
             }
-            if rotatesKey, store.chainFile == nil { try retireOldKeys() }
-            return order != nil
+            record.backoff = OrderBackoff()
+            try state.write(record)
+            // Retirement uses this machine's clock.
+            if options.rotatesKey, store.chainFile == nil, abs(rules.clockCorrection) < 86_400 { try retireOldKeys() }
+            return isDue
         }
+    }
+
+    /// Orders a certificate for the current key and judges it. It rotates, stores and records nothing.
+    package func dryRun() throws -> CertificateChain {
+        try state.whileLocked {
+            let key = try begin().key
+            if let failure = droppedNames { throw failure }
+            try acme.checkReady()
+            let chain = try state.withScratchDirectory { try order(for: key, in: $0) }
+            if let problem = try checked(chain).downgrade, !options.allowsDowngrade {
+                Output.note(
+                    "a real run with \(acme.server) would not store it: \(problem.message). This is normal for a staging CA"
+                )
+            }
+            return chain
+        }
+    }
+
+    /// Reads key, chain and names, and sets the clock by the CA's.
+    private func begin() throws -> (key: Sobject, isCertified: Bool) {
+        try store.checkWritable()
+        let result = try withKMS { kms -> (Sobject, Bool) in
+            guard !options.rotatesKey || store.chainFile == nil || kms.hasVersionIDs else {
+                throw CommandFailure(
+                    .input, "--new-key with --chain-file needs Azure or Google", remedy: "Omit one of them.")
+            }
+            current = try store.read(keyName, kms)
+            let key = try kms.signingKey(keyName)
+            if store.chainFile == nil { try kms.checkRenewable(key: keyName, rotates: options.rotatesKey) }
+            if let file = store.chainFile, let current, options.names.isEmpty,
+                try kms.version(ofKey: keyName, for: current) == nil
+            {
+                throw CommandFailure(
+                    .input, "\(file) has a certificate of another key, for \(current.names.text)",
+                    remedy: "Check --chain-file. To replace that certificate, specify its names with --domain.")
+            }
+            if options.names.isEmpty { options.names = try (current ?? store.history(keyName, kms).first)?.names ?? [] }
+            guard let current, !current.isFor(key) else { return (key, current != nil) }
+            // After a rollback, an older version serves until its certificate is due.
+            let wasCertified = try store.history(keyName, kms).contains { $0.isFor(key) }
+            return (key, try wasCertified && kms.version(ofKey: keyName, for: current)?.canSign == true)
+        }
+        guard !options.names.isEmpty else {
+            throw CommandFailure(
+                .input, "\"\(keyName)\" has no certificate to take the names from", remedy: "Specify --domain.")
+        }
+        advice = acme.advice(on: current)
+        // The Date header is rounded down, and older than its arrival.
+        if let offset = advice.clockOffset { rules.clockCorrection = offset + 2 }
+        if let offset = advice.clockOffset, abs(offset) > 60 {
+            Output.note(
+                "this machine's clock is \(Output.duration(seconds: abs(offset))) \(offset < 0 ? "ahead of" : "behind")"
+                    + " the CA's, so the CA's is used. \(Self.clockRemedy)")
+        }
+        return result
+    }
+
+    /// A certificate from elsewhere, such as an imported one, is taken for one of the configured CA.
+    private func adoptCurrent() {
+        (record.certificate, record.server, record.suggestedTime) = (current?.fingerprint, acme.server, nil)
+        record.advisedOrders = []
+    }
+
+    private func isDue(isCertified: Bool) throws -> Bool {
+        guard let current, isCertified, !options.isForced, record.server == acme.server, !state.isRevoked(current),
+            Set(current.alternativeNames).isSuperset(of: options.names)
+        else { return true }
+        let certificate = try ServerCertificate(current.certificates, rules: rules)
+        if let window = advice.window { record.suggestedTime = certificate.renewalTime(in: window) }
+        var due = record.suggestedTime ?? certificate.renewalTime
+        // A CA that wants every new certificate replaced gets at most five orders a day.
+        let recent = record.advisedOrders.filter((rules.now - 86_400...rules.now + 3_600).contains)
+        if recent.count == 2, due <= rules.now {
+            due = min(recent[1] + 7 * 3_600, certificate.renewalTime)
+            if due > rules.now {
+                Output.note(
+                    "the CA asks for a third renewal within a day, which waits until \(Timestamp(seconds: due).rfc3339). To order now, add --force"
+                )
+            }
+        }
+        guard due <= rules.now else { return false }
+        if advice.clockOffset == nil, let time = kmsTime(), time + 300 < due {
+            throw CommandFailure(
+                .input,
+                "nothing was ordered, because this machine's clock is \(Output.duration(seconds: rules.now - time)) ahead of the KMS's",
+                remedy: Self.clockRemedy)
+        }
+        return true
+    }
+
+    private var droppedNames: CommandFailure? {
+        guard !options.allowsDowngrade, let dropped = current?.names.notCovered(by: options.names), !dropped.isEmpty
+        else { return nil }
+        return CommandFailure(
+            .issuance, "--domain lacks \(dropped.text), which the current certificate has",
+            remedy: "Omit --domain to keep the names. To remove a name, add --force and --allow-downgrade.")
+    }
+
+    private func renew(_ key: Sobject) throws {
+        if let failure = droppedNames { throw failure }
+        let settings = try RenewalState.digest(acme.settings + options.names.map(\.text))
+        if record.settings != settings {
+            (record.settings, record.lastOrder, record.backoff) = (settings, nil, OrderBackoff())
+        }
+        var key = key
+        let issued = try pending(for: key) ?? obtain(for: &key)
+        // The challenges can take longer than a session lasts, and an import can come between.
+        try withKMS { kms in
+            current = try store.read(keyName, kms)
+            let chain = try admitted(issued)
+            try store.write(chain, name: keyName, key: key, kms)
+            current = chain
+        }
+        adoptCurrent()
+        try state.remove(state.orderDirectory)
+    }
+
+    /// A certificate that an earlier run obtained but did not store. Ordering it again would hit the CA's rate limit.
+    private func pending(for key: Sobject) throws -> CertificateChain? {
+        guard !options.isForced, let ordered = record.lastOrder,
+            let chain = state.chains(in: state.orderDirectory).first(where: { $0.isFor(key) }),
+            chain.leaf.der != current?.leaf.der
+        else { return nil }
+        if (try? admitted(chain)) != nil { return chain }
+        // If an unverified clock rejected it from the start, it would reject the next one too.
+        let due = try ServerCertificate(chain.certificates, rules: rules).renewalTime
+        let blamesClock = advice.clockOffset == nil && (due <= ordered || rules.now < chain.validity.lowerBound)
+        // Let's Encrypt issues five identical certificates a week.
+        let lifetime = (current ?? chain).validity
+        let wait = min(2 * 86_400, (lifetime.upperBound - lifetime.lowerBound) / 8)
+        return blamesClock || (rules.now - wait...rules.now + 3_600).contains(ordered) ? chain : nil
+    }
+
+    private func obtain(for key: inout Sobject) throws -> CertificateChain {
+        try acme.checkReady()
+        if !options.isForced {
+            let next = record.backoff.nextOrder(at: rules.now)
+            guard next <= rules.now else {
+                try state.write(record)
+                throw CommandFailure(
+                    .issuance,
+                    "several orders have failed, so the next one waits until \(Timestamp(seconds: next).rfc3339)",
+                    remedy: "Fix the cause that the earlier runs logged. To order now, add --force.")
+            }
+        }
+        if options.rotatesKey, current?.isFor(key) == true {
+            key = try withKMS { try $0.rotate(key: keyName) }
+            onRotation()
+        }
+        return try order(for: key, in: state.emptied(state.orderDirectory)) {
+            if !options.isForced { record.backoff.count(at: rules.now) }
+            record.lastOrder = rules.now
+            try state.write(record)
+        }
+    }
+
+    private func order(for key: Sobject, in directory: String, before: () throws -> Void = {}) throws
+        -> CertificateChain
+    {
+        let request = try withKMS { try $0.signingRequest(for: options.names, key: key) }
+        try before()
+        try acme.order(request, for: options.names, in: directory)
+        guard let chain = state.chains(in: directory).first(where: { $0.isFor(key) }) else {
+            throw Self.refusal("lego saved no certificate that matches the key")
+        }
+        return chain
+    }
+
+    private func admitted(_ chain: CertificateChain) throws -> CertificateChain {
+        _ = try checked(chain)
+        do {
+            return try rules.admit(chain, replacing: current, allowsDowngrade: options.allowsDowngrade)
+        } catch let failure as CommandFailure {
+            throw CommandFailure(
+                .issuance, failure.message, remedy: (failure.remedy ?? "") + " For a test, use --dry-run.")
+        }
+    }
+
+    /// Refuses a certificate that is not what was ordered.
+    private func checked(_ chain: CertificateChain) throws -> Replacement {
+        let replacement = Replacement(of: current, by: chain, rules: rules)
+        if let flaw = replacement.flaw { throw Self.refusal(flaw.message) }
+        let missing = Set(options.names).subtracting(chain.alternativeNames)
+        guard missing.isEmpty else {
+            throw Self.refusal("it lacks a requested name: \(options.names.filter(missing.contains).text)")
+        }
+        guard try ServerCertificate(chain.certificates, rules: rules).untilRenewal > 0 else {
+            throw Self.refusal("it is already due for renewal")
+        }
+        return replacement
+    }
+
+    private static func refusal(_ reason: String) -> CommandFailure {
+        CommandFailure(
+            .issuance, "the new certificate was not stored: \(reason)",
+            remedy: "Check the CA, lego's options and this machine's clock. To order another one now, add --force.")
     }
 
     private func retireOldKeys() throws {
@@ -72,62 +290,5 @@ package final class Renewal {
             }
             return try body(kms)
         }
-    }
-
-    /// Returns the key and its CSR, or nil if no renewal is due.
-    private func prepare(_ kms: any KeyManager) throws -> (key: Sobject, request: String)? {
-        guard !rotatesKey || store.chainFile == nil || kms.hasVersionIDs else {
-            throw CommandFailure(
-                .input, "--new-key with --chain-file needs Azure or Google", remedy: "Omit one of them.")
-        }
-        current = try store.read(keyName, kms)
-        var key = try kms.signingKey(keyName)
-        if store.chainFile == nil { try kms.checkRenewable(key: keyName, rotates: rotatesKey) }
-        if let current, current.isFor(key) {
-            guard try isForced || isDue(current) else { return nil }
-            if rotatesKey {
-                key = try kms.rotate(key: keyName)
-                onRotation()
-            }
-        }
-        return (key, try kms.signingRequest(for: names, key: key))
-    }
-
-    private func isDue(_ chain: CertificateChain) throws -> Bool {
-        try !hasNames(chain) || ServerCertificate(chain.certificates, rules: rules).untilRenewal == 0
-    }
-
-    private func hasNames(_ chain: CertificateChain) throws -> Bool {
-        Set(try chain.leaf.alternativeNames(in: rules.context)).isSuperset(of: names)
-    }
-
-    /// A certificate that an earlier run obtained but did not store. Ordering it again would hit the CA's rate limit.
-    private func pending(for key: Sobject) throws -> ACMEClient.Issued? {
-        for issued in acme.certificates(for: key) {
-            let isNew = issued.chain.der != current?.der && !isForced
-            if isNew, (try? check(issued.chain)) != nil, try !isDue(issued.chain) { return issued }
-            _ = try PrivateFile.remove(issued.path)
-        }
-        return nil
-    }
-
-    private func obtain(_ request: String, for key: Sobject) throws -> ACMEClient.Issued {
-        try acme.run(request)
-        do {
-            guard let issued = acme.certificates(for: key).first else {
-                throw CommandFailure(.data, "lego saved no certificate that matches the key")
-            }
-            try check(issued.chain)
-            return issued
-        } catch let failure as CommandFailure {
-            throw CommandFailure(
-                .issuance, "the new certificate was not stored: \(failure.message)",
-                remedy: "Check the CA, lego's options and this machine's clock.")
-        }
-    }
-
-    private func check(_ chain: CertificateChain) throws {
-        try ServerCertificate(chain.certificates, rules: rules).check(host: nil)
-        guard try hasNames(chain) else { throw CommandFailure(.data, "it lacks a requested name") }
     }
 }

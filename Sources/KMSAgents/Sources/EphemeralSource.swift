@@ -2,6 +2,7 @@ import CommandSupport
 import FortanixAPI
 import FoundationEssentials
 import KMSAdmin
+import KMSChains
 import KMSSupport
 import KMSTransport
 import OpenSSLCrypto

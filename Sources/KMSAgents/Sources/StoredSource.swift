@@ -1,6 +1,7 @@
 import CommandSupport
 import FortanixAPI
 import KMSAdmin
+import KMSChains
 import KMSModel
 import OpenSSLCrypto
 
@@ -53,7 +54,13 @@ package final class StoredSource: EntrySource {
             throw CommandFailure(
                 .data, "\"\(names.key)\" is not a private key", remedy: "Specify the host's private key.")
         }
-        let chain = try others.flatMap { try client.certificates($1, $0, rules.context) }
+        var chain = try others.flatMap { try client.certificates($1, $0, rules.context) }
+        if chain.count == 1,
+            let stored = try? CertificateChain(value: others[0].1.value, metadata: others[0].1.customMetadata)
+        {
+            let whole = Replacement(of: nil, by: stored, rules: rules)
+            if whole.flaw == nil { chain = whole.chain.certificates }
+        }
         let certificate = try ServerCertificate(chain, rules: rules)
         guard certificate.isOf(publicKey: Array(publicKey)) else { throw TLSEntry.mismatch }
         try certificate.check(host: host)

@@ -18,7 +18,7 @@ struct ReferenceFile {
     let name: String
     /// OpenSSL needs the BEGIN line unindented and on a line of its own. kmsctl is more tolerant.
     let isReadableByOpenSSL: Bool
-    private let publicKey: [UInt8]?
+    let publicKey: [UInt8]?
     /// Why this OpenSSL cannot load the key; nil if it can.
     let obstacle: String?
 

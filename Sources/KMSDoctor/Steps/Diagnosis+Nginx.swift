@@ -19,6 +19,7 @@ extension Diagnosis {
         let kmsKeys = setup.keys.filter { $0.kind.needsKMS }
         guard !kmsKeys.isEmpty || setup.loaders.hasOwnProvider || setup.isRequested else { return }
         certificateAlgorithms(nginx)
+        nginxSites(setup)
         if !kmsKeys.isEmpty { nginxModule(setup) }
         let unloadable = Set(references.filter { $0.obstacle != nil }.map(\.path))
         let keys = setup.keys.filter { !unloadable.contains(nginx.resolve($0.value)) }

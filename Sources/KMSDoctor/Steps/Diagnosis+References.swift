@@ -3,6 +3,7 @@ import CommandSupport
 import KMSAdmin
 import KMSBackend
 import KMSClient
+import KMSModel
 import KMSSupport
 
 // Reports key references whose key is gone or may not sign. It reports nothing about the others.
@@ -13,6 +14,11 @@ extension Diagnosis {
         against keys: [KeyDescription], isComplete: Bool, of target: Target, _ backend: any Backend
     ) {
         let slot = target.slot
+        for key in keys where key.type != .certificate {
+            if let info = key.publicKey {
+                publicKeys[String(decoding: key.label, as: UTF8.self), default: []].append(info)
+            }
+        }
         for file in references where file.token.map({ $0 == slot.label }) ?? (target.configuredSlotCount == 1) {
             var candidates = keys
             var cause: CommandFailure?

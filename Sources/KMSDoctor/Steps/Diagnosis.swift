@@ -36,6 +36,8 @@ package struct Diagnosis {
     /// The endpoint that the following steps test, if the slot has several.
     package var node: String?
     var references: [ReferenceFile] = []
+    /// The public keys of the private keys that the slots have listed, by label.
+    var publicKeys: [String: [[UInt8]]] = [:]
     /// Called with every step as it ends.
     private let report: (Step) -> Void
     private let showsProgress: Bool

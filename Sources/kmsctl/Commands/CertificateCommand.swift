@@ -2,14 +2,19 @@ import ArgumentParser
 import CommandSupport
 import FortanixAPI
 import KMSAdmin
+import KMSAgents
+import KMSChains
 import KMSModel
 import OpenSSLCrypto
 
 struct CertificateCommand: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
-            commandName: "cert", abstract: "Request, import and renew certificates.",
-            subcommands: [Import.self, CertificateRequest.self, CertificateRenew.self])
+            commandName: "cert", abstract: "Request, import, renew and revoke certificates.",
+            subcommands: [
+                Import.self, CertificateRequest.self, CertificateRenew.self, CertificateList.self,
+                CertificateExport.self, CertificateRollback.self, CertificateRevoke.self,
+            ])
     }
 
     struct Import: ParsableCommand {
@@ -19,7 +24,8 @@ struct CertificateCommand: ParsableCommand {
 
         @OptionGroup var options: ConnectionOptions
         @Argument(
-            help: "Name of the new object. With OpenBao and Vault, the name of its key.", transform: ObjectName.parse)
+            help: "Name of the new object. With OpenBao, Vault or --chain-file, the name of its key.",
+            transform: ObjectName.parse)
         var name: String
         @Option(help: ArgumentHelp("Certificate file (- for standard input).", valueName: "file"))
         var file: String
@@ -27,6 +33,9 @@ struct CertificateCommand: ParsableCommand {
         var passphraseFile: String?
         @Flag(help: "Replace the certificate with this name, if there is one.")
         var replace = false
+        @OptionGroup var downgrade: DowngradeOption
+        @OptionGroup var place: ChainFileOption
+        @OptionGroup var directory: StateOption
         @OptionGroup var management: ManagementOption
         @OptionGroup var object: ObjectOptions
 
@@ -35,10 +44,14 @@ struct CertificateCommand: ParsableCommand {
             let certificate = chain[0]
             let new = try CertificateChain(certificate, candidates: chain)
             try new.noteBrokenLink()
-            var material = try new.material()
-            material.keyOps = management.adding(to: [.verify])
+            if try RenewalState(directory: directory.state, key: name).isRevoked(new), !downgrade.allowDowngrade {
+                throw CommandFailure(.refused, "the certificate in \(file) is revoked", remedy: "Request a new one.")
+            }
+            if let path = place.chainFile { return try store(new, in: path) }
             let view = try options.withKeyManager { kms -> KeyView in
                 if replace { try checkReplacement(by: new, kms) }
+                var material = try admitted(new, replacing: current(kms)).material()
+                material.keyOps = management.adding(to: [.verify])
                 // A replacement stays in its group.
                 let keepsGroup = try replace && object.group == nil && kms.existing(name)?.groupID != nil
                 let request =
@@ -59,6 +72,40 @@ struct CertificateCommand: ParsableCommand {
             try Output.show(view, asJSON: options.json) { view.text }
         }
 
+        private func store(_ new: CertificateChain, in path: String) throws {
+            guard replace || !PrivateFile.exists(path) else {
+                throw CommandFailure(.refused, "\(path) exists", remedy: "Use --replace.")
+            }
+            try options.withKeyManager { kms in
+                let key = try version(of: name, for: new, kms)
+                let chain = try admitted(new, replacing: try? CertificateChain(file: path))
+                try ChainStore(file: path).write(chain, name: name, key: key, kms)
+            }
+            try Output.show(["output": path], asJSON: options.json) { "Wrote the chain to \(path)." }
+        }
+
+        private func admitted(_ new: CertificateChain, replacing old: CertificateChain?) throws -> CertificateChain {
+            try CertificateRules().admit(new, replacing: old, allowsDowngrade: downgrade.allowDowngrade)
+        }
+
+        /// The chain that the import supersedes. The first one of a new key version does so without --replace.
+        private func current(_ kms: any KeyManager) throws -> CertificateChain? {
+            if kms.certificateName(ofKey: name) == name { return try kms.chain(ofKey: name) }
+            guard replace, let client = kms as? AdminClient, let old = try client.existing(name), old.isUsable else {
+                return nil
+            }
+            let value = try client.withValue(old).value
+            // Damaged intermediates must not prevent their repair.
+            return (try? CertificateChain(value: value, metadata: old.customMetadata))
+                ?? (try? CertificateChain(value: value, metadata: nil))
+        }
+
+        private func version(of key: String, for new: CertificateChain, _ kms: any KeyManager) throws -> Sobject {
+            if let version = try kms.version(ofKey: key, for: new) { return version }
+            throw CommandFailure(
+                .refused, "\(file) is not a certificate for the key \"\(key)\"", remedy: "Check the file.")
+        }
+
         /// Whether `key import` accepts the file. An encrypted key is assumed to be valid.
         private func canImportKey(_ content: KeyFile) -> Bool {
             (content.privateKeys.isEmpty && content.isLocked) || (try? ImportedKey(content, path: file)) != nil
@@ -74,13 +121,7 @@ struct CertificateCommand: ParsableCommand {
             }
             let owners = [name, String(name.dropLast("-cert".count))].filter { kms.certificateName(ofKey: $0) == name }
             guard let key = owners.first, try kms.existing(key)?.isPrivateKey == true else { return }
-            guard try kms.version(ofKey: key, for: new) != nil else {
-                throw CommandFailure(
-                    .refused, "\(file) is not a certificate for the key \"\(key)\"", remedy: "Check the file.")
-            }
-            if new.issuers.isEmpty, (try? kms.chain(ofKey: key))?.issuers.isEmpty == false {
-                Output.note("\(file) has no intermediates, unlike the old chain; clients may reject it")
-            }
+            _ = try version(of: key, for: new, kms)
         }
 
         /// What the file holds, and its certificates: never empty, the one to import first.

@@ -3,14 +3,17 @@ import ArgumentParser
 import CommandSupport
 import KMSAdmin
 import KMSAgents
+import KMSChains
 
 struct CertificateRenew: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
             commandName: "renew", abstract: "Obtain a certificate by ACME when one is due, and store it in the KMS.",
             discussion: """
-                kmsctl creates the CSR and runs the ACME client lego with the options after "--". A certificate is due \
-                after two thirds of its lifetime, if it lacks a --domain, or if the key has none. For example:
+                kmsctl creates the CSR and runs the ACME client lego with the options after "--". Without them, it \
+                uses /etc/kms-pkcs11/renew/KEY.conf. A certificate is due when the CA suggests it, or else after two \
+                thirds of its lifetime. It is also due if it lacks a --domain, if the ACME server has changed, or if \
+                the key has none. For example:
 
                   kmsctl cert renew www --domain example.com -- --email me@example.com --accept-tos --http
                 """)
@@ -27,26 +30,42 @@ struct CertificateRenew: ParsableCommand {
     var newKey: Bool = false
     @Flag(help: "Renew even if the certificate is not due.")
     var force: Bool = false
-    @Option(help: ArgumentHelp("Directory for lego's ACME account.", valueName: "directory"))
-    var state: String = "/var/lib/kms-renew"
+    @Flag(help: "Order and check a certificate, but rotate and store nothing. With Let's Encrypt, use its staging CA.")
+    var dryRun: Bool = false
+    @OptionGroup var downgrade: DowngradeOption
+    @OptionGroup var directory: StateOption
     @OptionGroup var store: ChainFileOption
     @OptionGroup var report: RunReport
     @Argument(parsing: .postTerminator, help: "Options for lego.")
     var legoOptions: [String] = []
 
-    func validate() throws {
-        guard !state.isEmpty else { throw ValidationError("The --state path is empty.") }
-        try Lego.validate(legoOptions)
-    }
+    func validate() throws { _ = try LegoOptions(legoOptions) }
 
     func run() throws {
+        guard !legoOptions.isEmpty else {
+            return try Self.withUnitOptions(of: key, omitting: domains.names.isEmpty ? [] : ["--domain"]).run()
+        }
+        var settings = Renewal.Options()
+        (settings.names, settings.rotatesKey) = (domains.names, newKey)
+        (settings.isForced, settings.allowsDowngrade) = (force, downgrade.allowDowngrade)
+        let lego = try LegoOptions(legoOptions)
         let renewal = Renewal(
-            key: key, names: domains.names, rotatesKey: newKey, isForced: force,
-            store: ChainStore(file: store.chainFile), acme: Lego(directory: state, options: legoOptions),
+            key: key, options: settings, store: ChainStore(file: store.chainFile),
+            acme: Lego(state: directory.state, options: dryRun ? lego.forDryRun : lego),
+            state: try RenewalState(
+                directory: directory.state, key: key, scope: [options.slot, store.chainFile.map(Target.absolute)]),
             rules: try CertificateRules(), connect: { try options.connect(for: .keys) })
+        guard !dryRun else {
+            let chain = try renewal.dryRun()
+            return try Output.show(CertificateView(chain, key: key, event: "tested"), asJSON: options.json) {
+                Output.printable(
+                    "\(key): the dry run obtained a certificate for \(chain.names.text); nothing was stored")
+            }
+        }
+        renewal.kmsTime = { try? options.target(for: .keys).serverTime() }
         if !options.json { renewal.onRotation = { Output.note("rotated \"\(key)\"; the old key stays usable") } }
-        try report.run(metrics: "kms_renewal", key: key, asJSON: options.json, expiry: { renewal.current?.expiry }) {
-            try renewal.run() ? "renewed" : "unchanged"
+        try report.run(metrics: "kms_renewal", key: key, asJSON: options.json, chain: { renewal.current }) {
+            RunReport.Event(name: try renewal.run() ? "renewed" : "unchanged")
         }
     }
 }

@@ -2,6 +2,7 @@
 import ArgumentParser
 import CommandSupport
 import KMSAdmin
+import KMSChains
 
 struct CertificateRequest: ParsableCommand {
     static var configuration: CommandConfiguration {
@@ -18,7 +19,14 @@ struct CertificateRequest: ParsableCommand {
         try place.check()
         let file = try place.file()
         if let file { try PrivateFile.checkContent(of: file, isOnly: "a CSR", labels: ["CERTIFICATE REQUEST"]) }
-        let pem = try options.withKeyManager { try $0.signingRequest(for: domains.names, key: try $0.signingKey(key)) }
+        let pem = try options.withKeyManager { kms in
+            let signer = try kms.signingKey(key)
+            let names = try domains.names.isEmpty ? kms.chain(ofKey: key)?.names ?? [] : domains.names
+            guard !names.isEmpty else {
+                throw ValidationError("Specify --domain: the key has no certificate to take the names from.")
+            }
+            return try kms.signingRequest(for: names, key: signer)
+        }
         guard let file else { return try Output.show(["pem": pem], asJSON: options.json) { String(pem.dropLast()) } }
         try PrivateFile.write(Array(pem.utf8), to: file)
         try Output.show(["output": file], asJSON: options.json) { "Wrote the CSR to \(file)." }

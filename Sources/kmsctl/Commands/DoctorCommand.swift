@@ -15,6 +15,7 @@ struct DoctorCommand: ParsableCommand {
                 It also checks that:
                   - the file in OPENSSL_CONF loads the module through an engine or provider
                   - NGINX can load its key references, and the KMS has their keys
+                  - each key matches its certificate, and the running NGINX serves that certificate
                   - NGINX can serve other clients while it waits for a signature
                   - NGINX's configuration uses no real private keys
                   - no credential is world-readable

@@ -2,6 +2,7 @@ import ArgumentParser
 import CommandSupport
 import FortanixAPI
 import KMSAdmin
+import KMSChains
 import KMSModel
 import OpenSSLCrypto
 
@@ -81,7 +82,7 @@ struct KeyImport: ParsableCommand {
         }
         let chain = try CertificateChain(certificate, candidates: content.chain(in: ToolContext.get()))
         try chain.noteBrokenLink()
-        var second = try chain.material()
+        var second = try CertificateRules().admit(chain, replacing: nil, allowsDowngrade: false).material()
         second.keyOps = operations.management.adding(to: [.verify])
         let made = try client.create(
             request, with: try client.request(object.request(second, name: certificateName), group: object.group))

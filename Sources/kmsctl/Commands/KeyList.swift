@@ -2,6 +2,7 @@ import ArgumentParser
 import CommandSupport
 import FortanixAPI
 import KMSAdmin
+import KMSChains
 import KMSClient
 import KMSModel
 

@@ -2,15 +2,18 @@
 import ArgumentParser
 import Glibc
 import KMSAdmin
+import KMSChains
 import OpenSSLCrypto
 
 /// The subject alternative names of a new certificate.
 struct DomainOptions: ParsableArguments {
     @Option(
         name: .customLong("domain"),
-        help: ArgumentHelp("DNS name, wildcard, international name or IP address. Repeatable.", valueName: "name"),
+        help: ArgumentHelp(
+            "DNS name, wildcard, international name or IP address. Repeatable. Default: the names of the current certificate.",
+            valueName: "name"),
         transform: DomainOptions.parse)
-    var given: [AlternativeName]
+    var given: [AlternativeName] = []
 
     /// The names in their order, without duplicates.
     var names: [AlternativeName] {
@@ -19,9 +22,9 @@ struct DomainOptions: ParsableArguments {
     }
 
     private static func parse(_ text: String) throws -> AlternativeName {
-        for (family, length) in [(AF_INET, 4), (AF_INET6, 16)] {
-            var address = [UInt8](repeating: 0, count: length)
-            if inet_pton(family, text, &address) == 1 { return .address(address) }
+        if let address = AlternativeName(address: text) { return address }
+        guard !text.contains(",") else {
+            throw ValidationError("Specify one name, and repeat --domain for each further one.")
         }
         let wildcard = text.hasPrefix("*.") ? "*." : ""
         var name = String(text.dropFirst(wildcard.count))

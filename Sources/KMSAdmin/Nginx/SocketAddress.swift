@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+import Glibc
+import KMSTransport
+
+/// The address of a TCP or Unix socket.
+package struct SocketAddress: Hashable, Sendable {
+    package let text: String
+    private let family: CInt
+    private let bytes: [UInt8]
+
+    private static var timeoutSeconds: Int { 10 }
+
+    /// Reads `HOST:PORT`, `[IPV6]:PORT` or `unix:PATH`.
+    package init?(_ text: String) {
+        self.text = text
+        if text.hasPrefix("unix:") {
+            family = AF_UNIX
+            bytes = withUnsafeBytes(of: sa_family_t(AF_UNIX)) { Array($0) } + text.utf8.dropFirst(5) + [0]
+            return
+        }
+        guard let colon = text.lastIndex(of: ":"), let port = UInt16(text[colon...].dropFirst()) else { return nil }
+        var list: UnsafeMutablePointer<addrinfo>?
+        let host: String = text[..<colon].filter { !"[]".contains($0) }
+        guard getaddrinfo(host, String(port), nil, &list) == 0, let first = list?.pointee else { return nil }
+        defer { freeaddrinfo(list) }
+        let entry = sequence(first: first) { $0.ai_next?.pointee }.first { $0.ai_family == AF_INET } ?? first
+        family = entry.ai_family
+        bytes = Array(UnsafeRawBufferPointer(start: entry.ai_addr, count: Int(entry.ai_addrlen)))
+    }
+
+    /// Whether this machine has the address now. A standby server can listen on a floating address that it lacks.
+    var isLocal: Bool {
+        if family == AF_UNIX || (family == AF_INET && bytes[4] == 127) { return true }
+        // This sends nothing. The source of a route to a local address is that address.
+        guard let socket = connect(SOCK_DGRAM) else { return false }
+        defer { close(socket) }
+        var (source, length) = (bytes, socklen_t(bytes.count))
+        let status = source.withUnsafeMutableBytes {
+            getsockname(socket, $0.assumingMemoryBound(to: sockaddr.self).baseAddress, &length)
+        }
+        // Family and port come first.
+        return status == 0 && source.dropFirst(4) == bytes.dropFirst(4)
+    }
+
+    /// Returns a blocking socket with timeouts. After nil, errno has the cause.
+    func connect(_ type: __socket_type) -> CInt? {
+        let socket = openSocket(family: family, type: CInt(type.rawValue), protocol: 0)
+        guard socket >= 0 else { return nil }
+        var timeout = timeval(tv_sec: Self.timeoutSeconds, tv_usec: 0)
+        for option in [SO_RCVTIMEO, SO_SNDTIMEO] {
+            setsockopt(socket, SOL_SOCKET, option, &timeout, socklen_t(MemoryLayout<timeval>.size))
+        }
+        let status = bytes.withUnsafeBytes {
+            Glibc.connect(socket, $0.baseAddress?.assumingMemoryBound(to: sockaddr.self), socklen_t($0.count))
+        }
+        guard status != 0 else { return socket }
+        close(socket)
+        return nil
+    }
+}

@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+import CLibSSL
+import CommandSupport
+import Glibc
+import KMSChains
+import KMSModel
+import KMSTransport
+import OpenSSLCrypto
+
+/// A handshake with a server, to see the chain that it sends.
+///
+/// The caller compares that chain with a known one, so no CA is involved. The handshake proves that the key signs.
+package struct TLSProbe: Hashable {
+    package struct Failure: Error {
+        package let reason: String
+        package var isConnected: Bool = true
+    }
+
+    package let address: SocketAddress
+    package let serverName: String?
+    var usesProxyProtocol: Bool = false
+
+    package init(_ address: SocketAddress, serverName: String?) {
+        (self.address, self.serverName) = (address, serverName)
+    }
+
+    package var text: String { address.text + (serverName.map { " for \($0)" } ?? "") }
+
+    /// Returns the certificates as they were sent. There is at least one.
+    ///
+    /// - Parameter expected: selects among the RSA and EC certificates of one server.
+    package func certificates(like expected: Certificate) throws(Failure) -> [Certificate] {
+        if let found = try? handshake(Self.algorithms(of: expected)) { return found }
+        // The server may still have a certificate with another type of key.
+        return try handshake(nil)
+    }
+
+    private func handshake(_ algorithms: String?) throws(Failure) -> [Certificate] {
+        let handler = signal(SIGPIPE, SIG_IGN)
+        defer { signal(SIGPIPE, handler) }
+        guard let socket = address.connect(SOCK_STREAM) else {
+            throw Failure(reason: Self.systemError, isConnected: false)
+        }
+        defer { close(socket) }
+        if usesProxyProtocol { _ = write(socket, "PROXY UNKNOWN\r\n", "PROXY UNKNOWN\r\n".utf8.count) }
+        let context = SSL_CTX_new(TLS_client_method())
+        defer { SSL_CTX_free(context) }
+        guard let ssl = SSL_new(context) else { throw Failure(reason: "OpenSSL cannot create a connection") }
+        defer { SSL_free(ssl) }
+        SSL_set_fd(ssl, socket)
+        for case (let option, let value?) in [
+            (SSL_CTRL_SET_TLSEXT_HOSTNAME, serverName), (SSL_CTRL_SET_SIGALGS_LIST, algorithms),
+        ] {
+            var text = Array(value.utf8CString)
+            SSL_ctrl(ssl, option, 0, &text)
+        }
+        ERR_clear_error()
+        defer { ERR_clear_error() }
+        guard SSL_connect(ssl) == 1 else {
+            throw Failure(
+                reason: ERR_reason_error_string(ERR_peek_last_error()).map { String(cString: $0) } ?? Self.systemError)
+        }
+        defer { SSL_shutdown(ssl) }
+        let stack = SSL_get_peer_cert_chain(ssl)
+        let chain = (0..<max(0, OPENSSL_sk_num(stack))).compactMap { index -> Certificate? in
+            var der: UnsafeMutablePointer<UInt8>?
+            let count = i2d_X509(OpaquePointer(OPENSSL_sk_value(stack, index)), &der)
+            defer { CRYPTO_free(der, nil, 0) }
+            return try? Certificate(
+                der: Array(UnsafeBufferPointer(start: der, count: Int(max(0, count)))), in: ToolContext.get())
+        }
+        guard !chain.isEmpty else { throw Failure(reason: "the server sent no certificate") }
+        return chain
+    }
+
+    private static var systemError: String {
+        errno == EAGAIN || errno == EINPROGRESS ? "timed out" : String(cString: strerror(errno))
+    }
+
+    private static func algorithms(of certificate: Certificate) -> String? {
+        switch try? PublicKey(subjectPublicKeyInfo: certificate.subjectPublicKeyInfo, in: ToolContext.get()).kind() {
+        case .rsa?: "RSA-PSS+SHA256:RSA-PSS+SHA384:RSA-PSS+SHA512:RSA+SHA256:RSA+SHA384:RSA+SHA512"
+        case .ec(.ed25519)?, .ec(.ed448)?: "ed25519:ed448"
+        case .ec?: "ECDSA+SHA256:ECDSA+SHA384:ECDSA+SHA512"
+        case .seeded?: "mldsa44:mldsa65:mldsa87"
+        case nil: nil
+        }
+    }
+}
+
+extension CertificateChain {
+    /// Whether a server sent this chain. It may add certificates, such as the root or those of its trust store.
+    package func isSent(as certificates: [Certificate]) -> Bool {
+        certificates.first?.der == leaf.der && Set(certificates.map(\.der)).isSuperset(of: der)
+    }
+}

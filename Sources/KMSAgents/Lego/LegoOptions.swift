@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+import ArgumentParser
+import CommandSupport
+
+/// The options after `--`, in the spelling of lego 4 or 5.
+package struct LegoOptions {
+    private struct Option {
+        /// Without dashes. It is empty for another word, such as `run`.
+        var name: String
+        var value: String?
+        var words: [String]
+    }
+
+    private var options: [Option] = []
+
+    private static var letsEncrypt: String { "https://acme-v02.api.letsencrypt.org/directory" }
+    private static var letsEncryptStaging: String { "https://acme-staging-v02.api.letsencrypt.org/directory" }
+
+    private static let renamed: [(v4: String, v5: String)] = [
+        ("http.port", "http.address"), ("tls.port", "tls.address"), ("kid", "eab.kid"), ("hmac", "eab.hmac"),
+        ("run-hook", "deploy-hook"), ("run-hook-timeout", "deploy-hook-timeout"), ("dns-timeout", "dns.timeout"),
+        ("dns.propagation-wait", "dns.propagation.wait"),
+        ("dns.propagation-disable-ans", "dns.propagation.disable-ans"),
+        ("dns.disable-cp", "dns.propagation.disable-ans"), ("pfx.pass", "pfx.password"),
+    ]
+
+    /// lego 4 takes these after `run`, and all others before it.
+    private static let ofRun: Set<String> = [
+        "no-bundle", "must-staple", "not-before", "not-after", "preferred-chain", "profile",
+        "always-deactivate-authorizations", "run-hook", "run-hook-timeout",
+    ]
+
+    private static let ofAccount: Set<String> = [
+        "server", "s", "email", "m", "account-id", "key-type", "k", "eab", "kid", "hmac", "eab.kid", "eab.hmac",
+        "http-timeout", "tls-skip-verify", "user-agent",
+    ]
+
+    package init(_ words: [String]) throws {
+        let own = [
+            "renew", "--new-key", "--force", "--domain", "--metrics-file", "--dry-run", "--allow-downgrade", "--serial",
+            "--previous", "--reason", "--yes", "--state", "--chain-file",
+        ]
+        if let word = words.first(where: own.contains) {
+            throw ValidationError("\(word) belongs to kmsctl, so it must come before the --.")
+        }
+        var rest = words[...]
+        while let word = rest.popFirst() {
+            let parts = word.drop { $0 == "-" }.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
+                .map(String.init)
+            var option = Option(
+                name: word.hasPrefix("-") ? parts[0] : "", value: parts.dropFirst().first, words: [word])
+            // A base64url value can start with a dash.
+            let isEncoded = option.name.hasSuffix("hmac") || option.name.hasSuffix("kid")
+            if !option.name.isEmpty, option.value == nil, let next = rest.first,
+                isEncoded || !(next.hasPrefix("-") || next == "run")
+            {
+                (option.value, option.words) = (rest.removeFirst(), [word, next])
+            }
+            guard !["path", "csr", "c", "domains", "d"].contains(option.name) else {
+                throw ValidationError("Omit lego's option \(word). Use --domain and --state before the -- instead.")
+            }
+            options.append(option)
+        }
+        // lego 4 knows no short names, and 4.9 ignores the variable.
+        if let given = value(of: "server", "s") ?? Environment.value("LEGO_SERVER") {
+            set(
+                server: ["letsencrypt": Self.letsEncrypt, "letsencrypt-staging": Self.letsEncryptStaging][given]
+                    ?? given)
+        }
+    }
+
+    var words: [String] { options.flatMap(\.words) }
+
+    var server: String { value(of: "server") ?? Self.letsEncrypt }
+
+    var environment: ChildEnvironment {
+        let provider = value(of: "dns") ?? value(of: "http.s3-bucket").map { _ in "s3" }
+        return .lego(
+            provider: provider, runsScript: provider == "exec" || options.contains { $0.name.hasSuffix("-hook") })
+    }
+
+    /// A test must neither spend Let's Encrypt's rate limit nor hand its certificate to a hook.
+    package var forDryRun: LegoOptions {
+        var copy = self
+        copy.options.removeAll { ["run-hook", "deploy-hook"].contains($0.name) }
+        if server == Self.letsEncrypt { copy.set(server: Self.letsEncryptStaging) }
+        return copy
+    }
+
+    /// The arguments of `lego run`, with kmsctl's `own`.
+    package func run(version: Int, own: [String]) -> [String] {
+        let all = spelled(for: version)
+        let (before, after) = (all.prefix { $0.words != ["run"] }, all.drop { $0.words != ["run"] }.dropFirst())
+        guard version < 5 else { return ["run"] + own + (before + after).flatMap(\.words) }
+        // Options after an explicit `run` stay there, unless it comes first as in lego 5.
+        let isRunFirst = before.allSatisfy { $0.name == "server" }
+        let (sorted, late) = isRunFirst ? (before + after, []) : (before, after)
+        let global = sorted.filter { !Self.ofRun.contains($0.name) }.flatMap(\.words)
+        return own + global + ["run"] + (sorted.filter { Self.ofRun.contains($0.name) } + late).flatMap(\.words)
+    }
+
+    /// Only those that select the CA and the account.
+    func account(version: Int) -> [String] {
+        spelled(for: version).filter { Self.ofAccount.contains($0.name) }.flatMap(\.words)
+    }
+
+    private func spelled(for version: Int) -> [Option] {
+        options.map { option in
+            guard let pair = Self.renamed.first(where: { option.name == (version < 5 ? $0.v5 : $0.v4) }) else {
+                return option
+            }
+            let name = version < 5 ? pair.v4 : pair.v5
+            return Option(name: name, value: option.value, words: ["--" + name + (option.value.map { "=" + $0 } ?? "")])
+        }
+    }
+
+    private func value(of names: String...) -> String? { options.last { names.contains($0.name) }?.value }
+
+    private mutating func set(server: String) {
+        options.removeAll { ["server", "s"].contains($0.name) }
+        options.insert(Option(name: "server", value: server, words: ["--server", server]), at: 0)
+    }
+}

@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import FoundationEssentials
+import KMSSupport
+
+/// The `EnvironmentFile` of a renewal or deployment unit.
+package struct OptionsFile {
+    package private(set) var variables: [String: String] = [:]
+
+    /// Refuses the forms of an option line that a shell would read, but that systemd ignores or misreads.
+    package init(path: String) throws {
+        func failure(_ problem: String) -> CommandFailure {
+            CommandFailure(
+                .input, "\(path): \(problem)",
+                remedy: "systemd reads this file. Write NAME=value in UTF-8, and put each comment on a line of its own."
+            )
+        }
+        let bytes = try InputFile.read(path, what: "the options").bytes
+        guard !bytes.contains(0) else { throw failure("it is not UTF-8") }
+        var lines = String(decoding: bytes, as: UTF8.self).split(
+            omittingEmptySubsequences: false, whereSeparator: \.isNewline)[...]
+        while let line = lines.popFirst()?.drop(while: \.isWhitespace) {
+            guard !"#;".contains(line.trimmingPrefix("\u{FEFF}").first ?? "#"), let sign = line.firstIndex(of: "=")
+            else { continue }
+            let (name, number) = (Self.trimmed(line[..<sign]), lines.startIndex)
+            var value = Self.trimmed(line[sign...].dropFirst())
+            let isQuoted = "\"'".contains(value.first ?? " ")
+            while value.hasSuffix("\\") || (isQuoted && !value.dropFirst().contains { $0 == value.first }),
+                lines.startIndex < number + 1_000, let next = lines.popFirst()
+            {
+                value = (value.hasSuffix("\\") ? String(value.dropLast()) : value + "\n") + next
+            }
+            if isQuoted, let words = value.shellWords { value = words.joined(separator: " ") }
+            if let known = ["KMSCTL_OPTIONS", "LEGO_OPTIONS"].first(where: name.hasSuffix) {
+                if name == "\u{FEFF}" + known { throw failure("line \(number) starts with a byte order mark") }
+                if name.hasPrefix("export") { throw failure("line \(number) starts with \"export\"") }
+                guard let words = value.shellWords else { throw failure("line \(number) has an unclosed quote") }
+                guard !words.contains("--allow-downgrade") else {
+                    throw CommandFailure(
+                        .input, "\(path): --allow-downgrade would apply to every later run",
+                        remedy: "Remove it, and add it to a single kmsctl command instead.")
+                }
+                if words.contains(where: { $0.hasPrefix("#") }) { throw failure("line \(number) ends with a comment") }
+            }
+            variables[name] = value
+        }
+    }
+
+    package func words(_ name: String) -> [String] { variables[name]?.shellWords ?? [] }
+
+    private static func trimmed(_ text: Substring) -> String {
+        String(text.drop(while: \.isWhitespace).reversed().drop(while: \.isWhitespace).reversed())
+    }
+}

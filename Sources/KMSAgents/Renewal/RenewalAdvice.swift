@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import FoundationEssentials
+import KMSChains
+import KMSModel
+import KMSSupport
+import KMSTransport
+import OpenSSLCrypto
+
+/// What a CA says without an account: its time, and its renewal information (ARI, RFC 9773).
+package struct RenewalAdvice {
+    /// By how many seconds the CA's clock is ahead of this machine's.
+    package var clockOffset: Int64?
+    /// When to renew, in seconds since 1970.
+    package var window: ClosedRange<Int64>?
+
+    package init(clockOffset: Int64? = nil, window: ClosedRange<Int64>? = nil) {
+        (self.clockOffset, self.window) = (clockOffset, window)
+    }
+
+    private struct Directory: Decodable { let renewalInfo: String }
+
+    private struct Information: Decodable {
+        struct Window: Decodable { let start: String, end: String }
+        let suggestedWindow: Window
+    }
+
+    init(directory url: String, chain: CertificateChain?, tls: TLSOptions) {
+        guard let response = Self.get(url, tls) else { return }
+        clockOffset = response.serverTime.map { Int64($0) - Timestamp.now.seconds }
+        guard let id = chain.flatMap(Self.identifier),
+            let base = try? JSONDecoder().decode(Directory.self, from: Data(response.body)).renewalInfo
+        else { return }
+        window = Self.get(base + (base.hasSuffix("/") ? "" : "/") + id, tls).flatMap { Self.window(in: $0.body) }
+    }
+
+    /// Section 4.1: the issuer's key identifier and the serial number, both in base64url.
+    private static func identifier(of chain: CertificateChain) -> String? {
+        guard let key = try? chain.leaf.authorityKeyIdentifier(in: ToolContext.get()) else { return nil }
+        let text = Data(key).base64EncodedString() + "." + Data(chain.serialBytes).base64EncodedString()
+        return String(text.filter { $0 != "=" }.map { $0 == "+" ? "-" : $0 == "/" ? "_" : $0 })
+    }
+
+    /// Returns nil for an invalid response.
+    package static func window(in body: [UInt8]) -> ClosedRange<Int64>? {
+        func seconds(_ text: String) -> Int64? {
+            guard let time = try? Date(text, strategy: .iso8601).timeIntervalSince1970, (0..<1e12).contains(time) else {
+                return nil
+            }
+            return Int64(time)
+        }
+        guard let window = try? JSONDecoder().decode(Information.self, from: Data(body)).suggestedWindow,
+            let start = seconds(window.start), let end = seconds(window.end), start < end
+        else { return nil }
+        return start...end
+    }
+
+    private static func get(_ url: String, _ tls: TLSOptions) -> HTTPResponse? {
+        guard url.hasPrefix("https://") else { return nil }
+        let slash = url.dropFirst("https://".count).firstIndex(of: "/") ?? url.endIndex
+        var options = TransportOptions(endpoint: String(url[..<slash]))
+        (options.tls, options.maximumResponseBytes) = (tls, 64 << 10)
+        var request = HTTPRequest(.get, "/" + url[slash...].dropFirst(), isRepeatable: false)
+        request.isProbe = true
+        let response = try? CurlTransport(options).perform(request, deadline: Deadline(milliseconds: 10_000))
+        return response?.status == 200 ? response : nil
+    }
+}

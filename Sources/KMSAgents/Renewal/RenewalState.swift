@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import FoundationEssentials
+import KMSAdmin
+import KMSChains
+import KMSModel
+import KMSSupport
+import OpenSSLCrypto
+
+/// kmsctl's own directory in `--state`. Everything beside it may belong to a site that runs lego itself.
+package struct RenewalState {
+    /// What the runs for one key remember.
+    struct Record: Codable, Equatable {
+        /// The fingerprint of the current certificate, its ACME server, and the time that this has suggested.
+        var certificate: String?
+        var server: String?
+        var suggestedTime: Int64?
+        /// A digest of the options of the last order, and its time.
+        var settings: String?
+        var lastOrder: Int64?
+        /// The times of the last two orders, if the CA had asked for them.
+        var advisedOrders: [Int64] = []
+        var backoff: OrderBackoff = OrderBackoff()
+    }
+
+    private let directory: String
+    private var own: String { directory + "/kmsctl-renew" }
+    private let site: String
+
+    package static var defaultDirectory: String { "/var/lib/kms-renew" }
+
+    /// - Parameter scope: what distinguishes keys with the same name, such as the slot.
+    package init(directory: String, key: String, scope: [String?] = []) throws {
+        self.directory = directory
+        let readable = key.filter { $0.isASCII && ($0.isLetter || $0.isNumber || "-_.".contains($0)) }.prefix(100)
+        site = try "\(readable)-\(Self.digest([key] + scope.map { $0 ?? "" }).prefix(12))"
+    }
+
+    static func digest(_ words: [String]) throws -> String {
+        let hash = try Digest.hash(Array(words.joined(separator: "\0").utf8), .sha256, in: ToolContext.get())
+        return String(decoding: Hex.encode(hash), as: UTF8.self)
+    }
+
+    /// lego inherits the lock, because it may outlive a kmsctl that is killed.
+    package func whileLocked<Result>(_ body: () throws -> Result) throws -> Result {
+        try PrivateFile.makeFolder(of: recordFile)
+        return try DirectoryLock.holding(directory, isInherited: true, body)
+    }
+
+    var recordFile: String { "\(own)/\(site).json" }
+
+    /// A damaged record must not stop renewals, so it is ignored.
+    func read() -> Record {
+        (try? JSONDecoder().decode(Record.self, from: Data(GivenFile(path: recordFile).bytes))) ?? Record()
+    }
+
+    func write(_ record: Record) throws {
+        if record != read() {
+            try PrivateFile.replace(recordFile, with: Array(JSONEncoder().encode(record)), mode: 0o600)
+        }
+    }
+
+    // MARK: Orders
+
+    /// It holds a certificate from its order until it is stored.
+    var orderDirectory: String { "\(own)/\(site).order" }
+
+    /// Runs `body` with an empty directory, and deletes that afterwards.
+    package func withScratchDirectory<Result>(_ body: (String) throws -> Result) throws -> Result {
+        let path = own + "/scratch"
+        defer { try? remove(path) }
+        return try body(emptied(path))
+    }
+
+    func emptied(_ path: String) throws -> String {
+        try remove(path)
+        try PrivateFile.makeFolder(of: path + "/.")
+        return path
+    }
+
+    func remove(_ path: String) throws {
+        guard Path.isTaken(path), (try? FileManager.default.removeItem(atPath: path)) == nil else { return }
+        throw PrivateFile.failure(path)
+    }
+
+    func chains(in path: String) -> [CertificateChain] {
+        ((try? GivenFile.names(inFolder: path + "/certificates")) ?? []).filter { $0.hasSuffix(".crt") }
+            .compactMap { try? CertificateChain(file: "\(path)/certificates/\($0)") }
+    }
+
+    // MARK: Revocations
+
+    /// Whether `cert revoke` has revoked it on this machine.
+    package func isRevoked(_ chain: CertificateChain) -> Bool { Path.isTaken("\(own)/\(chain.fingerprint).revoked") }
+
+    package func markRevoked(_ chain: CertificateChain) throws {
+        try PrivateFile.replace("\(own)/\(chain.fingerprint).revoked", with: [], mode: 0o600)
+    }
+}

@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+import ArgumentParser
+import CommandSupport
+import KMSAdmin
+import KMSAgents
+import KMSChains
+
+struct CertificateList: ParsableCommand {
+    static var configuration: CommandConfiguration {
+        CommandConfiguration(commandName: "list", abstract: "List the current and the earlier certificates of a key.")
+    }
+
+    @OptionGroup var options: ConnectionOptions
+    @Argument(help: "Name of the private key.")
+    var key: String
+    @OptionGroup var place: ChainFileOption
+    @OptionGroup var directory: StateOption
+
+    func run() throws {
+        let (store, state) = (ChainStore(file: place.chainFile), try RenewalState(directory: directory.state, key: key))
+        let (all, current) = try options.withKeyManager { kms in
+            let all = try store.history(key, kms)
+            return (all, try all.isEmpty ? store.current(key, kms) : store.read(key, kms))
+        }
+        var table = Table("SERIAL", "STATE", "EXPIRES", "NAMES", "ISSUER")
+        let views = all.map { chain in
+            var view = CertificateView(chain, key: key)
+            (view.current, view.revoked) = (chain.der == current?.der, state.isRevoked(chain) ? true : nil)
+            let status = (view.current == true ? "current" : "inactive") + (view.revoked == true ? ", revoked" : "")
+            table.add(view.serial, status, view.not_after, chain.names.text, view.issuer)
+            return view
+        }
+        try Output.show(views, asJSON: options.json) { table.text(empty: "") }
+    }
+}

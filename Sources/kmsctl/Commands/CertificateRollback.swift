@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+import ArgumentParser
+import CommandSupport
+import KMSAdmin
+import KMSAgents
+import KMSChains
+
+struct CertificateRollback: ParsableCommand {
+    static var configuration: CommandConfiguration {
+        CommandConfiguration(
+            commandName: "rollback", abstract: "Make an earlier certificate of a key current again.",
+            discussion: "The default is the previous certificate. The agents install it at their next run.")
+    }
+
+    @OptionGroup var options: ConnectionOptions
+    @OptionGroup var choice: CertificateChoice
+    @OptionGroup var downgrade: DowngradeOption
+    @OptionGroup var directory: StateOption
+
+    func run() throws {
+        let (name, store, rules) = (choice.key, choice.store, try CertificateRules())
+        let (chain, isChanged) = try options.withKeyManager { kms in
+            let (old, current) = (try choice.chain(kms, defaultsToPrevious: true), try store.read(name, kms))
+            guard old.der != current?.der else { return (old, false) }
+            func refusal(_ reason: String, or alternative: String = "run `kmsctl cert renew --force`") -> CommandFailure
+            {
+                CommandFailure(
+                    .refused, "cannot return to serial \(old.serial): \(reason)",
+                    remedy: "Select another one with --serial, or \(alternative).")
+            }
+            if let flaw = Replacement(of: nil, by: old, rules: rules).flaw, flaw.cause != .unsupported {
+                throw refusal(flaw.message)
+            }
+            if try RenewalState(directory: directory.state, key: name).isRevoked(old) { throw refusal("it is revoked") }
+            guard let key = try kms.version(ofKey: name, for: old), key.canSign else {
+                throw refusal(
+                    "its key is not an active version of \"\(name)\"",
+                    or: "serve it with its own key; `kmsctl cert export` prints it")
+            }
+            var chain: CertificateChain
+            do {
+                chain = try rules.admit(old, replacing: current, allowsDowngrade: downgrade.allowDowngrade)
+            } catch let failure as CommandFailure {
+                throw refusal(failure.message, or: "add --allow-downgrade")
+            }
+            (chain.notes.isRestored, chain.notes.predecessor) = (true, old.notes.predecessor)
+            try store.write(chain, name: name, key: key, kms)
+            return (chain, true)
+        }
+        try Output.show(
+            CertificateView(chain, key: name, event: isChanged ? "restored" : "unchanged"), asJSON: options.json
+        ) {
+            Output.printable(
+                "\(name): the stored certificate is \(isChanged ? "now" : "already") \(chain.summary). The agents install it at their next run."
+            )
+        }
+    }
+}
