@@ -2050,6 +2050,23 @@ paths:
         '409': { $ref: '#/components/responses/Conflict' }
         '413': { $ref: '#/components/responses/TooLarge' }
         '429': { $ref: '#/components/responses/Throttled' }
+  /crypto/v1/chains/check:
+    post:
+      tags: [keys]
+      summary: Compare a new certificate chain with the current one (kmsd only)
+      description: This reads and changes no object. Store the result with an import or a rotation.
+      requestBody:
+        required: true
+        content: { application/json: { schema: { $ref: '#/components/schemas/ChainCheck' } } }
+      responses:
+        '200':
+          description: The fields that store the chain
+          content: { application/json: { schema: { $ref: '#/components/schemas/ChainVerdict' } } }
+        '400': { $ref: '#/components/responses/Invalid' }
+        '401': { $ref: '#/components/responses/Unauthenticated' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '413': { $ref: '#/components/responses/TooLarge' }
+        '429': { $ref: '#/components/responses/Throttled' }
   /crypto/v1/digest:
     post:
       tags: [cryptography]
@@ -3015,6 +3032,27 @@ components:
           user: { $ref: '#/components/schemas/Id' }
           name: { type: string }
           lastused_at: { $ref: '#/components/schemas/Time' }
+    ChainCheck:
+      type: object
+      required: [certificates]
+      properties:
+        certificates: { type: array, minItems: 1, maxItems: 32, items: { type: string, format: byte }, description: DER in any order }
+        pub_key: { type: string, format: byte, description: Selects the leaf. }
+        current:
+          type: object
+          description: The object that the chain would replace.
+          properties:
+            value: { type: string, format: byte }
+            custom_metadata: { type: object, additionalProperties: { type: string } }
+        allow_downgrade: { type: boolean, description: Records that decision for the agents. }
+    ChainVerdict:
+      type: object
+      required: [value, custom_metadata]
+      properties:
+        value: { type: string, format: byte }
+        custom_metadata: { type: object, additionalProperties: { type: string } }
+        downgrade: { type: string, description: Why the chain serves fewer clients. It is absent otherwise. }
+        notice: { type: string, description: What was left out. }
     CSRNames:
       type: object
       description: Between 1 and 100 names in total.

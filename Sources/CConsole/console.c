@@ -106,6 +106,9 @@ static const unsigned char audit_totals_js[] = {
 static const unsigned char keys_certify_js[] = {
 #embed "Files/keys/certify.js"
 };
+static const unsigned char keys_chain_js[] = {
+#embed "Files/keys/chain.js"
+};
 static const unsigned char keys_lastuse_js[] = {
 #embed "Files/keys/lastuse.js"
 };
@@ -201,6 +204,7 @@ static const struct console_file files[] = {
     FILE("audit/fold.js", audit_fold_js),
     FILE("audit/totals.js", audit_totals_js),
     FILE("keys/certify.js", keys_certify_js),
+    FILE("keys/chain.js", keys_chain_js),
     FILE("keys/lastuse.js", keys_lastuse_js),
     FILE("keys/names.js", keys_names_js),
     FILE("keys/nginx.js", keys_nginx_js),

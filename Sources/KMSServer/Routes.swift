@@ -50,6 +50,7 @@ package enum Routes {
         BatchController(core: core).addRoutes(to: routes)
         LifeCycleController(core: core).addRoutes(to: routes)
         DeletionController(core: core).addRoutes(to: routes)
+        ChainController(core: core).addRoutes(to: routes)
         CSRController(core: core).addRoutes(to: routes)
         WrappingController(core: core).addRoutes(to: routes)
         DerivationController(core: core).addRoutes(to: routes)

@@ -6,7 +6,8 @@ import { stamp, time } from "./dates.js";
 import { actionButton, dialog, menu } from "./dialog.js";
 import { h } from "./dom.js";
 import { keyFile } from "./keyfile.js";
-import { canRequest } from "./keys/certify.js";
+import { canRequest, keysOf } from "./keys/certify.js";
+import { chainIn } from "./keys/chain.js";
 import { lastUse } from "./keys/lastuse.js";
 import { canRevoke, deleteNow, destroy, noun, revoke, scheduleDeletion, toggle } from "./keys/retire.js";
 import { keyName, versionName } from "./keys/versions.js";
@@ -61,6 +62,7 @@ export function actions(object, again) {
  */
 async function rotate(object) {
   const file = keyFile();
+  const chain = chainIn(file);
   file.expect(object.obj_type);
   const onlyImport = object.obj_type === "CERTIFICATE" || object.public_only;
   let isImport = Boolean(onlyImport) || ["SECRET", "OPAQUE"].includes(object.obj_type);
@@ -75,11 +77,12 @@ async function rotate(object) {
       isImport = way === "import";
       file.element.hidden = !isImport;
     }),
-    file.element,
+    file.element, chain.element,
     h("label", { class: "check" }, h("input", { type: "checkbox", name: "end" }), `Deactivate the old ${noun(object)}`),
   ], { action: "Rotate", async submit(form) {
-    const fresh = await ask("POST", "/crypto/v1/keys/rekey", { body: { name: object.name, deactivate_rotated_key: form.has("end"),
-      value: isImport ? base64(file.value(object.obj_type)) : undefined } });
+    const content = object.obj_type === "CERTIFICATE" ? await chain.fields(await keysOf(object), object)
+      : { value: isImport ? base64(file.value(object.obj_type)) : undefined };
+    const fresh = await ask("POST", "/crypto/v1/keys/rekey", { body: { name: object.name, deactivate_rotated_key: form.has("end"), ...content } });
     notify(`“${object.name}” was rotated.`);
     location.hash = `#/keys/${fresh.kid}${canRequest(fresh) ? "?next=csr" : ""}`;
   } });

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 internal import GRDB
 internal import Glibc
+internal import KMSModel
 internal import KMSStore
 internal import KMSSupport
+internal import OpenSSLCrypto
 
 /// The earliest expiry of the stored certificates, cached so that scrapes stay cheap with many certificates.
 final class CertificateExpiry: Sendable {
@@ -10,14 +12,27 @@ final class CertificateExpiry: Sendable {
     private static var reuseFactor: UInt64 { 1_000 }
     private static var maxAgeNanoseconds: UInt64 { 300_000_000_000 }
 
-    private let cache = Locked<(expiry: Int64?, validUntil: UInt64)>((nil, 0))
+    /// The earliest expiry in Unix time, and whether a certificate has less than 15% of its lifetime and 10 days left.
+    typealias Status = (earliest: Int64, isExpiring: Bool)
 
-    /// Unix time, or nil if no certificate is in use.
-    func earliest(in db: Database) throws -> Int64? {
+    private let cache = Locked<(expiry: Status?, validUntil: UInt64)>((nil, 0))
+
+    /// Returns nil if no certificate is in use.
+    func status(in db: Database, _ context: LibraryContext) throws -> Status? {
         let cached = cache.withLock { $0 }
         guard Deadline.now >= cached.validUntil else { return cached.expiry }
         let start = Self.threadTime
-        let expiry = try KeyStore.earliestCertificateExpiry(in: db)
+        let now = Timestamp.now.seconds
+        let horizon = now + 10 * 86_400
+        func isExpiring(_ der: [UInt8], _ end: Int64) -> Bool {
+            guard let begin = try? Certificate(der: der, in: context).validity(in: context).lowerBound else {
+                return true
+            }
+            return 100 * (end - now) < 15 * (end - begin)
+        }
+        let expiry: Status? = try KeyStore.earliestCertificateExpiry(in: db).map {
+            ($0, try $0 < horizon && KeyStore.hasCertificate(expiringBefore: horizon, in: db, where: isExpiring))
+        }
         let validUntil = Deadline.now + min((Self.threadTime &- start) &* Self.reuseFactor, Self.maxAgeNanoseconds)
         cache.withLock { $0 = (expiry, validUntil) }
         return expiry

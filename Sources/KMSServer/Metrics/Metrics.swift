@@ -20,6 +20,7 @@ package final class Metrics: Sendable {
 
     /// When the certificate that clients see ends, in seconds since 1970; 0 without a listener.
     package let certificateEnd = Gauge()
+    let certificateStart = Gauge()
     let storedCertificates = CertificateExpiry()
 
     package init() {}

@@ -25,14 +25,20 @@ struct MetricsReport {
         out.add(
             "kmsd_tls_certificate_end_timestamp_seconds", .gauge, "Server certificate expiry, in Unix time.",
             core.metrics.certificateEnd.value)
+        out.add(
+            "kmsd_tls_certificate_start_timestamp_seconds", .gauge, "Start of the server certificate, in Unix time.",
+            core.metrics.certificateStart.value)
     }
 
     private func addStoredCertificates(to out: inout Exposition) async throws {
-        let certificates = core.metrics.storedCertificates
-        guard let expiry = try await core.pool.read({ db in try certificates.earliest(in: db) }) else { return }
+        let (certificates, context) = (core.metrics.storedCertificates, core.engine.context)
+        guard let expiry = try await core.pool.read({ db in try certificates.status(in: db, context) }) else { return }
         out.add(
             "kmsd_stored_certificate_expiry_timestamp_seconds", .gauge,
-            "Earliest expiry of the stored certificates in use, in Unix time.", expiry)
+            "Earliest expiry of the stored certificates in use, in Unix time.", expiry.earliest)
+        out.add(
+            "kmsd_stored_certificate_expiring", .gauge, "1 if a stored certificate is near the end of its lifetime.",
+            expiry.isExpiring ? 1 : 0)
     }
 
     private func addRequests(to out: inout Exposition) {

@@ -2,6 +2,7 @@ package import FoundationEssentials
 internal import KMSStore
 internal import KMSSupport
 package import Logging
+internal import NIOSSL
 internal import OpenSSLCrypto
 
 /// Looks after the certificate that clients see, at the start, on SIGHUP and every day: takes the one that the settings name
@@ -99,6 +100,7 @@ package final class CertificateWatch: Sendable {
     private func tellOfEnd() {
         let served = state.withLock { $0.served }
         core.metrics.certificateEnd.set(Int(served.end.timeIntervalSince1970))
+        core.metrics.certificateStart.set(served.chain.first?.notValidBefore ?? 0)
         let left = served.end.timeIntervalSinceNow
         guard let stage = CertificateWatch.stages.last(where: { left <= CertificateWatch.seconds($0) }) else { return }
         let isNew = state.withLock { state in

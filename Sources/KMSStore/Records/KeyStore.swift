@@ -87,18 +87,28 @@ package enum KeyStore {
     }
 
     /// The earliest expiry or deactivation date of the certificates in use, in Unix time.
-    ///
-    /// The join with the groups lets the index skip all other objects.
     package static func earliestCertificateExpiry(in db: Database) throws -> Int64? {
-        try Int64.fetchOne(
-            db,
-            sql: """
-                SELECT min(ends) FROM "group" CROSS JOIN sobject INDEXED BY sobject_by_facts USING (acct_id, group_id)
-                WHERE obj_type = ? AND json_extract(attributes, '$.enabled') IS NOT 0
-                    AND coalesce(\(currentState), 'Active') IN ('Active', 'PreActive')
-                    AND json_extract(attributes, '$.links.replacement') IS NULL
-                """,
-            arguments: [ObjectType.certificate.rawValue])
+        try Int64.fetchOne(db, sql: "SELECT min(ends) \(certificatesInUse)")
+    }
+
+    /// Whether a certificate in use that expires before `time` passes a test of its DER and its expiry.
+    package static func hasCertificate(
+        expiringBefore time: Int64, in db: Database, where test: ([UInt8], Int64) -> Bool
+    ) throws -> Bool {
+        let sql = "SELECT json_extract(attributes, '$.value'), ends \(certificatesInUse) AND ends < ?"
+        return try Row.fetchCursor(db, sql: sql, arguments: [time]).contains { row in
+            test(Array(Data(base64Encoded: row[0] as String? ?? "") ?? Data()), row[1])
+        }
+    }
+
+    /// The join with the groups lets the index skip all other objects.
+    private static var certificatesInUse: String {
+        """
+        FROM "group" CROSS JOIN sobject INDEXED BY sobject_by_facts USING (acct_id, group_id)
+        WHERE obj_type = '\(ObjectType.certificate.rawValue)' AND json_extract(attributes, '$.enabled') IS NOT 0
+            AND coalesce(\(currentState), 'Active') IN ('Active', 'PreActive')
+            AND json_extract(attributes, '$.links.replacement') IS NULL
+        """
     }
 
     private static func checkName(_ record: KeyRecord, in db: Database) throws {

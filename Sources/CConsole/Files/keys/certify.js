@@ -7,6 +7,8 @@ import { save } from "../export.js";
 import { keyFile } from "../keyfile.js";
 import { code, field, notify, reloadPage } from "../parts.js";
 import { isKeyPair } from "../pages/keys.js";
+import { chainIn } from "./chain.js";
+import { otherVersions } from "./versions.js";
 
 /** @typedef {import("../pages/keys.js").SecurityObject} SecurityObject */
 
@@ -41,6 +43,15 @@ export async function previousCertificate(key) {
     [version] = await find({ filter: { kid: version.links.replaced } });
   }
   return null;
+}
+
+/**
+ * The versions of the key NAME, whose web servers get the certificate NAME-cert.
+ * @param {SecurityObject} object
+ */
+export async function keysOf({ name }) {
+  const [key] = /.-cert$/.test(name) ? await find({ name: name.slice(0, -"-cert".length) }) : [];
+  return key && isKeyPair(key.obj_type) ? [key, ...await otherVersions(key)] : [];
 }
 
 /**
@@ -81,30 +92,6 @@ export async function createCSR(key, reason = "") {
 }
 
 /**
- * The metadata of a certificate. It stores the issuers as `CertificateChain` in kmsctl does.
- * @param {SecurityObject} key
- * @param {Uint8Array[]} issuers
- * @param {SecurityObject} [replaced]
- */
-function metadata(key, issuers, replaced) {
-  const text = issuers.map((der) => `-----BEGIN CERTIFICATE-----${base64(der)}-----END CERTIFICATE-----`).join("");
-  return Object.fromEntries([
-    ...Object.entries(replaced?.custom_metadata ?? {}).filter(([name]) => !name.startsWith("issuers-")),
-    ...(text.match(/.{1,4096}/g) ?? []).map((part, index) => [`issuers-${index + 1}`, part]),
-    ["pkcs11-id", key.custom_metadata?.["pkcs11-id"]],
-  ]);
-}
-
-/** @param {Uint8Array} der */
-function parse(der) {
-  try {
-    return { ...certificate(der), der };
-  } catch {
-    throw new Error("The file is not a certificate in PEM or DER. Choose the file from your CA; kmsctl cert import supports more formats.");
-  }
-}
-
-/**
  * The checkbox that adds APPMANAGEABLE to the form's `uses`.
  * @param {boolean} checked
  */
@@ -116,6 +103,7 @@ export const renewalField = (checked) => h("fieldset", { class: "field" }, h("le
 export async function importCertificate(key) {
   const previous = (await previousCertificate(key))?.object;
   const file = keyFile();
+  const chain = chainIn(file);
   // A replacement keeps the operations of the current certificate.
   const renewal = renewalField(key.key_ops.includes("APPMANAGEABLE"));
   renewal.hidden = Boolean(previous);
@@ -124,15 +112,11 @@ export async function importCertificate(key) {
     field("Certificate name", h("input", { name: "name", value: previous?.name ?? `${key.name}-cert`, required: true, spellcheck: "false",
       input: (event) => { renewal.hidden = event.target.value === previous?.name; } }),
       previous && "If you keep this name, the new certificate replaces the current one."),
-    renewal,
+    renewal, chain.element,
   ], { action: "Import", async submit(form) {
-    const chain = (file.certificates().length ? file.certificates() : [file.value("CERTIFICATE")]).map(parse);
-    const leaf = chain.find(({ publicKey }) => base64(publicKey) === key.pub_key);
-    if (!leaf) throw new Error("This certificate belongs to another key. Choose the one that was issued for this key's CSR.");
-    if (leaf.end < new Date()) throw new Error("This certificate has expired. Request a new one.");
     const replaced = previous?.name === form.get("name") ? previous : undefined;
-    const body = { name: form.get("name"), obj_type: "CERTIFICATE", value: base64(leaf.der),
-      custom_metadata: metadata(key, chain.filter((one) => one !== leaf).map(({ der }) => der), replaced) };
+    const body = { name: form.get("name"), obj_type: "CERTIFICATE", ...await chain.fields([key], replaced) };
+    if (!replaced && certificate(bytes(body.value)).end < new Date()) throw new Error("This certificate has expired. Request a new one.");
     const operations = ["VERIFY", "EXPORT", ...form.getAll("uses")];
     if (replaced) await ask("POST", "/crypto/v1/keys/rekey", { body: { ...body, deactivate_rotated_key: true } });
     else await ask("PUT", "/crypto/v1/keys", { body: { ...body, group_id: key.group_id, key_ops: operations } });

@@ -1,11 +1,11 @@
 // New security object: imported from a file, or generated in the KMS.
 import { ask, base64, Refusal } from "../api.js";
-import { certificate } from "../certificate.js";
 import { stamp } from "../dates.js";
 import { complaint } from "../dialog.js";
 import { h, put } from "../dom.js";
 import { keyFile } from "../keyfile.js";
 import { renewalField } from "../keys/certify.js";
+import { chainIn } from "../keys/chain.js";
 import { backTo, emptyPage, field, heading, notify, segments, select, view } from "../parts.js";
 import { isAdministrator, missingRole, ownGroups } from "../people.js";
 import { groupPicker } from "../picker.js";
@@ -104,13 +104,14 @@ export async function newKey({ query }) {
     put(problem);
     button.setAttribute("aria-disabled", "true");
     try {
-      const value = isImport ? { value: base64(file.value(type.value)) }
+      const value = type.value === "CERTIFICATE" ? await chainIn(file).fields()
+        : isImport ? { value: base64(file.value(type.value)) }
         : type.value === "EC" ? { elliptic_curve: size.value } : { key_size: Number(size.value) };
       const common = { group_id: await group.id(), deactivation_date: ends.value ? stamp(new Date(`${ends.value}T00:00`)) : undefined };
       const object = await ask(isImport ? "PUT" : "POST", "/crypto/v1/keys", { body: { ...common, ...value, name: name.value,
         obj_type: type.value, key_ops: new FormData(form).getAll("uses") } });
       const other = isImport && file.certificate();
-      if (other && certificateName.value) await addCertificate(certificateName.value, other, object);
+      if (other && certificateName.value) await addCertificate(certificateName.value, chainIn(file), object);
       const keys = isImport ? file.keys() : 1;
       if (keys > 1) notify(`“${object.name}” was created. The file has ${keys} private keys, and only the first was imported.`, "bad");
       else notify(`“${object.name}” was created.`);
@@ -143,17 +144,14 @@ export async function newKey({ query }) {
 /**
  * The key is in the KMS by now, so a refusal does not undo it.
  * @param {string} name
- * @param {Uint8Array} der
+ * @param {ReturnType<typeof chainIn>} chain
  * @param {import("./keys.js").SecurityObject} key
  */
-async function addCertificate(name, der, { group_id: group, pub_key: publicKey, key_ops: operations }) {
-  if (publicKey && base64(certificate(der).publicKey) !== publicKey) {
-    return notify("The certificate in the file belongs to another key, so it was not imported.", "bad");
-  }
+async function addCertificate(name, chain, key) {
   try {
-    await ask("PUT", "/crypto/v1/keys", { body: { name, group_id: group, obj_type: "CERTIFICATE", value: base64(der),
-      key_ops: ["VERIFY", "EXPORT", ...operations.filter((one) => one === "APPMANAGEABLE")] } });
+    await ask("PUT", "/crypto/v1/keys", { body: { name, group_id: key.group_id, obj_type: "CERTIFICATE", ...await chain.fields(key.pub_key ? [key] : []),
+      key_ops: ["VERIFY", "EXPORT", ...key.key_ops.filter((one) => one === "APPMANAGEABLE")] } });
   } catch (error) {
-    notify(`The certificate of ${certificate(der).subject} was not imported: ${/** @type {Error} */ (error).message}`, "bad");
+    notify(`The certificate in the file was not imported: ${/** @type {Error} */ (error).message}`, "bad");
   }
 }

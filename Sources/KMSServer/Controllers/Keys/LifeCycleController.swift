@@ -171,7 +171,7 @@ struct LifeCycleController {
     {
         guard let name = request.object.name else { throw KMSError.badRequest("Field \"name\" is missing or blank") }
         let old = try await core.key(SobjectDescriptor(name: name), for: .rotate, by: principal).object
-        let wanted = try request.replacement(of: old)
+        let wanted = try request.replacement(of: old, in: core.engine.context)
         let isImport = wanted.value != nil
         let maker = ObjectMaker(core: core)
         let draft = try await maker.draft(wanted, .rotated(old, isImport: isImport), principal)

@@ -1,10 +1,12 @@
 internal import FortanixAPI
+internal import KMSChains
 internal import KMSModel
 internal import KMSStore
+internal import OpenSSLCrypto
 
 extension RekeyRequest {
     /// The request for the object that takes the place of `old`: like it, but for what this one says and may say.
-    func replacement(of old: Sobject) throws(KMSError) -> SobjectRequest {
+    func replacement(of old: Sobject, in context: LibraryContext) throws(KMSError) -> SobjectRequest {
         var request = object
         guard object.objType == nil || object.objType == old.objType else {
             throw .badRequest("Field \"obj_type\": rotation does not change the type, which is \(old.objType.rawValue)")
@@ -23,6 +25,12 @@ extension RekeyRequest {
             guard !old.publicOnly else {
                 throw .badRequest("Field \"value\" is needed: a public key or certificate cannot be generated")
             }
+        }
+        if old.objType == .certificate, object.customMetadata == nil, let metadata = old.customMetadata {
+            // The new leaf inherits only the intermediates that issued it.
+            let chain = try? CertificateChain(value: object.value, metadata: metadata, in: context)
+            request.customMetadata = metadata.filter { !ChainMetadata.isField($0.key) }
+                .merging(chain?.material().customMetadata ?? [:]) { _, new in new }
         }
         return request
     }
