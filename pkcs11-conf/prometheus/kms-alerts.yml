@@ -1,4 +1,5 @@
 # Prometheus alert rules for the module, kmsd and certificate renewal. See monitoring.md.
+# An expiry alert needs both: few days left, and a small share of the lifetime.
 groups:
   # Each process has its own series. increase() misses what a process counted before its first scrape, so
   # `unless ... offset` adds new series.
@@ -71,17 +72,22 @@ groups:
         annotations:
           summary: kmsd on {{ $labels.instance }} has no backup from the last 36 hours. Check kmsd-backup.timer.
       - alert: KmsdServerCertificateExpiring
-        expr: (kmsd_tls_certificate_end_timestamp_seconds > 0) - time() < 10 * 86400
+        expr: >-
+          (kmsd_tls_certificate_end_timestamp_seconds > 0) - time() < 10 * 86400
+            unless kmsd_tls_certificate_end_timestamp_seconds - time()
+              >= 0.15 * (kmsd_tls_certificate_end_timestamp_seconds - kmsd_tls_certificate_start_timestamp_seconds)
         labels:
           severity: warning
         annotations:
-          summary: The server certificate of kmsd on {{ $labels.instance }} expires within 10 days.
+          summary: The server certificate of kmsd on {{ $labels.instance }} expires soon.
       - alert: KmsdStoredCertificateExpiring
-        expr: kmsd_stored_certificate_expiry_timestamp_seconds - time() < 10 * 86400
+        expr: >-
+          kmsd_stored_certificate_expiry_timestamp_seconds - time() < 10 * 86400
+            unless kmsd_stored_certificate_expiring == 0
         labels:
           severity: warning
         annotations:
-          summary: A certificate stored on {{ $labels.instance }} expires within 10 days. Renew or disable it.
+          summary: A certificate stored on {{ $labels.instance }} expires soon. Renew or disable it.
 
   - name: kms-renewal
     rules:
@@ -98,11 +104,14 @@ groups:
         annotations:
           summary: Renewal of {{ $labels.key }} has not run on {{ $labels.instance }} for 36 hours. Check its timer.
       - alert: KMSRenewalOverdue
-        expr: kms_renewal_certificate_expiry_timestamp_seconds - time() < 10 * 86400
+        expr: >-
+          kms_renewal_certificate_expiry_timestamp_seconds - time() < 10 * 86400
+            unless kms_renewal_certificate_expiry_timestamp_seconds - time()
+              >= 0.15 * (kms_renewal_certificate_expiry_timestamp_seconds - kms_renewal_certificate_start_timestamp_seconds)
         labels:
           severity: warning
         annotations:
-          summary: The newest certificate of {{ $labels.key }} expires within 10 days.
+          summary: The newest certificate of {{ $labels.key }} expires soon.
       - alert: KMSDeployFailed
         expr: kms_deploy_success == 0
         for: 15m
@@ -117,8 +126,11 @@ groups:
         annotations:
           summary: Deployment of {{ $labels.key }} has not run on {{ $labels.instance }} for 30 minutes. Check its timer.
       - alert: KMSDeployedCertificateExpiring
-        expr: kms_deploy_certificate_expiry_timestamp_seconds - time() < 5 * 86400
+        expr: >-
+          kms_deploy_certificate_expiry_timestamp_seconds - time() < 5 * 86400
+            unless kms_deploy_certificate_expiry_timestamp_seconds - time()
+              >= 0.1 * (kms_deploy_certificate_expiry_timestamp_seconds - kms_deploy_certificate_start_timestamp_seconds)
         labels:
           severity: critical
         annotations:
-          summary: The certificate of {{ $labels.key }} on {{ $labels.instance }} expires within 5 days.
+          summary: The certificate of {{ $labels.key }} on {{ $labels.instance }} expires soon.

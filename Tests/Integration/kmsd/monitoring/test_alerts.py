@@ -29,6 +29,14 @@ def expiry(alert: str, series: str, days: int):
     return case(alert, series, constant(NOW + days * DAY - 1), constant(NOW + days * DAY + 1))
 
 
+def share(alert: str, series: str, percent: int):
+    """Short lifetimes, and a long one for which the days decide."""
+    start = re.sub("_(expiry|end)_", "_start_", series)
+    for lifetime in (12 * 3600, 160 * 3600, 47 * DAY, 90 * DAY):
+        end = NOW + min(lifetime * percent // 100, (10 if percent == 15 else 5) * DAY)
+        yield case(alert, series, constant(end - 2), constant(end + 2), {start: constant(end - lifetime)})
+
+
 def age(alert: str, series: str, seconds: int):
     return case(alert, series, constant(NOW - seconds - 1), constant(NOW - seconds + 1))
 
@@ -44,6 +52,16 @@ def bucket(bound: str) -> str:
 
 
 CASES = [
+    *share("KMSRenewalOverdue", "kms_renewal_certificate_expiry_timestamp_seconds", 15),
+    *share("KMSDeployedCertificateExpiring", "kms_deploy_certificate_expiry_timestamp_seconds", 10),
+    *share("KmsdServerCertificateExpiring", "kmsd_tls_certificate_end_timestamp_seconds", 15),
+    case(
+        "KmsdStoredCertificateExpiring",
+        "kmsd_stored_certificate_expiring",
+        constant(1),
+        constant(0),
+        {"kmsd_stored_certificate_expiry_timestamp_seconds": constant(NOW + DAY)},
+    ),
     *per_process("KMSSignaturesFailing", "kms_pkcs11_sign_errors_total"),
     *per_process("KMSRequestsFailing", "kms_pkcs11_failures_total"),
     *per_process("KMSLoginRejected", "kms_pkcs11_refused_logins_total"),

@@ -14,6 +14,7 @@ from kms import write_configuration
 from kmsd_api import REST, Server
 from pages import FOLDER, rows
 from processes import clean_environment, wait_until
+from tls_material import DAY, NOW, make_ca, make_key
 
 KEYS = "/crypto/v1/keys"
 
@@ -64,6 +65,15 @@ def test_earliest_expiry_of_certificates_in_use(app):
         expect_expiry(app, new)
     app.expect(204, "DELETE", f"{KEYS}/{ids[2093]}")
     expect_expiry(app)
+
+
+def test_a_short_certificate_is_expiring_only_near_its_end(app):
+    for used, expected in ((0.5, 0), (0.9, 1)):
+        certificate = make_ca().issue("www", make_key(), NOW - used * DAY, NOW + (1 - used) * DAY)
+        value = base64.b64encode(certificate.public_bytes(serialization.Encoding.DER)).decode()
+        app.expect(201, "PUT", KEYS, {"name": f"used {used}", "obj_type": "CERTIFICATE", "value": value})
+        line = f"\nkmsd_stored_certificate_expiring {expected}\n"
+        wait_until(lambda line=line: line in app.expect(200, "GET", "/metrics").text, line)
 
 
 def test_the_page_names_exactly_the_metrics_of_module_and_kmsd(app, kms, binaries, tmp_path):
