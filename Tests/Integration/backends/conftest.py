@@ -13,16 +13,19 @@ cannot                         mechanism -> why the KMS has it not; all others o
 """
 
 import sys
+import uuid
 from pathlib import Path
 
 import pytest
 
 from clients.pkcs11_tool import PKCS11Tool
 from module_host import ModuleHost
+from services.pebble import Pebble
 
 sys.path.insert(0, str(Path(__file__).parent))
 
 from any_backend import PARAMS, environment, make_backend
+from fleet import Site
 
 
 @pytest.fixture(scope="module", params=PARAMS)
@@ -56,3 +59,16 @@ def host(binaries, backend, env, tmp_path):
     with ModuleHost(binaries.module, env, tmp_path / "host.log") as running:
         running.login(pin=backend.pin)
         yield running
+
+
+@pytest.fixture(scope="module")
+def pebble(tmp_path_factory):
+    with Pebble(tmp_path_factory.mktemp("acme") / "pebble") as ca:
+        yield ca
+
+
+@pytest.fixture
+def site(binaries, nginx_module, backend, pebble, tmp_path):
+    """A key with a renewal machine."""
+    with Site(binaries, nginx_module, backend, pebble, tmp_path, f"www-{uuid.uuid4().hex[:8]}") as site:
+        yield site

@@ -9,6 +9,7 @@ import subprocess
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
+import pytest
 from cryptography import x509
 from managed import CLOUDS, Manager, kind
 
@@ -18,8 +19,15 @@ from pages import FOLDER, blocks
 from processes import PATIENCE, output_of, run, wait_until
 from services.custom_nginx import CustomNginx, http, server
 from services.distant_kms import DistantKMS
+from tls_material import written
 
 PAGE = FOLDER / "renewal.md"
+
+
+def backends(*names):
+    """Only kmsd is in the quick tier."""
+    cases = [pytest.param(name, marks=() if name == "fortanix" else pytest.mark.slow) for name in names]
+    return pytest.mark.parametrize("backend", cases, indirect=True)
 
 
 def metrics(path: Path) -> dict[str, int]:
@@ -95,11 +103,7 @@ class WebServer(CustomNginx):
 
     def follow(self) -> x509.Certificate:
         self.deploy()
-        try:
-            wait_until(lambda: self.served() == self.installed(), "the reload")
-        except AssertionError as error:
-            raise AssertionError(re.findall(r"\[emerg\].*", self.error_log())) from error
-        self._wait_for_old_workers()
+        assert self.served() == self.installed()
         return self.installed()
 
 
@@ -122,14 +126,56 @@ class Site(ExitStack):
         self.renewer = Manager(binaries, backend, folder / "renewer", api_key=credential, **settings)
         self.renewer.env["LEGO_CA_CERTIFICATES"] = str(pebble.ca_file)
         self.challenge = ["--http", "--http.port", f"127.0.0.1:{pebble.challenge_port}"]
+        self.names = ["--domain", HOST]
         self.servers: list[WebServer] = []
 
     def arguments(self, *options) -> list:
         return [
-            "cert", "renew", self.key, "--domain", HOST, "--state", self.folder / "acme",
-            "--metrics-file", self.metrics, *self.chain_options, *options,
-            "--", "--server", f"{self.to_ca.url}/dir", "--email", "admin@example.com", "--accept-tos", *self.challenge,
+            "cert", "renew", self.key, *self.names, "--state", self.folder / "acme",
+            "--metrics-file", self.metrics, *self.chain_options, *options, *self.lego_options(),
         ]  # fmt: skip
+
+    def lego_options(self) -> list[str]:
+        return [
+            "--",
+            "--server",
+            f"{self.to_ca.url}/dir",
+            "--email",
+            "admin@example.com",
+            "--accept-tos",
+            *self.challenge,
+        ]
+
+    def cert(self, verb: str, *options, code: int = 0) -> str:
+        return self.renewer("cert", verb, self.key, *self.chain_options, *options, code=code)
+
+    def stored(self) -> x509.Certificate:
+        return x509.load_pem_x509_certificate(self.cert("export").encode())
+
+    def store(self, chain: bytes, *options, code: int = 0) -> str:
+        file = written(self.folder / "import.pem", chain)
+        place = [self.key, *self.chain_options] if self.chain_options else [self.admin.certificate_name(self.key)]
+        return self.admin(
+            "cert", "import", *place, "--file", file, "--replace", *self.admin.manageable, *options, code=code
+        )
+
+    def issue(self, ca, hosts: str = HOST, **dates) -> bytes:
+        return self.admin.issue(self.key, ca, hosts, **dates).read_bytes()
+
+    def trust(self, ca):
+        for client in self.clients:
+            client.load_verify_locations(cadata=ca.pem.decode())
+
+    def use_lego(self, script: str):
+        program = self.renewer.folder / "lego"
+        program.write_text(f"#!/bin/sh -e\n{script}\n")
+        program.chmod(0o755)
+        self.renewer.env["PATH"] = f"{program.parent}:{self.renewer.env['PATH']}"
+
+    def let_lego_return(self, chain: bytes):
+        """For chains that Pebble does not issue."""
+        file = written(self.folder / "issued.pem", chain)
+        self.use_lego(f'[ "$1" = --path ] || exit 0; mkdir "$2/certificates"; cp {file} "$2/certificates/site.crt"')
 
     def renew(self, *options, code: int = 0) -> str:
         return self.renewer(*self.arguments(*options), code=code)

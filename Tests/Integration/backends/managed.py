@@ -74,5 +74,5 @@ class Manager:
         path.write_bytes(pem(ca.issue(host, holder, **dates), ca.certificate))
         return path
 
-    def store(self, key: str, chain: Path):
-        self("cert", "import", self.certificate_name(key), "--file", chain, "--replace", *self.manageable)
+    def store(self, key: str, chain: Path, *options):
+        self("cert", "import", self.certificate_name(key), "--file", chain, "--replace", *self.manageable, *options)

@@ -136,7 +136,7 @@ def test_replace_a_certificate(kmsctl, binaries, backend, name, tmp_path):
     assert len([line for line in labels if "label:" in line and name in line and "issuer" not in line]) == 1
     replace = ["cert", "import", stored, "--file", chain, "--replace"]
     chain.write_bytes(pem(x509.load_pem_x509_certificate(chain.read_bytes())))
-    assert "has no intermediates" in kmsctl(*replace)
+    assert "has no intermediates" in kmsctl(*replace, code=1)
     chain.write_bytes(pem(ca.issue(HOST, make_key())))
     assert "not a certificate for the key" in kmsctl(*replace, code=1)
 
@@ -208,9 +208,9 @@ def test_the_agent_keeps_the_file_if_the_new_chain_is_unusable(kmsctl, name, tmp
     assert "no active certificate" in deploy(kmsctl, name, file, code=66)
     kmsctl.store(name, kmsctl.issue(name, ca, HOST))
     assert "was kept" in deploy(kmsctl, name, file, "--test-command", "false", code=78)
-    assert "certificate deployed" in deploy(kmsctl, name, file)
+    assert "certificate installed" in deploy(kmsctl, name, file)
     good = file.read_bytes()
-    kmsctl.store(name, kmsctl.issue(name, ca, HOST, begin=NOW - 3 * DAY, end=NOW - DAY))
+    kmsctl.store(name, kmsctl.issue(name, ca, HOST, begin=NOW - 3 * DAY, end=NOW - DAY), "--allow-downgrade")
     assert "expired on" in deploy(kmsctl, name, file, code=65)
     other = written(tmp_path / "other.pem", pem(ca.issue(HOST, make_key())))
     assert "do not match" in deploy(kmsctl, name, file, "--chain-file", other, code=65)

@@ -2,45 +2,22 @@
 
 import itertools
 import re
-import shutil
 import signal
-import uuid
 from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
 
 import pytest
 from cryptography import x509
-from fleet import Site, metrics
+from fleet import backends, metrics
 from managed import CLOUDS, VERSIONED, kind
 
 from certificates import HOST
 from pages import FOLDER
 from processes import output_of, run
-from services.pebble import Pebble
 from tls_material import DAY, NOW, make_ca
 
 slow = pytest.mark.slow
-
-
-def backends(*names):
-    """Only kmsd is in the quick tier."""
-    cases = [pytest.param(name, marks=() if name == "fortanix" else slow) for name in names]
-    return pytest.mark.parametrize("backend", cases, indirect=True)
-
-
 both, kmsd = backends("fortanix", "openbao"), backends("fortanix")
-
-
-@pytest.fixture(scope="module")
-def pebble(tmp_path_factory):
-    with Pebble(tmp_path_factory.mktemp("acme") / "pebble") as ca:
-        yield ca
-
-
-@pytest.fixture
-def site(binaries, nginx_module, backend, pebble, tmp_path):
-    with Site(binaries, nginx_module, backend, pebble, tmp_path, f"www-{uuid.uuid4().hex[:8]}") as site:
-        yield site
 
 
 @pytest.fixture
@@ -50,14 +27,6 @@ def fleet(site):
     for settings in ({}, {"keys": [site.key]}, {"cache_ttl": 0}):
         site.add_server(**settings)
     return site
-
-
-def wrap_lego(site, script: str):
-    """Runs a script in the state directory after the real lego."""
-    program = site.renewer.folder / "lego"
-    program.write_text(f'#!/bin/sh -e\n{shutil.which("lego")} "$@"\ncd {site.folder}/acme\n{script}\n')
-    program.chmod(0o755)
-    site.renewer.env["PATH"] = f"{program.parent}:{site.renewer.env['PATH']}"
 
 
 @backends("fortanix", "openbao", "vault", *VERSIONED)
@@ -98,9 +67,10 @@ def test_the_site_survives_outages_of_the_ca_and_the_kms(fleet):
             nginx.reload()
         # The KMS fails while the CA issues.
         fleet.to_ca.is_cut = False
-        fleet.to_ca.on_response = lambda: setattr(fleet.to_kms, "is_cut", True)
+        before = fleet.pebble.issued()
+        fleet.to_ca.on_response = lambda: setattr(fleet.to_kms, "is_cut", fleet.pebble.issued() > before)
         fleet.renew("--new-key", code=3)
-    issued, fleet.to_kms.is_cut = fleet.pebble.issued(), False
+    issued, fleet.to_kms.is_cut, fleet.to_ca.on_response = fleet.pebble.issued(), False, None
     fleet.backend.stop()
     try:
         fleet.renew("--new-key", code=3)
@@ -168,16 +138,20 @@ def test_a_reload_finds_a_key_that_is_newer_than_the_cache(site):
 @both
 def test_when_a_certificate_is_due(site):
     ca = make_ca()
+    site.renewer.env["SSL_CERT_FILE"] = str(site.pebble.root)
     for age, options, event in (
         (50, [], "unchanged"),
         (61, [], "renewed"),
         (1, ["--domain", "bücher.test"], "renewed"),
     ):
         begin = NOW - age * DAY
-        site.admin.store(site.key, site.admin.issue(site.key, ca, HOST, begin=begin, end=begin + 90 * DAY))
+        site.admin.store(
+            site.key, site.admin.issue(site.key, ca, HOST, begin=begin, end=begin + 90 * DAY), "--allow-downgrade"
+        )
         assert f"certificate {event}" in site.renew(*options)
     assert "certificate unchanged" in site.renew("--domain", "BÜCHER.test")
     site.admin("key", "rotate", site.key)
+    site.names = []
     assert "certificate renewed" in site.renew()
     site.admin("key", "disable", site.key)
     assert "is disabled" in site.renew("--force", "--new-key", code=1)
@@ -198,8 +172,8 @@ def test_kmsd_deactivates_the_old_key_30_days_after_its_certificate(site):
 def test_transit_retires_a_version_30_days_after_its_certificate(site):
     for days in (31, 29):
         chain = site.admin.issue(site.key, make_ca(), HOST, begin=NOW - 90 * DAY, end=NOW - days * DAY)
-        site.admin.store(site.key, chain)
-        site.renew("--new-key")
+        site.admin.store(site.key, chain, "--allow-downgrade")
+        site.renew("--new-key", "--allow-downgrade")
     key = site.backend.server.ask("GET", f"transit/keys/{site.key}")["data"]
     assert (key["min_encryption_version"], key["latest_version"]) == (2, 3)
 
@@ -216,6 +190,10 @@ def test_only_the_published_api_of_dsm_is_used(site):
         site.add_server(api_endpoint=dsm.url, keys=[site.key])
         site.renew("--force", "--new-key")
         assert site.follow().public_key() == site.admin.public_key(site.key)
+        site.cert("rollback")
+        assert site.follow() == site.stored()
+        site.cert("revoke", "--yes", "--state", site.folder / "acme", *site.lego_options())
+        assert "current, revoked" in site.cert("list", "--state", site.folder / "acme")
     assert dsm.violations == []
 
 
@@ -269,7 +247,7 @@ def test_an_unusable_certificate_is_not_stored(site):
         (site.key, "other.test", {}, "lacks a requested name"),
         (site.key, HOST, {"begin": NOW - 3 * DAY, "end": NOW - DAY}, "expired on"),
     ):
-        wrap_lego(site, f"cp {site.admin.issue(key, ca, host, **dates)} certificates/{HOST}.crt")
+        site.let_lego_return(site.admin.issue(key, ca, host, **dates).read_bytes())
         assert cause in site.renew("--force", code=6)
     site.renewer.env["PATH"] = "/nowhere"
     assert "apt install lego" in site.renew("--force", code=6)

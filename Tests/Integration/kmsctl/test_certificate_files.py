@@ -37,7 +37,7 @@ def test_chain_file(bring, admin, certificate, authority, name):
     """The server's own is imported, and what to do with the others is said."""
     outcome = bring(certificate.read_bytes() + b"\nSubject: the CA\n" + authority.certificate.read_bytes())
     assert outcome.code == 0 and "1 more certificate; only the one for CN = app.aserracorp.com was imported" in outcome.err
-    assert "--chain NAME" in outcome.err
+    assert "with its intermediates" in outcome.err
     der = run("openssl", "x509", "-in", certificate, "-outform", "DER").stdout
     assert base64.b64decode(admin.done("key", "show", name, "--json").json["certificate"]) == der
 

@@ -45,7 +45,8 @@ key generate pss --type rsa --padding pss --group shop
 key import pkcs1 --file {folder}/rsa.pem --padding pkcs1 --group shop
 key import e --type hmac --no-hex --file {folder}/hex --group shop
 cert import f --file {folder}/ca.pfx --passphrase-file {password} --manageable --group shop --id 02 --description d
-cert import f --file {folder}/ca.pem --replace
+cert import f --file {folder}/ca.pem --replace --allow-downgrade --state {folder}
+cert import c --file {folder}/ca.pem --replace --chain-file {folder}/chain.crt
 cert request b --domain a.example --output {folder}/csr
 key disable a --yes --all-versions
 key enable a --all-versions
@@ -80,7 +81,7 @@ logout
 # The agents and `audit --follow` run until they are stopped; `make dsm-tests` has their tests. The others send nothing.
 ELSEWHERE = ("agent", "audit --follow", "config", "help", "doctor --nginx-conf", "doctor --key-file")
 # These need a CA or a second KMS. The tests in backends run them through the proxy.
-ELSEWHERE += ("cert renew", "key copy")
+ELSEWHERE += ("cert renew", "cert list", "cert export", "cert rollback", "cert revoke", "key copy")
 # This needs a terminal, and has its own test.
 ELSEWHERE += ("login --enroll-totp",)
 COMMON = {"--endpoint", "--ca-file", "--api-key-file", "--slot", "--timeout", "--json", "--version", "--help"}

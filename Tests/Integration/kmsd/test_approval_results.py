@@ -88,7 +88,7 @@ STORED = [
 ELSEWHERE = {"POST /sys/v1/plugins/{id}"}
 NEED_NO_APPROVAL = {
     "GET": "keys {kid} {id} callers client_configs accounts",
-    "POST": "keys verify macverify info key_attestation persist v1/digest change_password invite process_invite",
+    "POST": "keys verify macverify info key_attestation persist v1/digest check change_password invite process_invite",
     "PUT": "keys",
     "PATCH": "plugins/{id}",
     "DELETE": "apps/{id} plugins/{id} users/{id} accounts",

@@ -263,7 +263,7 @@ ROUTES["POST /crypto/v1/keys/:kid/wrapkey"] += [
 # Routes that take no object, or have a test of their own below.
 OTHERS = {
     "GET /crypto/v1/keys", "POST /crypto/v1/keys", "PUT /crypto/v1/keys", "POST /crypto/v1/digest",
-    "POST /crypto/v1/keys/persist", "POST /crypto/v1/keys/kcv/verify",
+    "POST /crypto/v1/keys/persist", "POST /crypto/v1/keys/kcv/verify", "POST /crypto/v1/chains/check",
 }  # fmt: skip
 
 

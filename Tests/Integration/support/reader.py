@@ -53,6 +53,7 @@ class Operator:
 class Reader(Operator):
     def __init__(self, machine: SystemdMachine, binaries: Binaries, directory: Path):
         super().__init__(machine)
+        self._built = binaries.kmsd.parent
         self._install(binaries, directory / "installed")
         self.site = directory / "site"
         self._make_site()
@@ -89,7 +90,12 @@ class Reader(Operator):
         run("openssl", "pkcs12", *pfx, "-out", self.site / "site.pfx")
 
     def install_for_nginx(self):
-        """What the packages add to `make install`: the NGINX module."""
+        """What the packages add to `make install`: the NGINX module, the paths, and kmsctl's units."""
+        staged = self.site.parent / "staged"
+        settings = ("PREFIX=/usr/local", "UNITS=/usr/local/lib/systemd/system", f"BUILT={self._built}")
+        run(ROOT / "pkcs11-conf/packaging/stage", "kmsctl", staged, *settings, env=clean_environment())
+        self._copy(staged, "/")
+        self.machine("ln", "-sfn", "/usr/local/share/kms-pkcs11", "/usr/share/kms-pkcs11")
         version = output_of(self.machine("nginx", "-v")).strip().rpartition("/")[2]
         module = "/usr/local/lib/ngx_kms_pause_module.so"
         self.machine.write(module, (ROOT / ".build/nginx" / version / Path(module).name).read_bytes())

@@ -37,7 +37,7 @@ class CA:
         return self.certificate.public_bytes(serialization.Encoding.PEM)
 
     def issue(self, host: str, key, begin=NOW - DAY, end=NOW + 30 * DAY, san: bool = True, authority: bool = False):
-        """A certificate over the key's public half."""
+        """A certificate over the key's public half. Spaces separate several hosts."""
         builder = (
             x509.CertificateBuilder().subject_name(name(host)).issuer_name(self.certificate.subject)
             .public_key(key.public_key()).serial_number(x509.random_serial_number())
@@ -45,7 +45,7 @@ class CA:
             .add_extension(x509.BasicConstraints(ca=authority, path_length=None), critical=True)
         )  # fmt: skip
         if san:
-            builder = builder.add_extension(x509.SubjectAlternativeName([x509.DNSName(host)]), critical=False)
+            builder = builder.add_extension(x509.SubjectAlternativeName(map(x509.DNSName, host.split())), critical=False)
         return builder.sign(self.key, hashes.SHA256())
 
     def intermediate(self, text: str) -> "CA":

@@ -30,8 +30,8 @@ def pebble(reader, tmp_path_factory):
         with network(reader):
             ca = stack.enter_context(Pebble(tmp_path_factory.mktemp("acme") / "pebble", challenge_port=80))
         reader.machine.write("/etc/pebble.pem", ca.ca_file.read_text())
-        lego = f'LEGO_CA_CERTIFICATES=/etc/pebble.pem exec /usr/bin/lego --server https://127.0.0.1:{ca.port}/dir "$@"'
-        reader.machine.write("/usr/local/bin/lego", f"#!/bin/sh\n{lego}\n", "755")
+        reader.machine.write("/usr/local/share/ca-certificates/pebble.crt", ca.root.read_text())
+        reader.shell("update-ca-certificates")
         yield ca
 
 
@@ -65,12 +65,67 @@ def constant_handshakes(reader, pebble):
     assert [visit for visit in traffic.visits if visit.error] == []
 
 
+TLS = "ssl_certificate /etc/nginx/www.crt; ssl_certificate_key /etc/nginx/www-kms.key;"
+SITE = f"""
+server {{
+    listen 80; server_name www.example.com example.com;
+    return 301 https://$host$request_uri;
+}}
+server {{
+    listen 443 ssl default_server; server_name www.example.com example.com;
+    {TLS}
+    ssl_ciphers HIGH:!aNULL:!kRSA;
+    location / {{ return 200 "The private key of this page is in the KMS."; }}
+    location /upstream {{
+        proxy_pass https://api.example.com; proxy_ssl_server_name on;
+        proxy_ssl_certificate /etc/nginx/www.crt; proxy_ssl_certificate_key /etc/nginx/www-kms.key;
+    }}
+}}
+server {{
+    listen 443 ssl; server_name api.example.com;
+    ssl_certificate /etc/nginx/api.crt; ssl_certificate_key /etc/nginx/api.key;
+    ssl_verify_client optional_no_ca;
+    return 200 "client $ssl_client_serial";
+}}
+"""
+
+
+def what_clients_see(reader) -> str:
+    urls = [f"{scheme}://{host}example.com/upstream" for scheme in ("http", "https") for host in ("www.", "")]
+    options = ("-sS", "--cacert", "/root/clients.pem", "-w", " %{http_code} %{redirect_url}")
+    return reader.machine("curl", *options, *urls, "https://api.example.com/").stdout.decode()
+
+
+def follow_renewal_on_an_existing_site(reader, pebble):
+    reader.machine.write("/etc/nginx/conf.d/www.conf", SITE)
+    reader.shell("""
+        echo 127.0.0.1 example.com >>/etc/hosts
+        ip address add 192.0.2.10 dev lo
+        openssl req -x509 -key nginx/www.key -subj /CN=www -out www.crt \
+            -addext subjectAltName=DNS:www.example.com,DNS:example.com
+        cp www.crt /etc/nginx/
+        cat www.crt nginx/ca.crt /usr/local/share/ca-certificates/pebble.crt >clients.pem
+        systemctl restart nginx
+        test -d /etc/kms-pkcs11/renew -a -d /etc/kms-pkcs11/deploy
+    """)
+    before, site = what_clients_see(reader), SITE
+    assert (before.count(" 301 https://"), before.count(" 200 "), before.count("client ")) == (2, 3, 3)
+    ca = f"LEGO_CA_CERTIFICATES=/etc/pebble.pem\nLEGO_SERVER=https://127.0.0.1:{pebble.port}/dir\n"
+    for block in blocks(FOLDER / "renewal.md"):
+        if block.language:
+            reader.do([dataclasses.replace(block, text=block.text + ca * (block.language == "ini"))])
+        elif block.section == "Setup":
+            old, kept = ("return 301", "return 301") if "include" in block.text else (TLS, "")
+            site = site.replace(old, block.text + kept)
+            reader.machine.write("/etc/nginx/conf.d/www.conf", site)
+        assert what_clients_see(reader) == before, block.place
+
+
 def test_renewal(reader, pebble):
     reader.install_for_nginx()
     reader.follow("kmsd")
     reader.follow("nginx")
-    reader.shell("echo 127.0.0.1 renew.example.com >>/etc/hosts")
-    reader.follow("renewal")
+    follow_renewal_on_an_existing_site(reader, pebble)
     first = wait_until_served(reader, pebble)
     folder = "/var/lib/prometheus/node-exporter"
     reader.shell(f"""
@@ -93,6 +148,22 @@ def test_renewal(reader, pebble):
     assert 'kms_renewal_success{key="www"} 1' in values and 'kms_deploy_success{key="www"} 1' in values
 
 
+def test_the_unit_writes_to_a_web_root_and_names_a_wrong_file(reader, pebble):
+    file = "/etc/kms-pkcs11/renew/www.conf"
+    text = reader.machine.read(file)
+    reader.machine.write(file, text.replace("KMSCTL", "export KMSCTL"))
+    assert reader.machine("systemctl", "start", "kms-renew@www", check=False).returncode != 0
+    assert f'{file}: line 2 starts with "export"' in reader.shell("! kmsctl cert renew www")
+    # Pebble validates only a new name.
+    changed = text.replace("--http.port :8402", "--http.webroot /usr/share/nginx/html")
+    names = " ".join(f"--domain {host}example.com" for host in ("", "www.", "new."))
+    reader.machine.write(file, changed.replace("--force", f"--dry-run {names}"))
+    block = "server { listen 80; server_name new.example.com; root /usr/share/nginx/html; }"
+    reader.machine.write("/etc/nginx/conf.d/new.conf", block)
+    reader.shell("systemctl restart nginx; systemctl start kms-renew@www; ls /usr/share/nginx/html/.well-known")
+    reader.machine.write(file, text)
+
+
 def add_shop(reader):
     """A second site with all that renewal.md sets up. Its certificate is self-signed, and not due for renewal."""
     tls = "ssl_certificate /etc/nginx/kms-shop.pem; ssl_certificate_key /etc/nginx/kms-shop.pem;"
@@ -107,7 +178,6 @@ def add_shop(reader):
             systemctl enable --now kms-$job@shop.timer
         done
         echo 'server {{ listen 443 ssl; server_name shop.example.com; {tls} }}' >/etc/nginx/conf.d/shop.conf
-        sed -i 's/443 ssl;/443 ssl default_server;/' /etc/nginx/conf.d/www.conf
         systemctl restart nginx
     """)
 
@@ -123,7 +193,8 @@ def test_a_missing_key_costs_only_its_site(reader, pebble):
     assert reader.machine(*deploy, check=False).returncode == 66
     reader.shell("systemctl start kms-renew@www")
     wait_until(lambda: wait_until_served(reader, pebble) != first, "the other site's new certificate")
-    reader.shell("kmsctl key import shop --file shop.key --group web; kmsctl doctor")
+    reader.shell("kmsctl key import shop --file shop.key --group web")
+    wait_until(lambda: reader.machine("kmsctl", "doctor", check=False).returncode == 0, "the recovery of the site")
 
 
 def test_removing_a_site(reader, pebble):

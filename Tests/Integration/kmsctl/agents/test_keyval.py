@@ -95,6 +95,18 @@ def test_an_entry_that_does_not_work_is_replaced(agent_kms, agent, api, ca):
     assert other != certificate
 
 
+def test_stored_intermediates_need_no_option(agent_kms, agent, api, ca):
+    host, key, issuer = "stored.example", make_key(), ca.intermediate("Stored CA")
+    leaf = issuer.issue(host, key)
+    agent_kms.bring_key(f"{host}-key", key)
+    agent_kms.bring_certificate(f"{host}-cert", leaf)
+    kid = agent_kms.kms.json("key", "show", f"{host}-cert")["kid"]
+    metadata = {"issuers-1": issuer.pem.decode().replace("\n", "")}
+    agent_kms.kms.ask("PATCH", f"/crypto/v1/keys/{kid}", {"custom_metadata": metadata})
+    assert agent(*keyval(host))[0] == 0
+    assert split(api.zones[ZONE][host])[1] == [leaf, issuer.certificate]
+
+
 def test_chain_in_order(agent_kms, agent, api, ca, tmp_path):
     host, key = "chain.example", make_key()
     upper = ca.intermediate("Upper CA")

@@ -39,7 +39,7 @@ def inherited(kms, tmp_path):
 def test_lego(kms, inherited, tmp_path, options, needed):
     kms.run_kmsctl("key", "generate", tmp_path.name, "--type", "ec", "--group", kms.group)
     renew = ["cert", "renew", tmp_path.name, "--domain", "www.example.com", "--state", tmp_path / "state"]
-    assert inherited("lego", *renew, "--", *options.split()) == COMMON | needed
+    assert inherited("lego", *renew, "--", "--server", "https://127.0.0.1:1/dir", *options.split()) == COMMON | needed
 
 
 def test_the_configuration_test_keeps_what_the_module_can_read(kms, inherited, tmp_path):

@@ -119,7 +119,7 @@ OTHERS = """
     log.system_socket
     audit.archive_days audit.archive_megabytes audit.database_megabytes audit.flush audit.keep_days console.enabled
     console.idle_seconds console.listen data listen metrics.listen metrics.public tls.certificate tls.names
-    --chain-file --hosts-file --metrics-file --nginx-ca-file --output MODULE_PATH OPENSSL_CONF
+    --chain-file --hosts-file --metrics-file --nginx-ca-file --output MODULE_PATH OPENSSL_CONF KMSCTL_OPTIONS_FILE
 """.split()
 
 

@@ -11,7 +11,7 @@ from processes import Service, clean_environment, free_port, is_listening, run, 
 class Pebble:
     """It validates HTTP challenges at `challenge_port`. Usable with `with`."""
 
-    def __init__(self, folder: Path, challenge_port: int | None = None, lifetime: int = 47 * 86_400):
+    def __init__(self, folder: Path, challenge_port: int | None = None, lifetime: int = 47 * 86_400, program="pebble"):
         folder.mkdir()
         self.port, self._management, dns = free_port(), free_port(), free_port()
         self.challenge_port = challenge_port or free_port()
@@ -28,6 +28,7 @@ class Pebble:
             "httpPort": self.challenge_port,
             "tlsPort": free_port(),
             "certificateValidityPeriod": lifetime,
+            "profiles": {"default": {"description": "", "validityPeriod": lifetime}},
         }
         (folder / "pebble.json").write_text(json.dumps({"pebble": settings}))
         env = clean_environment(PEBBLE_VA_NOSLEEP="1", PEBBLE_WFE_NONCEREJECT="0", PEBBLE_AUTHZREUSE="100")
@@ -35,17 +36,23 @@ class Pebble:
         unused = ["-http01=", "-https01=", "-tlsalpn01=", "-defaultIPv6="]
         names = ["pebble-challtestsrv", "-dns01", self.dns, "-management", self.dns_management, *unused]
         self._names = Service(names, env, folder / "dns.log")
-        self._ca = Service(["pebble", "-config", folder / "pebble.json", "-dnsserver", self.dns], env, folder / "log")
+        self._ca = Service([program, "-config", folder / "pebble.json", "-dnsserver", self.dns], env, folder / "log")
 
     def __enter__(self):
         self._names.start()
         self._ca.start()
         wait_until(lambda: is_listening(self.port) and is_listening(self._management), "Pebble's start")
+        self.root.write_bytes(self._get("roots/0"))
+        return self
+
+    def _get(self, path: str) -> bytes:
         handler = urllib.request.HTTPSHandler(context=ssl.create_default_context(cafile=self.ca_file))
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), handler)
-        with opener.open(f"https://127.0.0.1:{self._management}/roots/0") as response:
-            self.root.write_bytes(response.read())
-        return self
+        with opener.open(f"https://127.0.0.1:{self._management}/{path}") as response:
+            return response.read()
+
+    def status(self, serial: int) -> dict:
+        return json.loads(self._get(f"cert-status-by-serial/{serial:x}"))
 
     def __exit__(self, *_):
         self._ca.stop()

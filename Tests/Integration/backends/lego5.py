@@ -1,0 +1,64 @@
+"""A strict mock of the command line and the files of lego 5, which Debian lacks. A real lego 4 talks to the CA.
+
+The rules follow lego's migration guide and its source in cmd/. Usage: lego5.py LEGO4 VERSION ARGUMENT...
+"""
+
+import argparse
+import shutil
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+LEGO4, VERSION, *ARGUMENTS = sys.argv[1:]
+ACCOUNT = ["--path", "--server", "--email", "--key-type", "--eab.kid", "--eab.hmac"]
+
+
+def parse() -> dict:
+    def command(parent, name, values, switches):
+        parser = parent.add_parser(name, allow_abbrev=False, help=name)
+        for option in values + switches:
+            parser.add_argument(option, action="store_true" if option in switches else "store")
+
+    root = argparse.ArgumentParser(allow_abbrev=False)
+    root.add_argument("--version", action="version", version=f"lego version {VERSION} linux/amd64")
+    commands = root.add_subparsers(dest="command", required=True)
+    command(commands, "run", [*ACCOUNT, "--csr", "--http.address"], ["--accept-tos", "--http", "--eab"])
+    command(commands, "migrate", ["--path"], ["--account-only"])
+    certificates = commands.add_parser("certificates").add_subparsers(required=True)
+    command(certificates, "revoke", [*ACCOUNT, "--cert.name", "--reason"], ["--keep", "--eab"])
+    return vars(root.parse_args(ARGUMENTS))
+
+
+def migrate(path: Path):
+    for key in list(path.glob("accounts/*/*/keys/*.key")):
+        key.rename(key.parent.parent / key.name)
+        key.parent.rmdir()
+
+
+def main():
+    given = parse()
+    path = Path(given["path"])
+    if given["command"] == "migrate":
+        return migrate(path)
+    assert not list(path.glob("accounts/*/*/keys")), "lego 5 would replace this account's key"
+    if given["command"] == "run":
+        assert not list(path.glob("certificates/*.json")), "lego 5 would take its renewal path"
+        assert given["accept_tos"] and given["http"]
+        words = ["--accept-tos", "--csr", given["csr"], "--http", "--http.port", given["http.address"], "run"]
+    else:
+        words = ["--domains", given["cert.name"], "revoke", "--keep", "--reason", given["reason"]]
+    with tempfile.TemporaryDirectory() as folder:
+        shutil.copytree(path, folder, dirs_exist_ok=True)
+        for key in list(Path(folder).glob("accounts/*/*/*.key")):
+            (key.parent / "keys").mkdir()
+            key.rename(key.parent / "keys" / key.name)
+        code = subprocess.call(
+            [LEGO4, "--path", folder, "--server", given["server"], "--email", given["email"], *words]
+        )
+        migrate(Path(folder))
+        shutil.copytree(folder, path, dirs_exist_ok=True)
+    return code
+
+
+sys.exit(main())
