@@ -381,6 +381,7 @@ extension RightsTable {
                 body: #"{"name":"<NEW>","transient_key":"<TRANSIENT>","group_id":"<GROUP>"}"#),
             PlainRow(
                 route: "POST /crypto/v1/digest", expected: all(200), body: #"{"alg":"SHA256","data":"AAAA"}"#),
+            PlainRow(route: "POST /crypto/v1/chains/check", expected: all(400), body: #"{"certificates":["AAAA"]}"#),
             PlainRow(
                 route: "GET /sys/v1/logs/totals", expected: [200, 200, 200, 200, 200, 200, 200, 403, 200, 401, 401],
                 needed: ["AUDIT"]),

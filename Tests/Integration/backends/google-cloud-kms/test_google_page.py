@@ -150,6 +150,8 @@ def test_permissions(slot, task):
 
 def test_renewal(google, slot, authority):
     follow_setup(slot, authority)
+    # The site starts without a certificate: Pebble's would be a downgrade from another CA's.
+    (slot.folder / "www.crt").unlink()
     renew, deploy = commands(slot, "cert renew")
     rotator = set(re.search(r"--permissions (\S+)", example(slot, "roles create"))[1].split(","))
     assert rotator == PERMISSIONS["rotate"]

@@ -204,6 +204,8 @@ def test_every_page_is_followed():
     tests = "".join(file.read_text() for file in Path(__file__).parents[2].rglob("test_*.py"))
     # Tests/Integration/delivery/packages installs.
     followed = set(re.findall(r'follow\("([\w-]+)"\)', tests)) | {"approvals", "code-signing", "install", "migration"}
+    # test_site_life.py edits an existing site between the steps of this page.
+    followed.add("renewal")
     assert followed == {page.stem for page in FOLDER.glob("*.md") if examples(page)}
 
 

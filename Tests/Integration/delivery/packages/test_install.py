@@ -84,6 +84,10 @@ def test_units(server):
     server.shell(f"systemd-analyze security --threshold={EXPOSURE} kmsd.service kmsd-backup.service")
 
 
+def test_the_renewal_units_are_installed(server):
+    server.shell("systemctl cat kms-{renew,deploy}@www.{service,timer}; ls /etc/kms-pkcs11/{renew,deploy}")
+
+
 def test_the_packages_have_each_file_that_the_manual_names(server):
     manual = server.machine("sh", "-c", "cat /usr/share/kms-pkcs11/doc/*.md").stdout.decode()
     paths = set(re.findall(r"/usr/(?:share|lib)/kms-pkcs11/[\w/.*@-]*[\w*]", manual))

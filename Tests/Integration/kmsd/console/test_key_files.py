@@ -65,7 +65,7 @@ def test_a_foreign_certificate_stays_out(bring, kms, visitor, tmp_path):
     (tmp_path / "other.key").write_bytes(key())
     foreign = run("openssl", "req", "-x509", "-key", tmp_path / "other.key", "-subj", "/CN=other", "-days", "2").stdout
     name = bring(key() + foreign)
-    expect(visitor.page.get_by_text("The certificate in the file belongs to another key")).to_be_visible()
+    expect(visitor.page.get_by_text("not imported: This certificate belongs to another key")).to_be_visible()
     kms.run_kmsctl("key", "delete", name, "--yes")
 
 

@@ -145,7 +145,8 @@ def test_each_spelling(doctor, nginx, canary):
     nginx.configure(
         f"ssl_engine kms; worker_rlimit_nofile 1024;\n{http('include sites/*.conf;', more)}", events="use poll;"
     )
-    steps = doctor()
+    steps = doctor(code=2)
+    assert state_of(steps, "file.key does not match") == "failed"
     assert state_of(steps, "can pause, but NGINX needs the KMS", old.name) == "warning"
     assert state_of(steps, "can pause, but NGINX needs the KMS", "label_own, store:kms:b") == "ok"
     assert state_of(steps, "block the worker", "object=a;pin-value=<redacted>, store:pkcs11:object=c") == "warning"
