@@ -59,6 +59,11 @@ package struct NginxConfiguration {
         return scopes.first { $0.directives[name] != nil }?.directives[name]?.compactMap(\.first) ?? []
     }
 
+    /// The certificates of servers and of upstream connections, as they are written.
+    package var certificates: [String] {
+        (["ssl_certificate_key"] + Self.upstreamKeyDirectives).flatMap { values(of: String($0.dropLast("_key".count))) }
+    }
+
     /// A certificate for each key. NGINX pairs them by their order in a block.
     package var certificatesByKey: [String: String] {
         var pairs: [(String, String)] = []

@@ -53,7 +53,8 @@ package final class Deployment {
         // The agents of other sites wait, so that their tests and reloads never see an untested file.
         return try DirectoryLock.holding(Path.parent(of: file), isInherited: false) {
             let installed = try? CertificateChain(file: file)
-            let before = try installed.map { observe(try check($0).now(), of: $0) }
+            let initial = try installed.map(check)
+            let before = initial.map { observe($0.now(), by: $0) }
             if let content = try connect().closing({ try newContent($0, replacing: installed) }) {
                 try writing {
                     if !PrivateFile.exists(previous) {
@@ -62,10 +63,10 @@ package final class Deployment {
                     try PrivateFile.write(content, to: file, mode: 0o644)
                 }
             }
-            if !PrivateFile.exists(previous), let before, let installed {
-                guard let failure = try check(installed).failure(before) else { return .unchanged }
+            if !PrivateFile.exists(previous), let before, let initial {
+                guard let failure = initial.failure(before) else { return .unchanged }
                 if case .unused = before { throw failure }
-                for case let problem? in try check(installed).endangered.map({ downgrade(from: $0, to: installed) }) {
+                for case let problem? in initial.endangered.map({ downgrade(from: $0, to: initial.chain) }) {
                     throw CommandFailure(
                         .data,
                         "NGINX was not reloaded, because \(file) does not suit a server block that uses it: \(problem.message)",
@@ -84,11 +85,10 @@ package final class Deployment {
         try test()
         // A reload takes about as long as the test, and NGINX retries a busy port for 2.5 seconds.
         let seconds = 10 + 3 * Int((Deadline.now - start) / 1_000_000_000)
-        let chain = try CertificateChain(file: file)
-        let check = try check(chain)
+        let check = try check(CertificateChain(file: file))
         let workers = check.workers
         try reload()
-        let finding = observe(check.afterReload(replacing: workers, seconds: seconds), of: chain)
+        let finding = observe(check.afterReload(replacing: workers, seconds: seconds), by: check)
         var outcome = Outcome.installed
         switch (finding, before) {
         case (.served, _): outcome = .deployed
@@ -114,11 +114,11 @@ package final class Deployment {
         try ServedCheck(file: file, chain: chain, server: server)
     }
 
-    private func observe(_ finding: ServedCheck.Finding, of chain: CertificateChain) -> ServedCheck.Finding {
+    private func observe(_ finding: ServedCheck.Finding, by check: ServedCheck) -> ServedCheck.Finding {
         switch finding {
-        case .served: observed = chain
+        case .served: observed = check.chain
         case .other(_, let other): observed = other
-        case .unused: observed = try? check(chain).configured.first?.chain
+        case .unused: observed = check.configured.first?.chain
         default: break
         }
         return finding

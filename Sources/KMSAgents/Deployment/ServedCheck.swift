@@ -17,7 +17,7 @@ struct ServedCheck {
     }
 
     private let file: String
-    private let chain: CertificateChain
+    let chain: CertificateChain
     private let server: WebServer
     private let nginx: NginxConfiguration?
     private var probes: [TLSProbe] = []
@@ -34,10 +34,9 @@ struct ServedCheck {
         let real = Path.resolved(file) ?? file
         func isFile(_ path: String) -> Bool { Path.resolved(path) ?? path == real }
         if let nginx {
-            let keys = ["ssl_certificate_key"] + NginxConfiguration.upstreamKeyDirectives
             // A variable or a script may select the file.
             isUsed =
-                keys.flatMap { nginx.values(of: String($0.dropLast("_key".count))) }.contains {
+                nginx.certificates.contains {
                     $0.contains("$") || isFile(nginx.resolve($0))
                 }
                 || ["block", "file"].contains { !nginx.arguments(of: "ssl_certificate_by_lua_" + $0).isEmpty }

@@ -14,9 +14,7 @@ extension Diagnosis {
 
     mutating func certificateAlgorithms(_ nginx: NginxConfiguration) {
         guard let context = try? ToolContext.get() else { return }
-        let directives =
-            ["ssl_certificate"] + NginxConfiguration.upstreamKeyDirectives.map { String($0.dropLast("_key".count)) }
-        for path in Set(directives.flatMap(nginx.values).map(nginx.resolve)).sorted() {
+        for path in Set(nginx.certificates.map(nginx.resolve)).sorted() {
             guard var file = try? GivenFile(path: path),
                 let chain = try? KeyFile(Secret(copying: &file.bytes), in: context).chain(in: context)
             else { continue }
