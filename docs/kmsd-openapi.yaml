@@ -834,6 +834,7 @@ paths:
     delete:
       tags: [administration]
       summary: Delete an app (administrators of the account or of all the app's groups)
+      description: An app whose `app_type` is `kms-server-setup` can also delete itself.
       responses:
         '204': { description: Deleted }
         '401': { $ref: '#/components/responses/Unauthenticated' }

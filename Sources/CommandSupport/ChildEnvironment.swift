@@ -25,6 +25,11 @@ package struct ChildEnvironment: Sendable {
         }
     }
 
+    /// Keeps only the basic variables, lego's trust settings, and these.
+    package func limited(to names: Set<String>) -> ChildEnvironment {
+        ChildEnvironment { isInherited($0) && (Self.isBasic($0) || $0.hasPrefix("LEGO_CA_") || names.contains($0)) }
+    }
+
     /// Each entry has the form `NAME=value`.
     var entries: [String] {
         ProcessInfo.processInfo.environment.filter { isInherited($0.key) }.map { "\($0.key)=\($0.value)" }

@@ -74,6 +74,11 @@ package enum Output {
         }
     }
 
+    /// The start of a list, for a message.
+    package static func firstFew(_ items: [String]) -> String {
+        items.prefix(5).joined(separator: ", ") + (items.count > 5 ? " and \(items.count - 5) more" : "")
+    }
+
     /// A result in the form that the user wants.
     package static func show(_ value: some Encodable, asJSON: Bool, text: () -> String) throws {
         if asJSON {

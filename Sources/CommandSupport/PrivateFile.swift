@@ -75,6 +75,17 @@ package enum PrivateFile {
         else { throw failure(file) }
     }
 
+    /// Creates a file for a credential without a temporary copy. If kmsctl is killed, the file can be empty.
+    package static func create(_ file: String, with secret: Secret) throws {
+        let descriptor = open(file, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
+        guard descriptor >= 0 else { throw failure(file) }
+        defer { close(descriptor) }
+        guard secret.withBytes({ writeAll($0, to: descriptor) }), fsync(descriptor) == 0 else {
+            defer { unlink(file) }
+            throw failure(file)
+        }
+    }
+
     /// - Parameter mode: wider only for public content.
     package static func write(_ bytes: [UInt8], to path: String, mode: mode_t = 0o600) throws {
         switch try place(of: path) {

@@ -5,6 +5,20 @@ import KMSSupport
 package enum Progress {
     private enum State { case waiting, shown, over }
 
+    /// Counts the items, from the first second on. Without a terminal, it prints a line every five seconds.
+    package static func each<Item>(_ items: [Item], _ what: String, _ body: (Item) throws -> Void) rethrows {
+        let isTerminal = isatty(STDERR_FILENO) == 1
+        var next = Deadline(milliseconds: 1_000)
+        defer { if isTerminal { Output.write("\u{1B}[K") } }
+        for (index, item) in items.enumerated() {
+            if next.isOver {
+                Output.write("kmsctl: \(what): \(index) of \(items.count)" + (isTerminal ? "\u{1B}[K\r" : "\n"))
+                next = Deadline(milliseconds: isTerminal ? 200 : 5_000)
+            }
+            try body(item)
+        }
+    }
+
     package static func during<Result, Failure: Error>(
         _ what: String, isShown: Bool, _ body: () throws(Failure) -> Result
     ) throws(Failure) -> Result {

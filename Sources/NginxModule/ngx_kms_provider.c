@@ -36,7 +36,7 @@ static const OSSL_PROVIDER *load_provider(ngx_log_t *log) {
     ngx_log_error(
         NGX_KMS_LOG_WARN, log, 0,
         "kms_pause: key references cannot be read, because the OpenSSL provider does not load: %s; install"
-        " kms-openssl-cloudhsm, or build the provider for NGINX's OpenSSL and copy it to kms.so in $OPENSSL_MODULES"
+        " kms-openssl, or build the provider for NGINX's OpenSSL and copy it to kms.so in $OPENSSL_MODULES"
         " or \"%s\"",
         cause != NULL ? cause : "OpenSSL cannot initialize " INSTALLED_PROVIDER,
         OPENSSL_info(OPENSSL_INFO_MODULES_DIR));

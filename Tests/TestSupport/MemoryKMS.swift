@@ -17,6 +17,10 @@ package final class MemoryKMS: KeyManager {
     package var canStore = true
     package var isAtFallbackNode = false
     package let hasVersionIDs = false
+    package var isShared = false
+    package let hasPagedInventory = false
+    package let hasFixedAlgorithms = false
+    package func inventory() -> [Sobject] { [] }
     package let remedies = Configuration.Slot().remedies
     package let chainRemedy = ""
 

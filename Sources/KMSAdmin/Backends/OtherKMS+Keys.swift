@@ -27,7 +27,9 @@ extension OtherKMS: KeyManager {
         guard request.objType != .certificate else { return request }
         try administer { try $0.check(KeySpecification(request)) }
         guard try administer({ try $0.wholeKey(named: name, deadline: deadline) }) == nil else {
-            throw CommandFailure(.refused, "the key \"\(name)\" already exists", remedy: "Choose another name.")
+            throw CommandFailure(
+                .refused, "the key \"\(name)\" already exists", cause: .refusal(.nameTaken),
+                remedy: "Choose another name.")
         }
         return request
     }

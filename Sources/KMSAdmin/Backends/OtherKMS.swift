@@ -14,6 +14,7 @@ package final class OtherKMS {
     private let isOnlyToken: Bool
     private let connection: Connection
     private let seconds: Int
+    package var isShared: Bool = false
     /// The last answer for a label. A key and its certificate must be of one moment: a rotation changes their names.
     private var last: (label: String, keys: [KeyDescription])?
 
@@ -41,6 +42,9 @@ package final class OtherKMS {
 
     package var hasVersionIDs: Bool { backend.capabilities.contains(.versionIDs) }
     package var hasFixedAlgorithms: Bool { backend.capabilities.contains(.fixedAlgorithms) }
+    package var hasPagedInventory: Bool { false }
+
+    package func inventory() throws -> [Sobject] { try objects() }
 
     package func view(_ key: Sobject) -> KeyView {
         var view = KeyView(key, token: slot.label, isOnlyToken: isOnlyToken, group: nil)

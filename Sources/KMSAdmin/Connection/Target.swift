@@ -4,7 +4,7 @@ import KMSClient
 import KMSSupport
 import KMSTransport
 
-/// The KMS of a command: its slot, endpoints, trust and credential. Only `TargetResolver` creates one.
+/// The KMS of a command: its slot, endpoints, trust and credential. `TargetResolver` or a server file supplies it.
 package struct Target {
     package enum Credential {
         case user(UserSession)

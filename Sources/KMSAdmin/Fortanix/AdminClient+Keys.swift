@@ -9,6 +9,10 @@ import KMSTransport
 
 extension AdminClient: KeyManager {
     package var hasVersionIDs: Bool { false }
+    package var hasFixedAlgorithms: Bool { false }
+    package var hasPagedInventory: Bool { true }
+
+    package func inventory() throws -> [Sobject] { try all(where: [("show_pub_key", "true"), ("show_value", "true")]) }
 
     package func request(_ material: SobjectRequest, group: String?) throws -> SobjectRequest {
         var request = material

@@ -26,6 +26,7 @@ package final class AdminClient {
     private lazy var tokens = TokenLabels(target)
     private var knownAsKmsd: Bool?
     package let names = NameBook()
+    package var isShared: Bool = false
 
     package init(_ target: Target, options: ConnectionOptions, transport: (any HTTPTransport)? = nil) throws {
         self.target = target
@@ -200,7 +201,7 @@ package final class AdminClient {
                 remedy: ApprovalHint.remedy(method: request.method.rawValue, path: request.path, body: request.body))
         case (409, _) where refusal == .nameTaken:
             return CommandFailure(
-                .refused, message,
+                .refused, message, cause: cause,
                 remedy: "Choose another name. An object that you cannot see may be using this name."
                     + (request.method == .put ? " To replace a certificate, use `kmsctl cert import --replace`." : ""))
         case (403, .app) where refusal != .voteSuspended:

@@ -93,7 +93,7 @@ private struct Graph {
 
 extension Sobject {
     /// The name without the suffix that a rotation adds.
-    var originalName: String {
+    package var originalName: String {
         let name = name ?? ""
         guard let start = name.lastIndex(of: "("), name[start...].hasPrefix("(rotated at ") else { return name }
         return String(name[..<start].dropLast())

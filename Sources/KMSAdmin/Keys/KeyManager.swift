@@ -10,7 +10,7 @@ import KMSSupport
 package typealias Connect = () throws -> any KeyManager
 
 /// A KMS of any kind. Its functions throw `CommandFailure`.
-package protocol KeyManager {
+package protocol KeyManager: AnyObject {
     /// - Throws: `CommandFailure` with the code `notFound` when there is none of this name.
     func key(_ name: String) throws -> Sobject
 
@@ -18,6 +18,18 @@ package protocol KeyManager {
 
     /// Ends the session that the command has begun.
     func close()
+
+    /// Whether several steps use this session, so that `closing` leaves it open.
+    var isShared: Bool { get set }
+
+    /// Every visible object, with its public key or certificate.
+    func inventory() throws -> [Sobject]
+
+    /// Whether `inventory` takes one request per page, instead of one per key.
+    var hasPagedInventory: Bool { get }
+
+    /// Whether an RSA key has only one padding and hash.
+    var hasFixedAlgorithms: Bool { get }
 
     /// Whether a key reference names one version, so that it survives a rotation.
     var hasVersionIDs: Bool { get }
@@ -101,7 +113,7 @@ package protocol KeyManager {
 extension KeyManager {
     /// Runs `body`, and then ends the session.
     package func closing<Result>(_ body: (any KeyManager) throws -> Result) throws -> Result {
-        defer { close() }
+        defer { if !isShared { close() } }
         return try body(self)
     }
 

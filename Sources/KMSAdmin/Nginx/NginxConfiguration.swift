@@ -9,11 +9,18 @@ package struct NginxConfiguration {
     package struct Failure: Error {
         package var path: String
         package var reason: String
+
+        package init(path: String, reason: String) { (self.path, self.reason) = (path, reason) }
     }
 
     /// A block, such as `http` or `server`.
     package struct Block {
         fileprivate let parent: Int?
+        package let name: String
+        /// What follows the opening brace.
+        package let first: NginxDirective?
+        /// The indices of the block's own directives, by name.
+        fileprivate var members: [String: [Int]] = [:]
         /// The arguments of the block's own directives, by name.
         package fileprivate(set) var directives: [String: [[String]]] = [:]
     }
@@ -22,8 +29,8 @@ package struct NginxConfiguration {
 
     /// The main file and the files that it includes.
     package private(set) var paths: [String] = []
-    /// Each has a name and its arguments.
-    private var directives: [[String]] = []
+    package private(set) var contents: [String: [UInt8]] = [:]
+    package private(set) var directives: [NginxDirective] = []
     package private(set) var blocks: [Block] = []
     /// The indices of the main context's directives.
     private var main: [Int] = []
@@ -42,12 +49,12 @@ package struct NginxConfiguration {
 
     /// The arguments of each directive with this name.
     package func arguments(of name: String) -> [ArraySlice<String>] {
-        directives.filter { $0.first == name }.map { $0.dropFirst() }
+        directives.filter { $0.name == name }.map { $0.words.dropFirst() }
     }
 
     /// The arguments of each directive with this name in the main context.
     func mainArguments(of name: String) -> [ArraySlice<String>] {
-        main.map { directives[$0] }.filter { $0.first == name }.map { $0.dropFirst() }
+        main.map { directives[$0].words }.filter { $0.first == name }.map { $0.dropFirst() }
     }
 
     /// The first argument of each directive with this name.
@@ -55,8 +62,22 @@ package struct NginxConfiguration {
 
     /// The first argument of each directive with this name that the block has or inherits.
     package func values(of name: String, in block: Block) -> [String] {
+        directives(name, in: block).map(\.value)
+    }
+
+    /// The directives with this name and an argument that the block has or inherits.
+    package func directives(_ name: String, in block: Block) -> [NginxDirective] {
         let scopes = sequence(first: block) { $0.parent.map { blocks[$0] } }
-        return scopes.first { $0.directives[name] != nil }?.directives[name]?.compactMap(\.first) ?? []
+        return (scopes.first { $0.members[name] != nil }?.members[name] ?? []).map { directives[$0] }.filter {
+            $0.words.count > 1
+        }
+    }
+
+    /// The indices of the `server` blocks in these contexts.
+    package func servers(in contexts: [String] = ["http", "stream", "mail"]) -> [Int] {
+        blocks.indices.filter {
+            blocks[$0].name == "server" && contexts.contains(blocks[$0].parent.map { blocks[$0].name } ?? "")
+        }
     }
 
     /// The certificates of servers and of upstream connections, as they are written.
@@ -81,6 +102,9 @@ package struct NginxConfiguration {
         ["proxy", "grpc", "uwsgi"].map { $0 + "_ssl_certificate_key" }
     }
 
+    /// Whether it has the block that NGINX requires.
+    package var isMain: Bool { blocks.contains { $0.name == "events" } }
+
     package func resolve(_ path: String) -> String { path.hasPrefix("/") ? path : folder + path }
 
     /// Returns the indices of the directives that the file adds to the block that includes it.
@@ -100,12 +124,15 @@ package struct NginxConfiguration {
         }
         guard !bytes.contains(0) else { throw Failure(path: path, reason: "is not a text file in UTF-8") }
         paths.append(path)
+        contents[path] = bytes
         var scope: (block: Int?, members: [Int]) = (parent, [])
         var outerScopes: [(block: Int?, members: [Int])] = []
-        for (words, end) in NginxSyntax.directives(in: bytes) {
+        let parsed = NginxDirective.all(in: bytes, of: path)
+        for (index, directive) in parsed.enumerated() {
+            let (words, end) = (directive.words, directive.terminator)
             if !words.isEmpty {
                 scope.members.append(directives.count)
-                directives.append(words)
+                directives.append(directive)
             }
             if words.count == 2, words[0] == "include" {
                 for file in Self.expand(resolve(words[1])) {
@@ -114,10 +141,13 @@ package struct NginxConfiguration {
             }
             if end == "{" {
                 outerScopes.append(scope)
-                blocks.append(Block(parent: scope.block))
+                blocks.append(
+                    Block(parent: scope.block, name: directive.name, first: parsed.dropFirst(index + 1).first))
                 scope = (blocks.count - 1, [])
             } else if end == "}", let outer = outerScopes.popLast(), let block = scope.block {
-                for member in scope.members.map({ directives[$0] }) {
+                for position in scope.members {
+                    let member = directives[position].words
+                    blocks[block].members[member[0], default: []].append(position)
                     blocks[block].directives[member[0], default: []].append(Array(member.dropFirst()))
                 }
                 scope = outer
@@ -136,47 +166,5 @@ package struct NginxConfiguration {
         defer { globfree(&matches) }
         guard glob(pattern, 0, nil, &matches) == 0 else { return [] }
         return (0..<Int(matches.gl_pathc)).compactMap { matches.gl_pathv[$0].map { String(cString: $0) } }
-    }
-}
-
-/// Splits a file by the rules of ngx_conf_read_token. It reports no syntax errors: that is the job of `nginx -t`.
-private enum NginxSyntax {
-    static func directives(in bytes: [UInt8]) -> [(words: [String], end: Unicode.Scalar)] {
-        var directives: [(words: [String], end: Unicode.Scalar)] = []
-        var words: [String] = []
-        var rest = bytes[...]
-        while let first = rest.first {
-            switch Unicode.Scalar(first) {
-            case " ", "\t", "\r", "\n": rest.removeFirst()
-            case "#": rest = rest.drop { $0 != UInt8(ascii: "\n") }
-            case ";", "{", "}":
-                rest.removeFirst()
-                directives.append((words, Unicode.Scalar(first)))
-                words = []
-            case "\"", "'":
-                rest.removeFirst()
-                words.append(word(&rest) { byte, _ in byte == first })
-                rest = rest.dropFirst()
-            default:
-                words.append(
-                    word(&rest) { byte, previous in
-                        " \t\r\n;".utf8.contains(byte) || (byte == UInt8(ascii: "{") && previous != UInt8(ascii: "$"))
-                    })
-            }
-        }
-        return directives
-    }
-
-    private static func word(_ rest: inout ArraySlice<UInt8>, until isEnd: (UInt8, UInt8?) -> Bool) -> String {
-        var word: [UInt8] = []
-        while let byte = rest.first, !isEnd(byte, word.last) {
-            rest.removeFirst()
-            guard byte == UInt8(ascii: "\\"), let escaped = rest.popFirst() else {
-                word.append(byte)
-                continue
-            }
-            word += "\"'\\".utf8.contains(escaped) ? [escaped] : [byte, escaped]
-        }
-        return String(decoding: word, as: UTF8.self)
     }
 }

@@ -83,8 +83,7 @@ package struct NginxProgram {
         _ pairs: [(key: String, certificate: String)], _ site: NginxConfiguration, in folder: String
     ) -> String {
         func line(_ name: String, _ arguments: some Sequence<String>) -> String {
-            let words = arguments.map { $0.unicodeScalars.map { $0 == "\"" || $0 == "\\" ? "\\\($0)" : "\($0)" } }
-            return name + words.map { " \"\($0.joined())\"" }.joined() + ";"
+            name + arguments.map { " " + NginxDirective.quoted($0) }.joined() + ";"
         }
         func absolute(_ value: String) -> String {
             let path = site.resolve(value)

@@ -5,6 +5,8 @@ import OpenSSLCrypto
 
 /// A `server` block with a certificate.
 package struct NginxSite {
+    /// The index of its block.
+    package let block: Int
     /// The paths of its certificates, and the values of its `ssl_certificate_key` lines.
     package let certificates: [String]
     package let keys: [String]
@@ -48,6 +50,7 @@ extension NginxConfiguration {
                 return nil
             }
             var site = NginxSite(
+                block: index,
                 certificates: values(of: "ssl_certificate", in: block).map(resolve),
                 keys: values(of: "ssl_certificate_key", in: block),
                 names: (block.directives["server_name"] ?? []).joined().compactMap(HostName.example).map(
@@ -67,7 +70,8 @@ extension NginxConfiguration {
         }
     }
 
-    private static func address(ofListen word: String) -> String {
+    /// The address of a `listen` directive, with a host and a port.
+    package static func address(ofListen word: String) -> String {
         if UInt16(word) != nil { return "*:" + word }
         let address = word.hasSuffix("]") || !word.contains(":") ? word + ":80" : word
         return address.hasPrefix("0.0.0.0:") ? "*" + address.dropFirst("0.0.0.0".count) : address

@@ -19,6 +19,7 @@ package struct TLSProbe: Hashable {
     package let address: SocketAddress
     package let serverName: String?
     var usesProxyProtocol: Bool = false
+    package var isLimitedToTLS12: Bool = false
 
     package init(_ address: SocketAddress, serverName: String?) {
         (self.address, self.serverName) = (address, serverName)
@@ -48,6 +49,7 @@ package struct TLSProbe: Hashable {
         guard let ssl = SSL_new(context) else { throw Failure(reason: "OpenSSL cannot create a connection") }
         defer { SSL_free(ssl) }
         SSL_set_fd(ssl, socket)
+        if isLimitedToTLS12 { SSL_ctrl(ssl, SSL_CTRL_SET_MAX_PROTO_VERSION, Int(TLS1_2_VERSION), nil) }
         for case (let option, let value?) in [
             (SSL_CTRL_SET_TLSEXT_HOSTNAME, serverName), (SSL_CTRL_SET_SIGALGS_LIST, algorithms),
         ] {

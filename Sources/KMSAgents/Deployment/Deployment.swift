@@ -7,7 +7,7 @@ import KMSChains
 import KMSModel
 import KMSSupport
 
-/// One run of `kmsctl agent deploy`.
+/// Installs the current chain and key reference of one site.
 ///
 /// Key reference and chain share one file, so one rename replaces both. FILE.previous holds the old content until the
 /// new one is served. If it exists at the start, an earlier run failed or was interrupted, and this one completes it.
@@ -27,6 +27,10 @@ package final class Deployment {
     private var previous: String { file + ".previous" }
     /// The last chain that clients were found to get.
     private var observed: CertificateChain?
+    /// What was served at the start; nil if the file is new.
+    private var before: ServedCheck.Finding?
+    private var uses: CertificateUses?
+    private(set) var result: Result<Outcome, CommandFailure> = .success(.unchanged)
     package var allowsDowngrade: Bool = false
 
     package init(
@@ -52,43 +56,82 @@ package final class Deployment {
         }
         // The agents of other sites wait, so that their tests and reloads never see an untested file.
         return try DirectoryLock.holding(Path.parent(of: file), isInherited: false) {
-            let installed = try? CertificateChain(file: file)
-            let initial = try installed.map(check)
-            let before = initial.map { observe($0.now(), by: $0) }
-            if let content = try connect().closing({ try newContent($0, replacing: installed) }) {
-                try writing {
-                    if !PrivateFile.exists(previous) {
-                        try PrivateFile.write((try? GivenFile(path: file).bytes) ?? [], to: previous, mode: 0o644)
-                    }
-                    try PrivateFile.write(content, to: file, mode: 0o644)
-                }
-            }
-            if !PrivateFile.exists(previous), let before, let initial {
-                guard let failure = initial.failure(before) else { return .unchanged }
-                if case .unused = before { throw failure }
-                for case let problem? in initial.endangered.map({ downgrade(from: $0, to: initial.chain) }) {
-                    throw CommandFailure(
-                        .data,
-                        "NGINX was not reloaded, because \(file) does not suit a server block that uses it: \(problem.message)",
-                        remedy: "Check which blocks use the file. If the change is intended, reload NGINX yourself.")
-                }
-            }
-            return try activate(before: before)
+            if try prepare(server.uses()) { try Self.activate([self], in: server) }
+            return try result.get()
         }
     }
 
-    /// Tests, reloads and confirms the file.
+    /// Updates the file, and returns whether the server must load it.
+    func prepare(_ uses: CertificateUses?) throws -> Bool {
+        (self.uses, result) = (uses, .success(.unchanged))
+        let installed = try? CertificateChain(file: file)
+        let initial = installed.map(check)
+        before = initial.map { observe($0.now(), by: $0) }
+        if let content = try connect().closing({ try newContent($0, replacing: installed) }) {
+            try writing {
+                if !PrivateFile.exists(previous) {
+                    try PrivateFile.write((try? GivenFile(path: file).bytes) ?? [], to: previous, mode: 0o644)
+                }
+                try PrivateFile.write(content, to: file, mode: 0o644)
+            }
+        }
+        if !PrivateFile.exists(previous), let before, let initial {
+            guard let failure = initial.failure(before) else { return false }
+            if case .unused = before { throw failure }
+            for case let problem? in initial.endangered.map({ downgrade(from: $0, to: initial.chain) }) {
+                throw CommandFailure(
+                    .data,
+                    "NGINX was not reloaded, because \(file) does not suit a server block that uses it: \(problem.message)",
+                    remedy: "Check which blocks use the file. If the change is intended, reload NGINX yourself.")
+            }
+        }
+        return true
+    }
+
+    /// Tests and reloads once, and sets the result of each prepared deployment.
     ///
-    /// - Parameter before: what was served at the start; nil if the file is new.
-    private func activate(before: ServedCheck.Finding?) throws -> Outcome {
-        let start = Deadline.now
-        try test()
-        // A reload takes about as long as the test, and NGINX retries a busy port for 2.5 seconds.
-        let seconds = 10 + 3 * Int((Deadline.now - start) / 1_000_000_000)
-        let check = try check(CertificateChain(file: file))
-        let workers = check.workers
-        try reload()
-        let finding = observe(check.afterReload(replacing: workers, seconds: seconds), by: check)
+    /// - Returns: false if the configuration test failed.
+    @discardableResult
+    static func activate(_ all: [Deployment], in server: WebServer) throws -> Bool {
+        let seconds: Int
+        do {
+            seconds = try server.test()
+        } catch {
+            for one in all { one.conclude { throw try one.rollBack(after: error) } }
+            return false
+        }
+        let uses = try server.uses()
+        let nginx =
+            all.contains { uses?.isDynamic == true || uses?.contains($0.file) == true } ? uses?.configuration : nil
+        func reload() throws -> WebServer.Reload {
+            do {
+                return try server.reload(nginx, seconds: seconds)
+            } catch {
+                throw CommandFailure(
+                    .unreachable,
+                    "\(Output.firstFew(all.map(\.file))) is installed, but the reload command \(error.reason)",
+                    remedy: "Start the server if it is stopped. The next run reloads it.")
+            }
+        }
+        let first = try reload()
+        var restored: [Deployment] = []
+        for one in all {
+            one.uses = uses
+            one.conclude { try one.confirm(first) { restored.append(one) } }
+        }
+        guard !restored.isEmpty else { return true }
+        let second = try reload()
+        for one in restored { _ = try one.check(CertificateChain(file: one.file)).after(second) }
+        return true
+    }
+
+    private func conclude(_ body: () throws -> Outcome) {
+        result = Result(catching: body).mapError { CommandFailure($0) }
+    }
+
+    private func confirm(_ reload: WebServer.Reload, onRestore: () -> Void) throws -> Outcome {
+        let check = check(try CertificateChain(file: file))
+        let finding = observe(check.after(reload), by: check)
         var outcome = Outcome.installed
         switch (finding, before) {
         case (.served, _): outcome = .deployed
@@ -97,9 +140,7 @@ package final class Deployment {
         case (.unused, nil), (.stopped, nil):
             if let failure = check.failure(finding) { Output.note("\(failure.message). \(failure.remedy ?? "")") }
         case (.handshakeFailed(let probe, let reason), .served?) where try restore():
-            let workers = check.workers
-            try reload()
-            _ = try self.check(CertificateChain(file: file)).afterReload(replacing: workers, seconds: seconds)
+            onRestore()
             throw CommandFailure(
                 .unreachable,
                 "with the new certificate, the handshake with \(probe.text) failed: \(reason); \(file) was rolled back",
@@ -110,8 +151,8 @@ package final class Deployment {
         return outcome
     }
 
-    private func check(_ chain: CertificateChain) throws -> ServedCheck {
-        try ServedCheck(file: file, chain: chain, server: server)
+    private func check(_ chain: CertificateChain) -> ServedCheck {
+        ServedCheck(file: file, chain: chain, server: server, uses: uses)
     }
 
     private func observe(_ finding: ServedCheck.Finding, by check: ServedCheck) -> ServedCheck.Finding {
@@ -148,7 +189,7 @@ package final class Deployment {
         }
         if installed == nil, server.isNginx {
             // The operator is about to switch the site to this file. Of several blocks, any may be the intended one.
-            let problems = try check(chain).configured.map { downgrade(from: $0, to: chain) }
+            let problems = check(chain).configured.map { downgrade(from: $0, to: chain) }
             if let problem = problems.first ?? nil, !problems.contains(where: { $0 == nil }) { throw refusal(problem) }
         }
         if let notice = replacement.notice { Output.note(notice) }
@@ -197,28 +238,11 @@ package final class Deployment {
         return true
     }
 
-    private func test() throws {
-        do {
-            try server.run(server.testCommand)
-        } catch {
-            let canRestore = try restore()
-            throw CommandFailure(
-                .input,
-                "the configuration test \(error.reason); "
-                    + (canRestore
-                        ? "\(file) was rolled back" : "\(file) was kept, because it has no valid predecessor"),
-                remedy: "Fix the error above. The next run tries again.")
-        }
-    }
-
-    private func reload() throws {
-        do {
-            try server.run(server.reloadCommand)
-        } catch {
-            throw CommandFailure(
-                .unreachable, "\(file) is installed, but the reload command \(error.reason)",
-                remedy: "Start the server if it is stopped. The next run reloads it.")
-        }
+    private func rollBack(after test: Subprocess.Failure) throws -> CommandFailure {
+        let outcome = try restore() ? "rolled back" : "kept, because it has no valid predecessor"
+        return CommandFailure(
+            .input, "the configuration test \(test.reason); \(file) was \(outcome)",
+            remedy: "Fix the error above. The next run tries again.")
     }
 
     /// Gives file errors the agents' exit code for them.

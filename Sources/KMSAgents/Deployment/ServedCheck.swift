@@ -19,7 +19,8 @@ struct ServedCheck {
     private let file: String
     let chain: CertificateChain
     private let server: WebServer
-    private let nginx: NginxConfiguration?
+    private let uses: CertificateUses?
+    private var nginx: NginxConfiguration? { uses?.configuration }
     private var probes: [TLSProbe] = []
     /// The blocks that use the file.
     private var users: [NginxSite] = []
@@ -28,19 +29,11 @@ struct ServedCheck {
     /// A reload applies to all blocks or to none, so a few stand for the rest. Each handshake costs a signature.
     private static var maxProbes: Int { 4 }
 
-    init(file: String, chain: CertificateChain, server: WebServer) throws {
-        (self.file, self.chain, self.server) = (file, chain, server)
-        nginx = server.confirms ? try server.configuration() : nil
-        let real = Path.resolved(file) ?? file
-        func isFile(_ path: String) -> Bool { Path.resolved(path) ?? path == real }
-        if let nginx {
-            // A variable or a script may select the file.
-            isUsed =
-                nginx.certificates.contains {
-                    $0.contains("$") || isFile(nginx.resolve($0))
-                }
-                || ["block", "file"].contains { !nginx.arguments(of: "ssl_certificate_by_lua_" + $0).isEmpty }
-            users = nginx.sites.filter { $0.certificates.contains(where: isFile) }
+    init(file: String, chain: CertificateChain, server: WebServer, uses: CertificateUses?) {
+        (self.file, self.chain, self.server, self.uses) = (file, chain, server, uses)
+        if let uses {
+            isUsed = uses.isDynamic || uses.contains(file)
+            users = uses.sites(using: file)
             probes = Array(users.compactMap { $0.probe(for: chain) }.prefix(Self.maxProbes))
         }
         if let address = server.address {
@@ -54,7 +47,7 @@ struct ServedCheck {
     /// What is configured for the chain's names.
     var configured: [Predecessor] {
         let names = chain.names
-        return (nginx?.sites ?? []).filter { $0.names.overlap(names) }.flatMap { site in
+        return (uses?.sites ?? []).filter { $0.names.overlap(names) }.flatMap { site in
             site.certificates.compactMap { try? (CertificateChain(file: $0), site.names) }
         }
     }
@@ -68,7 +61,7 @@ struct ServedCheck {
         }
     }
 
-    var workers: Set<String> { isUsed ? nginx.flatMap(NginxProcess.init)?.workers ?? [] : [] }
+    private var workers: Set<String> { isUsed ? nginx.flatMap(NginxProcess.init)?.workers ?? [] : [] }
 
     func now() -> Finding {
         guard server.confirms else { return .unknown("--no-confirm is set") }
@@ -91,28 +84,21 @@ struct ServedCheck {
         return isStopped ? .stopped : .unknown("no local handshake selects it, so specify --connect")
     }
 
-    /// Waits until the old workers have stopped accepting connections, and the new ones serve the chain.
-    func afterReload(replacing old: Set<String>, seconds: Int) -> Finding {
-        let deadline = Deadline(milliseconds: seconds * 1_000)
-        func isReloaded() -> Bool {
-            let new = workers
-            return !new.isEmpty && new.isDisjoint(with: old)
-        }
-        while !old.isEmpty, !isReloaded() {
-            guard !deadline.isOver else {
-                let finding = now()
-                if case .other = finding { return finding }
-                return server.isNginx ? .reloadRejected : finding
-            }
-            Gate.pause(milliseconds: 50)
+    /// Waits until the chain is served.
+    func after(_ reload: WebServer.Reload) -> Finding {
+        let (deadline, hasNewWorkers) = (reload.deadline, isUsed && reload.hasNewWorkers == true)
+        if isUsed, reload.hasNewWorkers == false {
+            let finding = now()
+            if case .other = finding { return finding }
+            return server.isNginx ? .reloadRejected : finding
         }
         var attempts = 0
         while true {
             let finding = now()
             attempts += 1
             switch finding {
-            case .unknown where !old.isEmpty: return .served
-            case .other, .handshakeFailed: if deadline.isOver || (!old.isEmpty && attempts == 3) { return finding }
+            case .unknown where hasNewWorkers: return .served
+            case .other, .handshakeFailed: if deadline.isOver || (hasNewWorkers && attempts == 3) { return finding }
             default: return finding
             }
             Gate.pause(milliseconds: 300)

@@ -17,14 +17,47 @@ package struct WebServer {
     /// Whether it is an error if NGINX is stopped or does not use the file.
     var isNginx: Bool { nginxConfiguration != nil || Self.namesNginx(reloadCommand) }
 
-    func run(_ command: String) throws(Subprocess.Failure) {
+    private func run(_ command: String) throws(Subprocess.Failure) {
         try Subprocess.run(["/bin/sh", "-c", command], environment: .module, seconds: 300)
     }
 
-    /// Returns nil if this machine has none, as when NGINX runs in a container.
-    func configuration() throws -> NginxConfiguration? {
+    struct Reload {
+        /// Whether new workers have replaced the old ones; nil if none were visible.
+        let hasNewWorkers: Bool?
+        let deadline: Deadline
+    }
+
+    /// Tests the configuration, and returns how many seconds a reload may take.
+    func test() throws(Subprocess.Failure) -> Int {
+        let start = Deadline.now
+        try run(testCommand)
+        // A reload takes about as long as the test, and NGINX retries a busy port for 2.5 seconds.
+        return 10 + 3 * Int((Deadline.now - start) / 1_000_000_000)
+    }
+
+    /// Reloads, and waits until the old workers have stopped accepting connections.
+    func reload(_ nginx: NginxConfiguration?, seconds: Int) throws(Subprocess.Failure) -> Reload {
+        let process = nginx.flatMap(NginxProcess.init)
+        let old = process?.workers ?? []
+        try run(reloadCommand)
+        let deadline = Deadline(milliseconds: seconds * 1_000)
+        func isReloaded() -> Bool {
+            // The command may restart NGINX, which changes the master process.
+            let new = nginx.flatMap(NginxProcess.init)?.workers ?? []
+            return !new.isEmpty && new.isDisjoint(with: old)
+        }
+        while !old.isEmpty, !isReloaded() {
+            guard !deadline.isOver else { return Reload(hasNewWorkers: false, deadline: deadline) }
+            Gate.pause(milliseconds: 50)
+        }
+        return Reload(hasNewWorkers: old.isEmpty ? nil : true, deadline: deadline)
+    }
+
+    /// Returns nil if this machine has no configuration, as when NGINX runs in a container.
+    func uses() throws -> CertificateUses? {
+        guard confirms else { return nil }
         do {
-            return try NginxConfiguration(path: nginxConfiguration ?? impliedConfiguration)
+            return CertificateUses(try NginxConfiguration(path: nginxConfiguration ?? impliedConfiguration))
         } catch {
             guard nginxConfiguration != nil else { return nil }
             throw CommandFailure(.input, "cannot read \(error.path): \(error.reason)", remedy: "Check --nginx-conf.")

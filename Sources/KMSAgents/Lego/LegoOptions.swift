@@ -12,8 +12,10 @@ package struct LegoOptions {
     }
 
     private var options: [Option] = []
+    /// The only variables that a DNS provider or a hook gets; nil for no such limit.
+    var variables: Set<String>?
 
-    private static var letsEncrypt: String { "https://acme-v02.api.letsencrypt.org/directory" }
+    static var letsEncrypt: String { "https://acme-v02.api.letsencrypt.org/directory" }
     private static var letsEncryptStaging: String { "https://acme-staging-v02.api.letsencrypt.org/directory" }
 
     private static let renamed: [(v4: String, v5: String)] = [
@@ -71,12 +73,15 @@ package struct LegoOptions {
 
     var words: [String] { options.flatMap(\.words) }
 
-    var server: String { value(of: "server") ?? Self.letsEncrypt }
+    package var server: String { value(of: "server") ?? Self.letsEncrypt }
+
+    var choosesChallenge: Bool { options.contains { ["dns", "http", "tls"].contains($0.name) } }
 
     var environment: ChildEnvironment {
         let provider = value(of: "dns") ?? value(of: "http.s3-bucket").map { _ in "s3" }
-        return .lego(
+        let all = ChildEnvironment.lego(
             provider: provider, runsScript: provider == "exec" || options.contains { $0.name.hasSuffix("-hook") })
+        return variables.map(all.limited) ?? all
     }
 
     /// A test must neither spend Let's Encrypt's rate limit nor hand its certificate to a hook.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import FoundationEssentials
+import Glibc
 import KMSSupport
 
 /// The `EnvironmentFile` of a renewal or deployment unit.
@@ -45,6 +46,8 @@ package struct OptionsFile {
             variables[name] = value
         }
     }
+
+    package func exportVariables() { for (name, value) in variables { setenv(name, value, 1) } }
 
     package func words(_ name: String) -> [String] { variables[name]?.shellWords ?? [] }
 

@@ -35,6 +35,7 @@ package final class Renewal {
     package var kmsTime: () -> Int64? = { nil }
     /// The stored chain, once it is known.
     package private(set) var current: CertificateChain?
+    var names: [AlternativeName] { options.names }
 
     /// How long a replaced key outlives its certificate, in seconds.
     private static var grace: Int64 { 30 * 86_400 }
@@ -72,18 +73,13 @@ package final class Renewal {
     }
 
     /// Orders a certificate for the current key and judges it. It rotates, stores and records nothing.
-    package func dryRun() throws -> CertificateChain {
+    package func dryRun() throws -> (chain: CertificateChain, downgrade: ChainProblem?) {
         try state.whileLocked {
             let key = try begin().key
             if let failure = droppedNames { throw failure }
             try acme.checkReady()
             let chain = try state.withScratchDirectory { try order(for: key, in: $0) }
-            if let problem = try checked(chain).downgrade, !options.allowsDowngrade {
-                Output.note(
-                    "a real run with \(acme.server) would not store it: \(problem.message). This is normal for a staging CA"
-                )
-            }
-            return chain
+            return (chain, try checked(chain).downgrade)
         }
     }
 

@@ -2,6 +2,7 @@
 import CommandSupport
 import FoundationEssentials
 import KMSChains
+import KMSClient
 import KMSModel
 import KMSSupport
 import KMSTransport
@@ -37,8 +38,7 @@ package struct RenewalAdvice {
     /// Section 4.1: the issuer's key identifier and the serial number, both in base64url.
     private static func identifier(of chain: CertificateChain) -> String? {
         guard let key = try? chain.leaf.authorityKeyIdentifier(in: ToolContext.get()) else { return nil }
-        let text = Data(key).base64EncodedString() + "." + Data(chain.serialBytes).base64EncodedString()
-        return String(text.filter { $0 != "=" }.map { $0 == "+" ? "-" : $0 == "/" ? "_" : $0 })
+        return Base64URL.text(key) + "." + Base64URL.text(Array(chain.serialBytes))
     }
 
     /// Returns nil for an invalid response.

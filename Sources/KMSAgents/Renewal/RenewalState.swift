@@ -60,6 +60,9 @@ package struct RenewalState {
         }
     }
 
+    /// Deletes what the runs for this key have left.
+    func forget() throws { try [recordFile, orderDirectory].forEach(remove) }
+
     // MARK: Orders
 
     /// It holds a certificate from its order until it is stored.

@@ -3,7 +3,7 @@ internal import KMSModel
 internal import KMSSupport
 
 /// Base64 with the URL alphabet and without padding (RFC 7515 section 2). It leaves no copy of a secret behind.
-enum Base64URL {
+package enum Base64URL {
     static func encode(_ bytes: UnsafeRawBufferPointer) -> [UInt8] {
         var text = [UInt8](repeating: 0, count: Base64.length(bytes.count))
         Base64.write(bytes, to: &text)
@@ -15,7 +15,9 @@ enum Base64URL {
         return text
     }
 
-    static func text(_ bytes: [UInt8]) -> String { String(decoding: bytes.withUnsafeBytes(encode), as: UTF8.self) }
+    package static func text(_ bytes: [UInt8]) -> String {
+        String(decoding: bytes.withUnsafeBytes(encode), as: UTF8.self)
+    }
 
     /// Also accepts standard Base64.
     static func decode(_ text: some Collection<UInt8>) -> [UInt8]? {

@@ -21,6 +21,7 @@ struct NginxSetup {
     init(path: String?, options: ConnectionOptions) throws(NginxConfiguration.Failure) {
         self.path = path ?? NginxConfiguration.defaultPath
         let nginx = try NginxConfiguration(path: self.path)
+        guard !nginx.directives.isEmpty else { throw .init(path: self.path, reason: "it has no NGINX directive") }
         let overrides = [options.endpoint, options.caFile, options.apiKeyFile, Environment.value("KMS_PKCS11_CONF")]
         isRequested = path != nil
         isStrict = path != nil || overrides.allSatisfy { $0 == nil }

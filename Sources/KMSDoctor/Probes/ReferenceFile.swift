@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
-import FoundationEssentials
 import KMSAdmin
 import KMSBackend
 import KMSClient
@@ -32,15 +31,9 @@ struct ReferenceFile {
 
     private init?(path: String, isStrict: Bool) {
         guard case .reference(let uri, let isReadable)? = try? KeyFiles.kind(of: path) else { return nil }
-        var attributes: [Substring: String] = [:]
-        for part in uri.dropFirst("pkcs11:".count).split(whereSeparator: { ";?&".contains($0) }) {
-            let halves = part.split(separator: "=", maxSplits: 1)
-            guard halves.count == 2, let value = PercentCoding.decode(String(halves[1])) else { continue }
-            attributes[halves[0]] = String(decoding: value, as: UTF8.self)
-        }
-        guard let name = attributes["object"] ?? attributes["id"] else { return nil }
-        (self.path, self.isStrict, self.name, token) = (path, isStrict, name, attributes["token"])
-        publicKey = attributes["x-public-key"].flatMap { Data(base64Encoded: $0) }.map(Array.init)
+        let parsed = ReferenceURI(uri)
+        guard let name = parsed.name else { return nil }
+        (self.path, self.isStrict, self.name, token, publicKey) = (path, isStrict, name, parsed.token, parsed.publicKey)
         obstacle = publicKey.flatMap { try? PublicKey(subjectPublicKeyInfo: $0, in: ToolContext.get()) }?.obstacle
         isReadableByOpenSSL = isReadable
     }

@@ -95,7 +95,7 @@ extension Diagnosis {
         let names = Self.list(values)
         let start = loaded?.isSuperset(of: values) == true ? ", and NGINX starts without the KMS" : ""
         let load =
-            (hasModule ? "Install kms-openssl-cloudhsm" : "Install the NGINX module, which loads the provider")
+            (hasModule ? "Install kms-openssl" : "Install the NGINX module, which loads the provider")
             + ", or run doctor with the OPENSSL_CONF of NGINX."
         let verb = hasModule ? "can pause" : "can pause with the module"
         let create = "`kmsctl key reference NAME --output FILE`"

@@ -151,7 +151,7 @@ private struct OpenSSLLoader {
             let isOwn = library == "/usr/lib/engines/engine_pkcs11.so"
             return (
                 problem,
-                "Install \(isOwn ? "kms-openssl-cloudhsm" : OpenSSLLoader.package(kind)), or correct \(libraryKey):"
+                "Install \(isOwn ? "kms-openssl" : OpenSSLLoader.package(kind)), or correct \(libraryKey):"
                     + " openssl version \(option) prints the directory."
             )
         }

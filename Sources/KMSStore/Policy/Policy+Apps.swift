@@ -1,3 +1,5 @@
+internal import FortanixAPI
+
 /// Apps: whoever may change one can have its rights.
 extension Policy {
     /// For which apps `isVisible` is true.
@@ -16,6 +18,11 @@ extension Policy {
     package static func check(
         _ principal: Principal, may action: Administration, _ forms: AppRecord...
     ) throws(KMSError) {
+        if action == .deleteApp, case .app(let caller) = principal, forms.map(\.id) == [caller.id],
+            forms[0].appType == ServerAppType.setup
+        {
+            return
+        }
         let groups = forms.reduce(into: Set<String>()) { $0.formUnion($1.groups.keys) }
         try check(principal, may: action, in: groups)
         if forms.contains(where: \.isAdministrative) { try check(principal, may: .grantAdministration) }

@@ -21,11 +21,15 @@ package struct AtomicFile: ~Copyable {
 
     /// For a directory of ours with one writer for each path. A fixed name replaces what a killed process left.
     package init?(_ path: String, temporarySuffix: String, mode: mode_t) {
-        unlink(path + temporarySuffix)
-        let made = open(path + temporarySuffix, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode)
+        self.init(path, temporaryPath: path + temporarySuffix, mode: mode)
+    }
+
+    package init?(_ path: String, temporaryPath: String, mode: mode_t) {
+        unlink(temporaryPath)
+        let made = open(temporaryPath, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode)
         guard made >= 0 else { return nil }
         self.path = path
-        temporaryPath = path + temporarySuffix
+        self.temporaryPath = temporaryPath
         descriptor = made
     }
 

@@ -56,7 +56,12 @@ struct CertificateRenew: ParsableCommand {
                 directory: directory.state, key: key, scope: [options.slot, store.chainFile.map(Target.absolute)]),
             rules: try CertificateRules(), connect: { try options.connect(for: .keys) })
         guard !dryRun else {
-            let chain = try renewal.dryRun()
+            let (chain, problem) = try renewal.dryRun()
+            if let problem, !downgrade.allowDowngrade {
+                Output.note(
+                    "a real run with \(lego.forDryRun.server) would not store it: \(problem.message). This is normal for a staging CA"
+                )
+            }
             return try Output.show(CertificateView(chain, key: key, event: "tested"), asJSON: options.json) {
                 Output.printable(
                     "\(key): the dry run obtained a certificate for \(chain.names.text); nothing was stored")

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import ArgumentParser
 import CommandSupport
-import Glibc
 import KMSAgents
 import KMSSupport
 
@@ -26,7 +25,7 @@ extension ParsableCommand {
                 "Specify lego's options after --, such as: -- --email ADDRESS --accept-tos --http. Or set LEGO_OPTIONS in \(Redaction.path(path))."
             )
         }
-        for (name, value) in file.variables { setenv(name, value, 1) }
+        file.exportVariables()
         var isOmitted = false
         let fromFile = file.words("KMSCTL_OPTIONS").filter { word in
             if word.hasPrefix("--") { isOmitted = omitted.contains(String(word.prefix { $0 != "=" })) }

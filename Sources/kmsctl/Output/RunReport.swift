@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import ArgumentParser
 import CommandSupport
+import KMSAgents
 import KMSChains
 import KMSModel
-import KMSSupport
 
 /// Reports the result of a timer's command as a log line and as metrics.
 struct RunReport: ParsableArguments {
@@ -55,25 +55,6 @@ struct RunReport: ParsableArguments {
 
     private func write(_ prefix: String, _ key: String, isSuccess: Bool, _ validity: ClosedRange<Int64>?) throws {
         guard let metricsFile else { return }
-        let escapes: [Unicode.Scalar: String] = ["\\": "\\\\", "\"": "\\\"", "\n": "\\n"]
-        let labels = "{key=\"\(key.unicodeScalars.map { escapes[$0] ?? String($0) }.joined())\"} "
-        let old = String(decoding: (try? GivenFile(path: metricsFile).bytes) ?? [], as: UTF8.self).split(
-            separator: "\n")
-        let gauges: [(name: String, help: String, value: Int64?)] = [
-            ("success", "Whether the last run succeeded.", isSuccess ? 1 : 0),
-            ("last_run_timestamp_seconds", "When the last run ended.", Timestamp.now.seconds),
-            ("certificate_expiry_timestamp_seconds", "When the current certificate expires.", validity?.upperBound),
-            ("certificate_start_timestamp_seconds", "When the current certificate became valid.", validity?.lowerBound),
-        ]
-        let text = gauges.compactMap { gauge -> String? in
-            let name = "\(prefix)_\(gauge.name)"
-            // The last known expiry stays during an outage, so that its alert still fires.
-            let last = old.first { $0.hasPrefix(name + labels) }?.split(separator: " ").last.flatMap { Int64($0) }
-            return (gauge.value ?? last).map {
-                "# HELP \(name) \(gauge.help)\n# TYPE \(name) gauge\n\(name)\(labels)\($0)\n"
-            }
-        }
-        // The directory may be writable for others, so a symbolic link is replaced and not followed.
-        try PrivateFile.replace(metricsFile, with: Array(text.joined().utf8), mode: 0o644)
+        try RunMetrics.write([RunMetrics(prefix, key: key, isSuccess: isSuccess, validity: validity)], to: metricsFile)
     }
 }

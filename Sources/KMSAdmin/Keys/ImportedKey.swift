@@ -5,17 +5,17 @@ import KMSSupport
 import OpenSSLCrypto
 
 /// The key that a file is imported for, and what else is in it.
-struct ImportedKey {
+package struct ImportedKey {
     /// Type, size and value.
-    var material = SobjectRequest()
-    var isPrivate = false
+    package var material = SobjectRequest()
+    package var isPrivate = false
     /// Its own certificate.
-    var certificate: Certificate?
+    package var certificate: Certificate?
     /// What the user should know of the rest.
-    var notes: [String] = []
+    package var notes: [String] = []
 
     /// - Parameter path: for messages.
-    init(_ file: KeyFile, path: String) throws {
+    package init(_ file: KeyFile, path: String) throws {
         do throws(CryptoError) {
             let context = try ToolContext.get()
             if let key = file.privateKeys.first {

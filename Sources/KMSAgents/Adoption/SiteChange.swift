@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+
+/// A change to NGINX's sites that the operator sees and confirms first.
+package protocol SiteChange {
+    /// The plan before `apply`, and the result after it.
+    var report: SiteReport { get }
+    var isEmpty: Bool { get }
+    func apply() throws
+}
+
+package struct SiteReport: Encodable {
+    package struct Entry: Encodable {
+        enum State: String, Encodable { case planned, adopted, unchanged, skipped, restored, removed, deleted }
+
+        let site: String
+        let state: State
+        var key: String?
+        var details: [String] = []
+    }
+
+    var sites: [Entry] = []
+    var notes: [String] = []
+
+    package var text: String {
+        var lines: [String] = []
+        for entry in sites {
+            lines.append(entry.state == .planned ? "\(entry.site):" : "\(entry.site): \(entry.state.rawValue)")
+            lines += entry.details.map { "  \($0)" }
+        }
+        if !lines.isEmpty, !notes.isEmpty { lines.append("") }
+        return (lines + notes).map { Output.printable($0) }.joined(separator: "\n")
+    }
+}

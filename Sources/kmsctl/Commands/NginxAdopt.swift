@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+import ArgumentParser
+import KMSAdmin
+import KMSAgents
+
+struct NginxAdopt: ParsableCommand {
+    static var configuration: CommandConfiguration {
+        CommandConfiguration(
+            commandName: "adopt", abstract: "Move a running NGINX's keys into the KMS.",
+            discussion: """
+                kmsctl shows its plan and asks. It then imports the keys, replaces their paths with key references, \
+                reloads NGINX, and verifies each site by a handshake. If a step fails, it restores the configuration. \
+                The key files stay. For example:
+
+                  kmsctl nginx adopt web1.kms --acme-email admin@example.com
+                """)
+    }
+
+    @OptionGroup var options: ConnectionOptions
+    @Argument(
+        help:
+            "File from `kmsctl server add`. Default: the configured slot; --api-key-file then applies only to the imports."
+    )
+    var file: String?
+    @OptionGroup var sites: SiteOption
+    @Option(
+        help: ArgumentHelp(
+            "Renew the certificates with this ACME account, in place of certbot or acme.sh.", valueName: "address"))
+    var acmeEmail: String?
+    @Option(
+        help: ArgumentHelp("ACME directory for sites whose CA is unknown, and for those of --site.", valueName: "url"))
+    var acmeServer: String?
+    @Option(help: ArgumentHelp("Local port at which the CA's HTTP challenges arrive.", valueName: "port"))
+    var httpPort: UInt16 = 80
+    @Flag(help: "Do not enable the systemd timer. Run `kmsctl nginx sync` from cron instead.")
+    var noTimer: Bool = false
+    @OptionGroup var directory: StateOption
+    @Flag(help: "Return to the key files and to the former ACME client.")
+    var undo: Bool = false
+    @OptionGroup var change: SiteChangeOptions
+    @Argument(parsing: .postTerminator, help: "Further options for lego, such as --dns PROVIDER.")
+    var legoOptions: [String] = []
+
+    func validate() throws {
+        _ = try LegoOptions(legoOptions)
+        let own = [
+            "--server", "-s", "--email", "-m", "--site", "--undo", "--acme-email", "--acme-server", "--nginx-conf",
+            "--no-timer",
+        ]
+        if let word = legoOptions.map({ String($0.prefix { $0 != "=" }) }).first(where: own.contains) {
+            throw ValidationError(
+                "\(word) cannot follow the --. Put --acme-email, --acme-server and kmsctl's other options before it.")
+        }
+        if let acmeEmail,
+            acmeEmail.split(separator: "@").count != 2 || acmeEmail.hasPrefix("-")
+                || acmeEmail.contains(where: { $0.isWhitespace || $0 == "/" })
+        {
+            throw ValidationError("--acme-email must be an email address.")
+        }
+        if acmeEmail == nil, acmeServer != nil || !legoOptions.isEmpty {
+            throw ValidationError("Renewal needs --acme-email.")
+        }
+        if acmeServer?.hasPrefix("https://") == false {
+            throw ValidationError("--acme-server must be the https:// URL of an ACME directory.")
+        }
+        if httpPort == 0 { throw ValidationError("--http-port must be from 1 to 65535.") }
+        if file != nil,
+            [options.endpoint, options.caFile, options.apiKeyFile, options.slot].contains(where: { $0 != nil })
+        {
+            throw ValidationError(
+                "The server file selects the KMS, so omit --endpoint, --ca-file, --api-key-file and --slot.")
+        }
+    }
+
+    func run() throws {
+        guard !undo else {
+            return try change.run(asJSON: options.json) { try SiteRelease($0, sites: sites.names, for: .undo) }
+        }
+        var settings = AdoptionOptions()
+        (settings.sites, settings.email, settings.acmeServer, settings.httpPort) = (
+            sites.names, acmeEmail, acmeServer, httpPort
+        )
+        (settings.legoOptions, settings.stateDirectory, settings.usesTimer) = (legoOptions, directory.state, !noTimer)
+        let server = try file.map(ServerFile.init(path:))
+        try change.run(asJSON: options.json) { nginx in
+            try Adoption(
+                nginx, server.map { try ServerAccess($0, options) } ?? ServerAccess(options), options: settings)
+        }
+    }
+}

@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+import ArgumentParser
+import KMSAdmin
+import KMSAgents
+
+struct NginxCommand: ParsableCommand {
+    static var configuration: CommandConfiguration {
+        CommandConfiguration(
+            commandName: "nginx",
+            abstract: "Move the keys of this machine's NGINX into the KMS, and renew its certificates.",
+            subcommands: [NginxAdopt.self, NginxSync.self, DeleteKeyFiles.self, Remove.self])
+    }
+
+    struct DeleteKeyFiles: ParsableCommand {
+        static var configuration: CommandConfiguration {
+            CommandConfiguration(
+                abstract: "Delete the original key files of adopted sites, after a test signature in the KMS.")
+        }
+
+        @OptionGroup var options: ConnectionOptions
+        @OptionGroup var sites: SiteOption
+        @OptionGroup var change: SiteChangeOptions
+
+        func run() throws {
+            try change.run(asJSON: options.json) { try KeyFileDeletion($0, sites: sites.names, options) }
+        }
+    }
+
+    struct Remove: ParsableCommand {
+        static var configuration: CommandConfiguration {
+            CommandConfiguration(
+                abstract: "Delete the files, renewal and metrics of an adopted site whose server blocks are gone.")
+        }
+
+        @Argument(help: ArgumentHelp("Server names of the sites.", valueName: "name"))
+        var names: [String]
+        @OptionGroup var change: SiteChangeOptions
+        @Flag(help: "Print results and errors as JSON.")
+        var json: Bool = false
+
+        func run() throws { try change.run(asJSON: json) { try SiteRelease($0, sites: names, for: .removal) } }
+    }
+}

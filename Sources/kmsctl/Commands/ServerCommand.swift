@@ -1,0 +1,174 @@
+// SPDX-License-Identifier: Apache-2.0
+import ArgumentParser
+import CommandSupport
+import FortanixAPI
+import Glibc
+import KMSAdmin
+import KMSModel
+import KMSSupport
+import KMSTransport
+
+struct ServerCommand: ParsableCommand {
+    static var configuration: CommandConfiguration {
+        CommandConfiguration(
+            commandName: "server", abstract: "Give web servers access to kmsd or Fortanix DSM.",
+            subcommands: [Add.self, List.self, Remove.self])
+    }
+
+    struct Add: ParsableCommand {
+        static var configuration: CommandConfiguration {
+            CommandConfiguration(
+                abstract: "Create a web server's group and app, and write its file for `kmsctl nginx adopt`.",
+                discussion:
+                    "The file has the endpoint, the CA, an API key that can only sign, and a temporary one that can only import. To adopt more keys later, run this command again."
+            )
+        }
+
+        @OptionGroup var options: ConnectionOptions
+        @Argument(help: "Name of the web server.")
+        var name: String
+        @Option(
+            help: ArgumentHelp(
+                "Group for its keys. Servers of the same sites share one. Default: NAME.", valueName: "name"),
+            transform: ObjectName.parse)
+        var group: String?
+        @Option(help: ArgumentHelp("File to write, or - for standard output. Default: NAME.kms.", valueName: "file"))
+        var output: String?
+        @Option(
+            help: ArgumentHelp(
+                "URL at which the web server reaches the KMS. Default: this command's endpoint.", valueName: "url"))
+        var serverEndpoint: String?
+        @Option(
+            help: ArgumentHelp(
+                "How long the file can import keys, up to 30d. Default: 1d with kmsd, 1h with DSM.",
+                valueName: "duration"))
+        var validFor: DurationOption?
+
+        func validate() throws {
+            guard name.count <= 200, HostName.parse(name + ".x") != nil else {
+                throw ValidationError("The name must have the form of a host name, such as web1.")
+            }
+            guard (1...30 * 86_400).contains(validFor?.seconds ?? 1) else {
+                throw ValidationError("--valid-for must be from 1s to 30d.")
+            }
+            if let serverEndpoint, (try? EndpointURL(serverEndpoint)) == nil {
+                throw ValidationError("--server-endpoint must have the form https://host:port.")
+            }
+            if output != "-" { try PrivateFile.validate(output, option: "--output") }
+        }
+
+        func run() throws {
+            let path = output ?? name + ".kms"
+            if path != "-" { try checkPlace(path) }
+            let client = try AdminClient.connect(options)
+            defer { client.close() }
+            var server = try ServerApps(name, client)
+            let isNew = server.signing == nil
+            let seconds = try validFor?.seconds ?? (client.isKmsd() ? 86_400 : 3_600)
+            var file = try server.issueFile(group: group, seconds: seconds)
+            try file.connect(with: file.setupKey, base: client.target.slot, options).close()
+            if let serverEndpoint { file.endpoints = [try EndpointURL(serverEndpoint).text] }
+            if !isNew {
+                Output.note("\"\(name)\" exists and keeps its API key. Give another machine a name of its own")
+            }
+            if serverEndpoint == nil, ["localhost", "127.0.0.1", "::1", "[::1]"].contains(client.target.endpoint.host) {
+                Output.note(
+                    "\(client.target.endpoint) works only on this machine. For another one, add --server-endpoint URL")
+            }
+            guard path != "-" else { return Output.print(file.content.text) }
+            _ = try PrivateFile.remove(path)
+            try PrivateFile.create(path, with: file.content)
+            let expiry = Timestamp(seconds: Timestamp.now.seconds + seconds).rfc3339
+            try Output.show(["name": name, "output": path, "import_until": expiry], asJSON: options.json) {
+                """
+                Wrote \(path). It contains credentials, and can import keys until \(expiry).
+                Move it to the web server, and run there as root:
+                  kmsctl nginx adopt \(String(path.split(separator: "/").last ?? "").shellWord) --acme-email ADDRESS
+                """
+            }
+        }
+
+        private func checkPlace(_ path: String) throws {
+            try PrivateFile.checkPlace(path)
+            guard PrivateFile.exists(path), (try? GivenFile(path: path, limit: 1))?.bytes != [],
+                (try? ServerFile(path: path))?.name != name
+            else { return }
+            throw CommandFailure(
+                .input, "\(path) exists, and is not this server's file", remedy: "Specify another one with --output.")
+        }
+    }
+
+    struct List: ParsableCommand {
+        static var configuration: CommandConfiguration { CommandConfiguration(abstract: "List the web servers.") }
+
+        @OptionGroup var options: ConnectionOptions
+
+        private struct Row: Encodable {
+            let name: String
+            let groups: [GroupReference]
+            let enabled: Bool
+            let last_used: String?
+            let import_until: String?
+        }
+
+        func run() throws {
+            let client = try AdminClient.connect(options)
+            defer { client.close() }
+            let rows = try ServerApps.all(client).map { server in
+                var expiry: String? = "unknown"
+                // An auditor cannot read credentials.
+                do { expiry = try server.importExpiry()?.rfc3339 } catch let failure as CommandFailure
+                    where failure.isRefusal
+                {}
+                return Row(
+                    name: server.name, groups: server.signing?.groups.ids.map { GroupReference($0, client) } ?? [],
+                    enabled: server.signing?.enabled == true, last_used: server.signing?.lastusedAt?.asLastUse,
+                    import_until: expiry)
+            }
+            try Output.show(rows, asJSON: options.json) {
+                var table = Table("NAME", "GROUPS", "ENABLED", "LAST USED", "CAN IMPORT UNTIL")
+                for row in rows {
+                    table.add(
+                        row.name, GroupReference.list(row.groups), row.enabled ? "yes" : "no", row.last_used,
+                        row.import_until)
+                }
+                return table.text(empty: "There is no server. Add one: kmsctl server add NAME.")
+            }
+        }
+    }
+
+    struct Remove: ParsableCommand {
+        static var configuration: CommandConfiguration {
+            CommandConfiguration(abstract: "Revoke a web server's credentials. Its keys stay in the KMS.")
+        }
+
+        @OptionGroup var options: ConnectionOptions
+        @Argument(help: "Name of the web server.")
+        var name: String
+        @OptionGroup var deletion: DeletionOptions
+
+        private struct Result: Encodable {
+            let name: String
+            let remaining_keys: [String]
+        }
+
+        func run() throws {
+            let client = try AdminClient.connect(options)
+            defer { client.close() }
+            let server = try ServerApps(name, client)
+            guard server.exists, let app = server.signing ?? server.setup else {
+                throw CommandFailure(.notFound, "there is no server \"\(name)\"", remedy: "See `kmsctl server list`.")
+            }
+            let notice = "its handshakes will fail immediately. Last use: \(app.lastusedAt?.asLastUse ?? "never")"
+            try deletion.confirm(
+                [Deletion(kind: "server", id: app.appID, name: name, path: "", idKey: "", notice: notice)], when: "",
+                options)
+            let keys = try server.remove()
+            try Output.show(Result(name: name, remaining_keys: keys), asJSON: options.json) {
+                Output.printable(
+                    "Removed the server \(name)."
+                        + (keys.isEmpty ? "" : " These keys stay in the KMS: \(Output.firstFew(keys))."))
+            }
+        }
+    }
+}
