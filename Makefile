@@ -410,15 +410,18 @@ uninstall:
 	[ ! -d $(DESTDIR)/etc/kms-pkcs11 ] || rmdir --ignore-fail-on-non-empty $(DESTDIR)/etc/kms-pkcs11
 
 # The same files in packages, and in an archive with an install script: in .build/packages.
+APT_INDEX = pkcs11-conf/packaging/index "$${PACKAGES:-.build/packages}"
 deb rpm tarball: products
 	@.ci/packages packaging
 	pkcs11-conf/packaging/build $@
 	$(if $(filter deb,$@),pkcs11-conf/packaging/build nginx-deb || [ $$? -eq 69 ])
+	$(if $(filter deb,$@),$(APT_INDEX))
 
 # NGINX only loads a module of its own version, so each release of Debian and Ubuntu needs its own package.
 nginx-deb:
 	@.ci/packages nginx-deb
 	pkcs11-conf/packaging/build $@
+	$(APT_INDEX)
 
 # The packages in bare roots of Debian 12 and 13, those for rpm, the archive, and what lintian and rpmlint say.
 packaging-tests: build venv

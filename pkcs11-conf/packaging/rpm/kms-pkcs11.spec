@@ -54,6 +54,7 @@ web console.
 Summary: OpenSSL provider and engine for keys in a remote KMS
 Group: System/Libraries
 Requires: kms-pkcs11 = %{version}-%{release}
+Provides: kms-openssl = %{version}-%{release}
 Conflicts: cloudhsm-dyn
 
 %description -n kms-openssl-cloudhsm
@@ -101,6 +102,9 @@ if [ "$1" = 0 ] && [ "$(readlink $link)" = /usr/lib/kms-pkcs11/kms_openssl.so ];
     rm $link
     rmdir /usr/lib/engines 2>/dev/null || :
 fi
+
+%preun -n kmsctl
+if [ "$1" = 0 ] && [ -d /run/systemd/system ]; then systemctl disable --now kms-nginx-sync.timer; fi
 
 %pre -n kmsd
 # User and folder stay when the package is removed: without the data the keys are lost.
