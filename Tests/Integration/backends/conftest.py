@@ -26,6 +26,7 @@ sys.path.insert(0, str(Path(__file__).parent))
 
 from any_backend import PARAMS, environment, make_backend
 from fleet import Site
+from key_file_host import Host
 
 
 @pytest.fixture(scope="module", params=PARAMS)
@@ -72,3 +73,9 @@ def site(binaries, nginx_module, backend, pebble, tmp_path):
     """A key with a renewal machine."""
     with Site(binaries, nginx_module, backend, pebble, tmp_path, f"www-{uuid.uuid4().hex[:8]}") as site:
         yield site
+
+
+@pytest.fixture
+def web(binaries, nginx_module, backend, tmp_path):
+    with Host(binaries, nginx_module, backend, tmp_path) as web:
+        yield web

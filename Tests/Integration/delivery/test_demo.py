@@ -31,12 +31,13 @@ def checked_run(root, environment) -> str:
     """Returns the output of a run that served the page with libp11 and with key references, and left nothing running."""
     text = output_of(run(root / DEMO, env=environment, cwd=root, timeout=300))
     assert "All checks passed." in text
-    for part in text.split("NGINX with libp11's engine")[1].split("NGINX as recommended"):
+    for part in text.split("NGINX with libp11's engine")[1].split("with two commands"):
         for version in ("TLSv1.2", "TLSv1.3"):
             assert f"Hello from app.aserracorp.com over {version}." in part
     served = (root / DIRECTORY / "nginx/nginx.conf").read_text()
     assert ("ssl_engine kms;" in served) != ("\nload_module" in served)
-    assert "ssl_certificate_key engine:" not in served
+    assert served.count("/nginx/kms/") == text.count("The KMS signed a handshake") == 2
+    assert not list((root / DIRECTORY / "site").glob("key*"))
     assert not is_listening(int(environment["PORT"])), "NGINX was left running"
     assert run("pgrep", "-f", f"{DIRECTORY}/kms", check=False).returncode == 1, "kmsd was left running"
     return text

@@ -33,6 +33,9 @@ password --user invited@x --password-file {password}
 password --current-password-file {admin_password} --password-file {admin_password}
 app create till --group shop=SIGN --description d
 app list
+server add web1 --group sites --output {folder}/web1.kms --valid-for 2h --server-endpoint https://kms.example.com
+server list
+server remove web1 --yes
 app update till --group other=SIGN --default-group other --address 10.0.0.0/8 --description e --disable-login
 app update till --group other --remove-group shop --address any --enable-login
 app show-key till --output {folder}/api-key
@@ -81,7 +84,7 @@ logout
 # The agents and `audit --follow` run until they are stopped; `make dsm-tests` has their tests. The others send nothing.
 ELSEWHERE = ("agent", "audit --follow", "config", "help", "doctor --nginx-conf", "doctor --key-file")
 # These need a CA or a second KMS. The tests in backends run them through the proxy.
-ELSEWHERE += ("cert renew", "cert list", "cert export", "cert rollback", "cert revoke", "key copy")
+ELSEWHERE += ("cert renew", "cert list", "cert export", "cert rollback", "cert revoke", "key copy", "nginx")
 # This needs a terminal, and has its own test.
 ELSEWHERE += ("login --enroll-totp",)
 COMMON = {"--endpoint", "--ca-file", "--api-key-file", "--slot", "--timeout", "--json", "--version", "--help"}

@@ -47,6 +47,9 @@ COMMANDS = {
     "app show-key": "a",
     "app reset-key": "a",
     "app delete": "a --yes",
+    "server add": "s --output {folder}/s.kms",
+    "server list": "",
+    "server remove": "s --yes",
     "key import": "k --file {folder}/client.pem",
     "key generate": "k --type ec",
     "key list": "",
@@ -84,7 +87,9 @@ COMMANDS = {
     "sdkms_agent.sh": "zone {url} file:{folder}/named a.example k c --nginx {nginx}",
     "sdkms_get_ephemeral_tls_cert.py": "zone {url} file:{folder}/named p a.example k c --nginx {nginx}",
 }
-OFFLINE_COMMANDS = {"config check", "help"}
+OFFLINE_COMMANDS = {"config check", "help", "nginx remove"}
+# These need an NGINX with sites, and resolve their target as `agent deploy` does. backends/adoption runs them.
+OFFLINE_COMMANDS |= {"nginx adopt", "nginx sync", "nginx delete-key-files"}
 FOR_EVERY_BACKEND = {name for name in COMMANDS if name.startswith(("key", "cert", "agent", "doctor"))}
 FOR_EVERY_BACKEND -= {"key revoke", "key restore", "key copy"}
 NEED_A_LOGIN = {"logout", "password"}

@@ -198,9 +198,20 @@ def test_a_missing_key_costs_only_its_site(reader, pebble):
 
 
 def test_removing_a_site(reader, pebble):
-    steps = "".join(block.text for block in blocks(FOLDER / "nginx.md") if block.section == "Remove a site")
-    files = ("find", "/etc/nginx", "/etc/kms-pkcs11", "/etc/systemd", "/var/lib/prometheus", "-name", "*shop*")
-    assert len(reader.machine(*files).stdout.split()) == 8
+    steps = "".join(
+        block.text for block in blocks(FOLDER / "nginx.md") if block.section == "If the site was not adopted"
+    )
+    files = (
+        "find",
+        "/etc/nginx",
+        "/etc/kms-pkcs11",
+        "/etc/systemd",
+        "/var/lib/prometheus",
+        "/var/lib/kms-renew",
+        "-name",
+        "*shop*",
+    )
+    assert len(reader.machine(*files).stdout.split()) == 9
     with constant_handshakes(reader, pebble):
         reader.shell(steps.replace("key delete", "key delete --yes"))
     assert reader.machine(*files).stdout == b""

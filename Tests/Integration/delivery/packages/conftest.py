@@ -44,7 +44,7 @@ def module_package(root, pack, tmp_path_factory):
             script = f"PACKAGES=/tmp/new SOURCE_DATE_EPOCH={COMMIT + later} make nginx-deb >&2 && tar -C /tmp/new -c ."
             archive = run(*system, "sh", "-c", script, cwd=root, timeout=600)
             run("tar", "-C", folder, "-x", input=archive.stdout)
-        (package,) = folder.iterdir()
+        (package,) = folder.glob("*.deb")
         return package
 
     return module_package

@@ -84,6 +84,8 @@ COMMANDS = [
     "kmsctl approval request PUT /crypto/v1/keys --body=@",
     "kmsctl doctor --key-file=@",
     "kmsctl doctor --nginx-conf=@",
+    "kmsctl nginx adopt @",
+    "kmsctl nginx sync --nginx-conf=@",
     "kmsctl config check -- @",
     f"{INIT} --admin-password-file=@",
     f"{INIT} --admin-password-file=password --master-key=passphrase --passphrase-file=@",

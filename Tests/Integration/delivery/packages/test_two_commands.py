@@ -1,0 +1,121 @@
+"""A bare Debian with a site of certbot follows the start of nginx.md. The tests build on each other."""
+
+from contextlib import ExitStack, contextmanager
+
+import pytest
+
+from clients.tls_client import Traffic, both_versions, connect
+from isolated_host import IsolatedHost
+from pages import FOLDER, blocks
+from processes import run, wait_until
+from services.bare_server import bare_server, put_packages
+from services.custom_nginx import PAGE
+from services.pebble import Pebble
+
+pytestmark = [pytest.mark.slow, pytest.mark.soak]
+
+NAME = "shop.example.com"
+TREE = "find /etc/nginx /etc/kms-pkcs11 /etc/letsencrypt/renewal /etc/systemd/system | sort | xargs md5sum 2>&1 || :"
+
+
+def network(server):
+    return IsolatedHost(server.machine)._network()
+
+
+def steps(page: str, section: str) -> list[str]:
+    return [block.text for block in blocks(FOLDER / page) if block.section == section]
+
+
+@pytest.fixture(scope="module", params=["bookworm", "trixie"])
+def server(request, root, debs, tmp_path_factory):
+    with bare_server(request.param, tmp_path_factory.mktemp("server") / "machine") as server:
+        run(root / "pkcs11-conf/packaging/index", folder := debs(request.param))
+        put_packages(server, folder)
+        server.shell("install -D -m 0644 -t /srv/kms-packages *.deb Packages Release")
+        yield server
+
+
+@pytest.fixture(scope="module")
+def pebble(server, tmp_path_factory):
+    with ExitStack() as stack:
+        with network(server):
+            ca = stack.enter_context(Pebble(tmp_path_factory.mktemp("acme") / "pebble", challenge_port=80))
+        server.machine.write("/etc/pebble.pem", ca.ca_file.read_text())
+        yield ca
+
+
+def served(server, pebble) -> dict:
+    with network(server), connect(443, both_versions(pebble.root)[1], NAME) as connection:
+        return connection.getpeercert()
+
+
+@contextmanager
+def constant_handshakes(server, pebble):
+    contexts = both_versions(pebble.root)
+    for context in contexts:
+        context.check_hostname = False
+    with ExitStack() as stack:
+        with network(server):
+            traffic = stack.enter_context(Traffic(443, contexts, pause=0.02))
+        yield
+    assert traffic.visits and [visit for visit in traffic.visits if visit.error] == []
+
+
+def adopt(server) -> str:
+    as_administrator, on_the_server = steps("nginx.md", "Setup")
+    server.shell(as_administrator)
+    command = "umask 077\n" + on_the_server.replace(" adopt ", " adopt --yes ")
+    return server.shell(command, KMSCTL_SESSION="/root/none", LEGO_CA_CERTIFICATES="/etc/pebble.pem")
+
+
+def test_a_site_and_a_kms(server, pebble):
+    server.shell("apt-get install nginx curl python3-certbot-nginx")
+    site = f'server {{\n listen 80;\n server_name {NAME} example.com;\n location / {{ return 200 "{PAGE}"; }}\n}}\n'
+    server.machine.write("/etc/nginx/conf.d/shop.conf", site)
+    server.shell(f"""
+        systemctl restart nginx
+        REQUESTS_CA_BUNDLE=/etc/pebble.pem certbot --nginx -n --agree-tos --register-unsafely-without-email \
+            --server https://127.0.0.1:{pebble.port}/dir -d {NAME} -d example.com
+    """)
+    # The machine cannot reach Debian's mirror.
+    update = (
+        "apt-get update --no-list-cleanup -o Dir::Etc::SourceList=sources.list.d/kms.list -o Dir::Etc::SourceParts=-"
+    )
+    with constant_handshakes(server, pebble):
+        server.shell(steps("install.md", "Install on Debian and Ubuntu")[0].replace("apt-get update", update))
+    server.shell("""
+        apt-get install kmsd
+        kmsd init --data /var/lib/kmsd/data
+        systemctl enable --now kmsd
+        kmsctl login --user admin@localhost --endpoint https://localhost:8443 --ca-file /var/lib/kmsd/data/ca.pem
+    """)
+
+
+def test_adoption_renewal_and_undo(server, pebble):
+    before, first = server.shell(TREE), served(server, pebble)
+    with constant_handshakes(server, pebble):
+        assert "The KMS signed a handshake" in adopt(server)
+        assert NAME not in server.shell("certbot certificates")
+        assert "301" in server.shell(f"curl -s -H 'Host: {NAME}' http://127.0.0.1/page")
+        server.shell("kmsctl key rotate shop-example-com --yes")
+        schedule = "[Timer]\nOnActiveSec=1s\nRandomizedDelaySec=0\nAccuracySec=1ms\n"
+        server.machine.write("/run/systemd/system/kms-nginx-sync.timer.d/test.conf", schedule)
+        server.shell("systemctl daemon-reload; systemctl try-restart kms-nginx-sync.timer")
+        journal = "journalctl --sync; journalctl --unit kms-nginx-sync"
+        wait_until(lambda: "certificate deployed" in server.shell(journal), "the timer's renewal", interval=0.5)
+        new, lines = served(server, pebble), server.shell(journal)
+        assert new != first and set(new["subjectAltName"]) == set(first["subjectAltName"])
+        assert "All steps pass." in server.shell("systemctl start kms-nginx-sync; kmsctl doctor")
+        assert server.shell(journal) == lines
+        server.shell("kmsctl nginx adopt --undo --yes")
+    assert sorted(server.shell(TREE).splitlines()) == sorted(before.splitlines()) and served(server, pebble) == first
+
+
+def test_removal(server):
+    adopt(server)
+    server.shell("apt-get install --reinstall kmsctl; systemctl is-active kms-nginx-sync.timer")
+    server.shell("kmsctl nginx delete-key-files --yes; systemctl restart nginx; systemctl start kms-nginx-sync")
+    for step in steps("nginx.md", "Remove a site"):
+        server.shell(step.rstrip() + " --yes")
+    left = server.shell("kmsctl key list; systemctl list-timers --all; find /etc/nginx /var/lib/kms-renew /run/nginx*")
+    assert "shop" not in left and "-sync" not in left and "nginx/kms" not in left
