@@ -37,6 +37,8 @@ package struct CommandFailure: Error {
     package enum Cause: Sendable, Equatable {
         case refusal(KnownRefusal)
         case invalidRequest
+        /// The credential lacks a permission.
+        case denied
         /// The object was deleted, its name is mistyped, or the app lost its group.
         case unseen(String)
         /// The object is disabled or at the end of its life.

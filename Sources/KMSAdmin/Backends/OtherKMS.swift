@@ -103,6 +103,7 @@ package final class OtherKMS {
         } catch let error as BackendError {
             var failure = CommandFailure(error, slot) { _ in "Allow this operation in the credential's policy." }
             if error.kind != .forbidden, !error.isOutage { failure.remedy = error.remedy }
+            if error.kind == .forbidden { failure.cause = .denied }
             throw failure
         }
     }

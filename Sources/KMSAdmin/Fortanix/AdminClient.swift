@@ -206,7 +206,7 @@ package final class AdminClient {
                     + (request.method == .put ? " To replace a certificate, use `kmsctl cert import --replace`." : ""))
         case (403, .app) where refusal != .voteSuspended:
             return CommandFailure(
-                .refused, message,
+                .refused, message, cause: .denied,
                 remedy: "You are acting as an app. Grant it the permission in the group (kmsctl app update), or add the"
                     + " operation to the object. To act as a user, omit the API key and run `kmsctl login`.")
         case (404, .nobody): return CommandFailure(.unreachable, message, remedy: Remedy.notAnAPI(target.endpoint))

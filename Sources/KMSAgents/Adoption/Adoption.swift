@@ -82,7 +82,7 @@ package final class Adoption: SiteChange {
         if let note = try access.revokeImport() { report.notes.append(note) }
     }
 
-    /// Skips the sites for which `body` fails, unless the KMS is unavailable or the operator has named them.
+    /// Skips the sites for which `body` fails, unless the cause concerns all or the operator has named them.
     private func eachItem(_ what: String, _ body: (inout AdoptionPlan.Item) throws -> Void) throws {
         let items = plan.items
         plan.items = []
@@ -91,12 +91,12 @@ package final class Adoption: SiteChange {
             do {
                 try body(&item)
                 plan.items.append(item)
-            } catch let failure as CommandFailure where !failure.endsRun {
+            } catch let failure as CommandFailure where !failure.endsRun && failure.cause != .denied {
                 plan.skipped.append((item.title, failure))
             }
         }
         guard
-            (isEmpty && (plan.finished.isEmpty || !items.isEmpty)) || (!options.sites.isEmpty && !plan.skipped.isEmpty)
+            (isEmpty && plan.finished.isEmpty) || (!options.sites.isEmpty && !plan.skipped.isEmpty)
         else { return }
         guard let last = plan.skipped.last else {
             throw CommandFailure(

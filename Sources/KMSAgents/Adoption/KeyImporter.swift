@@ -91,7 +91,7 @@ final class KeyImporter {
         } catch let failure as CommandFailure where failure.cause == .refusal(.nameTaken) {
             return try create(as: names[1])
         } catch var failure as CommandFailure
-            where failure.isRefusal && failure.cause == nil && access.file == nil && kms is AdminClient
+            where failure.cause == .denied && access.file == nil
         {
             failure.remedy =
                 "Specify a new file from `kmsctl server add`, or a credential that can import with --api-key-file."
