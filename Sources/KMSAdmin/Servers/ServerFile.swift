@@ -28,7 +28,10 @@ package struct ServerFile {
         }
         var file = try InputFile.read(path, what: "the server file")
         defer { file.bytes.withUnsafeMutableBytes { Secret.wipe($0) } }
-        guard let root = try? ConfigurationDocument(file.bytes).root else { throw failure("it is not TOML") }
+        let root: ConfigurationDocument.Table
+        do { root = try ConfigurationDocument(file.bytes).root } catch {
+            throw failure("line \(error.line) is not TOML")
+        }
         func text(_ key: String) throws -> String {
             guard case .text(let text)? = root[key]?.value else { throw failure("it lacks \(key)") }
             return text

@@ -177,7 +177,8 @@ package final class Adoption: SiteChange {
         // Each CA comes first once, so that all are tested.
         var servers: Set<String?> = []
         let byNovelty = Dictionary(grouping: renewed) { servers.insert($0.renewal?.server).inserted }
-        for site in ((byNovelty[true] ?? []) + (byNovelty[false] ?? [])).prefix(Self.maxTestOrders) {
+        let sites = ((byNovelty[true] ?? []) + (byNovelty[false] ?? [])).prefix(Self.maxTestOrders)
+        try Progress.each(Array(sites), "testing renewals") { site in
             do {
                 let problem = try renewer.withRenewal(of: site, isTest: true, session: access.signing) {
                     try $0.dryRun()

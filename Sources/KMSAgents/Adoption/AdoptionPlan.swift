@@ -51,6 +51,7 @@ struct AdoptionPlan {
     /// The site of each certificate that kmsctl renews, and of each key with a reference file.
     private var names: [String: String] = [:]
     private var positions: [String: Int] = [:]
+    private var certificatesOfKey: [[UInt8]: Set<String>] = [:]
     private var certificatesOfLine: [NginxDirective: Set<String>] = [:]
 
     init(_ nginx: LocalNginx, _ list: SiteList, slot: String, options: AdoptionOptions) throws {
@@ -63,13 +64,11 @@ struct AdoptionPlan {
                 if site.slot == slot { names[site.publicKey] = site.name }
                 continue
             }
-            let files =
-                ["\(nginx.directory)/\(site.keyFile)"]
-                + site.edits.filter { $0.directive == "ssl_certificate" }.map(\.source).unique
-            for chain in files.compactMap({ try? CertificateChain(file: $0) }) { names[chain.fingerprint] = site.name }
+            let current = try? CertificateChain(file: "\(nginx.directory)/\(site.keyFile)")
+            for case let certificate? in [site.certificate, current?.fingerprint] { names[certificate] = site.name }
         }
         let configuration = nginx.configuration
-        let uses = KeySurvey(configuration).uses
+        let uses = KeySurvey(nginx).uses
         let chosen = try uses.selected(by: options.sites, what: "TLS server block") { use in
             use.serverNames.isEmpty ? (try? use.pair?.get().chain.names.map(\.text)) ?? [] : use.serverNames
         }
@@ -79,7 +78,10 @@ struct AdoptionPlan {
         }
         if options.sites.isEmpty { skipUpstreamKeys() }
         let members: [Member] = uses.compactMap { use in (try? use.pair?.get()).map { (use, $0) } }
-        for (use, pair) in members { certificatesOfLine[use.directive, default: []].insert(pair.chain.fingerprint) }
+        for (use, pair) in members {
+            certificatesOfLine[use.directive, default: []].insert(pair.chain.fingerprint)
+            certificatesOfKey[pair.key.publicKey, default: []].insert(pair.chain.fingerprint)
+        }
         let directives = Set(members.flatMap { [$0.use.directive, $0.pair.certificate] })
         let clients = OtherACMEClient.find(near: directives.map { configuration.resolve($0.value) })
         let users = clients.isEmpty ? nil : FileUsers(configuration, except: directives)
@@ -122,7 +124,12 @@ struct AdoptionPlan {
         )
         let isInKMS = !group.contains { $0.pair.key.content != nil }
         // `kmsctl agent deploy` writes such a file, so another machine renews it.
-        if renewed == nil, isInKMS, group.contains(where: { $0.use.directive.value == $0.pair.certificate.value }) {
+        if renewed == nil, isInKMS,
+            group.contains(where: {
+                $0.use.directive.value == $0.pair.certificate.value
+                    && Path.parent(of: $0.use.directive.value) != nginx.directory
+            })
+        {
             return finished += group.map(\.use.title)
         }
         var (renewal, noRenewal): (SiteRenewal?, String?) = (renewed?.renewal, nil)
@@ -134,7 +141,9 @@ struct AdoptionPlan {
         for client in clients { try checkTakeover(from: client, renews: renewal != nil, users) }
         // A block that kept the old certificate file would not be renewed.
         let members = group.filter { renewal != nil || chosen.contains($0.use.directive) }
-        let old = renewal == nil ? referenced : renewed
+        // A site keeps its name when it gains renewal, unless another certificate needs its key reference.
+        let isOnlyUser = certificatesOfKey[chain.publicKeyInfo]?.count == 1
+        let old = renewal == nil ? referenced : renewed ?? (isOnlyUser ? referenced : nil)
         let isComplete =
             old.map { site in
                 !site.isPending && challenge.servers(for: site).allSatisfy(challenge.isIncluded)
@@ -146,7 +155,7 @@ struct AdoptionPlan {
             return finished += members.map(\.use.title)
         }
         let identity = renewal == nil ? publicKey : chain.fingerprint
-        let name = names[identity] ?? newName(for: members[0])
+        let name = names[identity] ?? old?.name ?? newName(for: members[0])
         names[identity] = name
         let index = positions[name] ?? items.count
         if index == items.count {
@@ -157,6 +166,7 @@ struct AdoptionPlan {
                         ?? SiteList.Site(name: name, slot: slot, key: referenced?.key ?? name, publicKey: publicKey)))
         }
         items[index].members += members
+        if renewal != nil, renewed == nil { items[index].site.certificate = chain.fingerprint }
         items[index].site.hosts +=
             (renewal == nil ? [] : chain.names.map(\.text))
             + members.flatMap { $0.use.serverNames.isEmpty ? [$0.use.title] : $0.use.serverNames }
@@ -179,7 +189,9 @@ struct AdoptionPlan {
         let isSelfSigned = chain.leaf.subject == chain.leaf.issuer
         guard !hosts.isEmpty, !isSelfSigned || chain.names.overlap(group.flatMap(\.use.serverNames).map { .dns($0) })
         else {
-            throw refusal("its certificate has none of its server names", "Install a certificate for them first.")
+            throw refusal(
+                "its certificate has no name, or is self-signed and matches no server_name",
+                "Install a certificate from a CA first.")
         }
         guard group.allSatisfy({ certificatesOfLine[$0.use.directive]?.count == 1 }) else {
             throw refusal(

@@ -17,14 +17,14 @@ package final class KeyFileDeletion: SiteChange {
         let users = FileUsers(nginx.configuration)
         var sessions: [String: SharedSession] = [:]
         var seen: Set<String> = []
-        try Progress.each(SiteList(nginx).sites(named: names), "testing keys") { site in
-            let edits = site.edits.filter {
+        try Progress.each(SiteList(nginx).sites(named: names).reversed(), "testing keys") { site in
+            let edits = site.edits.reversed().filter {
                 $0.digest != nil && PrivateFile.exists($0.source) && seen.insert($0.source).inserted
             }
             guard !edits.isEmpty else { return }
             let session = sessions[site.slot] ?? SharedSession(slot: site.slot, connection)
             sessions[site.slot] = session
-            try Self.checkKey(of: site, in: nginx, session.get())
+            try Self.checkKey(of: site, in: nginx, users, session.get())
             for edit in edits {
                 let obstacle = try users.user(of: edit.source).map { "\($0) uses it." } ?? Self.obstacle(edit)
                 report.sites.append(
@@ -42,15 +42,18 @@ package final class KeyFileDeletion: SiteChange {
     }
 
     /// The file must not be the last working copy.
-    private static func checkKey(of site: SiteList.Site, in nginx: LocalNginx, _ kms: any KeyManager) throws {
+    private static func checkKey(
+        of site: SiteList.Site, in nginx: LocalNginx, _ users: FileUsers, _ kms: any KeyManager
+    ) throws {
         guard !site.isPending else {
             throw CommandFailure(
                 .refused, "the adoption of \(site.name) was interrupted", remedy: "Run `kmsctl nginx adopt` again.")
         }
         let key = try kms.signingKey(site.key)
-        guard case .reference(let uri, _) = try KeyFileKind(path: "\(nginx.directory)/\(site.keyFile)"),
-            ReferenceURI(uri).publicKey == key.pubKey.map(Array.init)
-        else {
+        let file = "\(nginx.directory)/\(site.keyFile)"
+        if users.user(of: file) != nil, case .reference(let uri, _) = try KeyFileKind(path: file),
+            ReferenceURI(uri).publicKey != key.pubKey.map(Array.init)
+        {
             throw CommandFailure(
                 .refused, "\(site.keyFile) does not refer to the current key \"\(site.key)\"",
                 remedy: "Finish the key's rotation first.")
@@ -75,7 +78,7 @@ package final class KeyFileDeletion: SiteChange {
             $0.state == .planned ? .init(site: $0.site, state: .deleted, key: $0.key) : $0
         }
         report.notes = [
-            "Backups and an ACME client's directory can still have copies. Only a new key makes them worthless."
+            "Backups and ACME clients can have copies, as in certbot's directories keys and archive. Only a new key makes them worthless."
         ]
     }
 }

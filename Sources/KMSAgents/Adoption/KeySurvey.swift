@@ -36,11 +36,12 @@ struct KeySurvey {
 
     private(set) var uses: [Use] = []
     private let nginx: NginxConfiguration
+    private let directory: String
     private var keys: [[String]: Result<Key?, any Error>] = [:]
     private var chains: [String: Result<CertificateChain, any Error>] = [:]
 
-    init(_ nginx: NginxConfiguration) {
-        self.nginx = nginx
+    init(_ local: LocalNginx) {
+        (nginx, directory) = (local.configuration, local.directory)
         // A directive stays if any block that inherits it cannot be adopted.
         var failures: [NginxDirective: CommandFailure] = [:]
         Progress.each(Array(nginx.servers().enumerated()), "reading server blocks") { server, index in
@@ -74,6 +75,12 @@ struct KeySurvey {
         let read = keys[files] ?? Result { try Self.key(in: files[0], passwordFile: files.dropFirst().first) }
         keys[files] = read
         guard let key = try read.get() else { return nil }
+        let isOwn = Path.parent(of: files[0].realPath) == directory
+        guard !isOwn || key.content == nil else {
+            throw CommandFailure(
+                .input, "\(files[0]) has a private key instead of a key reference",
+                remedy: "Move it out of \(directory), and name its new path in the server block.")
+        }
         for certificate in certificates {
             let path = nginx.resolve(certificate.value)
             let chain = chains[path] ?? Result { try CertificateChain(file: path) }
@@ -83,7 +90,9 @@ struct KeySurvey {
             return Pair(key: key, chain: try chain.get(), certificate: certificate)
         }
         throw CommandFailure(
-            .input, "no certificate of its server block matches \(files[0])", remedy: "Correct ssl_certificate.")
+            .input, "no certificate of its server block matches \(files[0])",
+            remedy: isOwn
+                ? "If the site has a new key, name that file in ssl_certificate_key." : "Correct ssl_certificate.")
     }
 
     private static func key(in path: String, passwordFile: String?) throws -> Key? {

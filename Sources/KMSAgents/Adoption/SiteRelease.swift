@@ -70,7 +70,8 @@ package final class SiteRelease: SiteChange {
                     throw CommandFailure(
                         .refused, "\(directive.file) still uses \(directive.value), so nothing was changed",
                         remedy:
-                            "Remove that server block first. If it belongs to another site, the shared file must stay.")
+                            "Remove that server block first. If it belongs to another site, see \"Remove a site\" in nginx.md."
+                    )
                 }
                 try checkSource(of: edit)
             }
@@ -96,7 +97,8 @@ package final class SiteRelease: SiteChange {
             old.expiry < Timestamp.now.seconds || !current.names.notCovered(by: old.names).isEmpty
         else { return }
         throw CommandFailure(
-            .input, "\(edit.source) has expired or lacks a current name, so nothing was changed",
+            .input,
+            "\(edit.source) \(old.expiry < Timestamp.now.seconds ? "has expired" : "lacks " + current.names.notCovered(by: old.names).text), so nothing was changed",
             remedy: old.publicKeyInfo == current.publicKeyInfo
                 ? "Copy the certificates from \(nginx.directory)/\(edit.target) into it."
                 : "Put a valid certificate for the old key there.")

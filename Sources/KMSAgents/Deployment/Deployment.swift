@@ -47,13 +47,7 @@ package final class Deployment {
     }
 
     package func run() throws -> Outcome {
-        try writing {
-            for path in [file, previous] {
-                try PrivateFile.checkPlace(path)
-                try PrivateFile.checkContent(
-                    of: path, isOnly: "a key reference and its chain", labels: ["PKCS#11 PROVIDER URI", "CERTIFICATE"])
-            }
-        }
+        try writing { try PrivateFile.checkPlace(file) }
         // The agents of other sites wait, so that their tests and reloads never see an untested file.
         return try DirectoryLock.holding(Path.parent(of: file), isInherited: false) {
             if try prepare(server.uses()) { try Self.activate([self], in: server) }
@@ -64,6 +58,13 @@ package final class Deployment {
     /// Updates the file, and returns whether the server must load it.
     func prepare(_ uses: CertificateUses?) throws -> Bool {
         (self.uses, result) = (uses, .success(.unchanged))
+        try writing {
+            for path in [file, previous] {
+                try PrivateFile.checkPlace(path)
+                try PrivateFile.checkContent(
+                    of: path, isOnly: "a key reference and its chain", labels: ["PKCS#11 PROVIDER URI", "CERTIFICATE"])
+            }
+        }
         let installed = try? CertificateChain(file: file)
         let initial = installed.map(check)
         before = initial.map { observe($0.now(), by: $0) }

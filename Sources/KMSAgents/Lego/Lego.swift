@@ -15,6 +15,8 @@ package final class Lego: ACMEClient {
     private let state: String
     private let options: LegoOptions
     private var version: Int = 4
+    /// Whether lego's messages appear only after a failure.
+    var isQuiet: Bool = false
     private var accounts: String { Target.absolute(state) + "/accounts" }
 
     /// DNS changes can take many minutes to propagate.
@@ -83,9 +85,14 @@ package final class Lego: ACMEClient {
         try PrivateFile.makeFolder(of: accounts + "/.")
         guard symlink(accounts, directory + "/accounts") == 0 else { throw PrivateFile.failure(directory) }
         defer { unlink(directory + "/accounts") }
+        let log = isQuiet ? directory + "/lego.log" : nil
         do {
-            try Subprocess.run(["lego"] + arguments, environment: options.environment, seconds: Self.timeoutSeconds)
+            try Subprocess.run(
+                ["lego"] + arguments, environment: options.environment, seconds: Self.timeoutSeconds, outputFile: log)
         } catch {
+            if let bytes = try? log.map({ try GivenFile(path: $0).bytes }) {
+                Output.write(String(decoding: bytes, as: UTF8.self))
+            }
             throw CommandFailure(
                 .issuance, "lego \(error.reason); \(result)", remedy: "See lego's messages above." + hint)
         }

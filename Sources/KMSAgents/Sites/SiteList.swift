@@ -27,6 +27,8 @@ struct SiteList: Codable {
         var key: String
         /// A digest of the adopted public key.
         let publicKey: String
+        /// The fingerprint of the adopted certificate, if kmsctl renews it.
+        var certificate: String?
         var hosts: [String] = []
         /// The names of its files in kmsctl's directory.
         var files: [String] = []
@@ -62,7 +64,7 @@ struct SiteList: Codable {
         guard let list = try? JSONDecoder().decode(Self.self, from: Data(bytes)), list.format == format else {
             throw CommandFailure(
                 .input, "\(path) is damaged, or was written by a newer kmsctl",
-                remedy: "Restore it from a backup, or upgrade kmsctl.")
+                remedy: "Restore it from a backup, or upgrade kmsctl. Otherwise delete it, and adopt the sites again.")
         }
         self = list
     }
@@ -80,14 +82,17 @@ struct SiteList: Codable {
 
 extension Array {
     /// The elements that `--site` selects. Without names, these are all.
-    func selected(by wanted: [String], what: String, names: (Element) -> [String]) throws -> [Element] {
+    func selected(by wanted: [String], what: String, hint: String = "", names: (Element) -> [String]) throws
+        -> [Element]
+    {
         guard !wanted.isEmpty else { return self }
         let (known, wanted) = (Set(flatMap(names).map { $0.lowercased() }), Set(wanted.map { $0.lowercased() }))
         if let unknown = wanted.subtracting(known).min() {
             throw CommandFailure(
                 .notFound, "no \(what) has the name \"\(unknown)\"",
                 remedy: known.isEmpty
-                    ? "This NGINX has none. Check --nginx-conf." : "Known names: \(Output.firstFew(known.sorted())).")
+                    ? "This NGINX has none. Check --nginx-conf.\(hint)"
+                    : "Known names: \(Output.firstFew(known.sorted())).\(hint)")
         }
         return filter { names($0).contains { wanted.contains($0.lowercased()) } }
     }

@@ -48,9 +48,11 @@ struct SiteRenewer {
         var lego = try LegoOptions(
             account + (settings.httpPort.map(challenge.legoOptions) ?? []) + settings.legoOptions)
         lego.variables = Set((unitOptions?.variables ?? [:]).keys)
+        let acme = Lego(state: settings.stateDirectory, options: isTest ? lego.forDryRun : lego)
+        acme.isQuiet = true
         let renewal = Renewal(
             key: site.key, options: options, store: ChainStore(file: "\(directory)/\(site.chainFile)"),
-            acme: Lego(state: settings.stateDirectory, options: isTest ? lego.forDryRun : lego),
+            acme: acme,
             state: try Self.state(of: site, in: directory), rules: rules, connect: session.get)
         renewal.kmsTime = { (try? session.get() as? AdminClient)?.target.serverTime() }
         do {

@@ -18,6 +18,8 @@ final class SyncSite {
     lazy var served: CertificateChain? = try? CertificateChain(
         file: PrivateFile.exists(file + ".previous") ? file + ".previous" : file)
     lazy var local: CertificateChain? = store.chainFile.flatMap { try? CertificateChain(file: $0) }
+    /// Why nothing renews the certificate that NGINX uses.
+    private(set) var obstacle: CommandFailure?
     var renewalFailure: CommandFailure?
     var deployment: Result<Deployment.Outcome, CommandFailure> = .success(.unchanged)
 
@@ -28,13 +30,33 @@ final class SyncSite {
 
     /// The adopted sites with renewal, and each `kms-KEY.pem` without a timer of its own, if NGINX uses them.
     static func all(_ nginx: LocalNginx) throws -> [SyncSite] {
-        let adopted = Dictionary(
-            try SiteList(nginx).sites.filter { $0.renewal != nil }.map { ("\(nginx.directory)/\($0.keyFile)", $0) }
-        ) { first, _ in first }
+        var adopted: [String: SiteList.Site] = [:]
+        for site in try SiteList(nginx).sites where site.renewal != nil {
+            adopted["\(nginx.directory)/\(site.keyFile)"] = site
+            for edit in site.edits where edit.directive == "ssl_certificate" { adopted[edit.source.realPath] = site }
+        }
         return Set(nginx.configuration.certificates.map { nginx.configuration.resolve($0).realPath }).sorted()
             .compactMap { file in
-                if let site = adopted[file] {
+                func neglected(_ name: String, slot: String?, _ cause: String, _ remedy: String) -> SyncSite {
+                    let site = SyncSite(name: name, key: name, slot: slot, file: file, adopted: nil)
+                    site.obstacle = CommandFailure(.input, "\(cause), so it is not renewed", remedy: "Run \(remedy).")
+                    return site
+                }
+                switch adopted[file] {
+                case let site? where file != "\(nginx.directory)/\(site.keyFile)":
+                    return neglected(
+                        file, slot: site.slot, "NGINX uses the original certificate file of \(site.name)",
+                        "`kmsctl nginx adopt` again, or with --undo")
+                case let site? where site.isPending:
+                    return neglected(
+                        site.name, slot: site.slot, "its adoption was interrupted", "`kmsctl nginx adopt` again")
+                case let site?:
                     return SyncSite(name: site.name, key: site.key, slot: site.slot, file: file, adopted: site)
+                case nil where Path.parent(of: file) == nginx.directory && file.hasSuffix(".pem"):
+                    return neglected(
+                        file, slot: nil, "\(SiteList.path(nginx)) lacks it", "`kmsctl nginx adopt --acme-email ADDRESS`"
+                    )
+                case nil: break
                 }
                 guard let base = file.split(separator: "/").last, base.hasPrefix("kms-"), base.hasSuffix(".pem"),
                     case .reference(let uri, _)? = try? KeyFileKind(path: file)

@@ -115,3 +115,34 @@ def test_many_sites(web, pebble, count):
     assert web.requests("/sys/v1/session/auth") == logins + 1 and web.requests() - requests < 16 * 6
     web.adopt("--undo")
     assert web.snapshot() == before
+
+
+@kmsd
+@pytest.mark.slow
+def test_changes_by_hand(web, pebble):
+    site, options = web.add_site(), web.renewal(pebble)
+    original = site.read_text()
+    web.start()
+    web.adopt(web.enroll())
+    web.adopt(*options)
+    assert len(web.sites()) == 1
+    site.write_text(original)
+    assert "original certificate file" in web("sync", code=2)
+    web.pair(HOST, key=(key := make_key()))
+    web.adopt(web.enroll(), *options)
+    assert web.served().public_key() == key.public_key() and web.uses_kms() and web("sync") == ""
+
+    file = web.root / f"kms/{web.sites()[-1]['name']}.pem"
+    content = file.read_bytes()
+    file.write_bytes(b"".join(path.read_bytes() for path in web.pair("emergency", HOST)))
+    assert "private key" in web("sync", code=2) and "Move it out" in web.adopt(code=2)
+    file.write_bytes(content)
+    assert web("sync") == ""
+
+    web.kms.run_kmsctl("key", "rotate", web.sites()[-1]["key"], "--yes")
+    web("sync")
+    assert "deleted" in web("delete-key-files", "--yes")
+    (web.root / "kms/sites.json").unlink()
+    assert "lacks it" in web("sync", code=2)
+    web.adopt(*options)
+    assert "deployed" in web("sync", "--site", HOST, "--force")
