@@ -65,6 +65,17 @@ struct kms_loading {
      * After each `refresh`, only a few keys are tested, and only those that a search has found.
      */
     CK_BBOOL (*is_denied)(CK_SLOT_ID slot, const CK_BYTE *public_key, CK_ULONG length);
+
+    /* Since version 1.2. */
+
+    /*
+     * Returns a key that signs through the slot's fallback without a login, or CK_INVALID_HANDLE unless the KMS is down.
+     * Call it before a postponed lookup, and again if that fails. `key` needs its public key. When the KMS is back,
+     * C_Sign returns CKR_OBJECT_HANDLE_INVALID, and the caller repeats the lookup.
+     */
+    CK_OBJECT_HANDLE (*get_placeholder)(CK_SLOT_ID slot, const struct kms_key_load *key);
+    /* Whether another slot has this one as its fallback. A search of all slots must skip it, or it would undo refusals. */
+    CK_BBOOL (*is_fallback)(CK_SLOT_ID slot);
 };
 
 #endif

@@ -60,6 +60,9 @@ package struct BackendError: Error, Sendable, CustomStringConvertible {
         cause != .localFailure && (kind == .unavailable || kind == .timedOut || kind == .throttled)
     }
 
+    /// An outage that cannot be a refusal. kmsd also throttles the logins of a credential that it keeps rejecting.
+    package var allowsFallback: Bool { isOutage && refusal == nil }
+
     /// The KMS refuses one name or key, and may still serve the others.
     package var concernsOneKey: Bool { kind == .notFound || kind == .forbidden || kind == .invalid }
 

@@ -7,6 +7,8 @@ package struct KeyID: Hashable, Sendable, CustomStringConvertible {
         case transient
         /// In this process only.
         case local
+        /// Known only by its public key, because its KMS is down. No backend gets it.
+        case placeholder
     }
 
     package let kind: Kind
@@ -23,6 +25,7 @@ package struct KeyID: Hashable, Sendable, CustomStringConvertible {
         case .stored: text
         case .transient: "(transient key)"
         case .local: "(session key)"
+        case .placeholder: "(unknown key)"
         }
     }
 }

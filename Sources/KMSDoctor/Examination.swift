@@ -41,7 +41,10 @@ extension Diagnosis {
             if plan.targets.count > 1, !options.json {
                 Output.print("Slot \"\(Output.printable(target.slot.label))\":")
             }
-            nodes(of: target, keys: keys)
+            // A key can have another name in a fallback.
+            let isFallback = plan.targets.contains { $0.slot.fallback == target.slot.label }
+            nodes(of: target, keys: isFallback ? [] : keys)
+            fallback(of: target.slot, keys: keys, nginx: nginx, options)
         }
         if let folder = plan.countersDirectory { counters(folder, nginx: nginx) }
         if let nginx { nginxRestart(nginx, settingsFile: plan.source, digest: plan.digest) }

@@ -31,6 +31,8 @@ package final class Counters: Sendable {
         case slowCalls
         /// Signing calls that failed and logged an error, whether or not they needed a request.
         case signErrors
+        /// Signatures that the fallback slot made in this slot's place.
+        case fallbackSignatures
 
         /// As in the dump: snake case, without prefix.
         package var name: String {
@@ -48,6 +50,7 @@ package final class Counters: Sendable {
             case .refusedLogins: "refused_logins"
             case .slowCalls: "slow_calls"
             case .signErrors: "sign_errors"
+            case .fallbackSignatures: "fallback_signatures"
             }
         }
     }

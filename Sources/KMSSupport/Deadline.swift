@@ -2,7 +2,9 @@ public import Glibc
 
 /// A point on the monotonic clock by which a call must have answered, whatever it waits for.
 public struct Deadline: Sendable {
-    private let nanoseconds: UInt64
+    private var nanoseconds: UInt64
+    /// False if the caller has another way to its result, so a failed request is not worth a pause and a retry.
+    package var allowsRetries: Bool = true
 
     /// - Parameter milliseconds: from now; negative counts as 0.
     package init(milliseconds: Int) {
@@ -17,18 +19,22 @@ public struct Deadline: Sendable {
         nanoseconds = overflow ? .max : began.addingReportingOverflow(delta).partialValue
     }
 
-    private init(nanoseconds: UInt64) { self.nanoseconds = nanoseconds }
+    private func moved(to nanoseconds: UInt64) -> Deadline {
+        var copy = self
+        copy.nanoseconds = nanoseconds
+        return copy
+    }
 
     /// This deadline, or the one in so many milliseconds if that is earlier.
     package func limited(toMilliseconds milliseconds: Int, since now: UInt64 = Deadline.now) -> Deadline {
-        Deadline(nanoseconds: min(nanoseconds, Deadline(milliseconds: milliseconds, since: now).nanoseconds))
+        moved(to: min(nanoseconds, Deadline(milliseconds: milliseconds, since: now).nanoseconds))
     }
 
     /// This deadline, later by the time that has passed since `began`.
     package func postponed(since began: UInt64) -> Deadline {
         let waited = Deadline.now.subtractingReportingOverflow(began)
         let (later, overflow) = nanoseconds.addingReportingOverflow(waited.overflow ? 0 : waited.partialValue)
-        return Deadline(nanoseconds: overflow ? .max : later)
+        return moved(to: overflow ? .max : later)
     }
 
     /// Milliseconds left, rounded up; 0 when the time is over.

@@ -21,6 +21,14 @@ groups:
           severity: warning
         annotations:
           summary: Requests of slot {{ $labels.label }} fail on {{ $labels.instance }}. Check the KMS.
+      - alert: KMSFallbackInUse
+        expr: >-
+          sum without (pid) (increase(kms_pkcs11_fallback_signatures_total[10m]) > 0
+            or (kms_pkcs11_fallback_signatures_total > 0 unless kms_pkcs11_fallback_signatures_total offset 10m))
+        labels:
+          severity: warning
+        annotations:
+          summary: Slot {{ $labels.label }} on {{ $labels.instance }} signs with its fallback. Check its own KMS.
       - alert: KMSLoginRejected
         expr: >-
           sum without (pid) (increase(kms_pkcs11_refused_logins_total[10m]) > 0

@@ -8,8 +8,9 @@ internal import KMSSupport
 
 /// A constant that callers keep for the life of the process, like `functionList`.
 private nonisolated(unsafe) var loading = kms_loading(
-    version: CK_VERSION(major: 1, minor: 1), can_postpone: canPostpone, refresh: refreshSlot,
-    get_identity: getSlotIdentity, get_settings: getSettings, is_denied: isSigningDenied)
+    version: CK_VERSION(major: 1, minor: 2), can_postpone: canPostpone, refresh: refreshSlot,
+    get_identity: getSlotIdentity, get_settings: getSettings, is_denied: isSigningDenied,
+    get_placeholder: getPlaceholder, is_fallback: isFallback)
 
 extension FunctionTables {
     static var loading: UnsafeMutablePointer<kms_loading> { withUnsafeMutablePointer(to: &Cryptoki.loading) { $0 } }
@@ -69,6 +70,30 @@ func isSigningDenied(slot: CK_SLOT_ID, publicKey: UnsafePointer<CK_BYTE>?, lengt
         isDenied = token.keyLoader.isDenied(Array(UnsafeBufferPointer(start: publicKey, count: Int(length))), on: token)
     }
     return isDenied ? 1 : 0
+}
+
+@c(kms_loading_get_placeholder)
+func getPlaceholder(slot: CK_SLOT_ID, key: UnsafePointer<kms_key_load>?) -> CK_OBJECT_HANDLE {
+    var handle = CK_OBJECT_HANDLE(CK_INVALID_HANDLE)
+    _ = entry("get_placeholder") { library throws(CKError) in
+        guard let key, case let load = try KeyLoader.Load(key.pointee), let publicKey = load.publicKey else {
+            throw CKError(CKR_ARGUMENTS_BAD)
+        }
+        let token = try library.token(slot)
+        handle =
+            token.fallback?.placeholder(label: load.query.label ?? "", publicKey: publicKey, on: token)?.handle
+            ?? handle
+    }
+    return handle
+}
+
+@c(kms_loading_is_fallback)
+func isFallback(slot: CK_SLOT_ID) -> CK_BBOOL {
+    var isFallback = false
+    _ = entry("is_fallback") { library throws(CKError) in
+        isFallback = library.slots.contains { $0.token?.fallback?.target.token.slotID == slot }
+    }
+    return isFallback ? 1 : 0
 }
 
 extension KeyLoader.Load {

@@ -117,15 +117,22 @@ final class Library: Sendable {
         LogSink(configuration.log).install()
         for warning in configuration.warnings { Log.warning(warning) }
         state.withLock { $0.settingsDigest = configuration.digest }
-        var slots: [Slot] = []
-        for settings in configuration.slots {
+        var made: [Int: Slot] = [:]
+        // A fallback is created before the slot that names it. The configuration has no cycle.
+        func slot(at index: Int) throws(CKError) -> Slot {
+            if let slot = made[index] { return slot }
+            let settings = configuration.slots[index]
             let identity = SlotIdentity(of: settings, in: configuration)
             state.withLock { $0.identities[settings.label] = identity }
+            let fallback = try configuration.slots.firstIndex { $0.label == settings.fallback }.map(slot)
             // Slot IDs begin at 1: some hosts take 0 for «none».
-            slots.append(
-                try Slot(
-                    id: CK_SLOT_ID(slots.count + 1), settings: settings, log: configuration.log, context: context))
+            let new = try Slot(
+                id: CK_SLOT_ID(index + 1), settings: settings, log: configuration.log, context: context,
+                fallback: fallback?.token)
+            made[index] = new
+            return new
         }
+        let slots = try configuration.slots.indices.map(slot)
         guard let directory = configuration.log.countersDirectory else { return (slots, nil) }
         let dump = CountersDump(
             directory: directory, seconds: configuration.log.countersSeconds,

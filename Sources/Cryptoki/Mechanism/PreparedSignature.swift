@@ -26,16 +26,16 @@ enum PreparedSignature {
     private func request(_ key: KeyInUse) throws(CKError) -> [UInt8] {
         switch self {
         case .input(let input, let algorithm):
-            return try key.sign(input, .standard(algorithm))
+            return try send(input, .standard(algorithm), key)
         case .pss(let digest, let hash, let mgf, let salt):
-            if key.takesSalt(of: salt, hash, mgf: mgf) { return try key.sign(digest, .pss(hash, saltLength: salt)) }
+            if key.takesSalt(of: salt, hash, mgf: mgf) { return try send(digest, .pss(hash, saltLength: salt), key) }
             let publicKey = try key.publicKey()
             let block = try CKError.failing { () throws(CryptoError) in
                 try RSAPaddedBlock.pss(digest, hash, mgf: mgf, saltLength: salt, for: publicKey, in: key.token.context)
             }
             return try RSARaw.sign(block, key, because: RSAPSS.reason(salt: salt, hash))
         case .pkcs1(let data):
-            if key.signsPKCS1Blocks { return try key.sign(data, .pkcs1Block) }
+            if key.signsPKCS1Blocks { return try send(data, .pkcs1Block, key) }
             let reason = "the data for CKM_RSA_PKCS is not the DigestInfo of a hash that the KMS supports"
             guard key.hasRawOperation else {
                 key.explainRaw(reason)
@@ -48,6 +48,11 @@ enum PreparedSignature {
         case .raw(let block, let reason):
             return try RSARaw.sign(block, key, because: reason)
         }
+    }
+
+    private func send(_ input: [UInt8], _ scheme: SignatureRequest.Scheme, _ key: KeyInUse) throws(CKError) -> [UInt8] {
+        guard let fallback = key.token.fallback, key.object.isToken else { return try key.sign(input, scheme) }
+        return try fallback.sign(self, SignatureRequest(input, scheme, key: key.object.keyID), with: key)
     }
 
     /// Verifies in this process, or at the KMS if this machine's OpenSSL lacks the algorithm.

@@ -15,6 +15,7 @@ final class ObjectStore: Sendable {
     private let rules: CacheRules
     private let deadlineMilliseconds: Int
     private let context: LibraryContext
+    private let fallback: Fallback?
     /// Nanoseconds of a monotonic clock.
     private let now: @Sendable () -> UInt64
     private let directory = Locked(ObjectDirectory())
@@ -36,9 +37,10 @@ final class ObjectStore: Sendable {
 
     init(
         slotID: CK_SLOT_ID, backend: any Backend, settings: Configuration.Slot, context: LibraryContext,
-        now: @escaping @Sendable () -> UInt64
+        fallback: Fallback?, now: @escaping @Sendable () -> UInt64
     ) {
         self.now = now
+        self.fallback = fallback
         self.slotID = slotID
         self.backend = backend
         keys = SlotKeys(backend, of: settings)
@@ -151,7 +153,7 @@ final class ObjectStore: Sendable {
         do throws(BackendError) {
             try login.renewing(deadline) { () throws(BackendError) in try refresh(scope) }
         } catch {
-            login.noteFailure(error)
+            login.noteFailure(error, query: scope.query)
             let isTemporary =
                 switch error.kind {
                 case .unavailable, .timedOut, .throttled: true
@@ -171,7 +173,10 @@ final class ObjectStore: Sendable {
 
     /// By when the KMS must have answered. Each answer restarts the clock, so that a long list may take its time while
     /// its pages arrive.
-    private var deadline: Deadline { Deadline(milliseconds: deadlineMilliseconds, since: CallClock.began) }
+    private var deadline: Deadline {
+        (Gate.isTask ? fallback?.deadline(since: CallClock.began) : nil)
+            ?? Deadline(milliseconds: deadlineMilliseconds, since: CallClock.began)
+    }
 
     private func refresh(_ scope: SearchScope) throws(BackendError) {
         try ask(scope)

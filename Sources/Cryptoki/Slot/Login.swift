@@ -17,7 +17,10 @@ internal import Synchronization
 package final class Login: Sendable {
     private let backend: any Backend
     let credential: RenewedCredential
-    private let configured: Secret?
+    private let latestConfigured: Locked<Secret?>
+    private var configured: Secret? { latestConfigured.withLock { $0 } }
+    /// Gets the outage of each login, and of each search with its query.
+    let onOutage: Locked<(@Sendable (BackendError, KeyQuery?) -> Void)?> = Locked(nil)
     /// Where the slot's own credential came from; nil: it is in the configuration itself.
     private let configuredReference: Secret?
     /// Why the slot has no credential.
@@ -59,7 +62,7 @@ package final class Login: Sendable {
         self.missing = missing
         self.backend = backend
         credential = RenewedCredential(backend)
-        self.configured = configured
+        latestConfigured = Locked(configured)
         configuredReference = reference.map { Secret($0) }
         self.context = context
     }
@@ -74,7 +77,27 @@ package final class Login: Sendable {
     func forgetOutage() { state.withLock { $0.lastOutage = nil } }
 
     /// Records a failed login or search, for `lastOutage`.
-    func noteFailure(_ error: BackendError) { if error.isOutage { state.withLock { $0.lastOutage = Deadline.now } } }
+    func noteFailure(_ error: BackendError, query: KeyQuery? = nil) {
+        guard error.isOutage else { return }
+        state.withLock { $0.lastOutage = Deadline.now }
+        onOutage.withLock { $0 }?(error, query)
+    }
+
+    /// Tests whether a login would get a response. It leaves the credential of a PIN in place.
+    func probe(_ deadline: Deadline) throws(BackendError) {
+        guard let configured, state.withLock({ $0.accepted == nil }) else {
+            return try backend.health(deadline: deadline)
+        }
+        try backend.authenticate(
+            configuredReference.flatMap { try? credential.resolve($0) } ?? configured, deadline: deadline)
+    }
+
+    /// Reads the slot's own credential again, without a request.
+    func rereadConfigured() {
+        backend.reloadCredentialFiles()
+        guard let reference = configuredReference, let current = try? credential.resolve(reference) else { return }
+        latestConfigured.withLock { $0 = current }
+    }
 
     /// C_Finalize, C_Initialize in a child, the last session closed: out, with what was accepted remembered.
     ///

@@ -19,7 +19,7 @@ struct Slot: Sendable {
 
     /// - Throws: CKR_GENERAL_ERROR for a configuration that cannot work, after a line in the log.
     init(
-        id: CK_SLOT_ID, settings: Configuration.Slot, log: LogSettings, context: LibraryContext
+        id: CK_SLOT_ID, settings: Configuration.Slot, log: LogSettings, context: LibraryContext, fallback target: Token?
     ) throws(CKError) {
         self.id = id
         label = settings.label
@@ -36,7 +36,10 @@ struct Slot: Sendable {
             Log.error("slot \(id): \(error.message)")
             throw CKError(CKR_GENERAL_ERROR)
         }
-        token = Token(slotID: id, settings: settings, endpoint: endpoint, backend: connection.backend, context: context)
+        let fallback = target.map { [counters] in Fallback(of: settings, to: $0, counters: counters) }
+        token = Token(
+            slotID: id, settings: settings, endpoint: endpoint, backend: connection.backend, context: context,
+            fallback: fallback)
     }
 
     var info: CK_SLOT_INFO {

@@ -17,6 +17,7 @@ extension Token {
         guard HostMemory.has(HostMemory.reserve), HostMemory.hasRoom(forMessageOf: count) else {
             throw CKError(CKR_HOST_MEMORY)
         }
+        guard key?.kind != .placeholder else { throw CKError(CKR_DEVICE_ERROR) }
         let deadline = deadline()
         do throws(BackendError) {
             if key?.kind == .local { return try body(localKeys, deadline) }

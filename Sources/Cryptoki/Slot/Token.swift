@@ -26,6 +26,7 @@ package final class Token: Sendable {
     let publicKeys: PublicKeyCache = PublicKeyCache()
     /// Where the keys live that a session generates.
     let sessionKeyResidence: Residence
+    let fallback: Fallback?
     let keyLoader = KeyLoader()
     private let taskLogins = SingleFlight<Int, CKError>()
     /// Said once.
@@ -33,12 +34,13 @@ package final class Token: Sendable {
 
     package init(
         slotID: CK_SLOT_ID, settings: Configuration.Slot, endpoint: String, backend: any Backend,
-        context: LibraryContext, now: @escaping @Sendable () -> UInt64 = { Deadline.now }
+        context: LibraryContext, fallback: Fallback? = nil, now: @escaping @Sendable () -> UInt64 = { Deadline.now }
     ) {
         self.slotID = slotID
         label = settings.label
         self.endpoint = endpoint
         self.backend = backend
+        self.fallback = fallback
         self.context = context
         localKeys = LocalKeys(in: context)
         mechanisms = MechanismTable(backend.capabilities)
@@ -49,9 +51,11 @@ package final class Token: Sendable {
         login = Login(
             backend: backend, configured: settings.credential, reference: settings.apiKeyReference,
             missing: settings.missingCredential.map { "\($0.cause). \($0.remedy)" }, context: context)
-        store = ObjectStore(slotID: slotID, backend: backend, settings: settings, context: context, now: now)
+        store = ObjectStore(
+            slotID: slotID, backend: backend, settings: settings, context: context, fallback: fallback, now: now)
         givenCertificates = GivenCertificates(settings.certificates, slotID: slotID, context: context)
         serialNumber = Token.serialNumber(endpoint, label: settings.label, context)
+        if let fallback { login.onOutage.withLock { $0 = { fallback.noteOutage($0, of: self, query: $1) } } }
     }
 
     /// Sixteen characters that stay the same for the same KMS. Several tokens of one KMS differ by their labels.
@@ -62,6 +66,9 @@ package final class Token: Sendable {
 
     /// By when the C_ call that has just begun must have answered.
     func deadline() -> Deadline { Deadline(milliseconds: deadlineMilliseconds, since: CallClock.began) }
+
+    /// For a login or a search. A task is a signature, which the fallback can make without them.
+    func lookupDeadline() -> Deadline { (Gate.isTask ? fallback?.deadline(since: CallClock.began) : nil) ?? deadline() }
 
     /// For key generation: the primes of a long RSA key take a busy KMS many seconds, and a second try would make a
     /// second key.
@@ -85,7 +92,7 @@ package final class Token: Sendable {
     }
 
     private func performLogin(_ userType: CK_USER_TYPE, pin: Input) throws(CKError) {
-        let isFresh = try login.login(userType, pin: pin, deadline: deadline())
+        let isFresh = try login.login(userType, pin: pin, deadline: lookupDeadline())
         // Another credential sees other objects.
         if isFresh { store.invalidate() }
     }
@@ -160,6 +167,7 @@ package final class Token: Sendable {
             guard login.isLoggedIn || (!object.isPrivate && login.hasConfiguredCredential) else { throw CKError(rv) }
             return object
         }
+        if let placeholder = fallback?.placeholder(handle) { return placeholder }
         if let certificate = givenCertificates.object(handle, in: store) { return certificate }
         guard let object = sessionObjects.object(handle) else { throw CKError(rv) }
         guard login.isLoggedIn || !object.isPrivate else { throw CKError(rv) }

@@ -44,7 +44,9 @@ package final class SiteSync {
     /// Returns what has changed or failed.
     package func run(sites names: [String], _ connection: ConnectionOptions) throws -> [Event] {
         let all = try SyncSite.all(nginx)
-        let sites = try all.selected(by: names, what: "site with renewal") {
+        let sites = try all.selected(
+            by: names, what: "site with renewal", hint: " `kmsctl nginx adopt --acme-email` adds renewal."
+        ) {
             [$0.name] + ($0.served?.names.map(\.text) ?? [])
         }
         var jobs: [Job] = []
@@ -64,10 +66,26 @@ package final class SiteSync {
             deploy(jobs)
         }
         for (site, deployment) in jobs { site.served = deployment.served }
+        checkFallbacks(of: jobs.map(\.site), connection)
         for site in sites { state[site].hasDeploymentFailed = (try? site.deployment.get()) == nil }
         try state.save(all, nginx)
         return sites.filter { $0.failure != nil || (try? $0.deployment.get()) != .unchanged }.map {
             Event(site: $0.name, file: $0.file, result: $0.failure.map { .failure($0) } ?? .success($0.served))
+        }
+    }
+
+    private func checkFallbacks(of sites: [SyncSite], _ connection: ConnectionOptions) {
+        for (slot, sites) in Dictionary(grouping: sites.filter { $0.failure == nil }, by: \.slot) {
+            var connection = connection
+            connection.slot = slot
+            guard let fallback = FallbackSlot(of: try? connection.target(for: .module).slot, connection) else {
+                continue
+            }
+            for site in sites {
+                do { try fallback.check(site.served, ofKey: site.key) } catch {
+                    site.deployment = .failure(CommandFailure(error))
+                }
+            }
         }
     }
 
@@ -82,11 +100,8 @@ package final class SiteSync {
         func age(_ site: SyncSite) -> Int64 { state[site].checked > now ? 0 : state[site].checked }
         var (jobs, routineChecks): ([Job], Int) = ([], 0)
         for site in sites.sorted(by: { age($0) < age($1) }) {
-            guard site.adopted?.isPending != true else {
-                site.deployment = .failure(
-                    CommandFailure(
-                        .input, "its adoption was interrupted, so it is not renewed",
-                        remedy: "Run `kmsctl nginx adopt` again."))
+            if let obstacle = site.obstacle {
+                site.deployment = .failure(obstacle)
                 continue
             }
             let last = state[site]

@@ -36,6 +36,8 @@ package struct Configuration: Sendable {
         package var deadlineMilliseconds: Int = 10_000
         /// How long one of several endpoints may be silent before another one is asked.
         package var failoverMilliseconds: Int = 2_000
+        /// The label of the slot that signs during an outage of this one.
+        package var fallback: String?
         package var endpointChoice = EndpointChoice.lastGood
         /// For a KMS that keeps none.
         package var certificates: [Certificate] = []

@@ -34,6 +34,7 @@ package enum ConfigurationKeys {
             ConfigurationKey(
                 "session_keys", .text(SlotRules.sessionKeys), standard: "\"kms\"",
                 effective: { $0.hasLocalSessionKeys ? "\"local\"" : "\"kms\"" }),
+            ConfigurationKey("fallback", .text { slot, label, _ in slot.fallback = label }, standard: "none"),
             ConfigurationKey("certificates", .text(SlotRules.certificates), standard: "none"),
         ]
     }

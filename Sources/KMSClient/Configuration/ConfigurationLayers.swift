@@ -72,6 +72,7 @@ struct ConfigurationLayers {
             }
             done.append(settings)
         }
+        try checkFallbacks(done)
         return (done, values)
     }
 
@@ -101,7 +102,7 @@ struct ConfigurationLayers {
     }
 
     /// What the top of the file says for a slot. Address and credential of one kind of KMS are nothing for another kind.
-    private func inherited(by backend: String) -> [String: ConfigurationEntry] {
+    func inherited(by backend: String) -> [String: ConfigurationEntry] {
         guard slots.contains(where: { !$0.origin.isEmpty }) else { return top }
         let isOther = ConfigurationLayers.backend(of: top["backend"]) != backend
         var entries = top

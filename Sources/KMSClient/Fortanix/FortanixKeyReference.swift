@@ -16,7 +16,7 @@ extension SobjectDescriptor {
                 throw BackendError(.invalid, "\(doing): the name of a transient key is not base64")
             }
             self.init(transientKey: data)
-        case .local:
+        case .local, .placeholder:
             throw BackendError(.invalid, "\(doing): a session key of this process is not known to the KMS")
         }
     }

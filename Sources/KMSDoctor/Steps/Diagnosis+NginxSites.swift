@@ -101,7 +101,7 @@ extension Diagnosis {
     }
 
     /// The label in an `engine:` or `store:` key.
-    private static func label(in value: String) -> String? {
+    static func label(in value: String) -> String? {
         guard value.hasPrefix("engine:") || value.hasPrefix("store:"),
             let start = ["object=", "label_", "store:kms:"].compactMap({ value.firstRange(of: $0) }).first
         else { return nil }

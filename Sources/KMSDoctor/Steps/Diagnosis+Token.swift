@@ -32,6 +32,7 @@ extension Diagnosis {
             skipToken([.signature], label)
             return .loggedIn(nil)
         }
+        signingKeys[label] = keys.filter(\.signs)
         size(keys.count, slot: label)
         strangersToEngine(keys, slot)
         if let warning = keys.unsupportedKeysWarning {

@@ -1,4 +1,5 @@
 import CommandSupport
+import KMSBackend
 import KMSClient
 import KMSModel
 import KMSSupport
@@ -10,7 +11,7 @@ package struct Diagnosis {
     package struct Step: Encodable {
         package enum Name: String, Encodable, CaseIterable {
             case configuration, dns, tcp, proxy, tls, clock, authentication, list, signature, nodes, counters, openssl,
-                nginx, selinux
+                nginx, selinux, fallback
 
             /// Those on the way of every signature.
             static var usual: [Name] { [.configuration, .dns, .tcp, .tls, .clock, .authentication, .list, .signature] }
@@ -38,6 +39,8 @@ package struct Diagnosis {
     var references: [ReferenceFile] = []
     /// The public keys of the private keys that the slots have listed, by label.
     var publicKeys: [String: [[UInt8]]] = [:]
+    /// The keys that can sign, by the slot's label.
+    var signingKeys: [String: [KeyDescription]] = [:]
     /// Called with every step as it ends.
     private let report: (Step) -> Void
     private let showsProgress: Bool

@@ -54,7 +54,7 @@ package struct RetrySchedule {
     ///   - isAllowed: what the recent history says.
     ///   - requested: what the server asks for (Retry-After), in seconds.
     package mutating func wait(isAllowed: Bool, requested: Int? = nil, before deadline: Deadline) -> Int? {
-        guard isAllowed else { return nil }
+        guard isAllowed, deadline.allowsRetries else { return nil }
         // 50, 100, 200, 250, 250 … ms, each shortened by up to a half, so that many clients do not come back in step.
         let step = min(50 << min(attempts, 3), 250)
         attempts += 1

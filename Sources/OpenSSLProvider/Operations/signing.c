@@ -48,9 +48,10 @@ static CK_RV sign(CK_FUNCTION_LIST *functions, const struct signing_request *req
     return code;
 }
 
-/* What a call returns when somebody else in the process has ended our login. */
+/* What a call returns when somebody else in the process has ended our login, or a placeholder has expired. */
 static int is_forgotten(CK_RV code) {
-    return code == CKR_CRYPTOKI_NOT_INITIALIZED || code == CKR_USER_NOT_LOGGED_IN || code == CKR_KEY_HANDLE_INVALID;
+    return code == CKR_CRYPTOKI_NOT_INITIALIZED || code == CKR_USER_NOT_LOGGED_IN || code == CKR_KEY_HANDLE_INVALID ||
+        code == CKR_OBJECT_HANDLE_INVALID;
 }
 
 static CK_RV sign_logged_in(const struct signing_request *request, struct signing_result *result) {
@@ -62,7 +63,8 @@ static CK_RV sign_logged_in(const struct signing_request *request, struct signin
     if (!is_forgotten(code)) return code;
     struct token_status lookup = token_find(key->provider, functions, &key->name, key->public_half, &key->private_half);
     /* A failed search does not show that the key is gone. */
-    if (is_postponed || lookup.kind == TOKEN_SEARCH_FAILED) result->lookup = lookup;
+    if (is_postponed || code == CKR_OBJECT_HANDLE_INVALID || lookup.kind == TOKEN_SEARCH_FAILED)
+        result->lookup = lookup;
     return lookup.kind == TOKEN_OK ? sign(functions, request, result) : code;
 }
 

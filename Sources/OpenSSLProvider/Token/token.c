@@ -2,6 +2,7 @@
 #include "token.h"
 
 #include <openssl/async.h>
+#include <openssl/x509.h>
 #include <string.h>
 
 #include "module.h"
@@ -19,6 +20,7 @@ struct lookup {
     struct token_key *key;
     /* NULL if the lookup must not be postponed. */
     const struct kms_loading *loading;
+    int is_for_signature;
 };
 
 static const struct token_status success = {TOKEN_OK, CKR_OK};
@@ -78,12 +80,34 @@ static struct token_status find_in_slot(const struct lookup *lookup, CK_SLOT_ID 
     return success;
 }
 
+/* NULL if the module is too old to have fallbacks. */
+static const struct kms_loading *fallbacks(void) {
+    const struct kms_loading *loading = module_loading();
+    return loading != NULL && loading->version.major == 1 && loading->version.minor >= 2 ? loading : NULL;
+}
+
+/* During an outage, a signature can do without the lookup if the slot has a fallback. */
+static int use_placeholder(const struct lookup *lookup, CK_SLOT_ID slot) {
+    if (!lookup->is_for_signature || fallbacks() == NULL || atomic_load(&lookup->key->is_refused)) return 0;
+    unsigned char *der = NULL;
+    int length = i2d_PUBKEY(*lookup->public_half, &der);
+    if (length <= 0) return 0;
+    struct kms_key_load key = {.label = lookup->name->label, .public_key = der, .public_key_length = (CK_ULONG)length};
+    CK_OBJECT_HANDLE object = fallbacks()->get_placeholder(slot, &key);
+    OPENSSL_free(der);
+    if (object == CK_INVALID_HANDLE) return 0;
+    atomic_store(&lookup->key->slot, slot);
+    atomic_store(&lookup->key->object, object);
+    return 1;
+}
+
 static struct token_status find_or_postpone(const struct lookup *lookup, CK_SLOT_ID slot, CK_ULONG position) {
     CK_RV code = observer_refresh(slot, position);
     if (code != CKR_OK) return (struct token_status){TOKEN_LOGIN_FAILED, code};
-    if (postpone(lookup, slot)) return success;
+    if (postpone(lookup, slot) || use_placeholder(lookup, slot)) return success;
     struct token_status status = find_in_slot(lookup, slot, position);
-    return status.code == CKR_DEVICE_ERROR && postpone(lookup, slot) ? success : status;
+    if (status.code != CKR_DEVICE_ERROR) return status;
+    return postpone(lookup, slot) || use_placeholder(lookup, slot) ? success : status;
 }
 
 static CK_RV list_slots(CK_FUNCTION_LIST *functions, CK_SLOT_ID *slots, CK_ULONG *count) {
@@ -108,16 +132,18 @@ static struct token_status find(const struct lookup *lookup) {
         CK_SLOT_ID slot = slots[position];
         if (name->slot != 0 && name->slot != slot) continue;
         if (name->token != NULL && !is_token(lookup->functions, slot, name->token)) continue;
+        if (name->slot == 0 && name->token == NULL && fallbacks() != NULL && fallbacks()->is_fallback(slot)) continue;
         slots[searched++] = slot;
         struct token_status status = find_or_postpone(lookup, slot, position);
         if (status.kind == TOKEN_OK || result.kind == TOKEN_NO_SLOT || result.kind == TOKEN_NO_KEY) result = status;
     }
+    if (result.code != CKR_DEVICE_ERROR) atomic_store(&lookup->key->is_refused, result.kind != TOKEN_OK);
     return lookup->loading != NULL ? observer_report(lookup->provider, name, slots, searched, result) : result;
 }
 
 int token_load(
     const struct provider *provider, const struct key_name *name, EVP_PKEY **public_half, struct token_key *key) {
-    struct lookup lookup = {provider, module_functions(provider), name, public_half, key, NULL};
+    struct lookup lookup = {provider, module_functions(provider), name, public_half, key, NULL, 0};
     if (lookup.functions == NULL) return 0;
     if (ASYNC_get_current_job() != NULL) {
         /* A server loads this key during a handshake. A lookup would block it here, but not with the signature. */
@@ -132,7 +158,7 @@ int token_load(
 struct token_status token_find(
     const struct provider *provider, CK_FUNCTION_LIST *functions, const struct key_name *name, EVP_PKEY *public_half,
     struct token_key *key) {
-    return find(&(struct lookup){provider, functions, name, &public_half, key, NULL});
+    return find(&(struct lookup){provider, functions, name, &public_half, key, NULL, 1});
 }
 
 char *token_label(const struct provider *provider, const struct token_key *key) {

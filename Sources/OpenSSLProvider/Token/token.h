@@ -13,6 +13,8 @@ struct token_key {
     _Atomic CK_OBJECT_HANDLE object;
     /* That of the last signature, for the next one; or CK_INVALID_HANDLE. */
     _Atomic CK_SESSION_HANDLE idle;
+    /* Whether the last lookup with a response has failed. The key then stays away from the fallback. */
+    atomic_int is_refused;
 };
 
 /*

@@ -70,7 +70,9 @@ struct CertificateRenew: ParsableCommand {
         renewal.kmsTime = { try? options.target(for: .keys).serverTime() }
         if !options.json { renewal.onRotation = { Output.note("rotated \"\(key)\"; the old key stays usable") } }
         try report.run(metrics: "kms_renewal", key: key, asJSON: options.json, chain: { renewal.current }) {
-            RunReport.Event(name: try renewal.run() ? "renewed" : "unchanged")
+            let isRenewed = try renewal.run()
+            try FallbackSlot(of: options.target(for: .keys).slot, options)?.check(renewal.current, ofKey: key)
+            return RunReport.Event(name: isRenewed ? "renewed" : "unchanged")
         }
     }
 }

@@ -82,7 +82,9 @@ extension KeyCommand {
             }
             try Output.show(view, asJSON: key.options.json) { view.text }
             guard view.isPrivate, !key.options.json else { return }
-            Output.note("the new key needs its own certificate: run `kmsctl cert renew` or `kmsctl cert request`")
+            Output.note(
+                "the new key needs its own certificate: run `kmsctl cert renew` or `kmsctl cert request`. An adopted site with renewal needs no further step"
+            )
         }
     }
 

@@ -244,7 +244,8 @@ private let privateKey = TestIdentity.privateKey
         #expect(Set(keys).count == keys.count)
         for backend in BackendTable.names {
             let foreign = ConfigurationKeys.slot.filter { $0.backend ?? backend != backend }.map { $0.name + " = " }
-            let own = examples.filter { line in !foreign.contains { line.hasPrefix($0) } }
+            // A fallback needs a second slot.
+            let own = examples.filter { line in !(foreign + ["fallback = "]).contains { line.hasPrefix($0) } }
                 .map { $0.hasPrefix("backend = ") ? "backend = \"\(backend)\"" : $0 }
             for other in ["api_endpoint = ", "endpoints = "] {
                 let chosen = own.filter { !$0.hasPrefix(other) }

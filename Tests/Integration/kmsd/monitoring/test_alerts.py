@@ -64,6 +64,7 @@ CASES = [
     ),
     *per_process("KMSSignaturesFailing", "kms_pkcs11_sign_errors_total"),
     *per_process("KMSRequestsFailing", "kms_pkcs11_failures_total"),
+    *per_process("KMSFallbackInUse", "kms_pkcs11_fallback_signatures_total"),
     *per_process("KMSLoginRejected", "kms_pkcs11_refused_logins_total"),
     case("KMSRequestsSlow", bucket("1"), "0+985x60", "0+995x60", {bucket(le): "0+1000x60" for le in ("2.5", "+Inf")}),
     case("KmsdDown", 'up{job="kmsd"}', "1x55 0x4", "1x59 0", {'up{job="other"}': constant(0)}),

@@ -116,7 +116,7 @@ OTHERS = """
     deletion_days endpoint_choice endpoints failover_timeout_millis hsm_keys key_ring keys label managed_identity
     max_concurrent_requests_per_slot max_signatures_per_second metadata_server min_tls_version mount namespace no_proxy
     pinned_public_keys profile protection_level proxy read_tags region retry_timeout_millis session_keys sts_endpoint
-    tenant_id tls_server_name verify_signatures
+    tenant_id tls_server_name verify_signatures fallback
     log.counters_dir log.counters_interval log.file log.format log.level log.slow_call_millis log.stderr log.system
     log.system_socket
     audit.archive_days audit.archive_megabytes audit.database_megabytes audit.flush audit.keep_days console.enabled

@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import FortanixAPI
+import KMSBackend
+import KMSChains
+import KMSClient
+import KMSModel
+import OpenSSLCrypto
+
+/// The fallback of a slot, as the module would search it during an outage.
+package final class FallbackSlot {
+    package let label: String
+    private let options: ConnectionOptions
+    private var connection: Result<OtherKMS, any Error>?
+    private var listing: [Sobject]?
+
+    /// Returns nil if the slot has no fallback.
+    package init?(of slot: Configuration.Slot?, _ options: ConnectionOptions) {
+        guard let label = slot?.fallback else { return nil }
+        var own = options
+        (own.slot, own.endpoint, own.caFile, own.apiKeyFile) = (label, nil, nil, nil)
+        (self.label, self.options) = (label, own)
+    }
+
+    deinit { try? connection?.get().close() }
+
+    package func kms() throws -> OtherKMS {
+        let result = connection ?? Result { try OtherKMS(options.target(for: .module), options) }
+        connection = result
+        return try result.get()
+    }
+
+    /// Returns the key with this public key, if it can make every signature that `binding` allows.
+    package func key(named name: String, publicKey: [UInt8], binding: AlgorithmBinding?) throws -> Sobject {
+        let (kms, wanted) = (try kms(), PublicKey.normalized(publicKey, in: try ToolContext.get()))
+        func match(_ keys: [Sobject]?) -> Sobject? {
+            keys?.first { $0.isPrivateKey && $0.canSign && $0.pubKey.map(Array.init) == wanted }
+        }
+        let named = match(try? kms.objects(near: name))
+        if named == nil, listing == nil { listing = try kms.objects() }
+        guard let key = named ?? match(listing) else {
+            throw CommandFailure(
+                .notFound, "the fallback \"\(label)\" has no usable key with the public key of \"\(name)\"",
+                remedy:
+                    "Copy the key there with `kmsctl key copy`, or import it. Until then, its site fails during an outage."
+            )
+        }
+        if let limit = key.rsa?.binding,
+            limit.scheme != binding?.scheme || (limit.hash != nil && limit.hash != binding?.hash)
+        {
+            throw CommandFailure(
+                .refused,
+                "the fallback \"\(label)\" cannot make all signatures of \"\(name)\": it allows only \(limit.scheme.rawValue)\(limit.hash.map { " with \($0.rawValue)" } ?? "")",
+                remedy: "Use an EC key, or a fallback without that limit.")
+        }
+        return key
+    }
+
+    /// Fails if a rotation has left the fallback behind. An unavailable fallback must not stop a renewal.
+    package func check(_ chain: CertificateChain?, ofKey name: String) throws {
+        guard let chain else { return }
+        do {
+            _ = try key(named: name, publicKey: chain.publicKeyInfo, binding: nil)
+        } catch var failure as CommandFailure where failure.code == .notFound {
+            failure.message = "the certificate is current, but " + failure.message
+            throw failure
+        } catch {
+            if (try? kms()) == nil {
+                Output.noteOnce("the fallback \"\(label)\" was not checked: \(CommandFailure(error).message)")
+            }
+        }
+    }
+}

@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import FortanixAPI
+import KMSAdmin
+import KMSBackend
+import KMSClient
+import KMSModel
+import OpenSSLCrypto
+
+extension Diagnosis {
+    /// Signs in the fallback with each served key and each key of `--key`. Without any, it takes all signing keys.
+    mutating func fallback(
+        of slot: Configuration.Slot, keys names: [String], nginx: NginxSetup?, _ options: ConnectionOptions
+    ) {
+        guard let fallback = FallbackSlot(of: slot, options) else { return }
+        let listed = signingKeys[slot.label] ?? []
+        let labels = names + (nginx?.keys.compactMap { Self.label(in: $0.value) } ?? [])
+        // A reference has the public key, so the test also works while the first KMS is down.
+        var served = references.filter { $0.token ?? slot.label == slot.label }.map {
+            ($0.name, $0.publicKey ?? listed.first(where: $0.names)?.publicKey)
+        }
+        served += listed.filter { key in (served.isEmpty && labels.isEmpty) || labels.contains(where: key.isCalled) }
+            .map { ($0.name, $0.publicKey) }
+        var seen: Set<[UInt8]> = []
+        for case (let name, let publicKey?) in served where seen.insert(publicKey).inserted {
+            let _: Void? = run(.fallback, slot: slot.label, subject: name) { () throws(CommandFailure) in
+                do {
+                    let key = try fallback.key(
+                        named: name, publicKey: publicKey, binding: listed.first { $0.publicKey == publicKey }?.binding)
+                    let (kms, context) = (try fallback.kms(), try ToolContext.get())
+                    let verifier = try PublicKey(subjectPublicKeyInfo: publicKey, in: context)
+                    for algorithm in try key.rsa?.binding?.signingAlgorithm.map({ [$0] })
+                        ?? verifier.kind().family.row.signatures
+                    {
+                        try verifier.signature(of: Random.bytes(32, in: context), algorithm) {
+                            try kms.sign($0, with: $1, key: key)
+                        }
+                    }
+                    return (
+                        (),
+                        "\(name): \"\(key.name ?? "")\" in the fallback \"\(fallback.label)\" makes the same signatures"
+                    )
+                } catch {
+                    throw CommandFailure(error)
+                }
+            }
+            if (try? fallback.kms()) == nil { return }
+        }
+    }
+}

@@ -1,0 +1,133 @@
+"""An NGINX whose slot has a fallback. A front between it and the first KMS causes the outages."""
+
+import http.client
+import os
+import socket
+import ssl
+import threading
+import uuid
+from contextlib import suppress
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+from key_file_host import Host
+from managed import Manager
+
+from certificates import HOST
+from clients.tls_client import visit
+from kms import toml
+from processes import free_port, output_of, run, wait_until
+from tls_material import make_key, written
+
+
+class Front:
+    """It passes all headers on, so an AWS signature stays valid."""
+
+    def __init__(self, kms_port: int, key, certificate):
+        self.kms_port, self.port, self.state = kms_port, free_port(), "killed"
+        self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        self.tls.load_cert_chain(certificate, key)
+        self.peers: list = []
+        self.seen = b""
+        self.become("well")
+
+    def become(self, state: str):
+        old, self.state = self.state, state
+        if old == "killed" and state != old:
+            self.server = ThreadingHTTPServer(("127.0.0.1", self.port), self.handler())
+            self.server.socket.listen(128)
+            self.server.socket = self.tls.wrap_socket(self.server.socket, True, do_handshake_on_connect=False)
+            threading.Thread(target=self.server.serve_forever, args=(0.01,), daemon=True).start()
+        elif state == "killed" and state != old:
+            self.server.shutdown()
+            self.server.server_close()
+            for peer in self.peers:
+                with suppress(OSError):
+                    peer.shutdown(socket.SHUT_RDWR)
+
+    def handler(self):
+        front = self
+
+        class Handler(BaseHTTPRequestHandler):
+            protocol_version, disable_nagle_algorithm = "HTTP/1.1", True
+
+            def handle(self):
+                # A shutdown of the TLS socket itself would let it continue in plain text.
+                plain = socket.socket(fileno=os.dup(self.connection.fileno()))
+                front.peers.append(plain)
+                self.kms = http.client.HTTPSConnection(
+                    "127.0.0.1", front.kms_port, context=ssl._create_unverified_context()
+                )
+                with plain, suppress(OSError):
+                    super().handle()
+
+            def do_GET(self):
+                body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+                front.seen = (front.seen + bytes(self.headers) + body)[-100_000:]
+                wait_until(lambda: front.state != "hanging", "the end of the hang")
+                status, content = 429, b"{}"
+                if front.state != "throttling":
+                    self.kms.request(self.command, self.path, body, dict(self.headers))
+                    status, content = (response := self.kms.getresponse()).status, response.read()
+                self.wfile.write(b"HTTP/1.1 %d X\r\nContent-Length: %d\r\n\r\n%s" % (status, len(content), content))
+
+            do_POST = do_GET
+
+        return Handler
+
+
+class TwoSlots(Host):
+    def __init__(self, binaries, nginx_module, first, second, folder):
+        super().__init__(binaries, nginx_module, first, folder)
+        self.first, self.second, self.key = first, second, f"k{uuid.uuid4().hex[:8]}"
+        self.admins = [Manager(binaries, one, folder / f"admin-{n}") for n, one in enumerate((first, second))]
+        self.front = Front(first.server.port, *self.pair("localhost"))
+        self.callback(self.front.become, "killed")
+        self.credentials = [written(folder / f"pin-{n}", one.pin.encode()) for n, one in enumerate((first, second))]
+        self.env |= second.environment
+        self.configure()
+
+    def configure(self, **settings):
+        own = {"api_endpoint": f"https://localhost:{self.front.port}", "ca_certs_file": str(self.folder / "ca.pem")}
+        slots = [
+            self.first.settings | own | {"label": "Backend", "fallback": "Second"} | settings,
+            self.second.settings | {"label": "Second"},
+        ]
+        for slot, file in zip(slots, self.credentials, strict=True):
+            file.chmod(0o600)
+            slot |= {"api_key": f"file:{file}"} if file.read_text() else {}
+        self.settings.write_text("".join(f"[[slot]]\n{toml(slot)}\n" for slot in slots))
+
+    def add_key(self, type="ec", copy: str = "", name: str = HOST):
+        """`copy` is the suffix of its name in the fallback."""
+        key, certificate = self.pair(name, key=make_key(type))
+        label = self.key + name.replace(".", "-") * (name != HOST)
+        for admin, suffix in zip(self.admins, ("", copy), strict=True):
+            admin("key", "import", label + suffix, "--file", key, *admin.manageable)
+        self.admins[0]("key", "reference", label, "--output", key.with_suffix(".ref"))
+        self.add_site(name, (key.with_suffix(".ref"), certificate))
+
+    def start(self, more="", main=""):
+        """The workers cannot read the credentials."""
+        self.enter_context(
+            self.nginx.configure(f"{main} http {{ access_log off; ssl_protocols TLSv1.2 TLSv1.3; include sites/*; }}")
+        )
+
+    def works(self) -> bool:
+        return all([visit(self.port, client).error is None for client in self.clients])
+
+    def lines(self, text: str) -> int:
+        return self.nginx.error_log().count(text)
+
+    def recover(self):
+        self.front.become("well")
+        wait_until(lambda: self.lines("is back, and no") == self.lines("switches to its"), "the return")
+
+    def kmsctl(self, *arguments, code: int = 0) -> str:
+        result = run(self.binaries.kmsctl, *arguments, env=self.env, check=False)
+        assert result.returncode == code, output_of(result)
+        return output_of(result)
+
+    def doctor(self, code: int = 0) -> str:
+        return self.kmsctl(
+            "doctor", "--slot=Backend", "--key", self.key, "--nginx-conf", self.nginx.configuration, code=code
+        )
