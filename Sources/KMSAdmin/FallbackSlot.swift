@@ -24,10 +24,17 @@ package final class FallbackSlot {
 
     deinit { try? connection?.get().close() }
 
+    /// The fallback of this fallback.
+    package var next: FallbackSlot? { FallbackSlot(of: try? options.target(for: .module).slot, options) }
+
     package func kms() throws -> OtherKMS {
         let result = connection ?? Result { try OtherKMS(options.target(for: .module), options) }
         connection = result
-        return try result.get()
+        return try result.mapError {
+            var failure = CommandFailure($0)
+            failure.message = "cannot use the fallback \"\(label)\": " + failure.message
+            return failure
+        }.get()
     }
 
     /// Returns the key with this public key, if it can make every signature that `binding` allows.
@@ -42,7 +49,8 @@ package final class FallbackSlot {
             throw CommandFailure(
                 .notFound, "the fallback \"\(label)\" has no usable key with the public key of \"\(name)\"",
                 remedy:
-                    "Copy the key there with `kmsctl key copy`, or import it. Until then, its site fails during an outage."
+                    "Copy the key there (`kmsctl key copy`, with --to-name if its name is taken), or import it. If it is"
+                    + " there, enable it and check the slot's `keys`. Until then, its site fails during an outage."
             )
         }
         if let limit = key.rsa?.binding,
@@ -62,11 +70,11 @@ package final class FallbackSlot {
         do {
             _ = try key(named: name, publicKey: chain.publicKeyInfo, binding: nil)
         } catch var failure as CommandFailure where failure.code == .notFound {
-            failure.message = "the certificate is current, but " + failure.message
+            failure.message = "all steps for the certificate are done, but " + failure.message
             throw failure
         } catch {
             if (try? kms()) == nil {
-                Output.noteOnce("the fallback \"\(label)\" was not checked: \(CommandFailure(error).message)")
+                Output.noteOnce(CommandFailure(error).message)
             }
         }
     }

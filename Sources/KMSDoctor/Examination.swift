@@ -44,7 +44,7 @@ extension Diagnosis {
             // A key can have another name in a fallback.
             let isFallback = plan.targets.contains { $0.slot.fallback == target.slot.label }
             nodes(of: target, keys: isFallback ? [] : keys)
-            fallback(of: target.slot, keys: keys, nginx: nginx, options)
+            fallback(of: target.slot, isFallback: isFallback, keys: keys, nginx: nginx, options)
         }
         if let folder = plan.countersDirectory { counters(folder, nginx: nginx) }
         if let nginx { nginxRestart(nginx, settingsFile: plan.source, digest: plan.digest) }

@@ -14,9 +14,14 @@ final class FallbackKeys: Sendable {
     init(_ token: Token) { self.token = token }
 
     /// Lets the workers that are forked next inherit the current credentials.
-    func reloadCredential() {
-        token.login.rereadConfigured()
-        token.fallback?.target.reloadCredential()
+    func reloadCredential() throws(CKError) {
+        do {
+            try token.login.rereadConfigured(token.deadline())
+        } catch {
+            Log.error("cannot use the new credential of the fallback \"\(token.label)\": \(error.message)")
+            throw CKError(CKR_PIN_INCORRECT)
+        }
+        try token.fallback?.target.reloadCredential()
     }
 
     func sign(_ prepared: PreparedSignature, like original: KeyInUse) throws(CKError) -> [UInt8] {
@@ -65,7 +70,10 @@ final class FallbackKeys: Sendable {
             Log.error("the fallback \"\(token.label)\" has no credential; set its api_key")
             throw CKError(CKR_DEVICE_ERROR)
         }
-        guard case .done = outcome else { throw CKError(CKR_DEVICE_ERROR) }
+        guard case .done = outcome else {
+            Log.error("cannot log in to the fallback \"\(token.label)\"; run `kmsctl doctor`")
+            throw CKError(CKR_DEVICE_ERROR)
+        }
         func first(_ values: [CK_ATTRIBUTE_TYPE: [UInt8]]) throws(CKError) -> Object? {
             try token.store.find(Template(values), login: token.login).first {
                 $0.objectClass == CKO_PRIVATE_KEY && $0.key?.isEnabled == true && $0.key?.state == .active

@@ -67,7 +67,7 @@ package final class KeyLoader: Sendable {
 
     /// Begins a batch for a program that announces it, with the current credential and without cached results.
     func refresh(_ token: Token) throws(CKError) {
-        token.fallback?.target.reloadCredential()
+        try token.fallback?.target.reloadCredential()
         token.login.forgetOutage()
         do throws(BackendError) {
             try token.login.credential.reload(token.deadline())
@@ -97,7 +97,7 @@ package final class KeyLoader: Sendable {
         let (isNewBatch, needsLatest) = state.withLock { [load] in KeyLoader.note(load, in: &$0) }
         // A program that reads its configuration again must get a replaced API key, although it is still logged in.
         let hasNewCredential = isNewBatch && token.login.credential.follow(token.deadline())
-        if isNewBatch { token.fallback?.target.reloadCredential() }
+        if isNewBatch { try? token.fallback?.target.reloadCredential() }
         if hasNewCredential || needsLatest { token.invalidateObjects() }
 
         let listing = token.store.keys.keyNames

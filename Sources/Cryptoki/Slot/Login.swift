@@ -92,10 +92,17 @@ package final class Login: Sendable {
             configuredReference.flatMap { try? credential.resolve($0) } ?? configured, deadline: deadline)
     }
 
-    /// Reads the slot's own credential again, without a request.
-    func rereadConfigured() {
+    /// Reads the slot's own credential again. Only a changed one costs a login, and a refused one is not kept.
+    func rereadConfigured(_ deadline: Deadline) throws(BackendError) {
         backend.reloadCredentialFiles()
-        guard let reference = configuredReference, let current = try? credential.resolve(reference) else { return }
+        guard let reference = configuredReference, let current = try? credential.resolve(reference),
+            configured?.equals(current) != true
+        else { return }
+        do {
+            try credential.authenticate(current, from: reference, deadline: deadline)
+        } catch {
+            guard error.allowsFallback else { throw error }
+        }
         latestConfigured.withLock { $0 = current }
     }
 

@@ -8,21 +8,34 @@ import KMSModel
 import OpenSSLCrypto
 
 extension Diagnosis {
-    /// Signs in the fallback with each served key and each key of `--key`. Without any, it takes all signing keys.
+    /// Signs in each fallback with each served key and each key of `--key`. Without any, it takes all signing keys.
     mutating func fallback(
-        of slot: Configuration.Slot, keys names: [String], nginx: NginxSetup?, _ options: ConnectionOptions
+        of slot: Configuration.Slot, isFallback: Bool, keys names: [String], nginx: NginxSetup?,
+        _ options: ConnectionOptions
     ) {
-        guard let fallback = FallbackSlot(of: slot, options) else { return }
         let listed = signingKeys[slot.label] ?? []
         let labels = names + (nginx?.keys.compactMap { Self.label(in: $0.value) } ?? [])
         // A reference has the public key, so the test also works while the first KMS is down.
-        var served = references.filter { $0.token ?? slot.label == slot.label }.map {
-            ($0.name, $0.publicKey ?? listed.first(where: $0.names)?.publicKey)
+        var served = references.filter { $0.token == slot.label || ($0.token == nil && !isFallback) }.map {
+            ($0.name, " (\($0.path))", $0.publicKey ?? listed.first(where: $0.names)?.publicKey)
         }
-        served += listed.filter { key in (served.isEmpty && labels.isEmpty) || labels.contains(where: key.isCalled) }
-            .map { ($0.name, $0.publicKey) }
+        let takesAll = served.isEmpty && labels.isEmpty
+        served += listed.filter { !isFallback && (takesAll || labels.contains(where: $0.isCalled)) }
+            .map { ($0.name, "", $0.publicKey) }
+        var next = FallbackSlot(of: slot, options)
+        while let fallback = next {
+            sign(served, of: slot, in: fallback)
+            next = fallback.next
+        }
+    }
+
+    private mutating func sign(
+        _ served: [(name: String, file: String, publicKey: [UInt8]?)], of slot: Configuration.Slot,
+        in fallback: FallbackSlot
+    ) {
+        let listed = signingKeys[slot.label] ?? []
         var seen: Set<[UInt8]> = []
-        for case (let name, let publicKey?) in served where seen.insert(publicKey).inserted {
+        for case (let name, let file, let publicKey?) in served where seen.insert(publicKey).inserted {
             let _: Void? = run(.fallback, slot: slot.label, subject: name) { () throws(CommandFailure) in
                 do {
                     let key = try fallback.key(
@@ -38,7 +51,7 @@ extension Diagnosis {
                     }
                     return (
                         (),
-                        "\(name): \"\(key.name ?? "")\" in the fallback \"\(fallback.label)\" makes the same signatures"
+                        "\(name)\(file): \"\(key.name ?? "")\" in the fallback \"\(fallback.label)\" makes the same signatures"
                     )
                 } catch {
                     throw CommandFailure(error)

@@ -38,7 +38,7 @@ struct KeyDelete: ParsableCommand {
     }
 
     private func run(_ change: KeyChange, in kms: any KeyManager, when: String) throws {
-        try versions.run(change, keys: names, in: kms, asJSON: options.json) { keys in
+        try versions.run(change, keys: names, in: kms, options) { keys in
             let things = try keys.map { key in
                 let notice = try kms.deletionNotice(of: key)
                 return Deletion(kind: "key", id: key.id, name: key.name, path: "", idKey: "kid", notice: notice)
@@ -60,6 +60,6 @@ struct KeyRestore: ParsableCommand {
         let client = try AdminClient.connect(key.options)
         defer { client.close() }
         try client.requireKmsd(for: "key restore", remedy: "To enable a key, run `kmsctl key enable`.")
-        try versions.run(.restore, keys: [key.name], in: client, asJSON: key.options.json)
+        try versions.run(.restore, keys: [key.name], in: client, key.options)
     }
 }

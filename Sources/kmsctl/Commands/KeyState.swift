@@ -41,7 +41,7 @@ extension KeyCommand {
 
         func run() throws {
             try key.options.withKeyManager { kms in
-                try versions.run(.disable, keys: [key.name], in: kms, asJSON: key.options.json) {
+                try versions.run(.disable, keys: [key.name], in: kms, key.options) {
                     try prompt.confirm("Disable", $0, in: kms)
                 }
             }
@@ -56,7 +56,7 @@ extension KeyCommand {
 
         func run() throws {
             try key.options.withKeyManager {
-                try versions.run(.enable, keys: [key.name], in: $0, asJSON: key.options.json)
+                try versions.run(.enable, keys: [key.name], in: $0, key.options)
             }
         }
     }
@@ -108,7 +108,7 @@ extension KeyCommand {
             let client = try AdminClient.connect(key.options)
             defer { client.close() }
             let change = KeyChange.revoke(isCompromised: compromised)
-            try versions.run(change, keys: [key.name], in: client, asJSON: key.options.json) { keys in
+            try versions.run(change, keys: [key.name], in: client, key.options) { keys in
                 let names = keys.map(\.name).joined(separator: ", ")
                 if !yes { try Confirmation(verb: "revoke").ask("Revoke key \(names) permanently?") }
             }

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import ArgumentParser
+import CommandSupport
 import KMSAdmin
+import KMSClient
 
 /// The option and the common steps of the commands that stop a key or undo that.
 struct VersionsOption: ParsableArguments {
@@ -8,12 +10,17 @@ struct VersionsOption: ParsableArguments {
     var allVersions: Bool = false
 
     func run(
-        _ change: KeyChange, keys names: [String], in kms: any KeyManager, asJSON: Bool,
+        _ change: KeyChange, keys names: [String], in kms: any KeyManager, _ options: ConnectionOptions,
         confirm: ([KeyTarget]) throws -> Void = { _ in }
     ) throws {
         let plans = try kms.plans(for: change, keys: names, allVersions: allVersions)
         try confirm(plans.flatMap(\.targets))
-        let report = KeyChangeReport(change: change, kms: kms, asJSON: asJSON, asLines: allVersions || names.count > 1)
+        let report = KeyChangeReport(
+            change: change, kms: kms, asJSON: options.json, asLines: allVersions || names.count > 1)
         for plan in plans { try report.print(try kms.apply(change, following: plan)) }
+        if let fallback = (try? options.target(for: .keys))?.slot.fallback {
+            Output.note(
+                "the fallback \"\(fallback)\" has its own copy of each key; make the same change there, with --slot")
+        }
     }
 }

@@ -181,6 +181,8 @@ def test_bad_files(doctor, nginx):
     nginx.configuration.write_text("include absent.conf;")
     assert state_of(doctor(), "absent.conf") == "warning"
     nginx.configuration.write_text("")
+    assert state_of(doctor(), "has no NGINX directive") == "warning"
+    nginx.configuration.write_text("events {}")
     assert state_of(doctor(), "has no ssl_certificate_key") == "skipped"
     # The words after the first directive are random, and may leave a quotation open.
     words = ["ssl_certificate_key", "engine:", "store:", "listen", "worker_rlimit_nofile", "9" * 20, *"\"'\\${};# \n"]
