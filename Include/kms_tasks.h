@@ -47,6 +47,12 @@ struct kms_tasks {
      * end, but a signature that it has not yet requested from the KMS fails with CKR_FUNCTION_CANCELED.
      */
     CK_BBOOL (*cancel)(void *argument);
+
+    /*
+     * Version 1.2. Work that is begun between hold(CK_TRUE) and hold(CK_FALSE) starts together, so its signatures can
+     * share a request. No work of the process starts meanwhile, so the caller must not wait. Calls do not nest.
+     */
+    void (*hold)(CK_BBOOL holds);
 };
 
 #endif

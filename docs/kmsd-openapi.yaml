@@ -3322,6 +3322,7 @@ components:
       required: [status]
       properties:
         status: { type: integer, minimum: 200, maximum: 499 }
+        index: { type: integer, minimum: 0, description: The position of the request. Only batch/sign sends it. }
         error: { allOf: [ { $ref: '#/components/schemas/Sentence' } ], description: Replaces `body` on failure }
     BatchNode:
       type: object

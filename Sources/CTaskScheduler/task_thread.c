@@ -39,7 +39,7 @@ struct task {
 
 /* Held inside the fork gate only, so that it is free in a child. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static bool has_thread;
+static bool has_thread, is_held;
 static uint64_t generation;
 static int bell = -1;
 
@@ -72,7 +72,9 @@ uint64_t task_began(void) { return current != NULL ? current->order.began : 0; }
 
 unsigned task_niceness(void) { return current != NULL ? current->order.niceness : 0; }
 
-bool task_is_cancelled(void) { return current != NULL && atomic_load(&current->is_cancelled); }
+bool task_has_been_cancelled(void *task) { return task != NULL && atomic_load(&((struct task *)task)->is_cancelled); }
+
+bool task_is_cancelled(void) { return task_has_been_cancelled(current); }
 
 void *task_self(void) { return current; }
 
@@ -173,7 +175,7 @@ static bool take_order(void) {
     if (is_full() || under_way == MAX_TASKS) return false;
     fork_gate_enter();
     pthread_mutex_lock(&lock);
-    bool has_order = !task_queue_is_empty();
+    bool has_order = !is_held && !task_queue_is_empty();
     /* Without memory for another task the orders wait for those that are there. */
     if (has_order && under_way == task_count && (tasks[task_count] = make_task()) != NULL) task_count += 1;
     bool is_taken = has_order && under_way < task_count;
@@ -262,6 +264,7 @@ static void stop(void) {
 static void forget_parent(void) {
     while (task_count > 0) free_last_task();
     under_way = parked = 0;
+    is_held = false;
     while (!task_queue_is_empty()) free(task_queue_take());
     turn = (pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER;
 }
@@ -315,8 +318,18 @@ static int put_order(struct order *order) {
     bool is_first = task_queue_is_empty();
     if (!task_queue_put(order)) return EAGAIN;
     /* Whoever finds others in the queue knows that the thread was told of them. */
-    if (is_first) eventfd_write(bell, 1);
+    if (is_first && !is_held) eventfd_write(bell, 1);
     return 0;
+}
+
+void task_hold(bool holds) {
+    fork_gate_enter();
+    pthread_mutex_lock(&lock);
+    bool rings = is_held && !holds && !task_queue_is_empty() && generation == fork_support_generation();
+    is_held = holds;
+    pthread_mutex_unlock(&lock);
+    if (rings) eventfd_write(bell, 1);
+    fork_gate_leave();
 }
 
 bool task_cancel(const void *argument) {

@@ -21,6 +21,8 @@ package struct BackendError: Error, Sendable, CustomStringConvertible {
         case unsupported
         /// This process cannot have the memory that request or answer need.
         case noMemory
+        /// The caller gave up before the request was sent.
+        case cancelled
     }
 
     /// The exact reason, if the backend knows more than the kind.

@@ -72,13 +72,20 @@ package struct JSONText: Sendable {
     }
 
     package mutating func add(_ name: StaticString, _ objects: [JSONText]) {
-        begin(name)
+        add(name, raw: JSONText.array(objects.map { $0.finish() }))
+    }
+
+    /// - Parameter values: each is JSON.
+    package static func array(_ values: [[UInt8]]) -> [UInt8] {
+        var bytes: [UInt8] = []
+        bytes.reserveCapacity(values.reduce(2) { $0 + $1.count + 1 })
         bytes.append(UInt8(ascii: "["))
-        for (index, object) in objects.enumerated() {
+        for (index, value) in values.enumerated() {
             if index > 0 { bytes.append(UInt8(ascii: ",")) }
-            bytes.append(contentsOf: object.finish())
+            bytes.append(contentsOf: value)
         }
         bytes.append(UInt8(ascii: "]"))
+        return bytes
     }
 
     /// - Parameter value: JSON.

@@ -20,4 +20,12 @@ enum {
     KMS_JOB_MAX_NICENESS = 0xFFFF,
 };
 
+/* The provider parameter of this name is an octet pointer to a `struct kms_batching`. Older providers lack it. */
+#define KMS_BATCHING "kms-batching-1"
+
+struct kms_batching {
+    /* As `hold` in kms_tasks.h. */
+    void (*hold)(int holds);
+};
+
 #endif

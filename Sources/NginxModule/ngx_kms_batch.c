@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * A busy worker starts its signatures in batches. The task thread and the KMS then wake up once for several requests,
- * and find their code in the CPU's caches.
+ * A busy worker starts its signatures in batches. The task thread then wakes up once, and sends them in one request.
  *
  * A batch stays open only while each pass of the event loop finds a new handshake. The worker never sleeps meanwhile:
  * an event in ngx_posted_next_events sets the timeout of epoll_wait() to zero.
  */
 #include "ngx_kms_batch.h"
 
-enum { MAX_SIGNATURES = 8, MAX_MILLISECONDS = 5 };
+enum { MAX_SIGNATURES = 16, MAX_MILLISECONDS = 5 };
+
+const struct kms_batching *ngx_kms_batching;
 
 static ngx_queue_t events = {&events, &events};
 static ngx_uint_t count, expects_more;
@@ -21,7 +22,13 @@ static void on_next_pass(ngx_event_t *event) {
         return;
     }
     count = 0;
+    if (ngx_kms_batching != NULL) ngx_kms_batching->hold(1);
     ngx_event_process_posted((ngx_cycle_t *)ngx_cycle, &events);
+    ngx_kms_batch_flush();
+}
+
+void ngx_kms_batch_flush(void) {
+    if (ngx_kms_batching != NULL) ngx_kms_batching->hold(0);
 }
 
 void ngx_kms_batch_add(ngx_event_t *event) {

@@ -102,6 +102,7 @@ ngx_int_t ngx_kms_handshake_run(ngx_kms_handshake_t *handshake) {
             return NGX_BUSY;
         }
         if (pauses && watch_notifier(handshake)) return NGX_BUSY;
+        ngx_kms_batch_flush();
         struct pollfd notifier = {.fd = ngx_kms_job_notifier(job), .events = POLLIN};
         if (!job->is_ready) poll(&notifier, 1, notifier.fd == -1 ? 1 : -1);
     }

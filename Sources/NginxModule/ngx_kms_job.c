@@ -11,7 +11,7 @@
 #include "kms_job_status.h"
 
 /* Only the pages that a handshake touches take memory. */
-enum { STACK_BYTES = 1024 * 1024, GUARD_BYTES = 64 * 1024, MAX_IDLE_STACKS = 64 };
+enum { STACK_BYTES = 1024 * 1024, GUARD_BYTES = 64 * 1024, MAX_IDLE_STACKS = 256 };
 
 static u_char *idle_stacks[MAX_IDLE_STACKS];
 static ngx_uint_t idle_count;

@@ -2,7 +2,7 @@
 /* A placeholder is a TLS server that waits forever for its ClientHello. Its BIO makes the callbacks. */
 #include "ngx_kms_placeholder.h"
 
-enum { MAX_IDLE = 64 };
+enum { MAX_IDLE = 256 };
 
 static const ngx_kms_placeholder_callbacks_t *events;
 static SSL_CTX *context;

@@ -5,6 +5,7 @@
 #include <openssl/provider.h>
 #include <openssl/store.h>
 
+#include "ngx_kms_batch.h"
 #include "ngx_kms_reload.h"
 
 #define INSTALLED_PROVIDER "/usr/lib/kms-pkcs11/kms_openssl.so"
@@ -43,9 +44,9 @@ static const OSSL_PROVIDER *load_provider(ngx_log_t *log) {
     return NULL;
 }
 
-static const struct kms_key_observation *find_observation(const OSSL_PROVIDER *provider) {
+static const void *find_interface(const OSSL_PROVIDER *provider, const char *name) {
     void *found = NULL;
-    OSSL_PARAM wanted[] = {OSSL_PARAM_octet_ptr(KMS_KEY_OBSERVATION, &found, 0), OSSL_PARAM_END};
+    OSSL_PARAM wanted[] = {OSSL_PARAM_octet_ptr(name, &found, 0), OSSL_PARAM_END};
     return provider != NULL && OSSL_PROVIDER_get_params(provider, wanted) ? found : NULL;
 }
 
@@ -99,7 +100,8 @@ ngx_int_t ngx_kms_provider_load(ngx_cycle_t *cycle) {
             "kms_pause: OpenSSL is in FIPS mode (fips=yes), which excludes keys in the KMS; to allow them, load the"
             " provider in openssl.cnf with assume_fips=yes");
     }
-    const struct kms_key_observation *offered = find_observation(provider);
+    const struct kms_key_observation *offered = find_interface(provider, KMS_KEY_OBSERVATION);
+    ngx_kms_batching = find_interface(provider, KMS_BATCHING);
     ERR_pop_to_mark();
 
     int may_have_keys = offered != NULL ? offered->is_in_use() : provider != NULL;

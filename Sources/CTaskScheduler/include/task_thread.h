@@ -26,11 +26,17 @@
  */
 int task_begin(void (*work)(void *argument), void *argument, unsigned niceness, void (*refused)(void));
 
+/* While this is set, no queued task starts. */
+void task_hold(bool holds);
+
 /* Cancels the task with this argument. Returns true if it was still queued, and will never run. */
 bool task_cancel(const void *argument);
 
 /* Whether the caller is a task that has been cancelled. */
 bool task_is_cancelled(void);
+
+/* The same for a result of task_self. */
+bool task_has_been_cancelled(void *task);
 
 /* The niceness of the calling task. */
 unsigned task_niceness(void);

@@ -7,8 +7,8 @@ internal import KMSSupport
 
 /// As `functionList`: constant, lent out for ever.
 private nonisolated(unsafe) var tasks = kms_tasks(
-    version: CK_VERSION(major: 1, minor: 1), begin: beginTask, prepare: prepareTasks, begin_nice: beginNiceTask,
-    cancel: cancelTask)
+    version: CK_VERSION(major: 1, minor: 2), begin: beginTask, prepare: prepareTasks, begin_nice: beginNiceTask,
+    cancel: cancelTask, hold: holdTasks)
 
 extension FunctionTables {
     static var tasks: UnsafeMutablePointer<kms_tasks> { withUnsafeMutablePointer(to: &Cryptoki.tasks) { $0 } }
@@ -36,6 +36,9 @@ func beginNiceTask(
 
 @c(kms_tasks_cancel)
 func cancelTask(argument: UnsafeMutableRawPointer?) -> CK_BBOOL { task_cancel(argument) ? 1 : 0 }
+
+@c(kms_tasks_hold)
+func holdTasks(holds: CK_BBOOL) { task_hold(holds != 0) }
 
 @c(kms_tasks_prepare)
 func prepareTasks() -> CK_RV { task_prepare() ? CKR_OK : CKR_FUNCTION_FAILED }

@@ -41,7 +41,11 @@ package final class Fallback: Sendable {
             if let signature = try ask(request, key, isLastResort: false) { return signature }
             _ = watch.isDown()
         }
-        if !isRefused(key.publicKeyInfo, key.token) {
+        if isRefused(key.publicKeyInfo, key.token) {
+            Log.error(
+                "key \"\(key.object.label)\" does not use the fallback: its KMS refused the key or the credential before this outage"
+            )
+        } else {
             do {
                 let signature = try target.sign(prepared, like: key)
                 counters.count(.fallbackSignatures)
@@ -63,8 +67,8 @@ package final class Fallback: Sendable {
         ) {
             (backend, usual) throws(BackendError) in
             do throws(BackendError) {
-                let signature = try backend.sign(
-                    request, deadline: isLastResort ? usual : deadline(since: Deadline.now))
+                let signature = try key.send(
+                    request, to: backend, deadline: isLastResort ? usual : deadline(since: Deadline.now))
                 if hasRefusals.load(ordering: .relaxed) { updateRefusals { $0.subtract([[], key.publicKeyInfo]) } }
                 return signature
             } catch {

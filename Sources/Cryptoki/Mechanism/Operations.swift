@@ -73,7 +73,18 @@ struct KeyInUse: Sendable {
         try token.perform(
             "C_Sign with key \"\(object.label)\"", .signature, on: object.keyID, sending: input.count
         ) { (backend, deadline) throws(BackendError) in
-            try backend.sign(SignatureRequest(input, scheme, key: object.keyID), deadline: deadline)
+            try send(SignatureRequest(input, scheme, key: object.keyID), to: backend, deadline: deadline)
+        }
+    }
+
+    /// A task's signature can join a batch.
+    func send(_ request: SignatureRequest, to backend: any Backend, deadline: Deadline) throws(BackendError) -> [UInt8]
+    {
+        guard Gate.isTask, request.key.kind == .stored, let batcher = token.batcher else {
+            return try backend.sign(request, deadline: deadline)
+        }
+        return try batcher.sign(request, keyBits: facts.bits, deadline: deadline) {
+            (try? publicKey().verify(request.input, signature: $0, algorithm: request.algorithm())) == true
         }
     }
 

@@ -32,6 +32,7 @@ extension Token {
         if error.kind == .notFound { invalidateObjects() }
         let line = "\(what): \(error.message)"
         switch (error.kind, purpose) {
+        case (.cancelled, _): break
         // A C_Logout of another thread is the host's own doing.
         case (.unauthenticated, _) where !login.isLoggedIn: Log.info(line)
         // So is a signature or ciphertext that somebody made up. Why an object cannot be as the host wants it, the log

@@ -23,6 +23,7 @@ package final class Token: Sendable {
     private let deadlineMilliseconds: Int
     let signatureCheck: SignatureCheck
     let signatureLimit: SignatureLimit?
+    let batcher: SignatureBatcher?
     let publicKeys: PublicKeyCache = PublicKeyCache()
     /// Where the keys live that a session generates.
     let sessionKeyResidence: Residence
@@ -47,6 +48,7 @@ package final class Token: Sendable {
         deadlineMilliseconds = settings.deadlineMilliseconds
         signatureCheck = SignatureCheck(which: settings.verifiedSignatures)
         signatureLimit = SignatureLimit(settings)
+        batcher = SignatureBatcher(backend, settings)
         sessionKeyResidence = settings.hasLocalSessionKeys ? .local : .transient
         login = Login(
             backend: backend, configured: settings.credential, reference: settings.apiKeyReference,

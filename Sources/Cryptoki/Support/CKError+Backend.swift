@@ -38,6 +38,7 @@ extension CKError {
         case (.throttled, _), (.unavailable, _), (.timedOut, _), (.protocolViolation, _): self.init(CKR_DEVICE_ERROR)
         case (.unsupported, _): self.init(CKR_FUNCTION_NOT_SUPPORTED)
         case (.noMemory, _): self.init(CKR_HOST_MEMORY)
+        case (.cancelled, _): self.init(CKR_FUNCTION_CANCELED)
         }
     }
 }

@@ -9,11 +9,19 @@ extension SignRequest {
     /// nil for everything else, also for what is wrong: the decoder then says what it is.
     package init?(plain bytes: UnsafeBufferPointer<UInt8>) {
         var reader = PlainJSON(bytes)
-        var fields = Fields()
-        guard reader.object({ name, reader in fields.read(name, &reader) }), reader.isAtEnd,
-            let request = fields.request
-        else { return nil }
+        guard let request = SignRequest.read(&reader), reader.isAtEnd else { return nil }
         self = request
+    }
+
+    /// The same for the body of a batch.
+    package static func list(plain bytes: UnsafeBufferPointer<UInt8>) -> [SignRequest]? {
+        var reader = PlainJSON(bytes)
+        return reader.wholeArray(read)
+    }
+
+    private static func read(_ reader: inout PlainJSON) -> SignRequest? {
+        var fields = Fields()
+        return reader.object { name, reader in fields.read(name, &reader) } ? fields.request : nil
     }
 
     private struct Fields {
@@ -66,7 +74,7 @@ extension SignRequest {
     }
 }
 
-/// Reads the simplest JSON there is: objects, and texts of printable ASCII without escapes. It gives up on all else.
+/// Reads the simplest JSON there is: objects, arrays, small numbers, and ASCII without escapes. It gives up on all else.
 struct PlainJSON {
     private let bytes: UnsafeBufferPointer<UInt8>
     private var index = 0
@@ -94,6 +102,28 @@ struct PlainJSON {
             guard let name = quoted(), skip(UInt8(ascii: ":")), field(name, &self) else { return false }
         } while skip(UInt8(ascii: ","))
         return skip(UInt8(ascii: "}"))
+    }
+
+    /// The elements of an array that is not empty, and that ends the text.
+    mutating func wholeArray<Element>(_ read: (inout PlainJSON) -> Element?) -> [Element]? {
+        guard skip(UInt8(ascii: "[")) else { return nil }
+        var elements: [Element] = []
+        repeat {
+            guard let element = read(&self) else { return nil }
+            elements.append(element)
+        } while skip(UInt8(ascii: ","))
+        return skip(UInt8(ascii: "]")) && isAtEnd ? elements : nil
+    }
+
+    /// Reads up to four digits. Whatever else a number has makes the next step fail.
+    mutating func number() -> Int? {
+        if skip(UInt8(ascii: "0")) { return 0 }
+        var value = 0
+        while value < 1_000, index < bytes.count, case 0x30...0x39 = bytes[index] {
+            value = value * 10 + Int(bytes[index] - 0x30)
+            index += 1
+        }
+        return value > 0 ? value : nil
     }
 
     /// The value of an object's only field.

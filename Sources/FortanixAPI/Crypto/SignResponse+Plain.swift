@@ -21,24 +21,66 @@ package struct ReceivedSignature: Decodable, Sendable {
     ///
     /// - Parameter expected: the name of the key that was asked for, which an answer mostly repeats.
     package init?(plain text: [UInt8], expecting expected: String? = nil) {
+        let signature = text.withUnsafeBufferPointer { text in
+            var reader = PlainJSON(text)
+            let signature = ReceivedSignature(&reader, expecting: expected)
+            return reader.isAtEnd ? signature : nil
+        }
+        guard let signature else { return nil }
+        self = signature
+    }
+
+    fileprivate init?(_ reader: inout PlainJSON, expecting expected: String?) {
         var kid: String?
         var signature: [UInt8]?
-        let isPlain = text.withUnsafeBufferPointer { text in
-            var reader = PlainJSON(text)
-            let isObject = reader.fields { name, reader in
-                if kid == nil, name.holds("kid") {
-                    kid = reader.text(expecting: expected)
-                    return kid != nil
-                }
-                guard signature == nil, name.holds("signature") else { return false }
-                signature = reader.quoted().flatMap { Base64.read($0) }
-                return signature != nil
+        let isPlain = reader.fields { name, reader in
+            if kid == nil, name.holds("kid") {
+                kid = reader.text(expecting: expected)
+                return kid != nil
             }
-            return isObject && reader.isAtEnd
+            guard signature == nil, name.holds("signature") else { return false }
+            signature = reader.quoted().flatMap { Base64.read($0) }
+            return signature != nil
         }
         guard isPlain, let signature else { return nil }
         self.kid = kid
         bytes = signature
+    }
+}
+
+/// One result of POST /crypto/v1/keys/batch/sign.
+package struct ReceivedBatchItem: Decodable, Sendable {
+    package var status: Int
+    /// The position of the request. Only kmsd sends it.
+    package var index: Int?
+    package var body: ReceivedSignature?
+    package var error: String?
+
+    /// As `ReceivedSignature.init(plain:expecting:)`, for a batch without errors.
+    package static func list(plain text: [UInt8], expecting expected: String? = nil) -> [ReceivedBatchItem]? {
+        text.withUnsafeBufferPointer { text in
+            var reader = PlainJSON(text)
+            return reader.wholeArray { reader in
+                var item = ReceivedBatchItem(status: 0)
+                return reader.fields { item.read($0, &$1, expecting: expected) } && item.status == 200 ? item : nil
+            }
+        }
+    }
+
+    private mutating func read(
+        _ name: UnsafeBufferPointer<UInt8>, _ reader: inout PlainJSON, expecting expected: String?
+    ) -> Bool {
+        if status == 0, name.holds("status") {
+            status = reader.number() ?? 0
+            return status != 0
+        }
+        if index == nil, name.holds("index") {
+            index = reader.number()
+            return index != nil
+        }
+        guard body == nil, name.holds("body") else { return false }
+        body = ReceivedSignature(&reader, expecting: expected)
+        return body != nil
     }
 }
 

@@ -34,7 +34,7 @@ extension CommandFailure.Code {
             case .notFound: .notFound
             case .unavailable, .timedOut, .throttled: .unreachable
             case .protocolViolation: .invalidResponse
-            case .forbidden, .conflict, .invalid, .tooLong, .unsupported, .noMemory: .refused
+            case .forbidden, .conflict, .invalid, .tooLong, .unsupported, .noMemory, .cancelled: .refused
             }
     }
 }

@@ -49,6 +49,7 @@ package struct Configuration: Sendable {
         package var maximumConcurrentRequests: Int = 0
         /// 0: no limit.
         package var maxSignaturesPerSecond: Int = 0
+        package var batchesSignatures: Bool = true
 
         package init() {}
 
@@ -144,6 +145,11 @@ package struct Configuration: Sendable {
         let scope = ConfigurationScope(environment: variable, context: context)
         (configuration.slots, configuration.values) = try layers.slots(in: scope, reading: secrets)
         configuration.warnings += configuration.slots.flatMap(\.warnings)
+        for slot in configuration.slots where secrets == .everything && slot.credential == nil {
+            guard configuration.slots.contains(where: { $0.fallback == slot.label }) else { continue }
+            configuration.warnings.append(
+                "the fallback \"\(slot.label)\" has no credential, so it cannot sign during an outage; set its api_key")
+        }
         let log = try layers.logSettings()
         configuration.log = log.settings
         configuration.values += log.values

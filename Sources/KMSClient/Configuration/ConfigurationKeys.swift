@@ -29,6 +29,8 @@ package enum ConfigurationKeys {
                 .number(0...1_000_000) { slot, limit, _ in slot.maxSignaturesPerSecond = limit }, standard: "0",
                 unit: "signatures"),
             ConfigurationKey(
+                "batch_signatures", .flag { slot, isOn, _ in slot.batchesSignatures = isOn }, standard: "true"),
+            ConfigurationKey(
                 "verify_signatures", .choice { (slot, which: VerifiedSignatures) in slot.verifiedSignatures = which },
                 standard: "\"rsa\""),
             ConfigurationKey(

@@ -126,7 +126,7 @@ extension FortanixDSM {
             return try session.call(call, SobjectDescriptor(kid: kid), as: Sobject.self, deadline: deadline).value
         } catch {
             switch error.kind {
-            case .unauthenticated, .unavailable, .timedOut, .throttled, .noMemory: throw error
+            case .unauthenticated, .unavailable, .timedOut, .throttled, .noMemory, .cancelled: throw error
             case .forbidden, .notFound, .conflict, .invalid, .tooLong, .protocolViolation, .unsupported:
                 Log.warning(error.message)
                 return nil

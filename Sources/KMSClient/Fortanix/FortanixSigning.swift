@@ -36,7 +36,7 @@ extension FortanixDSM {
         return response.result
     }
 
-    private func fields(
+    func fields(
         _ input: [UInt8], _ algorithm: SigningAlgorithm, _ key: KeyID, _ call: inout KMSCall
     ) throws(BackendError) -> JSONText {
         if let hash = algorithm.hash, input.count != hash.length {

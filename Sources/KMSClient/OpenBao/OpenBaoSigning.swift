@@ -114,7 +114,9 @@ extension OpenBaoKeyID {
     var prefix: String { "vault:v\(version):" }
 
     func result(_ text: String?, doing: String) throws(BackendError) -> [UInt8] {
-        guard let text, text.hasPrefix(prefix), let data = Data(base64Encoded: String(text.dropFirst(prefix.count))),
+        let prefix = prefix.utf8
+        guard let text = text?.utf8, text.starts(with: prefix),
+            let data = Data(base64Encoded: Data(text.dropFirst(prefix.count))),
             !data.isEmpty
         else {
             throw BackendError(

@@ -17,7 +17,6 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#include "../../NginxModule/kms_job_status.h"
 #include "../Token/module.h"
 
 /* One signature. The job needs it, and the module's thread. */
@@ -171,6 +170,13 @@ static CK_ULONG wait_for_batch(ASYNC_WAIT_CTX *context) {
     status = ASYNC_WAIT_CTX_get_status(context);
     return (status & ~KMS_JOB_MAX_NICENESS) == KMS_JOB_NICE ? status & KMS_JOB_MAX_NICENESS : 0;
 }
+
+static void hold(int holds) {
+    const struct kms_tasks *tasks = module_tasks();
+    if (tasks != NULL && tasks->version.minor >= 2) tasks->hold(holds != 0);
+}
+
+const struct kms_batching paused_job_batching = {hold};
 
 void paused_job_sign(const struct signing_request *request, struct signing_result *result) {
     const struct kms_tasks *tasks = module_tasks();

@@ -2,6 +2,7 @@
 #ifndef KMS_PAUSED_JOB_H
 #define KMS_PAUSED_JOB_H
 
+#include "../../NginxModule/kms_job_status.h"
 #include "signing.h"
 
 /*
@@ -9,5 +10,7 @@
  * descriptor meanwhile, together with its others.
  */
 void paused_job_sign(const struct signing_request *request, struct signing_result *result);
+
+extern const struct kms_batching paused_job_batching;
 
 #endif

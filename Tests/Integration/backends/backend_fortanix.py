@@ -45,7 +45,7 @@ class Backend:
         return True
 
     def signatures(self) -> int:
-        return self._count("POST", "/crypto/v1/sign")
+        return self.server.signatures()
 
     def searches(self) -> int:
         return self._count("GET", "/crypto/v1/keys")

@@ -7,7 +7,7 @@ environment                    variables that the module needs
 pin                            what C_Login gets
 make_key(kind, name)           a key, `rsa`, `p256` or `ed25519`; the file of its public key in PEM
 certificate_for(name, file)    whether the KMS now keeps this certificate with the key
-signatures()                   how many requests to sign the server has answered
+signatures()                   how many signatures the server has made
 searches()                     how many requests to list or read keys
 cannot                         mechanism -> why the KMS has it not; all others of `fortanix` are there
 """

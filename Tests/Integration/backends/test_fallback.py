@@ -93,6 +93,28 @@ def test_start_and_reload_during_an_outage(two, state):
     assert two.works() and two.second.signatures() == before
 
 
+def test_a_reload_with_a_wrong_credential_keeps_the_fallback(two):
+    two.add_key()
+    two.start()
+    two.front.become("killed")
+    two.credentials[1].write_text(two.second.pin[:-8] + "AAAAAAAA")
+    os.kill(two.nginx.master(), signal.SIGHUP)
+    wait_until(lambda: two.lines('the new credential of the fallback "Second"'), "the refusal")
+    assert two.works()
+    assert 'cannot use the fallback "Second"' in two.doctor(code=3)
+
+
+def test_a_fallback_without_a_credential_is_reported(two):
+    two.credentials[1].write_text("")
+    two.configure()
+    assert 'the fallback "Second" has no credential' in two.kmsctl("config", "check")
+
+
+def test_disabling_a_key_names_its_copy(two):
+    two.add_key()
+    assert 'the fallback "Second" has its own copy' in two.kmsctl("key", "disable", two.key, "--slot=Backend")
+
+
 @pytest.mark.slow
 def test_keys_that_a_worker_has_not_looked_up(two):
     names = [f"s{number:02}.test" for number in range(12)]

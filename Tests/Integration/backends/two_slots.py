@@ -28,6 +28,8 @@ class Front:
         self.tls.load_cert_chain(certificate, key)
         self.peers: list = []
         self.seen = b""
+        # Gets the body of a request and the KMS's status and body, and returns the two for the client.
+        self.rewrite = lambda body, status, content: (status, content)
         self.become("well")
 
     def become(self, state: str):
@@ -68,9 +70,10 @@ class Front:
                 if front.state != "throttling":
                     self.kms.request(self.command, self.path, body, dict(self.headers))
                     status, content = (response := self.kms.getresponse()).status, response.read()
+                    status, content = front.rewrite(body, status, content)
                 self.wfile.write(b"HTTP/1.1 %d X\r\nContent-Length: %d\r\n\r\n%s" % (status, len(content), content))
 
-            do_POST = do_GET
+            do_POST = do_PATCH = do_GET
 
         return Handler
 

@@ -42,7 +42,7 @@ for target in at_least(0.8), at_least(0.85), at_least(1), at_most(0.8), at_most(
 def test_the_results_have_the_rows_of_the_benchmark():
     titles = output_of(python("-c", "from bench import *\nfor row in RATIOS + FIGURES: print(row.title)")).splitlines()
     assert [row[0] for row in rows(ROOT / "Benchmarks/RESULTS.md", "")] == titles
-    assert len(titles) <= 31
+    assert len(titles) <= 30
 
 
 @pytest.mark.parametrize(
@@ -60,10 +60,9 @@ def test_partial_runs_print_their_rows_and_write_no_page(tmp_path):
     run("make", "bench-programs", cwd=ROOT)
     page, output = tmp_path / "RESULTS.md", tmp_path / "output"
     output.write_bytes(bench("--only=KMS requests", "--results", page).stdout)
-    assert rows(output, "") == [["KMS requests for each handshake", "1", "", "≤ 1", "met", ""]]
-    output.write_bytes(
-        bench("--only=one thread", "--minutes=0", "--baseline", ROOT / ".build", "--results", page).stdout
-    )
+    ((title, mean, *_),) = rows(output, "")
+    assert title == "KMS requests for each handshake" and 0 < float(mean) < 1
+    output.write_bytes(bench("--only=C_Sign", "--minutes=0", "--baseline", ROOT / ".build", "--results", page).stdout)
     assert [row[0].rpartition("÷ ")[2] for row in rows(output, "")] == ["baseline, rate", "baseline, CPU"]
     assert not page.exists()
 

@@ -4,7 +4,6 @@ import os
 import socket
 import ssl
 import struct
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -14,6 +13,7 @@ from clients.tls_client import Traffic, both_versions, handshakes
 from kms import P256_KEY, RSA_KEY, write_configuration
 from processes import NEVER, free_port, open_files, own_kib, wait_until
 from services.distant_kms import DistantKMS
+from services.overlap import assert_handshakes_overlap
 from services.tls_services import HAProxy
 from services.traffic_server import TrafficServer
 
@@ -91,17 +91,7 @@ def server(site, authority, distant, request):
 
 def make_many_handshakes_at_once(server, distant, authority, count: int = 32):
     """The KMS responds only when it has the requests of all of them."""
-    contexts = both_versions(authority.certificate)
-    # The first signature of a process may need a login, for which all others would wait.
-    visits = handshakes(2, server.port, contexts)
-    distant.hang()
-    with ThreadPoolExecutor() as pool:
-        paused = pool.submit(handshakes, count, server.port, contexts, threads=count)
-        try:
-            wait_until(lambda: len(distant.held) >= count, f"{count} concurrent signatures")
-        finally:
-            distant.go_on()
-    assert [one.error for one in visits + paused.result() if one.error] == [], server.text()
+    assert_handshakes_overlap(distant, server.port, both_versions(authority.certificate), count)
 
 
 @pytest.mark.parametrize("server", [RSA_KEY, P256_KEY], indirect=True)
@@ -128,7 +118,7 @@ def test_a_hanging_kms_does_not_slow_other_certificates(server, distant, authori
     assert [one.error for one in handshakes(4, server.port, contexts) if one.error] == []
     distant.hang()
     with Traffic(server.port, contexts, threads=8) as waiting:
-        wait_until(lambda: len(distant.held) == 8, "the paused handshakes")
+        wait_until(lambda: distant.held, "the paused handshakes")
         others = handshakes(50, server.other_port, contexts, threads=1)
         assert waiting.visits == []
         distant.go_on()

@@ -14,6 +14,8 @@ internal import Logging
 struct BatchController {
     /// Items of one batch, of either kind.
     static var limit: Int { 1000 }
+    /// So many signatures run side by side, as single requests would: on all cores, and with shared flushes of the log.
+    private static var maxConcurrent: Int { 64 }
 
     let core: KMSCore
 
@@ -21,7 +23,7 @@ struct BatchController {
         let signatures = SignatureController(core: core)
         let ciphers = CipherController(core: core)
         let macs = MACController(core: core)
-        on("sign", routes, SignRequest.self) { try await signatures.sign($0, $1, $2) }
+        on("sign", routes, SignRequest.self, quick: signatures.quickSignBatch) { try await signatures.sign($0, $1, $2) }
         on("verify", routes, VerifyRequest.self) { try await signatures.verify($0, $1, $2) }
         on("encrypt", routes, KeyedRequest<EncryptRequest>.self) { try await ciphers.encrypt($0.whole, $1, $2) }
         on("decrypt", routes, KeyedRequest<DecryptRequest>.self) { try await ciphers.decrypt($0.whole, $1, $2) }
@@ -29,32 +31,46 @@ struct BatchController {
         on("macverify", routes, MACVerifyRequest.self) { try await macs.verify($0, $1, $2) }
     }
 
-    private func on<Item: Decodable & Sendable, Body: Encodable & SendableMetatype>(
-        _ name: String, _ routes: RouteTable, _ type: Item.Type,
+    private func on<Item: Decodable & Sendable, Body: Encodable & Sendable>(
+        _ name: String, _ routes: RouteTable, _ type: Item.Type, quick: QuickHandler? = nil,
         _ handler: @escaping @Sendable (Item, KMSContext, Principal) async throws -> Body
     ) {
         let path = "/crypto/v1/keys/batch/" + name
-        routes.on(.post, path) { request, context, principal in
+        let signs = type == SignRequest.self
+        routes.on(.post, path, quick: quick) { request, context, principal in
             let items = try await request.json([Item].self)
             try BatchController.checkCount(items.count)
-            var results: [BatchResult<Body>] = []
-            var loggedOut: KMSError?
-            for item in items {
+            @Sendable func run(_ position: Int, as caller: () async throws -> Principal) async throws -> BatchResult<
+                Body
+            > {
+                let index = signs ? position : nil
                 do {
-                    if let loggedOut { throw loggedOut }
-                    // Those before may have taken seconds, in which rights were withdrawn.
-                    let principal = try await core.admission.principal(of: request, context)
-                    let body = try await handler(item, context, principal)
-                    results.append(BatchResult(status: 200, body: body, error: nil))
+                    return BatchResult(
+                        status: 200, index: index, body: try await handler(items[position], context, caller()))
                 } catch {
                     let error = try refusal(error, context)
-                    if error.status == .unauthorized { loggedOut = error }
                     if error.status == .forbidden {
                         try await core.audit.record(
                             AuditEvent(refusal: error, of: "POST \(path)", by: principal, context))
                     }
-                    results.append(BatchResult(status: error.status.code, body: nil, error: error.message))
+                    return BatchResult(status: error.status.code, index: index, error: error.message)
                 }
+            }
+            var results: [BatchResult<Body>] = []
+            if signs, items.count <= BatchController.maxConcurrent {
+                try await withThrowingTaskGroup { group in
+                    for position in items.indices { group.addTask { try await run(position) { principal } } }
+                    for try await result in group { results.append(result) }
+                }
+                return try .json(results.sorted { $0.index ?? 0 < $1.index ?? 0 })
+            }
+            for position in items.indices {
+                let result = try await run(position) {
+                    if let last = results.last, last.status == 401 { throw KMSError(.unauthorized, last.error ?? "") }
+                    // Those before may have taken seconds, in which rights were withdrawn.
+                    return try await core.admission.principal(of: request, context)
+                }
+                results.append(result)
             }
             return try .json(results)
         }

@@ -16,8 +16,10 @@ struct KeyedRequest<Request: KeyUseRequest>: Decodable, Sendable {
 }
 
 /// What became of an item: `error` is there when it failed.
-struct BatchResult<Body: Encodable>: Encodable {
+struct BatchResult<Body: Encodable & Sendable>: Encodable, Sendable {
     var status: Int
+    /// The position of the item. Only signatures have it.
+    var index: Int?
     var body: Body?
     var error: String?
 }

@@ -2,6 +2,7 @@ internal import FortanixAPI
 internal import Hummingbird
 internal import KMSModel
 internal import KMSStore
+internal import NIOCore
 internal import OpenSSLCrypto
 
 /// POST /crypto/v1/sign, /verify and /digest, with the older path-style twins under /crypto/v1/keys/{kid}.
@@ -32,14 +33,35 @@ struct SignatureController {
         return answer
     }
 
-    private func quickSign(_ request: QuickRequest) throws -> QuickWork? {
+    private func quickSign(_ request: QuickRequest) throws -> QuickPlan? {
         guard core.audit.flush == .soon, var body = SignRequest(plain: request.body) else { return nil }
         if let kid = request.kid { body.key = SobjectDescriptor(kid: kid) }
+        return try work(body, of: request, index: nil).map { QuickPlan(works: [$0]) }
+    }
+
+    func quickSignBatch(_ request: QuickRequest) throws -> QuickPlan? {
+        guard core.audit.flush == .soon else { return nil }
+        let items = request.body.withUnsafeReadableBytes {
+            $0.withMemoryRebound(to: UInt8.self) { SignRequest.list(plain: $0) }
+        }
+        guard let items else { return nil }
+        let works = try items.enumerated().compactMap { try work($1, of: request, index: $0) }
+        return works.count == items.count ? QuickPlan(works: works, isBatch: true) : nil
+    }
+
+    /// - Parameter index: the position in a batch.
+    private func work(_ body: SignRequest, of request: QuickRequest, index: Int?) throws -> QuickWork? {
         guard let key = try core.knownKey(body.key, for: .sign, by: request.principal) else { return nil }
         let signing = try Signing(body, key, core.engine)
         return QuickWork(length: signing.length) { [core, origin = request.origin, principal = request.principal] in
             guard let answer = try? signing.answer() else { return nil }
-            return QuickAnswer(json: answer.json.finish(), event: signing.event(origin, principal, core))
+            let event = signing.event(origin, principal, core)
+            guard let index else { return QuickAnswer(json: answer.json.finish(), event: event) }
+            var result = JSONText()
+            result.add("status", 200)
+            result.add("index", index)
+            result.add("body", answer.json)
+            return QuickAnswer(json: result.finish(), event: event)
         }
     }
 

@@ -140,7 +140,7 @@ final class QuickResponder: ChannelDuplexHandler, RemovableChannelHandler {
     }
 
     /// The request's turn has come: what has to be done for it, unless it goes the ordinary way.
-    func begin() -> QuickWork? {
+    func begin() -> QuickPlan? {
         guard isWaiting, let request = held else { return nil }
         let origin = RequestOrigin(clientAddress: clientAddress, started: request.started)
         let work = routes.work(request.head, request.body, on: request.route, from: origin)

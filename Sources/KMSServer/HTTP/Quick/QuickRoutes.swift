@@ -17,7 +17,7 @@ package struct QuickRequest: Sendable {
 
 /// What a quick handler has made.
 package struct QuickAnswer: Sendable {
-    /// Body of the 200 response.
+    /// The body of the 200 response, or an element of it.
     let json: [UInt8]
     /// Has to be recorded before the answer leaves.
     let event: AuditEvent
@@ -39,18 +39,26 @@ package struct QuickWork: Sendable {
     let perform: @Sendable () -> QuickAnswer?
 }
 
+/// The works of one request. If one of them fails, no result leaves, and the ordinary handler gets the request.
+package struct QuickPlan: Sendable {
+    /// At least one.
+    let works: [QuickWork]
+    /// The response is an array of the works' results.
+    var isBatch: Bool = false
+}
+
 /// Finds out, from what is in memory and on the event loop, what a request needs; nil when that is more, or when the
 /// request is refused.
 ///
 /// What this cannot answer, also every error, is left to the route's ordinary handler, so that there is one place for
 /// each sentence and each refusal's record.
-package typealias QuickHandler = @Sendable (QuickRequest) throws -> QuickWork?
+package typealias QuickHandler = @Sendable (QuickRequest) throws -> QuickPlan?
 
 /// The short way through the server, for the routes that are called thousands of times a second: no task, no router, no
 /// waiting. `QuickResponder` asks it before it passes a request on.
-final class QuickRoutes: Sendable {
+package final class QuickRoutes: Sendable {
     /// One of them. Only ":kid" may stand for something in its path.
-    final class Route: Sendable {
+    package final class Route: Sendable {
         /// As the router names it.
         let name: String
         private let pattern: String
@@ -58,7 +66,7 @@ final class QuickRoutes: Sendable {
         private let end: Substring
         let handler: QuickHandler
 
-        init(_ pattern: String, _ handler: @escaping QuickHandler) {
+        package init(_ pattern: String, _ handler: @escaping QuickHandler) {
             name = RouterPath(pattern).description
             self.pattern = pattern
             self.handler = handler
@@ -67,9 +75,11 @@ final class QuickRoutes: Sendable {
             end = parts.count > 1 ? parts[1] : ""
         }
 
-        fileprivate func matches(_ path: String) -> Bool {
+        package func matches(_ path: String) -> Bool {
             guard begin.utf8.count < pattern.utf8.count else { return path == pattern }
-            return path.utf8.count > begin.utf8.count + end.utf8.count && path.hasPrefix(begin) && path.hasSuffix(end)
+            // A kid is a UUID, so "batch" in its place is another route.
+            return path.utf8.count == begin.utf8.count + 36 + end.utf8.count && path.hasPrefix(begin)
+                && path.hasSuffix(end)
         }
 
         /// What stands in the place of ":kid".
@@ -134,7 +144,7 @@ final class QuickRoutes: Sendable {
     /// As `QuickHandler`.
     func work(
         _ head: HTTPRequestHead, _ body: ByteBuffer, on route: Route, from origin: RequestOrigin
-    ) -> QuickWork? {
+    ) -> QuickPlan? {
         guard let header = head.headers.first(name: "authorization"),
             let principal = try? admission.knownPrincipal(header, from: origin)
         else { return nil }

@@ -1,3 +1,4 @@
+internal import KMSModel
 internal import KMSStore
 internal import NIOCore
 
@@ -7,6 +8,27 @@ internal import NIOCore
 ///
 /// Not `Sendable`: it lives on its event loop.
 final class QuickTurn {
+    /// A request whose works have begun.
+    private final class Pending {
+        let responder: QuickResponder
+        let isBatch: Bool
+        var answers: [QuickAnswer?]
+        var remaining: Int
+
+        init(_ responder: QuickResponder, _ plan: QuickPlan) {
+            (self.responder, isBatch, remaining) = (responder, plan.isBatch, plan.works.count)
+            answers = Array(repeating: nil, count: remaining)
+        }
+    }
+
+    private struct Part {
+        let request: Pending
+        let index: Int
+        let work: QuickWork
+    }
+
+    private static let cores: Int = max(1, System.coreCount)
+
     /// After which the answers leave that are there.
     private static var mostTime: Duration { .milliseconds(1) }
     /// Works that are not short: more are not done on the event loop, nor by one task.
@@ -44,61 +66,69 @@ final class QuickTurn {
     private func end() {
         isEndDue = false
         let end = ContinuousClock.now + QuickTurn.mostTime
-        var others: [(responder: QuickResponder, work: QuickWork)] = []
+        var others: [Part] = []
         while !asked.isEmpty {
-            for (responder, work) in beginSome() {
-                if work.length == .short {
-                    done(work.perform(), for: responder)
-                } else {
-                    others.append((responder, work))
-                }
+            for part in beginSome() {
+                if part.work.length == .short { done(part.work.perform(), for: part) } else { others.append(part) }
             }
             if .now > end { break }
         }
         if !asked.isEmpty { scheduleEnd() }
         finish()
-        if others.count <= QuickTurn.mostTogether, others.allSatisfy({ $0.work.length == .middle }) {
-            for (responder, work) in others { done(work.perform(), for: responder) }
+        if others.count <= QuickTurn.mostTogether,
+            others.allSatisfy({ $0.work.length == .middle && !$0.request.isBatch })
+        {
+            for part in others { done(part.work.perform(), for: part) }
             finish()
         } else {
-            for start in stride(from: 0, to: others.count, by: QuickTurn.mostTogether) {
-                performElsewhere(others[start...].prefix(QuickTurn.mostTogether))
-            }
+            // Single requests are already spread over the event loops, but a batch arrives on one of them.
+            let tasks = others.contains(where: \.request.isBatch) ? QuickTurn.cores : 1
+            let size = min(QuickTurn.mostTogether, (others.count + tasks - 1) / tasks)
+            for start in stride(from: 0, to: others.count, by: size) { performElsewhere(others[start...].prefix(size)) }
         }
     }
 
     /// Reads and checks the next requests before any of them is performed.
-    private func beginSome() -> [(responder: QuickResponder, work: QuickWork)] {
-        var begun: [(responder: QuickResponder, work: QuickWork)] = []
+    private func beginSome() -> [Part] {
+        var begun: [Part] = []
         begun.reserveCapacity(QuickTurn.mostBegun)
         // Those that take the long way count, too: reading them has cost time.
         for _ in 0..<QuickTurn.mostBegun {
-            guard let responder = asked.popFirst() else { break }
-            if let work = responder.begin() { begun.append((responder, work)) }
+            guard begun.count < QuickTurn.mostBegun, let responder = asked.popFirst() else { break }
+            guard let plan = responder.begin() else { continue }
+            let request = Pending(responder, plan)
+            for (index, work) in plan.works.enumerated() {
+                begun.append(Part(request: request, index: index, work: work))
+            }
         }
         return begun
     }
 
     /// By one task, because the way there and back costs as much as the rest of a request. The answers have a turn of
     /// their own.
-    private func performElsewhere(_ others: ArraySlice<(responder: QuickResponder, work: QuickWork)>) {
-        let turn = NIOLoopBound((self, others.map(\.responder)), eventLoop: loop)
+    private func performElsewhere(_ others: ArraySlice<Part>) {
+        let turn = NIOLoopBound((self, others), eventLoop: loop)
         let works = others.map(\.work)
         Task.detached {
             let answers = works.map { $0.perform() }
             turn.eventLoop.execute {
-                let (turn, responders) = turn.value
-                for (responder, answer) in zip(responders, answers) { turn.done(answer, for: responder) }
+                let (turn, parts) = turn.value
+                for (part, answer) in zip(parts, answers) { turn.done(answer, for: part) }
                 turn.scheduleEnd()
             }
         }
     }
 
-    private func done(_ answer: QuickAnswer?, for responder: QuickResponder) {
-        guard let answer else { return responder.finish(nil) }
-        answered.append((responder, answer.json))
+    private func done(_ answer: QuickAnswer?, for part: Part) {
+        let request = part.request
+        request.answers[part.index] = answer
+        request.remaining -= 1
+        guard request.remaining == 0 else { return }
+        guard let answer, request.answers.allSatisfy({ $0 != nil }) else { return request.responder.finish(nil) }
+        let json = request.isBatch ? JSONText.array(request.answers.compactMap { $0?.json }) : answer.json
+        answered.append((request.responder, json))
         // Also when the connection is gone.
-        events.append(answer.event)
+        for case let answer? in request.answers { events.append(answer.event) }
     }
 
     /// Records what was done; then the answers leave.

@@ -27,7 +27,7 @@ def number(cell: str) -> float:
 
 
 # In seconds.
-SIGNATURE = 1 / measured("C_Sign, one thread: module ÷ libcurl")
+SIGNATURE = measured("KMS CPU, RSA-2048: kmsd ÷ openssl speed") / 1e6
 BLOCKING = 1 / measured("Handshakes/s, RSA-2048: blocking NGINX, kmsd")
 CPU, P256_CPU = (measured(f"Worker CPU, {kind}: kmsd ÷ key file") / 1e6 for kind in ("RSA-2048", "P-256"))
 KMS = {

@@ -11,15 +11,14 @@ from services.custom_nginx import PAGE, server
 
 
 @pytest.mark.parametrize("multi_accept", ["off", "on"])
-def test_full_and_partial_batches_start_without_another_event(nginx, distant, contexts, multi_accept):
+def test_full_and_partial_batches_start_without_another_event(nginx, kms, contexts, multi_accept):
     nginx.serve(nginx.site(), events=f"multi_accept {multi_accept};")
     assert visit(nginx.port, contexts[0]).error is None
-    distant.hang()
+    before = kms.signatures()
     with ExitStack() as stack:
         with nginx.suspended():
             clients = [stack.enter_context(begin_handshake(nginx.port, contexts[n % 2])) for n in range(19)]
-        wait_until(lambda: len(distant.held) >= 19, "19 concurrent signatures")
-        distant.go_on()
+        wait_until(lambda: kms.signatures() == before + 19, "19 signatures")
         assert [get(client) for client in clients] == [PAGE] * 19
 
 

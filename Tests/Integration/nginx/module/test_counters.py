@@ -47,7 +47,8 @@ def test_counters_are_current_after_an_outage(binaries, nginx, kms, folder, cont
     assert good["requests"] - good["failures"] == 20
     kms.stop()
     try:
-        assert successes(5, nginx, contexts) == 0
+        # Concurrent signatures would share a request.
+        assert not any(successes(1, nginx, contexts) for _ in range(5))
     finally:
         kms.start()
     end = totals(folder)

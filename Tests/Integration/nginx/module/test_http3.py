@@ -11,7 +11,7 @@ from clients.tls_client import visit
 from kms import P256_KEY
 from processes import output_of, run, wait_until
 from services.custom_nginx import PAGE
-from services.overlap import overlapping, paused
+from services.overlap import one_by_one, overlapping, paused
 
 pytestmark = [pytest.mark.slow, pytest.mark.http3]
 
@@ -36,9 +36,7 @@ def pause(nginx, distant, contexts, client):
     def pause(count, **options):
         assert visit(nginx.port, contexts[0]).error is None
         distant.hang()
-        clients = [client(**options).send() for _ in range(count)]
-        wait_until(lambda: len(distant.held) == count, f"{count} concurrent signatures")
-        return clients
+        return one_by_one([lambda: client(**options).send()] * count, distant)
 
     return pause
 

@@ -6,6 +6,7 @@ They use TCP, upstream keys, and HTTP/3 if this NGINX has it.
 import os
 import re
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -16,6 +17,7 @@ from kms import RSA_KEY
 from processes import free_port, open_files, output_of, own_kib, run, wait_until
 from services.custom_nginx import PAGE
 from services.distant_kms import DistantKMS
+from services.overlap import one_by_one
 
 pytestmark = pytest.mark.slow
 
@@ -114,14 +116,10 @@ class LongRun:
     def reset_paused_handshakes(self):
         """No node responds. A worker that blocks has at most one request at each."""
         count = self.clients // 2
-        over_tcp = [begin_handshake(self.nginx.port, self.contexts[number % 2]) for number in range(count)]
-        over_tcp += [send_to(self.proxy_port, REQUEST) for _ in range(count)]
-        over_quic = [self.quic_client() for _ in range(count * self.has_quic)]
+        starts = [partial(begin_handshake, self.nginx.port, self.contexts[number % 2]) for number in range(count)]
+        over_tcp = one_by_one(starts + [partial(send_to, self.proxy_port, REQUEST)] * count, *self.relays.values())
+        over_quic = one_by_one([self.quic_client] * count * self.has_quic, *self.relays.values())
         leaving = len(over_tcp) + len(over_quic)
-        wait_until(
-            lambda: sum(len(relay.held) for relay in self.relays.values()) >= self.clients + leaving,
-            "a concurrent signature of each client",
-        )
         for client in over_quic[::2]:
             client.send_out_of_turn(500)
         for client in over_quic:

@@ -8,7 +8,7 @@ import pytest
 from clients.tls_client import REQUEST, reset, send_to
 from processes import wait_until
 from services.custom_nginx import PAGE
-from services.overlap import overlapping
+from services.overlap import one_by_one, overlapping
 
 STREAM = "load_module /usr/lib/nginx/modules/ngx_stream_module.so;"
 
@@ -47,8 +47,7 @@ def test_handshakes_overlap(nginx, distant, context, version):
 def test_a_request_that_ends_cancels_the_signature(nginx, distant):
     serve(nginx)
     distant.hang()
-    staying, *leaving = (send_to(nginx.port, REQUEST) for _ in range(8))
-    wait_until(lambda: len(distant.held) == 8, "8 concurrent signatures")
+    staying, *leaving = one_by_one([partial(send_to, nginx.port, REQUEST)] * 8, distant)
     eventfds = nginx.eventfds()
     for client in leaving:
         reset(client)

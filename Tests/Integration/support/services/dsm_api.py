@@ -84,6 +84,8 @@ NEW_VALUES = {
 ALIASES = {
     "AddressPolicy": "AllowAll | AddressList",
     "AppGroups": "list[str] | dict(str, list[AppPermissions])",
+    "BatchSignRequest": "list[SignRequestEx]",
+    "BatchSignResponse": "list[BatchSignResponseInner]",
     "UserAccountMap": "dict(str, list[UserAccountFlags])",
     "UserGroupMap": "dict(str, list[UserGroupFlags])",
 }
@@ -208,7 +210,7 @@ class API:
                 raise Violation("the body is missing")
         elif route.body is None:
             raise Violation("the request takes no body")
-        elif route.body in self.fields:
+        elif route.body in self.fields or route.body in ALIASES:
             self._check(json.loads(body), route.body, "body", is_partial=method == "PATCH")
 
     def _check(self, value, kind: str, place: str, is_partial: bool = False):

@@ -144,11 +144,15 @@ class Transit:
         return answer
 
     def requests(self, path: str) -> int:
-        """How many requests to paths that begin so the node has answered, by its own audit log."""
+        """How many requests to paths that begin so the node has answered, by its own audit log.
+
+        Each item of a batch counts.
+        """
         count = 0
         for line in (self.home / "audit.log").read_text().splitlines():
             entry = json.loads(line)
-            count += entry["type"] == "response" and entry["request"]["path"].startswith(path)
+            if entry["type"] == "response" and entry["request"]["path"].startswith(path):
+                count += len((entry["request"].get("data") or {}).get("batch_input", [entry]))
         return count
 
     def denials(self) -> list[str]:

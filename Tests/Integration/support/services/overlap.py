@@ -14,6 +14,20 @@ from processes import wait_until
 from services.distant_kms import DistantKMS
 
 
+def one_by_one(starts: Sequence[Callable], *relays: DistantKMS) -> list:
+    """Starts each client when the KMS holds the request of the one before. Otherwise they could share a request."""
+
+    def held() -> int:
+        return sum(len(relay.held) for relay in relays)
+
+    clients = []
+    for start in starts:
+        before = held()
+        clients.append(start())
+        wait_until(lambda: held() > before, f"concurrent signature {len(clients)}", interval=0.002)
+    return clients
+
+
 @contextmanager
 def paused(distant: DistantKMS, clients: Sequence[Callable]) -> Iterator[list[Future]]:
     """Runs each client in a thread. Inside the block, the KMS holds a request of each; after it, all have finished.
@@ -24,9 +38,7 @@ def paused(distant: DistantKMS, clients: Sequence[Callable]) -> Iterator[list[Fu
     distant.hang()
     with ThreadPoolExecutor(len(clients)) as pool:
         try:
-            futures = [pool.submit(client) for client in clients]
-            wait_until(lambda: len(distant.held) >= len(clients), f"{len(clients)} concurrent signatures")
-            yield futures
+            yield one_by_one([partial(pool.submit, client) for client in clients], distant)
         finally:
             distant.go_on()
 
@@ -51,9 +63,4 @@ def pause_handshakes(
 ) -> list[ssl.SSLSocket]:
     """Clients whose signatures the KMS holds until `distant.go_on()`. The server must have signed before."""
     distant.hang()
-    clients = []
-    for number in range(count):
-        held = len(distant.held)
-        clients.append(begin_handshake(port, contexts[number % len(contexts)]))
-        wait_until(lambda: len(distant.held) > held, f"concurrent signature {number + 1}", interval=0.002)
-    return clients
+    return one_by_one([partial(begin_handshake, port, contexts[n % len(contexts)]) for n in range(count)], distant)

@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: Apache-2.0
+internal import CTaskScheduler
+internal import KMSBackend
+internal import KMSClient
+internal import KMSSupport
+
+/// Groups the signatures of a slot that wait at the same time.
+///
+/// Only tasks use it. They share one thread and switch only when they wait, so it needs no lock.
+final class SignatureBatcher: @unchecked Sendable {
+    private struct Lane: Hashable {
+        let group: BatchGroup
+        let allowsRetries: Bool
+    }
+
+    private struct State {
+        let generation: UInt64 = Gate.generation
+        /// The batches that still accept items.
+        var open: [Lane: SignatureBatch] = [:]
+        var signaturesInProgress: Int = 0
+        /// On the clock of `Deadline.now`.
+        var lastSent: UInt64 = 0
+        /// The nanoseconds that the last request took.
+        var latency: UInt64 = 0
+        var isRefused: Bool = false
+    }
+
+    /// With more signatures in progress, the slot is busy. It then sends only so many requests for each round trip.
+    private static var requestsPerRoundTrip: Int { 8 }
+    private static var maxDelayNanoseconds: UInt64 { 10_000_000 }
+
+    private let backend: any Backend & BatchSigner
+    private let label: String
+    @exclusivity(unchecked) private var state: State = State()
+
+    /// Returns nil if the slot has no batches.
+    init?(_ backend: any Backend, _ settings: Configuration.Slot) {
+        guard settings.batchesSignatures, let backend = backend as? any Backend & BatchSigner else { return nil }
+        (self.backend, label) = (backend, settings.label)
+    }
+
+    /// - Parameter isValid: verifies a signature of this request.
+    func sign(
+        _ request: SignatureRequest, keyBits: Int, deadline: Deadline, isValid: ([UInt8]) -> Bool
+    ) throws(BackendError) -> [UInt8] {
+        if state.generation != Gate.generation { state = State() }
+        guard !state.isRefused, !deadline.isOver, let group = backend.batchGroup(of: request, keyBits: keyBits) else {
+            return try backend.sign(request, deadline: deadline)
+        }
+        state.signaturesInProgress += 1
+        defer { state.signaturesInProgress -= 1 }
+        let item = SignatureBatch.Item(request, deadline: deadline)
+        let sent = submit(item, to: Lane(group: group, allowsRetries: deadline.allowsRetries))
+        defer { if let sent { state.latency = Deadline.now &- sent } }
+        switch item.wait() {
+        case .result(let result): return try result.get()
+        case .unverified(let signature):
+            return isValid(signature) ? signature : try backend.sign(request, deadline: deadline)
+        case .single(let refusal):
+            let signature = try backend.sign(request, deadline: deadline)
+            if let refusal, !state.isRefused {
+                state.isRefused = true
+                Log.warning(
+                    "slot \"\(label)\" now sends each signature alone, because its KMS refuses batches"
+                        + " (\(refusal.message)); allow them in the policy or proxy, or set batch_signatures = false")
+            }
+            return signature
+        }
+    }
+
+    /// Adds the item to the open batch. If there is none, it opens and sends one, and returns when the request began.
+    private func submit(_ item: SignatureBatch.Item, to lane: Lane) -> UInt64? {
+        if let batch = state.open[lane] {
+            batch.items.append(item)
+            if batch.items.count >= lane.group.limit {
+                state.open[lane] = nil
+                task_wake(batch.items.first?.task)
+            }
+            return nil
+        }
+        let batch = SignatureBatch(item)
+        state.open[lane] = batch
+        // Even without a delay, the tasks that are already queued run first.
+        _ = Gate.wait(for: nil, count: 0, milliseconds: min(delay, item.deadline.remaining / 2))
+        if state.open[lane] === batch { state.open[lane] = nil }
+        let now = Deadline.now
+        state.lastSent = now
+        batch.send(with: backend, deadline: item.deadline)
+        return now
+    }
+
+    /// The milliseconds for which a new batch stays open.
+    private var delay: Int {
+        guard state.signaturesInProgress > Self.requestsPerRoundTrip else { return 0 }
+        let interval = min(state.latency / UInt64(Self.requestsPerRoundTrip), Self.maxDelayNanoseconds)
+        return Int((interval - min(interval, Deadline.now &- state.lastSent)) / 1_000_000)
+    }
+}
