@@ -73,16 +73,16 @@ class Kms(ABC):
             list(pool.map(self._write_reference, names, sites))
         return sites
 
-    def at_distance(self, milliseconds: int, running: ExitStack) -> Token:
+    def at_distance(self, milliseconds: int, running: ExitStack, **settings: object) -> Token:
         """The token of this KMS behind a new relay, or without one for 0 ms."""
         if milliseconds == 0:
-            return self._direct
+            return self.token(**settings)
         log = Path(tempfile.mkdtemp(dir=self._directory)) / "relay.log"
         relay = Program([self._build.programs / "distance", self.server.port, milliseconds * 1000], log)
         running.callback(relay.stop)
-        return self.token(int(relay.wait_for(r"^distance: listening on 127\.0\.0\.1:(\d+)$")[1]))
+        return self.token(int(relay.wait_for(r"^distance: listening on 127\.0\.0\.1:(\d+)$")[1]), **settings)
 
-    def token(self, port: int = 0, /, **settings: str) -> Token:
+    def token(self, port: int = 0, /, **settings: object) -> Token:
         """The module with further settings, and with the KMS at `port` or at its own port."""
         file = Path(tempfile.mkdtemp(dir=self._directory)) / "module.conf"
         port, ca_file = port or self.server.port, self.server.ca_file

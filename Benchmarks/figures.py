@@ -67,14 +67,13 @@ def audit_bytes(bed: Testbed) -> list[float]:
 FIGURES = [
     Figure("Handshakes/s, RSA-2048: blocking NGINX, kmsd", rate(KeyInKMS(RSA, blocks=True))),
     Figure("Handshakes/s, P-256: blocking NGINX, kmsd at 50 ms", rate(KeyInKMS(P256, 50, blocks=True))),
-    Figure("Handshakes/s, P-256: NGINX, OpenBao at 50 ms", rate(KeyInKMS(P256, 50, openbao=True))),
     Figure("Handshakes/s, P-256: HAProxy, kmsd at 50 ms", rate(OtherServer(P256, 50, program=pausing.haproxy))),
     Figure(
         "Handshakes/s, P-256: Traffic Server, kmsd at 50 ms",
         rate(OtherServer(P256, 50, program=pausing.traffic_server)),
     ),
     Figure("Extra seconds of nginx -t: 1,000 sites, kmsd at 50 ms", many_sites.extra_seconds),
-    Figure("KMS requests for each handshake", requests_per_handshake, at_most(1)),
+    Figure("KMS requests for each handshake", requests_per_handshake, at_most(0.2)),
     Figure("Memory for loading the module, MiB", module_mib, at_most(8)),
     Figure(f"Memory of kmsd during {SIGNATURES:,} signatures, MiB", kmsd_mib, at_most(70)),
     Figure("Audit log for each signature, bytes", audit_bytes),

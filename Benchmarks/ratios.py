@@ -2,13 +2,13 @@
 
 import statistics
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from signatures import KmsdSigns, LibcurlSigns, ModuleSigns, OpenBaoSigns, OpenSSLSpeed
 from sites import P256, RSA
 from table import Result, Target, at_least, at_most, margin, number
 from testbed import Subject
-from tls_servers import HTTP3, KeyFile, KeyInKMS, SoftHSM
+from tls_servers import HTTP3, KeyFile, KeyInKMS, KMSUnderNginx, LoneHandshake, SoftHSM
 from turns import Sample
 
 
@@ -36,28 +36,32 @@ class Ratio:
         return Result(self.title, mean, (mean - error, mean + error), self.target, absolute)
 
 
+def batches(title: str, subject: KeyInKMS, target: Target) -> Ratio:
+    return Ratio(f"{title} ÷ batches off", subject, replace(subject, batches=False), target, cpu=True)
+
+
 RATIOS = [
-    Ratio("NGINX, RSA-2048: kmsd ÷ key file", KeyInKMS(RSA), KeyFile(RSA), at_least(1)),
-    Ratio("NGINX, RSA-2048: kmsd at 10 ms ÷ key file", KeyInKMS(RSA, 10), KeyFile(RSA)),
+    Ratio("NGINX, RSA-2048: kmsd ÷ key file", KeyInKMS(RSA), KeyFile(RSA), at_least(1.15)),
     Ratio("NGINX, RSA-2048: kmsd at 50 ms ÷ key file", KeyInKMS(RSA, 50), KeyFile(RSA)),
     Ratio("NGINX, RSA-2048: kmsd ÷ SoftHSM", KeyInKMS(RSA), SoftHSM(RSA), at_least(1.3)),
     Ratio(
         "NGINX, RSA-2048, two workers: kmsd ÷ SoftHSM", KeyInKMS(RSA, workers=2), SoftHSM(RSA, workers=2), at_least(1.1)
     ),
     Ratio("NGINX, P-256: kmsd ÷ key file", KeyInKMS(P256), KeyFile(P256), at_least(0.85)),
-    Ratio("NGINX, P-256: kmsd at 10 ms ÷ key file", KeyInKMS(P256, 10), KeyFile(P256)),
-    Ratio("NGINX, P-256: kmsd at 50 ms ÷ key file", KeyInKMS(P256, 50), KeyFile(P256)),
+    Ratio("NGINX, P-256: kmsd at 50 ms ÷ key file", KeyInKMS(P256, 50), KeyFile(P256), at_least(0.8)),
+    Ratio("NGINX, P-256: OpenBao at 50 ms ÷ key file", KeyInKMS(P256, 50, openbao=True), KeyFile(P256), at_least(0.75)),
     Ratio("NGINX, P-256: kmsd ÷ SoftHSM", KeyInKMS(P256), SoftHSM(P256)),
     Ratio("HTTP/3, P-256: kmsd at 50 ms ÷ kmsd at 0 ms", HTTP3(P256, 50), HTTP3(P256), at_least(0.9)),
-    Ratio("Worker CPU, RSA-2048: kmsd ÷ key file", KeyInKMS(RSA), KeyFile(RSA), at_most(0.7), cpu=True),
-    Ratio("Worker CPU, P-256: kmsd ÷ key file", KeyInKMS(P256), KeyFile(P256), at_most(1.25), cpu=True),
+    Ratio("Worker CPU, RSA-2048: kmsd ÷ key file", KeyInKMS(RSA), KeyFile(RSA), at_most(0.6), cpu=True),
+    Ratio("Worker CPU, P-256: kmsd ÷ key file", KeyInKMS(P256), KeyFile(P256), at_most(1.12), cpu=True),
     Ratio("NGINX, P-256 key file: with our module ÷ without", KeyFile(loads_module=True), KeyFile(), at_least(0.95)),
     Ratio("Signatures, RSA-2048: kmsd ÷ openssl speed", KmsdSigns(RSA), OpenSSLSpeed(RSA), at_least(0.8)),
     Ratio("Signatures, P-256: kmsd ÷ openssl speed", KmsdSigns(P256), OpenSSLSpeed(P256), at_least(0.25)),
     Ratio("Signatures, P-256: kmsd ÷ OpenBao", KmsdSigns(P256), OpenBaoSigns(P256), at_least(3.3)),
     Ratio("KMS CPU, RSA-2048: kmsd ÷ openssl speed", KmsdSigns(RSA), OpenSSLSpeed(RSA), cpu=True),
     Ratio("KMS CPU, P-256: kmsd ÷ OpenBao", KmsdSigns(P256), OpenBaoSigns(P256), cpu=True),
-    Ratio("C_Sign, one thread: module ÷ libcurl", ModuleSigns(1), LibcurlSigns(1), at_least(0.95)),
-    Ratio("C_Sign, eight threads: module ÷ libcurl", ModuleSigns(8), LibcurlSigns(8), at_least(0.95)),
-    Ratio("C_Sign, eight threads, no verification: module ÷ libcurl", ModuleSigns(8, verifies=False), LibcurlSigns(8)),
+    batches("KMS CPU, P-256 handshake: kmsd", KMSUnderNginx(), at_most(0.65)),
+    batches("KMS CPU, P-256 handshake: OpenBao", KMSUnderNginx(openbao=True), at_most(0.35)),
+    batches("Time of a lone handshake: kmsd", LoneHandshake(), at_most(1.02)),
+    Ratio("C_Sign, eight threads, no verification: module ÷ libcurl", ModuleSigns(8), LibcurlSigns(8)),
 ]

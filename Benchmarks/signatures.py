@@ -84,15 +84,14 @@ class OpenSSLSpeed:
 
 @dataclass(frozen=True)
 class ModuleSigns:
-    """C_Sign with an RSA-2048 key in kmsd. By default, the module verifies each signature."""
+    """C_Sign with an RSA-2048 key in kmsd. The module does not verify, because libcurl does not either."""
 
     threads: int
-    verifies: bool = True
     seconds = 0.025
 
     def start(self, bed: Testbed) -> LoadGenerator:
         checked_key(bed, RSA)
-        token = bed.kmsd.token() if self.verifies else bed.kmsd.token(verify_signatures="off")
+        token = bed.kmsd.token(verify_signatures="off")
         command = [bed.build.programs / "sign", token.module, token.label, token.pin, RSA, self.threads]
         return LoadGenerator(command, bed, environment=token.environment)
 

@@ -10,10 +10,10 @@ from debian_roots import nginx_module_for
 from sites import P256, Site, with_private_key
 from testbed import Testbed
 from tokens import KEY, Token, softhsm_token
-from turns import LoadGenerator
+from turns import LoadGenerator, Sample
 
 # Concurrent clients that keep a worker busy, by the latency of the KMS in milliseconds.
-CLIENTS = {0: 32, 10: 96, 50: 320}
+CLIENTS = {0: 32, 50: 320}
 
 
 @dataclass(frozen=True)
@@ -25,7 +25,7 @@ class TLSServer(ABC):
 
     @property
     def seconds(self) -> float:
-        return {0: 0.05, 10: 0.15, 50: 0.5}[self.latency]
+        return {0: 0.05, 50: 0.5}[self.latency]
 
     @property
     def clients(self) -> int:
@@ -70,6 +70,7 @@ class KeyInKMS(TLSServer):
 
     openbao: bool = False
     blocks: bool = False
+    batches: bool = True
 
     @property
     def clients(self) -> int:
@@ -79,8 +80,39 @@ class KeyInKMS(TLSServer):
         kms = bed.openbao if self.openbao else bed.kmsd
         (site,) = kms.sites(self.kind, [f"{directory.name}-key"])
         module = None if self.blocks else bed.build.nginx_module
-        main, environment = nginx.kms_setup(kms.at_distance(self.latency, bed), directory, module)
+        token = kms.at_distance(self.latency, bed, **({} if self.batches else {"batch_signatures": False}))
+        main, environment = nginx.kms_setup(token, directory, module)
         return nginx.Nginx(directory, self.workers, site.key, site.certificate, main, None, environment)
+
+
+class KMSUnderNginx(KeyInKMS):
+    """The CPU time is that of the KMS."""
+
+    @property
+    def seconds(self) -> float:
+        """Several commits of the audit log fall into one turn."""
+        return 0.4
+
+    def start(self, bed: Testbed) -> LoadGenerator:
+        clients = super().start(bed)
+        clients.measured_pid = (bed.openbao if self.openbao else bed.kmsd).server.pid
+        return clients
+
+
+class WallClock(LoadGenerator):
+    """Reports the duration of an operation in place of its CPU time."""
+
+    def __call__(self, seconds: float) -> Sample:
+        rate = super().__call__(seconds).rate
+        return Sample(rate, 1e6 / rate)
+
+
+class LoneHandshake(KeyInKMS):
+    """One client makes one handshake after the other."""
+
+    def start(self, bed: Testbed) -> LoadGenerator:
+        server = bed.own(self.serve(bed, bed.new_directory()))
+        return WallClock([bed.build.programs / self.load_generator, server.port, 1], bed)
 
 
 class HTTP3(TLSServer):

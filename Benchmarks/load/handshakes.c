@@ -89,10 +89,11 @@ int main(int argc, char **argv)
     address.sin_family = AF_INET;
     address.sin_port = htons((uint16_t)atoi(argv[1]));
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    clients = atoi(argv[2]) / THREADS;
-    if (clients < 1 || clients > MAX_CLIENTS) fail("CLIENTS must be from 2 to 1024");
+    int threads = atoi(argv[2]) == 1 ? 1 : THREADS;
+    clients = atoi(argv[2]) / threads;
+    if (clients < 1 || clients > MAX_CLIENTS) fail("CLIENTS must be from 1 to 1024");
     context = SSL_CTX_new(TLS_client_method());
     if (!context || SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) != 1) fail("out of memory");
-    turns_serve(THREADS, NULL, turn);
+    turns_serve(threads, NULL, turn);
     return 0;
 }
