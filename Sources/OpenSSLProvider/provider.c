@@ -39,6 +39,7 @@ static void list_kind(struct provider *provider, enum key_kind kind) {
     append(lists->encoders, names, PROPERTIES(provider, ",output=text"), text_encoder);
     append(lists->encoders, names, PROPERTIES(provider, ",output=pem,structure=PrivateKeyInfo"), pem_encoder);
     append(lists->encoders, names, PROPERTIES(provider, ",output=pem,structure=type-specific"), pem_encoder);
+    append(lists->encoders, names, PROPERTIES(provider, ",output=der,structure=SubjectPublicKeyInfo"), public_encoder);
 }
 
 static void list_algorithms(struct provider *provider) {

@@ -17,7 +17,7 @@ typedef void (*dispatch_function)(void);
 /* What an activation offers. Each list ends with an empty entry. */
 struct algorithms {
     OSSL_ALGORITHM key_managers[KEY_KIND_COUNT + 1], signatures[KEY_KIND_COUNT + 1], ciphers[KEY_KIND_COUNT + 1];
-    OSSL_ALGORITHM decoders[2 * KEY_KIND_COUNT + 2], encoders[3 * KEY_KIND_COUNT + 1], stores[2];
+    OSSL_ALGORITHM decoders[2 * KEY_KIND_COUNT + 2], encoders[4 * KEY_KIND_COUNT + 1], stores[2];
 };
 
 /*
@@ -53,7 +53,7 @@ static inline int openssl_has_ended(void) { return !OPENSSL_init_crypto(0, NULL)
 extern const OSSL_DISPATCH *const key_managers[KEY_KIND_COUNT];
 extern const OSSL_DISPATCH rsa_signature[], ecdsa_signature[], message_signature[];
 extern const OSSL_DISPATCH pem_decoder[], *const key_decoders[KEY_KIND_COUNT], *const pkcs8_decoders[KEY_KIND_COUNT];
-extern const OSSL_DISPATCH text_encoder[], pem_encoder[];
+extern const OSSL_DISPATCH text_encoder[], pem_encoder[], public_encoder[];
 extern const OSSL_DISPATCH rsa_encryption[];
 extern const OSSL_DISPATCH key_store[];
 

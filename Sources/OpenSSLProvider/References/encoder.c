@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The output for a private key of the KMS: as text its name and public key, and as PEM a key reference. The default
- * provider encodes public keys.
+ * provider encodes public keys, but .NET does not load it, and needs a SubjectPublicKeyInfo.
  */
 #include <openssl/asn1.h>
 #include <openssl/bio.h>
@@ -9,6 +9,7 @@
 #include <openssl/core_names.h>
 #include <openssl/evp.h>
 #include <openssl/pem.h>
+#include <openssl/x509.h>
 
 #include "../key.h"
 
@@ -78,3 +79,24 @@ static int encode(struct key *key, OSSL_CORE_BIO *to, int write(BIO *, const str
 
 ENCODER(text_encoder, write_text);
 ENCODER(pem_encoder, write_reference);
+
+static int selects_public(void *provider, int selection) {
+    (void)provider;
+    return (selection & OSSL_KEYMGMT_SELECT_KEYPAIR) == OSSL_KEYMGMT_SELECT_PUBLIC_KEY;
+}
+
+static int encode_public(
+    void *provider, OSSL_CORE_BIO *to, const void *data, const OSSL_PARAM abstract[], int selection,
+    OSSL_PASSPHRASE_CALLBACK *passphrase, void *passphrase_argument) {
+    (void)provider, (void)abstract, (void)selection, (void)passphrase, (void)passphrase_argument;
+    const struct key *key = data;
+    BIO *output = key != NULL && key->public_half != NULL ? BIO_new_from_core_bio(key->provider->library, to) : NULL;
+    int is_done = output != NULL && i2d_PUBKEY_bio(output, key->public_half);
+    BIO_free(output);
+    return is_done;
+}
+
+const OSSL_DISPATCH public_encoder[] = {
+    DISPATCH(OSSL_FUNC_ENCODER_NEWCTX, new_encoder), DISPATCH(OSSL_FUNC_ENCODER_FREECTX, free_encoder),
+    DISPATCH(OSSL_FUNC_ENCODER_DOES_SELECTION, selects_public), DISPATCH(OSSL_FUNC_ENCODER_ENCODE, encode_public),
+    DISPATCH_END};

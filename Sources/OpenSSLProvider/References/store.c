@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Keys by their name in the KMS, wherever a program takes the address of one: `kms:NAME`. */
+#include <openssl/core_names.h>
+#include <openssl/core_object.h>
 #include <openssl/crypto.h>
+#include <openssl/evp.h>
 #include <openssl/params.h>
+#include <openssl/store.h>
 #include <string.h>
 
 #include "../errors.h"
@@ -13,6 +17,9 @@ static const char scheme[] = "kms:";
 struct address {
     const struct provider *provider;
     int is_loaded;
+    /* An OSSL_STORE_INFO_ type, or 0: then the public key follows the private key, as BIND needs it. */
+    int expected;
+    struct key *next;
     /* Has neither label nor id if the engine's key ID is invalid. */
     struct key_name name;
 };
@@ -31,11 +38,36 @@ static void *open_address(void *provider, const char *uri) {
     return NULL;
 }
 
+static struct key *public_key_of(const struct key *key) {
+    struct key *copy = key_new(key->provider, key->kind);
+    if (copy != NULL && EVP_PKEY_up_ref(key->public_half)) copy->public_half = key->public_half;
+    return copy;
+}
+
+static int hand_over_certificate(struct key *key, OSSL_CALLBACK *callback, void *argument) {
+    int type = OSSL_OBJECT_CERT;
+    size_t length = 0;
+    unsigned char *der = token_certificate(key->provider, &key->private_half, key->public_half, &length);
+    const OSSL_PARAM found[] = {
+        OSSL_PARAM_int(OSSL_OBJECT_PARAM_TYPE, &type), OSSL_PARAM_octet_string(OSSL_OBJECT_PARAM_DATA, der, length),
+        OSSL_PARAM_END};
+    int result = der != NULL && callback(found, argument);
+    if (der == NULL) {
+        raise_error(key->provider, ERROR_KEY, "the key has no certificate; import one, or use the setting certificates");
+    }
+    OPENSSL_free(der);
+    key_release(key);
+    return result;
+}
+
 static int load(
     void *data, OSSL_CALLBACK *callback, void *argument, OSSL_PASSPHRASE_CALLBACK *passphrase,
     void *passphrase_argument) {
     (void)passphrase, (void)passphrase_argument;
     struct address *address = data;
+    struct key *next = address->next;
+    address->next = NULL;
+    if (next != NULL) return key_hand_over(next, callback, argument);
     address->is_loaded = 1;
     if (address->name.label == NULL && address->name.id == NULL) {
         /* The key ID can contain a PIN, so the message does not repeat it. */
@@ -47,23 +79,31 @@ static int load(
     struct reference reference = {.name = address->name};
     address->name = (struct key_name){0};
     struct key *key = key_find(address->provider, &reference);
-    return key != NULL && key_hand_over(key, callback, argument);
+    if (key == NULL) return 0;
+    if (address->expected == OSSL_STORE_INFO_CERT) return hand_over_certificate(key, callback, argument);
+    /* OpenSSL skips an object that it does not expect. */
+    if (address->expected == 0 || address->expected == OSSL_STORE_INFO_PUBKEY) address->next = public_key_of(key);
+    return key_hand_over(key, callback, argument);
 }
 
-static int is_at_end(void *data) { return ((const struct address *)data)->is_loaded; }
+static int is_at_end(void *data) {
+    const struct address *address = data;
+    return address->is_loaded && address->next == NULL;
+}
 
-static int close_address(void *address) {
-    key_name_clear(&((struct address *)address)->name);
+static int close_address(void *data) {
+    struct address *address = data;
+    if (address->next != NULL) key_release(address->next);
+    key_name_clear(&address->name);
     OPENSSL_free(address);
     return 1;
 }
 
-/* OpenSSL says what it expects; there is a private key, whatever it is. */
 static const OSSL_PARAM *settable(void *provider) {
     (void)provider;
     static const OSSL_PARAM parameters[] = {
         OSSL_PARAM_utf8_string(STORE_ENGINE_KEY, NULL, 0), OSSL_PARAM_utf8_string(STORE_ENGINE_PIN, NULL, 0),
-        OSSL_PARAM_END};
+        OSSL_PARAM_int(OSSL_STORE_PARAM_EXPECT, NULL), OSSL_PARAM_END};
     return parameters;
 }
 
@@ -77,6 +117,8 @@ static const char *text_of(const OSSL_PARAM parameters[], const char *name) {
 static int set_parameters(void *address, const OSSL_PARAM parameters[]) {
     struct key_name *name = &((struct address *)address)->name;
     const char *key_id = text_of(parameters, STORE_ENGINE_KEY), *pin = text_of(parameters, STORE_ENGINE_PIN);
+    const OSSL_PARAM *expected = OSSL_PARAM_locate_const(parameters, OSSL_STORE_PARAM_EXPECT);
+    if (expected != NULL && !OSSL_PARAM_get_int(expected, &((struct address *)address)->expected)) return 0;
     if (key_id == NULL) return 1;
     key_name_clear(name);
     if (!key_name_parse_for_engine(key_id, name) || name->pin != NULL || pin == NULL || pin[0] == '\0') return 1;

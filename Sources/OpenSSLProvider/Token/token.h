@@ -35,6 +35,10 @@ struct token_status token_find(
 /* The label of a key that has been looked up, for OPENSSL_free; or NULL. */
 char *token_label(const struct provider *provider, const struct token_key *key);
 
+/* The key's certificate with the latest expiry, as DER for OPENSSL_free; or NULL. */
+unsigned char *token_certificate(
+    const struct provider *provider, const struct token_key *key, const EVP_PKEY *public_half, size_t *length);
+
 void token_release(const struct provider *provider, struct token_key *key);
 
 #endif
