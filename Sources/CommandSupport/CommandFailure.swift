@@ -35,6 +35,8 @@ package struct CommandFailure: Error {
 
     /// What a caller may branch on besides the code.
     package enum Cause: Sendable, Equatable {
+        /// The KMS lacks the operation.
+        case unsupported
         case refusal(KnownRefusal)
         case invalidRequest
         /// The credential lacks a permission.

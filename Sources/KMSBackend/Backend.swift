@@ -154,6 +154,7 @@ package struct KeyQuery: Hashable, Sendable {
     package var label: String?
     /// CKA_ID, where the KMS stores one; what follows from a public key, it does not know.
     package var storedID: [UInt8]?
+    package var wantsCertificates: Bool = true
 
     package init(label: String? = nil, storedID: [UInt8]? = nil) {
         self.label = label

@@ -39,6 +39,8 @@ package struct KeyDescription: Sendable, Hashable {
     /// Activation and deactivation, when set, in seconds since the epoch.
     package var startSeconds: Int64?
     package var endSeconds: Int64?
+    /// A later version with the same key pair signs in its place until then; `Int64.max` if that never expires.
+    package var renewedUntil: Int64?
     /// The key whose name this one took in a rotation, if the KMS links them.
     package var predecessor: KeyID?
 

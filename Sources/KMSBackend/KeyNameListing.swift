@@ -9,8 +9,8 @@ package protocol KeyNameListing: Sendable {
     /// The name under which the listing has the key of a search; nil if the listing cannot tell.
     func listedName(for query: KeyQuery) -> String?
 
-    /// `page` is nil for the first page, then the `next` of the previous one.
-    func listNames(page: PageToken?, deadline: Deadline) throws(BackendError) -> KeyNamePage
+    /// `page` is nil for the first page, then the `next` of the previous one. Without `size`, pages are large.
+    func listNames(page: PageToken?, size: Int?, deadline: Deadline) throws(BackendError) -> KeyNamePage
 }
 
 extension KeyNameListing {

@@ -16,6 +16,8 @@ package struct KeySpecification: Sendable {
     package var algorithmNumber: UInt?
     package var operations: KeyOperations
     package var isTransient: Bool
+    /// A program imports a public key without its private key.
+    package var isPublicOnly: Bool = false
     /// As `KeyDescription.attributes`.
     package var attributes: [String: [UInt8]]
 
@@ -27,20 +29,30 @@ package struct KeySpecification: Sendable {
         attributes = [:]
     }
 
-    /// For a KMS that stores no attributes: fails if the key would lose one by which programs find or understand it.
-    package func requireNoAttributes(butLabel label: String, id: String, doing: String) throws(BackendError) {
-        let meaningful = [
+    package static var storageRemedy: String {
+        "Set object_dir in the module's configuration to keep IDs, labels and certificates in a directory."
+    }
+
+    /// Whether programs find or understand a key by this attribute.
+    package static func isMeaningful(_ attribute: String) -> Bool {
+        [
             "label", "id", "subject", "start-date", "end-date", "key-type", "key-gen-mechanism", "allowed-mechanisms",
             "always-authenticate",
         ]
+        .contains(attribute.hasPrefix("public-") ? String(attribute.dropFirst(7)) : attribute)
+    }
+
+    /// For a KMS that stores no attributes: fails if the key would lose one by which programs find or understand it.
+    package func requireNoAttributes(butLabel label: String, id: String, doing: String) throws(BackendError) {
         let kept = ["label": label, "id": id]
         let lost = attributes.first { attribute, value in
             let attribute = attribute.hasPrefix("public-") ? String(attribute.dropFirst(7)) : attribute
-            return meaningful.contains(attribute) && !value.isEmpty && kept[attribute].map { Array($0.utf8) } != value
+            return Self.isMeaningful(attribute) && !value.isEmpty && kept[attribute].map { Array($0.utf8) } != value
         }
         guard let lost else { return }
         throw BackendError(
-            .invalid, "\(doing): the KMS cannot store \"\(lost.key)\" with a key; omit it. The id will be \(id)")
+            .invalid, "\(doing): the KMS cannot store \"\(lost.key)\" with a key, whose id is \(id)",
+            remedy: Self.storageRemedy)
     }
 }
 

@@ -28,6 +28,12 @@ protocol BackendKind {
     /// a node that cannot serve now (503), a request that is wrong (400). It decides about further tries.
     static var statusOf: (@Sendable (HTTPResponse) -> Int)? { get }
 
+    /// Whether a 500 is retried at the same endpoint, because many servers are behind it.
+    static var retriesInternalErrors: Bool { get }
+
+    /// A well-formed credential that no KMS accepts, for doctor.
+    static var invalidCredential: String { get }
+
     static var remedies: Remedies { get }
 
     /// The part of a credential that stays the same when its secret is replaced; nil if there is none.
@@ -45,6 +51,10 @@ extension BackendKind {
     ) throws(ConfigurationError) {}
 
     static var statusOf: (@Sendable (HTTPResponse) -> Int)? { nil }
+
+    static var retriesInternalErrors: Bool { false }
+
+    static var invalidCredential: String { "AKIAINVALIDCREDENTIAL:invalid" }
 
     static func principal(of credential: Secret) -> String? { nil }
 }
@@ -78,18 +88,30 @@ package protocol BackendSettings: Sendable {
 
     /// Likely mistakes that do not stop the slot.
     var warnings: [String] { get }
+
+    /// A file whose token is replaced regularly, so that each process must be able to read it.
+    var tokenFile: String? { get }
 }
 
 extension BackendSettings {
     package var missingCredential: (cause: String, remedy: String)? { nil }
     package var keyLocation: String? { nil }
     package var warnings: [String] { [] }
+    package var tokenFile: String? { nil }
 }
 
 extension Configuration.Slot {
-    package var missingCredential: (cause: String, remedy: String)? { own?.missingCredential }
+    package var missingCredential: (cause: String, remedy: String)? {
+        credentialFailure.map { ($0, "Correct it, or log in with a PIN.") } ?? own?.missingCredential
+    }
 
-    package var warnings: [String] { own?.warnings ?? [] }
+    package var tokenFile: String? { own?.tokenFile }
+
+    package var invalidCredential: String { BackendTable.kind(backend).invalidCredential }
+
+    package var warnings: [String] {
+        credentialFailure.map { [$0 + "; only a login with a PIN works"] } ?? own?.warnings ?? []
+    }
 
     /// Ends a message about a key that was not found. It may be empty.
     package var inKeyLocation: String { own?.keyLocation.map { " in \($0)" } ?? "" }

@@ -29,6 +29,7 @@ extension Configuration.Slot {
         options.slowMilliseconds = log.slowMilliseconds
         options.maximumRequests = maximumConcurrentRequests
         options.statusOf = BackendTable.kind(backend).statusOf
+        options.retriesInternalErrors = BackendTable.kind(backend).retriesInternalErrors
         return options
     }
 

@@ -67,6 +67,7 @@ package struct SlotKeys: Sendable {
         let cause: String
         do throws(BackendError) {
             let found = try backend.keys(named: name, deadline: deadline)
+            if let notice = found.spellingNotice(for: name) { warn(notice) }
             guard found.isEmpty else { return found }
             cause = "the KMS has no such key\(inLocation), or does not show it to this credential"
         } catch {
@@ -75,5 +76,15 @@ package struct SlotKeys: Sendable {
         }
         warn("the keys setting lists \"\(name)\", which is not available: \(cause)")
         return []
+    }
+}
+
+extension [KeyDescription] {
+    /// Azure finds a name in any case, but programs compare labels exactly.
+    package func spellingNotice(for entry: String) -> String? {
+        guard !contains(where: { $0.name == entry }),
+            let key = first(where: { $0.name.lowercased() == entry.lowercased() })
+        else { return nil }
+        return "the keys setting lists \"\(entry)\", but programs find this key only as \"\(key.name)\""
     }
 }

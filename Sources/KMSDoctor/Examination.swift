@@ -34,6 +34,7 @@ extension Diagnosis {
             for step in Step.Name.usual.dropFirst() { skip(step, slot: nil, "not tried") }
             return
         }
+        targets = plan.targets
         for warning in plan.warnings {
             warn(.configuration, slot: nil, subject: warning.variable, warning.detail, remedy: warning.remedy)
         }
@@ -44,6 +45,7 @@ extension Diagnosis {
             // A key can have another name in a fallback.
             let isFallback = plan.targets.contains { $0.slot.fallback == target.slot.label }
             nodes(of: target, keys: isFallback ? [] : keys)
+            expiry(in: target.slot, keys: keys, nginx: nginx)
             fallback(of: target.slot, isFallback: isFallback, keys: keys, nginx: nginx, options)
         }
         if let folder = plan.countersDirectory { counters(folder, nginx: nginx) }

@@ -24,14 +24,31 @@ package struct AlgorithmBinding: Sendable, Hashable {
         self.name = name
     }
 
+    /// The request for a key that signs with any hash.
+    package static var rawPKCS1: AlgorithmBinding { AlgorithmBinding(.pkcs1, nil, name: "raw") }
+
     /// Why the key cannot be used with this scheme and these hashes; nil if it can.
     package func obstacle(to scheme: Scheme, _ hashes: [HashAlgorithm]) -> String? {
-        scheme == self.scheme && hashes.allSatisfy { $0 == hash ?? $0 } ? nil : explanation
+        if scheme == self.scheme, hashes.allSatisfy({ $0 == hash ?? $0 }) { return nil }
+        let wanted = Set(hashes).count == 1 ? hashes.first.map { " with \($0.rawValue)" } : nil
+        return "the program asks for \(scheme.rawValue)\(wanted ?? ""), but \(limit)"
     }
 
-    package var explanation: String {
+    private var limit: String {
         "its algorithm\(name.map { " \($0)" } ?? "") allows only \(scheme.rawValue)"
-            + (hash.map { " with \($0.rawValue)" } ?? "") + (nginxDirectives.map { "; NGINX needs: \($0)" } ?? "")
+            + (hash.map { " with \($0.rawValue)" } ?? "")
+    }
+
+    package var explanation: String { limit + (nginxDirectives.map { "; NGINX needs: \($0)" } ?? "") }
+
+    /// What helps a program that has asked for `wanted`.
+    package func remedy(for wanted: Scheme) -> String {
+        guard let nginxDirectives, wanted == .pkcs1 || wanted == .pss else { return "Use a key with that algorithm." }
+        let key =
+            wanted == .pss
+            ? "TLS 1.3 needs a key from --padding pss."
+            : "Code signing and SSH need a PKCS #1 key: kmsctl key generate --padding raw-pkcs1."
+        return "\(key) If the program is NGINX, it can keep this key with: \(nginxDirectives)"
     }
 
     /// A signature algorithm that the key allows.

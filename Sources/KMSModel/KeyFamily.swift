@@ -57,12 +57,13 @@ package enum KeyFamily: CaseIterable, Sendable {
             Row(
                 type: .mldsa, operations: [.sign], signatures: [.mldsa(nil)],
                 parameterSets: [
-                    ("ML-DSA-44", "2.16.840.1.101.3.4.3.17", 1_312, 2_420, [4, 4]),
-                    ("ML-DSA-65", "2.16.840.1.101.3.4.3.18", 1_952, 3_309, [6, 5]),
-                    ("ML-DSA-87", "2.16.840.1.101.3.4.3.19", 2_592, 4_627, [8, 7]),
+                    ("ML-DSA-44", "2.16.840.1.101.3.4.3.17", 1_312, 2_420, [4, 4], 2_560),
+                    ("ML-DSA-65", "2.16.840.1.101.3.4.3.18", 1_952, 3_309, [6, 5], 4_032),
+                    ("ML-DSA-87", "2.16.840.1.101.3.4.3.19", 2_592, 4_627, [8, 7], 4_896),
                 ].map {
                     ParameterSet(
                         family: self, name: $0, oid: $1, seedLength: 32, publicKeyLength: $2, signatureLength: $3,
+                        expandedKeyLength: $5,
                         seedHash: "SHAKE-256", seedSuffix: $4, openSSL: "3.5")
                 })
         }

@@ -11,6 +11,7 @@ package struct ParameterSet: Sendable, Equatable {
     package let seedLength: Int
     package let publicKeyLength: Int
     package let signatureLength: Int
+    package let expandedKeyLength: Int
     /// This XOF of the seed and the suffix begins with 32 bytes that the public key and the expanded key contain.
     package let seedHash: String
     package let seedSuffix: [UInt8]

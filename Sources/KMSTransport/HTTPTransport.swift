@@ -171,6 +171,7 @@ package struct TransportOptions: Sendable {
     package var maximumRequests = 0
     /// The status that an answer stands for; nil: its own. Some servers refuse for too many requests with 400.
     package var statusOf: (@Sendable (HTTPResponse) -> Int)?
+    package var retriesInternalErrors: Bool = false
 
     package init(endpoint: String) { self.init(endpoints: [endpoint]) }
 

@@ -92,7 +92,7 @@ struct ImportTests {
         try refuse(
             CKR_TEMPLATE_INCONSISTENT,
             try ec(p256, [value, TestAttribute(CKA_EC_POINT, try DEROctetString.encode(point))]))
-        try refuse(CKR_TEMPLATE_INCONSISTENT, try ec(p256, [value, TestAttribute(CKA_PUBLIC_KEY_INFO, other)]))
+        try refuse(CKR_ATTRIBUTE_VALUE_INVALID, try ec(p256, [value, TestAttribute(CKA_PUBLIC_KEY_INFO, other)]))
     }
 
     @Test("RSA numbers of two keys")

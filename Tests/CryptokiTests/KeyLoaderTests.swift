@@ -18,7 +18,7 @@ private final class Listing: KeyNameListing {
 
     static func publicKey(_ number: Int) -> [UInt8] { Array("public key \(number)".utf8) }
 
-    func listNames(page: PageToken?, deadline: Deadline) throws(BackendError) -> KeyNamePage {
+    func listNames(page: PageToken?, size: Int?, deadline: Deadline) throws(BackendError) -> KeyNamePage {
         pages.withLock { $0 += 1 }
         Gate.pause(milliseconds: 200)
         if let failure = failure.withLock({ $0 }) { throw failure }

@@ -6,8 +6,7 @@ public import CPKCS11
 public func C_EncryptInit(
     _ hSession: CK_SESSION_HANDLE, _ pMechanism: CK_MECHANISM_PTR?, _ hKey: CK_OBJECT_HANDLE
 ) -> CK_RV {
-    entry("C_EncryptInit") { library throws(CKError) in
-        let session = try library.session(hSession)
+    operationEntry("C_EncryptInit", hSession, .encrypt, mechanism: pMechanism, key: hKey) { session throws(CKError) in
         // Section 5.2: a null mechanism ends the active operation.
         guard let pMechanism else { return session.encrypting.cancel() }
         try session.encryptInit(MechanismRequest(pMechanism), key: hKey)
@@ -49,8 +48,7 @@ public func C_EncryptFinal(
 public func C_DecryptInit(
     _ hSession: CK_SESSION_HANDLE, _ pMechanism: CK_MECHANISM_PTR?, _ hKey: CK_OBJECT_HANDLE
 ) -> CK_RV {
-    entry("C_DecryptInit") { library throws(CKError) in
-        let session = try library.session(hSession)
+    operationEntry("C_DecryptInit", hSession, .decrypt, mechanism: pMechanism, key: hKey) { session throws(CKError) in
         // Section 5.2: a null mechanism ends the active operation.
         guard let pMechanism else { return session.decrypting.cancel() }
         try session.decryptInit(MechanismRequest(pMechanism), key: hKey)

@@ -28,7 +28,7 @@ func report(_ name: StaticString, _ body: () throws(CKError) -> Void) -> CK_RV {
         Log.debug("\(name): CKR_OK")
         return CKR_OK
     } catch {
-        Log.debug("\(name): \(error.name)\(error.reason.map { ": " + $0 } ?? "")")
+        Log.debug("\(name): \(error.name): \([error.reason, error.place].compactMap(\.self).joined(separator: " "))")
         return error.rv
     }
 }

@@ -35,10 +35,24 @@ extension FunctionTables {
         }
         table.C_EncapsulateKey = { _, _, _, _, _, _, _, _ in notSupported("C_EncapsulateKey") }
         table.C_DecapsulateKey = { _, _, _, _, _, _, _, _ in notSupported("C_DecapsulateKey") }
-        table.C_VerifySignatureInit = { _, _, _, _, _ in notSupported("C_VerifySignatureInit") }
-        table.C_VerifySignature = { _, _, _ in notSupported("C_VerifySignature") }
-        table.C_VerifySignatureUpdate = { _, _, _ in notSupported("C_VerifySignatureUpdate") }
-        table.C_VerifySignatureFinal = { _ in notSupported("C_VerifySignatureFinal") }
+        table.C_VerifySignatureInit = { handle, mechanism, key, signature, length in
+            entry("C_VerifySignatureInit") { library throws(CKError) in
+                let session = try library.session(handle)
+                guard let mechanism else { return session.verifying.cancel() }
+                try session.verifyInit(MechanismRequest(mechanism), key: key, signature: Input(signature, length))
+            }
+        }
+        table.C_VerifySignature = { handle, data, length in
+            entry("C_VerifySignature") { library throws(CKError) in
+                try library.session(handle).verify(Input(data, length), signature: nil)
+            }
+        }
+        table.C_VerifySignatureUpdate = table.C_VerifyUpdate
+        table.C_VerifySignatureFinal = { handle in
+            entry("C_VerifySignatureFinal") { library throws(CKError) in
+                try library.session(handle).verifyFinal(signature: nil)
+            }
+        }
         table.C_GetSessionValidationFlags = { _, _, _ in notSupported("C_GetSessionValidationFlags") }
         table.C_AsyncComplete = { _, _, _ in notSupported("C_AsyncComplete") }
         table.C_AsyncGetID = { _, _, _ in notSupported("C_AsyncGetID") }

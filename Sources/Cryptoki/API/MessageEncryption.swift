@@ -6,8 +6,8 @@ public import CPKCS11
 public func C_MessageEncryptInit(
     _ hSession: CK_SESSION_HANDLE, _ pMechanism: CK_MECHANISM_PTR?, _ hKey: CK_OBJECT_HANDLE
 ) -> CK_RV {
-    entry("C_MessageEncryptInit") { library throws(CKError) in
-        let session = try library.session(hSession)
+    operationEntry("C_MessageEncryptInit", hSession, .encrypt, mechanism: pMechanism, key: hKey) {
+        session throws(CKError) in
         // Section 5.2: a null mechanism ends the active operation.
         guard let pMechanism else { return session.messageEncrypting.cancel() }
         try session.messageEncryptInit(MechanismRequest(pMechanism), key: hKey)
@@ -20,8 +20,8 @@ public func C_EncryptMessage(
     _ pAssociatedData: CK_BYTE_PTR?, _ ulAssociatedDataLen: CK_ULONG, _ pPlaintext: CK_BYTE_PTR?,
     _ ulPlaintextLen: CK_ULONG, _ pCiphertext: CK_BYTE_PTR?, _ pulCiphertextLen: CK_ULONG_PTR?
 ) -> CK_RV {
-    entry("C_EncryptMessage") { library throws(CKError) in
-        try library.session(hSession).encryptMessage(
+    operationEntry("C_EncryptMessage", hSession, .encrypt) { session throws(CKError) in
+        try session.encryptMessage(
             Session.MessageParameter(pParameter, ulParameterLen), Input(pAssociatedData, ulAssociatedDataLen),
             Input(pPlaintext, ulPlaintextLen), into: Output(pCiphertext, pulCiphertextLen))
     }
@@ -32,8 +32,8 @@ public func C_EncryptMessageBegin(
     _ hSession: CK_SESSION_HANDLE, _ pParameter: CK_VOID_PTR?, _ ulParameterLen: CK_ULONG,
     _ pAssociatedData: CK_BYTE_PTR?, _ ulAssociatedDataLen: CK_ULONG
 ) -> CK_RV {
-    entry("C_EncryptMessageBegin") { library throws(CKError) in
-        try library.session(hSession).cipherMessageBegin(
+    operationEntry("C_EncryptMessageBegin", hSession, .encrypt) { session throws(CKError) in
+        try session.cipherMessageBegin(
             isEncrypting: true, Session.MessageParameter(pParameter, ulParameterLen),
             Input(pAssociatedData, ulAssociatedDataLen))
     }
@@ -64,8 +64,8 @@ public func C_MessageEncryptFinal(_ hSession: CK_SESSION_HANDLE) -> CK_RV {
 public func C_MessageDecryptInit(
     _ hSession: CK_SESSION_HANDLE, _ pMechanism: CK_MECHANISM_PTR?, _ hKey: CK_OBJECT_HANDLE
 ) -> CK_RV {
-    entry("C_MessageDecryptInit") { library throws(CKError) in
-        let session = try library.session(hSession)
+    operationEntry("C_MessageDecryptInit", hSession, .decrypt, mechanism: pMechanism, key: hKey) {
+        session throws(CKError) in
         // Section 5.2: a null mechanism ends the active operation.
         guard let pMechanism else { return session.messageDecrypting.cancel() }
         try session.messageDecryptInit(MechanismRequest(pMechanism), key: hKey)
@@ -78,8 +78,8 @@ public func C_DecryptMessage(
     _ pAssociatedData: CK_BYTE_PTR?, _ ulAssociatedDataLen: CK_ULONG, _ pCiphertext: CK_BYTE_PTR?,
     _ ulCiphertextLen: CK_ULONG, _ pPlaintext: CK_BYTE_PTR?, _ pulPlaintextLen: CK_ULONG_PTR?
 ) -> CK_RV {
-    entry("C_DecryptMessage") { library throws(CKError) in
-        try library.session(hSession).decryptMessage(
+    operationEntry("C_DecryptMessage", hSession, .decrypt) { session throws(CKError) in
+        try session.decryptMessage(
             Session.MessageParameter(pParameter, ulParameterLen), Input(pAssociatedData, ulAssociatedDataLen),
             Input(pCiphertext, ulCiphertextLen), into: Output(pPlaintext, pulPlaintextLen))
     }
@@ -90,8 +90,8 @@ public func C_DecryptMessageBegin(
     _ hSession: CK_SESSION_HANDLE, _ pParameter: CK_VOID_PTR?, _ ulParameterLen: CK_ULONG,
     _ pAssociatedData: CK_BYTE_PTR?, _ ulAssociatedDataLen: CK_ULONG
 ) -> CK_RV {
-    entry("C_DecryptMessageBegin") { library throws(CKError) in
-        try library.session(hSession).cipherMessageBegin(
+    operationEntry("C_DecryptMessageBegin", hSession, .decrypt) { session throws(CKError) in
+        try session.cipherMessageBegin(
             isEncrypting: false, Session.MessageParameter(pParameter, ulParameterLen),
             Input(pAssociatedData, ulAssociatedDataLen))
     }

@@ -13,7 +13,7 @@ private func refuse(_ parameterLength: CK_ULONG, isActive: Bool) throws(CKError)
 public func C_MessageSignInit(
     _ hSession: CK_SESSION_HANDLE, _ pMechanism: CK_MECHANISM_PTR?, _ hKey: CK_OBJECT_HANDLE
 ) -> CK_RV {
-    signingEntry("C_MessageSignInit", hSession, key: hKey) { session throws(CKError) in
+    operationEntry("C_MessageSignInit", hSession, .sign, mechanism: pMechanism, key: hKey) { session throws(CKError) in
         // Section 5.2: a null mechanism ends the active operation.
         guard let pMechanism else { return session.messageSigning.cancel() }
         try session.messageSignInit(MechanismRequest(pMechanism), key: hKey)
@@ -25,7 +25,7 @@ public func C_SignMessage(
     _ hSession: CK_SESSION_HANDLE, _ pParameter: CK_VOID_PTR?, _ ulParameterLen: CK_ULONG, _ pData: CK_BYTE_PTR?,
     _ ulDataLen: CK_ULONG, _ pSignature: CK_BYTE_PTR?, _ pulSignatureLen: CK_ULONG_PTR?
 ) -> CK_RV {
-    signingEntry("C_SignMessage", hSession) { session throws(CKError) in
+    operationEntry("C_SignMessage", hSession, .sign) { session throws(CKError) in
         try refuse(ulParameterLen, isActive: session.messageSigning.isActive)
         try session.signMessage(Input(pData, ulDataLen), into: Output(pSignature, pulSignatureLen))
     }
@@ -47,7 +47,7 @@ public func C_SignMessageNext(
     _ hSession: CK_SESSION_HANDLE, _ pParameter: CK_VOID_PTR?, _ ulParameterLen: CK_ULONG, _ pData: CK_BYTE_PTR?,
     _ ulDataLen: CK_ULONG, _ pSignature: CK_BYTE_PTR?, _ pulSignatureLen: CK_ULONG_PTR?
 ) -> CK_RV {
-    signingEntry("C_SignMessageNext", hSession) { session throws(CKError) in
+    operationEntry("C_SignMessageNext", hSession, .sign) { session throws(CKError) in
         try refuse(ulParameterLen, isActive: session.messageSigning.isActive)
         // Without a place for the length of a signature, more parts follow.
         try session.signMessageNext(

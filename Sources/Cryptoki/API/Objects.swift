@@ -56,8 +56,7 @@ public func C_CreateObject(
     _ hSession: CK_SESSION_HANDLE, _ pTemplate: CK_ATTRIBUTE_PTR?, _ ulCount: CK_ULONG,
     _ phObject: CK_OBJECT_HANDLE_PTR?
 ) -> CK_RV {
-    entry("C_CreateObject") { library throws(CKError) in
-        let session = try library.session(hSession)
+    operationEntry("C_CreateObject", hSession, .change) { session throws(CKError) in
         guard let phObject else { throw CKError(CKR_ARGUMENTS_BAD) }
         phObject.pointee = try session.token.create(Template(pTemplate, ulCount), by: session.owner)
     }
@@ -68,8 +67,7 @@ public func C_CopyObject(
     _ hSession: CK_SESSION_HANDLE, _ hObject: CK_OBJECT_HANDLE, _ pTemplate: CK_ATTRIBUTE_PTR?, _ ulCount: CK_ULONG,
     _ phNewObject: CK_OBJECT_HANDLE_PTR?
 ) -> CK_RV {
-    entry("C_CopyObject") { library throws(CKError) in
-        let session = try library.session(hSession)
+    operationEntry("C_CopyObject", hSession, .change, key: hObject) { session throws(CKError) in
         guard let phNewObject else { throw CKError(CKR_ARGUMENTS_BAD) }
         phNewObject.pointee = try session.token.copy(hObject, Template(pTemplate, ulCount), by: session.owner)
     }
@@ -87,8 +85,7 @@ public func C_DestroyObject(_ hSession: CK_SESSION_HANDLE, _ hObject: CK_OBJECT_
 public func C_SetAttributeValue(
     _ hSession: CK_SESSION_HANDLE, _ hObject: CK_OBJECT_HANDLE, _ pTemplate: CK_ATTRIBUTE_PTR?, _ ulCount: CK_ULONG
 ) -> CK_RV {
-    entry("C_SetAttributeValue") { library throws(CKError) in
-        let session = try library.session(hSession)
+    operationEntry("C_SetAttributeValue", hSession, .change, key: hObject) { session throws(CKError) in
         try session.token.set(hObject, Template(pTemplate, ulCount), by: session.owner)
     }
 }

@@ -6,7 +6,7 @@ public import CPKCS11
 public func C_SignRecoverInit(
     _ hSession: CK_SESSION_HANDLE, _ pMechanism: CK_MECHANISM_PTR?, _ hKey: CK_OBJECT_HANDLE
 ) -> CK_RV {
-    signingEntry("C_SignRecoverInit", hSession, key: hKey) { session throws(CKError) in
+    operationEntry("C_SignRecoverInit", hSession, .sign, mechanism: pMechanism, key: hKey) { session throws(CKError) in
         // Section 5.2: a null mechanism ends the active operation.
         guard let pMechanism else { return session.signRecovering.cancel() }
         try session.signRecoverInit(MechanismRequest(pMechanism), key: hKey)
@@ -18,7 +18,7 @@ public func C_SignRecover(
     _ hSession: CK_SESSION_HANDLE, _ pData: CK_BYTE_PTR?, _ ulDataLen: CK_ULONG, _ pSignature: CK_BYTE_PTR?,
     _ pulSignatureLen: CK_ULONG_PTR?
 ) -> CK_RV {
-    signingEntry("C_SignRecover", hSession) { session throws(CKError) in
+    operationEntry("C_SignRecover", hSession, .sign) { session throws(CKError) in
         try session.signRecover(
             Input(pData, ulDataLen), into: Output(pSignature, pulSignatureLen))
     }

@@ -63,7 +63,8 @@ package final class Fallback: Sendable {
     /// Asks the slot's own KMS. Returns nil after an outage, unless nothing else is left.
     private func ask(_ request: SignatureRequest, _ key: KeyInUse, isLastResort: Bool) throws(CKError) -> [UInt8]? {
         try key.token.perform(
-            "C_Sign with key \"\(key.object.label)\"", .signature, on: request.key, sending: request.input.count
+            "C_Sign with key \"\(key.object.label)\"", .signature, on: request.key, using: key.mechanism,
+            sending: request.input.count
         ) {
             (backend, usual) throws(BackendError) in
             do throws(BackendError) {

@@ -108,7 +108,9 @@ final class Library: Sendable {
     private func configure() throws(CKError) -> ([Slot], CountersDump?) {
         let configuration: Configuration
         do throws(ConfigurationError) {
-            configuration = try Configuration.load(in: context) { name in getenv(name).map { String(cString: $0) } }
+            configuration = try Configuration.load(reading: .forLogins, in: context) { name in
+                getenv(name).map { String(cString: $0) }
+            }
         } catch {
             Log.error("\(error.description)")
             throw CKError(CKR_GENERAL_ERROR)
@@ -170,6 +172,7 @@ final class Library: Sendable {
     func openSession(_ slotID: CK_SLOT_ID, flags: CK_FLAGS) throws(CKError) -> CK_SESSION_HANDLE {
         let token = try token(slotID)
         guard flags & CKF_SERIAL_SESSION != 0 else { throw CKError(CKR_SESSION_PARALLEL_NOT_SUPPORTED) }
+        guard flags & CKF_ASYNC_SESSION == 0 else { throw CKError(CKR_SESSION_ASYNC_NOT_SUPPORTED) }
         return try state.withLock { state throws(CKError) in
             guard state.sessions.count < Library.mostSessions else {
                 Log.error("C_OpenSession: \(Library.mostSessions) sessions are open; the program does not close them")

@@ -200,7 +200,7 @@ final class BlockCiphering: Ciphering, @unchecked Sendable {
     }
 
     private func begin() throws(CKError) -> any CipherStream {
-        try key.token.perform(what, .operation(invalid: invalid), on: key.object.keyID) {
+        try key.token.perform(what, .operation(invalid: invalid), on: key.object.keyID, using: key.mechanism) {
             (backend, deadline) throws(BackendError) in
             try backend.stream(direction, with: use.cipher, key: key.object.keyID, deadline: deadline)
         }
@@ -209,7 +209,9 @@ final class BlockCiphering: Ciphering, @unchecked Sendable {
     private func perform<Result>(
         sending count: Int = 0, _ body: (Deadline) throws(BackendError) -> Result
     ) throws(CKError) -> Result {
-        try key.token.perform(what, .operation(invalid: invalid), on: key.object.keyID, sending: count) {
+        try key.token.perform(
+            what, .operation(invalid: invalid), on: key.object.keyID, using: key.mechanism, sending: count
+        ) {
             (_, deadline) throws(BackendError) in
             try body(deadline)
         }

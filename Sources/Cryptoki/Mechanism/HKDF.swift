@@ -78,7 +78,8 @@ enum HKDF: MechanismFamily {
         func value(length: Int) throws(CKError) -> Secret {
             guard key.object.keyID.kind == .local else { return try exportedValue(length: length) }
             let base = try key.token.perform(
-                "C_DeriveKey", .operation(invalid: CKR_MECHANISM_PARAM_INVALID), on: key.object.keyID
+                "C_DeriveKey", .operation(invalid: CKR_MECHANISM_PARAM_INVALID), on: key.object.keyID,
+                using: key.mechanism
             ) { (backend, deadline) throws(BackendError) in
                 try backend.export(key.object.keyID, deadline: deadline)
             }

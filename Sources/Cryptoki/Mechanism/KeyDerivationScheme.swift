@@ -30,7 +30,7 @@ extension KeyDerivationScheme {
         specification.bits = length * 8
         let value = try key.token.perform(
             "C_DeriveKey with key \"\(key.object.label)\"", .operation(invalid: CKR_MECHANISM_PARAM_INVALID),
-            on: key.object.keyID
+            on: key.object.keyID, using: key.mechanism
         ) { (backend, deadline) throws(BackendError) in
             let derived = try derive(specification, backend, deadline)
             // A KMS's own ends with the session there.

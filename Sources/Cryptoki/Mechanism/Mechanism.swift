@@ -61,7 +61,8 @@ package struct Mechanism: Sendable {
     /// - Throws: CKR_KEY_TYPE_INCONSISTENT, CKR_KEY_SIZE_RANGE.
     func check(_ key: Object.KeyFacts) throws(CKError) {
         guard keyTypes.contains(key.keyType) else {
-            throw CKError(CKR_KEY_TYPE_INCONSISTENT, CKA_KEY_TYPE, "does not match the mechanism")
+            throw CKError(
+                CKR_KEY_TYPE_INCONSISTENT, "the mechanism is for another type of key: CKA_KEY_TYPE does not match")
         }
         let size =
             switch unit {

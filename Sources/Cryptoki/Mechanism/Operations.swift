@@ -65,13 +65,15 @@ struct KeyInUse: Sendable {
     let object: Object
     let facts: Object.KeyFacts
     let token: Token
+    /// For the log.
+    var mechanism: CK_MECHANISM_TYPE?
 
     /// Whether the private half is asked for what only it can do. CKA_ALWAYS_AUTHENTICATE asks for the PIN each time.
     var needsAuthentication: Bool { object.alwaysAuthenticates }
 
     func sign(_ input: [UInt8], _ scheme: SignatureRequest.Scheme) throws(CKError) -> [UInt8] {
         try token.perform(
-            "C_Sign with key \"\(object.label)\"", .signature, on: object.keyID, sending: input.count
+            "C_Sign with key \"\(object.label)\"", .signature, on: object.keyID, using: mechanism, sending: input.count
         ) { (backend, deadline) throws(BackendError) in
             try send(SignatureRequest(input, scheme, key: object.keyID), to: backend, deadline: deadline)
         }
@@ -96,7 +98,8 @@ struct KeyInUse: Sendable {
 
     func mac(_ message: [UInt8], _ algorithm: MACAlgorithm) throws(CKError) -> [UInt8] {
         let mac = try token.perform(
-            "C_Sign with key \"\(object.label)\"", .signature, on: object.keyID, sending: message.count
+            "C_Sign with key \"\(object.label)\"", .signature, on: object.keyID, using: mechanism,
+            sending: message.count
         ) { (backend, deadline) throws(BackendError) in
             try backend.mac(message, with: algorithm, key: object.keyID, deadline: deadline)
         }
@@ -110,6 +113,7 @@ struct KeyInUse: Sendable {
     func verifyMAC(_ mac: [UInt8], of message: [UInt8], _ algorithm: MACAlgorithm) throws(CKError) -> Bool {
         try token.perform(
             "C_Verify with key \"\(object.label)\"", .operation(invalid: CKR_DATA_INVALID), on: object.keyID,
+            using: mechanism,
             sending: message.count
         ) { (backend, deadline) throws(BackendError) in
             try backend.verifyMAC(mac, of: message, with: algorithm, key: object.keyID, deadline: deadline)
@@ -119,6 +123,7 @@ struct KeyInUse: Sendable {
     func encrypt(_ plaintext: Secret, _ cipher: Cipher) throws(CKError) -> Ciphertext {
         try token.perform(
             "C_Encrypt with key \"\(object.label)\"", .operation(invalid: CKR_DATA_INVALID), on: object.keyID,
+            using: mechanism,
             sending: plaintext.count
         ) { (backend, deadline) throws(BackendError) in
             try backend.encrypt(plaintext, with: cipher, key: object.keyID, deadline: deadline)
@@ -128,7 +133,7 @@ struct KeyInUse: Sendable {
     func decrypt(_ ciphertext: Ciphertext, _ cipher: Cipher) throws(CKError) -> Secret {
         try token.perform(
             "C_Decrypt with key \"\(object.label)\"", .operation(invalid: CKR_ENCRYPTED_DATA_INVALID),
-            on: object.keyID, sending: ciphertext.bytes.count
+            on: object.keyID, using: mechanism, sending: ciphertext.bytes.count
         ) { (backend, deadline) throws(BackendError) in
             try backend.decrypt(ciphertext, with: cipher, key: object.keyID, deadline: deadline)
         }
@@ -146,19 +151,18 @@ struct KeyInUse: Sendable {
     /// - Throws: CKR_MECHANISM_INVALID if the KMS ties the key to another padding or hash.
     func requireBinding(_ scheme: AlgorithmBinding.Scheme, _ hashes: @autoclosure () -> [HashAlgorithm]) throws(CKError)
     {
-        guard let obstacle = facts.binding?.obstacle(to: scheme, hashes()), object.objectClass != CKO_PUBLIC_KEY,
+        guard let binding = facts.binding, let obstacle = binding.obstacle(to: scheme, hashes()),
+            object.objectClass != CKO_PUBLIC_KEY,
             token.backend.capabilities.contains(.fixedAlgorithms)
         else {
             return
         }
-        Log.error("key \"\(object.label)\" cannot be used: \(obstacle)")
-        throw CKError(CKR_MECHANISM_INVALID).logged
+        throw CKError(CKR_MECHANISM_INVALID, obstacle).advising(binding.remedy(for: scheme))
     }
 
     private func refuse(_ obstacle: (any Backend) -> String?) throws(CKError) {
         guard object.keyID.kind != .local, let obstacle = obstacle(token.backend) else { return }
-        Log.error("key \"\(object.label)\" cannot be used: \(obstacle)")
-        throw CKError(CKR_MECHANISM_PARAM_INVALID).logged
+        throw CKError(CKR_MECHANISM_PARAM_INVALID, obstacle)
     }
 
     /// The public half, for what is done in this process.

@@ -101,6 +101,7 @@ package enum AttributeRules {
         [
             AttributeRule(CKA_SUBJECT, .modifiable), AttributeRule(CKA_ENCRYPT, .modifiable),
             AttributeRule(CKA_VERIFY, .modifiable), AttributeRule(CKA_VERIFY_RECOVER, .modifiable),
+            AttributeRule(CKA_ENCAPSULATE),
             AttributeRule(CKA_WRAP, .modifiable), AttributeRule(CKA_TRUSTED, .officer),
             AttributeRule(CKA_PUBLIC_KEY_INFO, .optionalPart),
         ]
@@ -120,6 +121,7 @@ package enum AttributeRules {
     private static var privateKey: [AttributeRule] {
         [
             AttributeRule(CKA_SUBJECT, .modifiable), AttributeRule(CKA_SIGN_RECOVER, .modifiable),
+            AttributeRule(CKA_DECAPSULATE),
             AttributeRule(CKA_ALWAYS_AUTHENTICATE), AttributeRule(CKA_PUBLIC_KEY_INFO, .optionalPart),
         ]
     }

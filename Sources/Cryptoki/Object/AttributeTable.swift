@@ -101,6 +101,8 @@ package struct AttributeTable {
             Row(type: CKA_WRAP, name: "CKA_WRAP", kind: .flag, storedName: "wrap"),
             Row(type: CKA_UNWRAP, name: "CKA_UNWRAP", kind: .flag, storedName: "unwrap"),
             Row(type: CKA_DERIVE, name: "CKA_DERIVE", kind: .flag, storedName: "derive"),
+            Row(type: CKA_ENCAPSULATE, name: "CKA_ENCAPSULATE", kind: .flag),
+            Row(type: CKA_DECAPSULATE, name: "CKA_DECAPSULATE", kind: .flag),
         ]
     }
 

@@ -87,6 +87,8 @@ package struct KeyParts: Sendable {
             let key = try PrivateKey(components, in: context)
             parts = KeyParts(type: key.kind.objectType, bits: key.kind.bits, value: try key.der())
             parts.curve = key.kind.curve
+            try key.checkSeed(
+                expandedKey: draft[CKA_VALUE] ?? [], subjectPublicKeyInfo: draft[CKA_PUBLIC_KEY_INFO] ?? [])
             info = key.obstacle == nil ? try key.subjectPublicKeyInfo() : nil
         } catch {
             throw CKError(CKR_ATTRIBUTE_VALUE_INVALID, error.description)
@@ -109,7 +111,9 @@ package struct KeyParts: Sendable {
         _ draft: ObjectDraft, _ info: [UInt8], _ context: LibraryContext
     ) throws(CKError) {
         if let given = draft[CKA_PUBLIC_KEY_INFO], !given.isEmpty, given != info {
-            throw CKError(CKR_TEMPLATE_INCONSISTENT)
+            throw CKError(
+                draft.objectClass == CKO_PRIVATE_KEY ? CKR_ATTRIBUTE_VALUE_INVALID : CKR_TEMPLATE_INCONSISTENT,
+                CKA_PUBLIC_KEY_INFO, "belongs to another key")
         }
         guard draft.objectClass == CKO_PRIVATE_KEY, let point = draft[CKA_EC_POINT], !point.isEmpty else { return }
         let own = try CKError.failing { () throws(CryptoError) in

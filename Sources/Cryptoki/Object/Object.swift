@@ -55,6 +55,8 @@ package final class Object: Sendable {
         let isEnabled: Bool
         let state: ObjectState
         let binding: AlgorithmBinding?
+        /// As `KeyDescription.lastSeconds`.
+        var lastSeconds: Int64?
     }
 
     package var isToken: Bool { session == nil }

@@ -44,7 +44,9 @@ package struct ObjectDraft: Sendable {
         }
         for (type, value) in values { try ObjectDraft.check(type, value, rules, origin) }
         for rule in rules where values[rule.type] == nil && isNeeded(rule) {
-            throw CKError(CKR_TEMPLATE_INCOMPLETE, rule.type, "is missing")
+            throw CKError(
+                CKR_TEMPLATE_INCOMPLETE, rule.type,
+                rule.type == CKA_SEED ? "is missing, and a KMS cannot import the expanded key alone" : "is missing")
         }
     }
 
@@ -78,6 +80,9 @@ package struct ObjectDraft: Sendable {
             throw CKError(CKR_ATTRIBUTE_READ_ONLY, type, "is set by the token")
         }
         guard row.accepts(value) else { throw CKError(CKR_ATTRIBUTE_VALUE_INVALID, type, "is malformed") }
+        if [CKA_ENCAPSULATE, CKA_DECAPSULATE].contains(type), value == [CK_TRUE] {
+            throw CKError(CKR_ATTRIBUTE_VALUE_INVALID, type, "must be false")
+        }
         if rule.notes.contains(.officer), value == [CK_TRUE] {
             throw CKError(CKR_ATTRIBUTE_READ_ONLY, type, "needs the SO")
         }

@@ -65,6 +65,7 @@ extension AttributeSet {
         set(CKA_VERIFY_RECOVER, operations.contains(.verify) && source.description.type == .rsa)
         set(CKA_WRAP, operations.contains(.wrapKey))
         set(CKA_TRUSTED, false)
+        set(CKA_ENCAPSULATE, false)
         set(CKA_PUBLIC_KEY_INFO, subjectPublicKeyInfo)
     }
 
@@ -78,6 +79,7 @@ extension AttributeSet {
         set(CKA_SIGN_RECOVER, operations.contains(.sign) && source.description.type == .rsa)
         set(CKA_UNWRAP, operations.contains(.unwrapKey))
         set(CKA_ALWAYS_AUTHENTICATE, false)
+        set(CKA_DECAPSULATE, false)
         set(CKA_PUBLIC_KEY_INFO, subjectPublicKeyInfo)
         setSecrecyAttributes(source)
     }

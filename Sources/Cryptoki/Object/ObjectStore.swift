@@ -12,6 +12,7 @@ final class ObjectStore: Sendable {
     private let slotID: CK_SLOT_ID
     private let backend: any Backend
     let keys: SlotKeys
+    let overlay: ObjectOverlay?
     private let rules: CacheRules
     private let deadlineMilliseconds: Int
     private let context: LibraryContext
@@ -44,6 +45,7 @@ final class ObjectStore: Sendable {
         self.slotID = slotID
         self.backend = backend
         keys = SlotKeys(backend, of: settings)
+        overlay = ObjectOverlay(backend, of: settings, context: context, keys: keys)
         rules = CacheRules(seconds: settings.cacheSeconds, keys: keys)
         deadlineMilliseconds = settings.deadlineMilliseconds
         self.context = context
@@ -124,7 +126,7 @@ final class ObjectStore: Sendable {
 
     private func describe(_ key: KeyID, login: Login) throws(BackendError) -> [Object] {
         let description = try login.renewing(deadline) { () throws(BackendError) in
-            try backend.describe(key, deadline: deadline)
+            try (overlay ?? backend).describe(key, deadline: deadline)
         }
         return ObjectFactory.objects(ObjectSource(slotID: slotID, description: description, context: context))
     }
@@ -219,7 +221,10 @@ final class ObjectStore: Sendable {
             guard page == nil || HostMemory.has(16 << 20 + 512 * objects.count) else {
                 throw BackendError(.noMemory, "there is not enough memory for more than \(count) keys")
             }
-            let answer = try keys.list(matching: scope.query, page: page, deadline: deadline)
+            let answer =
+                if let overlay { try overlay.listKeys(matching: scope.query, page: page, deadline: deadline) } else {
+                    try keys.list(matching: scope.query, page: page, deadline: deadline)
+                }
             CallClock.restart()
             flights.extend(flight, to: deadline)
             count += answer.keys.count

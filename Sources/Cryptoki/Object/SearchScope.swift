@@ -27,9 +27,12 @@ enum SearchScope: Hashable, Sendable {
 
     var query: KeyQuery {
         switch self {
-        case .everything, .nothing: KeyQuery()
-        case .label(let label): KeyQuery(label: label)
-        case .id(let id, _): KeyQuery(storedID: id)
+        case .everything, .nothing: return KeyQuery()
+        case .label(let label): return KeyQuery(label: label)
+        case .id(let id, let objectClass):
+            var query = KeyQuery(storedID: id)
+            query.wantsCertificates = objectClass == CKO_CERTIFICATE
+            return query
         }
     }
 
@@ -47,7 +50,9 @@ enum SearchScope: Hashable, Sendable {
     /// only, not those computed from public keys.
     func wouldList(_ object: Object) -> Bool {
         switch self {
-        case .id(let id, _): object.hasStoredID && object.hasID(id)
+        case .id(let id, let wanted):
+            object.hasStoredID && object.hasID(id)
+                && (wanted == CKO_CERTIFICATE || object.objectClass != CKO_CERTIFICATE)
         default: covers(object)
         }
     }

@@ -16,7 +16,8 @@ package struct Template: Sendable {
     var findsNewKeyTypes: Bool {
         isFromVersion32
             || attributes.contains {
-                [CKA_LABEL, CKA_ID, CKA_KEY_TYPE, CKA_UNIQUE_ID, CKA_PUBLIC_KEY_INFO].contains($0.type)
+                [CKA_LABEL, CKA_ID, CKA_KEY_TYPE, CKA_PARAMETER_SET, CKA_UNIQUE_ID, CKA_PUBLIC_KEY_INFO].contains(
+                    $0.type)
             }
     }
 

@@ -78,7 +78,14 @@ struct GCMMessageParameters {
             iv = try GCMMessageParameters.generate(iv, fixedBits: parameters.ulIvFixedBits, context)
             ivTarget = ivPointer
         // A counter would have to outlive the process, and forked children would count alike.
-        default: throw CKError(CKR_MECHANISM_PARAM_INVALID)
+        default:
+            throw CKError(
+                CKR_MECHANISM_PARAM_INVALID,
+                "CKM_AES_GCM has no IV counter, because forked processes would repeat its values"
+            )
+            .advising(
+                "Use CKG_GENERATE_RANDOM. With pkcs11-provider, use TLS 1.3, or remove the property query provider=pkcs11."
+            )
         }
         self.iv = iv
     }

@@ -75,6 +75,8 @@ struct PendingOperation<Operation: Sendable>: Sendable {
     let operation: Operation
     /// Set by C_Login with CKU_CONTEXT_SPECIFIC; nil: not asked for.
     let authentication: Authentication?
+    /// What C_VerifySignatureInit got.
+    var signature: [UInt8]?
 
     init(_ operation: Operation, _ key: KeyInUse) {
         self.operation = operation

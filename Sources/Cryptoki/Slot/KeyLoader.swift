@@ -191,7 +191,7 @@ package final class KeyLoader: Sendable {
         let start = Deadline.now
         defer { update { $0.lastLoad = Deadline.now } }
         do throws(BackendError) {
-            let page = try listing.listNames(page: next, deadline: token.deadline())
+            let page = try listing.listNames(page: next, size: nil, deadline: token.deadline())
             update { batch in
                 guard batch.began == began else { return }
                 batch.names.merge(page.keys) { _, new in new }

@@ -119,10 +119,17 @@ package final class Login: Sendable {
         let bytes = try pin.bytes()
         // There is no security officer on this side of a KMS.
         guard userType == CKU_USER else { throw CKError(CKR_USER_TYPE_INVALID) }
+        if configured == nil, missing == nil, !bytes.isEmpty, Self.selectsConfigured(bytes) {
+            Log.error(
+                "C_Login: the PIN selects the slot's own credential, but it has none; set api_key, or run `kmsctl doctor`"
+            )
+        }
         while !isLoggedIn {
             let before = logouts
             let isFresh =
-                if bytes.isEmpty { try loginAsConfigured(hasPIN: bytes.baseAddress != nil, deadline: deadline) } else {
+                if Self.selectsConfigured(bytes) {
+                    try loginAsConfigured(hasPIN: bytes.baseAddress != nil, deadline: deadline)
+                } else {
                     try login(pin: bytes, deadline: deadline)
                 }
             let isFirst = state.withLock { state in
@@ -139,7 +146,7 @@ package final class Login: Sendable {
     func verify(_ pin: Input) throws(CKError) {
         let bytes = try pin.bytes()
         guard let accepted = state.withLock({ $0.accepted }) else { throw CKError(CKR_PIN_INCORRECT) }
-        if bytes.isEmpty {
+        if Self.selectsConfigured(bytes) {
             guard accepted.pinHash == nil else { throw CKError(CKR_PIN_INCORRECT) }
             return
         }
@@ -206,6 +213,10 @@ package final class Login: Sendable {
 
     // MARK: -
 
+    private static func selectsConfigured(_ pin: UnsafeRawBufferPointer) -> Bool {
+        pin.isEmpty || pin.elementsEqual(CredentialSource.configuredPIN.utf8)
+    }
+
     private var logouts: UInt64 { state.withLock { $0.logouts } }
 
     private func loginAsConfigured(hasPIN: Bool, deadline: Deadline) throws(CKError) -> Bool {
@@ -243,13 +254,13 @@ package final class Login: Sendable {
     /// - Parameter pin: as the host gave it; nil: `new` is the slot's own credential.
     private func accept(_ new: Secret, from reference: Secret?, pin: Secret?, deadline: Deadline) throws(CKError) {
         let before = logouts
-        try authenticate(new, from: reference, deadline: deadline)
+        try authenticate(new, from: reference, isPIN: pin != nil, deadline: deadline)
         let salt = try randomSalt()
         let pinHash: Secret? = if let pin { try hash(pin, salt) } else { nil }
         state.withLock { if $0.logouts == before { $0.accepted = Accepted(salt: salt, pinHash: pinHash) } }
     }
 
-    private func authenticate(_ new: Secret, from reference: Secret?, deadline: Deadline) throws(CKError) {
+    private func authenticate(_ new: Secret, from reference: Secret?, isPIN: Bool, deadline: Deadline) throws(CKError) {
         do throws(BackendError) {
             try credential.authenticate(new, from: reference, deadline: deadline)
             state.withLock { state in
@@ -260,7 +271,10 @@ package final class Login: Sendable {
             noteFailure(error)
             switch error.kind {
             case .unauthenticated, .forbidden, .invalid:
-                Log.error("C_Login: \(error.message)")
+                let hint =
+                    isPIN && configured != nil
+                    ? ". The PIN \"\(CredentialSource.configuredPIN)\" selects the slot's own credential." : ""
+                Log.error("C_Login: \(error.message)\(hint)")
                 state.withLock { $0.refusals += 1 }
                 throw CKError(CKR_PIN_INCORRECT)
             // Whether it is for wrong PINs that the KMS wants us to wait, only those who gave some can tell.

@@ -13,6 +13,11 @@ extension Token {
         let object = try self.object(handle)
         guard !object.isToken || owner.isReadWrite else { throw CKError(CKR_SESSION_READ_ONLY) }
         guard object.attributes.flag(CKA_MODIFIABLE) else {
+            if object.isToken, store.overlay == nil, backend.administration != nil {
+                let key = template.value(CKA_ID) == nil ? nil : object.attributes.value(CKA_PUBLIC_KEY_INFO)
+                throw CKError(CKR_ACTION_PROHIBITED, "the KMS stores no attributes for this object").advising(
+                    KeySpecification.storageRemedy + abandonNewKey(publicKey: key))
+            }
             throw CKError(CKR_ACTION_PROHIBITED, CKA_MODIFIABLE, "is not set")
         }
         try AttributeChange.check(template, of: object, isCopy: false)
@@ -66,9 +71,14 @@ extension Token {
     /// C_DestroyObject (section 5.7.3). A key pair is one security object: of the two faces, the first that goes
     /// leaves the other one behind; of a KMS that cannot keep a public key alone, the private one takes it along.
     package func destroy(_ handle: CK_OBJECT_HANDLE, by owner: ObjectOwner) throws(CKError) {
+        if owner.isReadWrite, store.object(handle) == nil, pairs.withLock({ $0.orphans.remove(handle) }) != nil {
+            return
+        }
         let object = try self.object(handle)
         guard !object.isToken || owner.isReadWrite else { throw CKError(CKR_SESSION_READ_ONLY) }
         guard object.attributes.flag(CKA_DESTROYABLE) else {
+            notices.probe(
+                "C_DestroyObject of \"\(object.label)\": the object is not destroyable. Use `kmsctl key delete`.")
             throw CKError(CKR_ACTION_PROHIBITED, CKA_DESTROYABLE, "is not set")
         }
         guard object.isToken else { return forget { $0.handle == handle } }
@@ -93,7 +103,7 @@ extension Token {
             || description.attributes[KeyPairObjects.impliedPublicKey] != nil
         switch (object.objectClass, description.isPublicOnly) {
         case (CKO_PUBLIC_KEY, false) where !description.isChangeable:
-            throw BackendError(.forbidden, "the public key is deleted with its private key; destroy the private key")
+            pairs.withLock { _ = $0.hidden.insert(object.handle) }
         case (CKO_PUBLIC_KEY, false):
             var changes = KeyChanges()
             changes.attributes = description.attributes
@@ -107,6 +117,14 @@ extension Token {
             refresh(try backend.update(key, changes, deadline: deadline))
         default:
             try backend.delete(key, deadline: deadline)
+            let other = try? ObjectSource(slotID: slotID, description: description, context: context).handle(
+                CKO_PUBLIC_KEY)
+            if let other, other != object.handle, store.object(other) != nil {
+                pairs.withLock { pairs in
+                    if pairs.orphans.count >= 10_000 { pairs.orphans = [] }
+                    if pairs.hidden.remove(other) == nil { pairs.orphans.insert(other) }
+                }
+            }
             store.remove(key)
         }
     }

@@ -15,6 +15,11 @@ extension Token {
     package func create(_ template: Template, by owner: ObjectOwner) throws(CKError) -> CK_OBJECT_HANDLE {
         let draft = try draft(template, .create, by: owner)
         let parts = try KeyParts(draft, in: context)
+        if draft.isToken, draft.objectClass == CKO_CERTIFICATE, !storesCertificates {
+            let key = try? Certificate(der: draft[CKA_VALUE] ?? [], in: context).subjectPublicKeyInfo
+            throw CKError(CKR_FUNCTION_NOT_SUPPORTED, "this KMS stores no certificates for programs").advising(
+                KeySpecification.storageRemedy + abandonNewKey(publicKey: key))
+        }
         if let joined = try join(draft, parts) { return joined }
         let objects = try make("C_CreateObject", [draft], parts.specification(draft), by: owner, on: .local) {
             (backend, specification, deadline) throws(BackendError) in
@@ -31,7 +36,11 @@ extension Token {
         let same = Template([CKA_CLASS: CKO_PUBLIC_KEY.bytes, CKA_PUBLIC_KEY_INFO: info])
         guard let object = try store.find(same, login: login).first else { return nil }
         let description = try describe(object)
-        guard description.attributes[KeyPairObjects.impliedPublicKey] != nil else { return nil }
+        guard description.attributes[KeyPairObjects.impliedPublicKey] != nil else {
+            // NSS writes the public key twice, and deletes it once.
+            return store.overlay != nil && draft[CKA_LABEL] == nil && object.hasID(draft[CKA_ID] ?? [])
+                ? object.handle : nil
+        }
         var changes = KeyChanges()
         var attributes = description.attributes
         attributes[KeyPairObjects.impliedPublicKey] = nil
@@ -85,7 +94,7 @@ extension Token {
     ///   - body: has it made by the backend that it is given.
     func make(
         _ function: String, _ drafts: [ObjectDraft], _ specification: KeySpecification, by owner: ObjectOwner,
-        on residence: Residence, purpose: Purpose = .creation,
+        on residence: Residence, purpose: Purpose = .creation, using mechanism: CK_MECHANISM_TYPE? = nil,
         _ body: (any Backend, KeySpecification, Deadline) throws(BackendError) -> KeyDescription
     ) throws(CKError) -> [Object] {
         let label = drafts.first?[CKA_LABEL] ?? []
@@ -96,7 +105,7 @@ extension Token {
             specification.isTransient = true
             if !label.isEmpty { specification.attributes["label"] = label }
             let key = residence == .local ? KeyID("", .local) : nil
-            let description = try perform(function, purpose, on: key) {
+            let description = try perform(function, purpose, on: key, using: mechanism) {
                 (backend, deadline) throws(BackendError) in
                 try body(backend, specification, deadline)
             }
@@ -104,23 +113,33 @@ extension Token {
         }
         if backend.capabilities.contains(.fixedAlgorithms) { try AlgorithmChoice.apply(drafts, to: &specification) }
         return try persist(
-            function, label, specification, classes: drafts.map(\.objectClass), purpose: purpose, body)
+            function, label, specification, classes: drafts.map(\.objectClass), purpose: purpose, using: mechanism, body
+        )
     }
 
     /// Makes a security object of the token.
     func persist(
         _ function: String, _ label: [UInt8], _ specification: KeySpecification, classes: [CK_OBJECT_CLASS],
-        purpose: Purpose = .creation,
+        purpose: Purpose = .creation, using mechanism: CK_MECHANISM_TYPE? = nil,
         _ body: (any Backend, KeySpecification, Deadline) throws(BackendError) -> KeyDescription
     ) throws(CKError) -> [Object] {
         var specification = specification
+        specification.isPublicOnly = classes == [CKO_PUBLIC_KEY]
         let what = "\(function) \"\(String(decoding: label, as: UTF8.self))\""
-        let description = try perform(what, purpose, on: nil) { (backend, deadline) throws(BackendError) in
+        let description = try perform(what, purpose, on: nil, using: mechanism) {
+            (backend, deadline) throws(BackendError) in
             try named(label, &specification) { specification throws(BackendError) in
                 try body(backend, specification, deadline)
             }
         }
-        return adopt(description, specification, session: nil, classes)
+        let objects = adopt(description, specification, session: nil, classes)
+        pairs.withLock { pairs in
+            pairs.orphans.subtract(objects.map(\.handle))
+            pairs.hidden.subtract(objects.map(\.handle))
+            guard let key = objects.first(where: { $0.objectClass == CKO_PRIVATE_KEY }) else { return }
+            pairs.newest = (key, label.isEmpty, Deadline(milliseconds: 60_000))
+        }
+        return objects
     }
 
     /// Names at a KMS are unique and labels are not: a second key of one label gets a name of its own, and the label

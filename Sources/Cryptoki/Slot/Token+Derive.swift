@@ -28,7 +28,7 @@ extension Token {
         if scheme.isPossibleAtKMS(length: length) {
             let objects = try make(
                 "C_DeriveKey", [draft], specification, by: owner, on: .transient,
-                purpose: .operation(invalid: CKR_MECHANISM_PARAM_INVALID)
+                purpose: .operation(invalid: CKR_MECHANISM_PARAM_INVALID), using: request.type
             ) { (backend, specification, deadline) throws(BackendError) in
                 try scheme.derive(specification, backend, deadline)
             }

@@ -15,7 +15,9 @@ extension Token {
         specification.operations = draft.operations
         specification.attributes = draft.storedAttributes(specification.operations)
         specification.setGenerator(mechanism)
-        let objects = try make("C_GenerateKey", [draft], specification, by: owner, on: sessionKeyResidence) {
+        let objects = try make(
+            "C_GenerateKey", [draft], specification, by: owner, on: sessionKeyResidence, using: request.type
+        ) {
             (backend, specification, deadline) throws(BackendError) in
             try backend.generate(specification, deadline: deadline)
         }
@@ -51,7 +53,9 @@ extension Token {
         // The public key is made by itself then, and a pair of the token keeps its own one to itself.
         if isApart { specification.attributes[KeyPairObjects.hiddenPublicKey] = Array("true".utf8) }
         let drafts = isApart ? [privateDraft] : [privateDraft, publicDraft]
-        let objects = try make("C_GenerateKeyPair", drafts, specification, by: owner, on: sessionKeyResidence) {
+        let objects = try make(
+            "C_GenerateKeyPair", drafts, specification, by: owner, on: sessionKeyResidence, using: request.type
+        ) {
             (backend, specification, deadline) throws(BackendError) in
             try backend.generate(specification, deadline: specification.type == .rsa ? longDeadline() : deadline)
         }

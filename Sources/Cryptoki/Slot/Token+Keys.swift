@@ -18,12 +18,23 @@ extension Token {
     ) throws(CKError) -> KeyInUse {
         var object = try object(handle, or: CKR_KEY_HANDLE_INVALID)
         if object.isToken, object.key?.obstacle(to: usage) != nil { object = store.recheck(object, login: login) }
+        if object.key?.lastSeconds != nil, usage == CKA_SIGN { warnOfExpiry(object, rereading: true) }
         guard let facts = object.key, classes.contains(object.objectClass) else {
             throw CKError(object.key == nil ? CKR_KEY_HANDLE_INVALID : CKR_KEY_TYPE_INCONSISTENT)
         }
         try row.mechanism.check(facts)
         try object.requireUsage(usage, row.mechanism.type)
-        return KeyInUse(object: object, facts: facts, token: self)
+        return KeyInUse(object: object, facts: facts, token: self, mechanism: row.mechanism.type)
+    }
+
+    /// - Parameter rereading: a server holds its key for months, in which the date may have moved.
+    func warnOfExpiry(_ object: Object, rereading: Bool) {
+        guard object.objectClass == CKO_PRIVATE_KEY, KeyDescription.expiryNotice(object.key?.lastSeconds) != nil,
+            notices.isDue(object.handle)
+        else { return }
+        let current = rereading ? store.recheck(object, login: login) : object
+        guard let notice = KeyDescription.expiryNotice(current.key?.lastSeconds) else { return }
+        Log.warning("key \"\(object.label)\" \(notice), and does not sign after that. \(KeyDescription.expiryRemedy)")
     }
 
     // MARK: Values
@@ -55,10 +66,13 @@ extension Object {
     /// - Throws: CKR_KEY_FUNCTION_NOT_PERMITTED, CKR_MECHANISM_INVALID.
     func requireUsage(_ usage: CK_ATTRIBUTE_TYPE, _ mechanism: CK_MECHANISM_TYPE) throws(CKError) {
         guard attributes.flag(usage), let key else {
-            throw CKError(CKR_KEY_FUNCTION_NOT_PERMITTED, usage, "is not set")
+            throw CKError(
+                CKR_KEY_FUNCTION_NOT_PERMITTED,
+                "the KMS does not permit this key, or this version of it, to \(AttributeTable.row(usage)?.storedName ?? "do this"): \(AttributeTable.name(of: usage)) is not set"
+            )
         }
         if let obstacle = key.obstacle(to: usage) {
-            Log.error("key \"\(label)\" cannot be used: \(obstacle)")
+            Log.error("key \"\(label)\" cannot be used: \(obstacle)" + Refusal.suffix(mechanism, nil))
             throw CKError(CKR_KEY_FUNCTION_NOT_PERMITTED).logged
         }
         guard allowedMechanisms?.contains(mechanism) ?? true else {
@@ -76,6 +90,11 @@ extension Object.KeyFacts {
         case .active: return nil
         case .deactivated, .compromised:
             guard ![CKA_DECRYPT, CKA_VERIFY, CKA_VERIFY_RECOVER, CKA_UNWRAP].contains(usage) else { return nil }
+            if state == .deactivated, lastSeconds ?? .max < Timestamp.now.seconds,
+                let notice = KeyDescription.expiryNotice(lastSeconds)
+            {
+                return "it \(notice), and is Deactivated at the KMS; extend its date there, or use a new key"
+            }
             return "it is \(state.rawValue) at the KMS, and such a key only decrypts, verifies and unwraps"
         case .preActive: return "it is PreActive at the KMS; activate it there, or wait for its activation date"
         case .destroyed, .deleted: return "it is \(state.rawValue) at the KMS"

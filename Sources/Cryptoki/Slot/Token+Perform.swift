@@ -11,7 +11,8 @@ extension Token {
     ///   - count: bytes that go to the KMS.
     /// - Throws: also CKR_HOST_MEMORY, before anything is sent.
     func perform<Result>(
-        _ what: @autoclosure () -> String, _ purpose: Purpose, on key: KeyID?, sending count: Int = 0,
+        _ what: @autoclosure () -> String, _ purpose: Purpose, on key: KeyID?,
+        using mechanism: CK_MECHANISM_TYPE? = nil, sending count: Int = 0,
         _ body: (any Backend, Deadline) throws(BackendError) -> Result
     ) throws(CKError) -> Result {
         guard HostMemory.has(HostMemory.reserve), HostMemory.hasRoom(forMessageOf: count) else {
@@ -21,16 +22,21 @@ extension Token {
         let deadline = deadline()
         do throws(BackendError) {
             if key?.kind == .local { return try body(localKeys, deadline) }
+            let backend: any Backend = (purpose.managesObjects ? store.overlay : nil) ?? backend
             return try login.renewing(deadline) { () throws(BackendError) in try body(backend, deadline) }
         } catch {
-            throw report(error, what(), purpose)
+            throw report(error, what(), purpose, mechanism)
         }
     }
 
-    private func report(_ error: BackendError, _ what: String, _ purpose: Purpose) -> CKError {
+    private func report(_ error: BackendError, _ what: String, _ purpose: Purpose, _ mechanism: CK_MECHANISM_TYPE?)
+        -> CKError
+    {
         // The key may be gone or changed: let the next search ask.
         if error.kind == .notFound { invalidateObjects() }
-        let line = "\(what): \(error.message)"
+        let usual = error.kind == .forbidden ? "Check the key's state and the credential's permissions or policy." : nil
+        let line =
+            "\(what): \(error.message)" + (error.isOutage ? "" : Refusal.suffix(mechanism, error.remedy ?? usual))
         switch (error.kind, purpose) {
         case (.cancelled, _): break
         // A C_Logout of another thread is the host's own doing.

@@ -109,19 +109,20 @@ extension Token {
         let objects =
             key.keyID.kind == .local || !cipher.hasOneHash
             ? try unwrapHere(ciphertext, cipher, KeyInUse(object: key, facts: facts, token: self), draft, owner)
-            : try unwrapRemotely(ciphertext, cipher, key, draft, owner)
+            : try unwrapRemotely(ciphertext, cipher, key, draft, owner, using: request.type)
         return try self.handle(of: draft.objectClass, in: objects)
     }
 
     private func unwrapRemotely(
-        _ ciphertext: Ciphertext, _ cipher: Cipher, _ key: Object, _ draft: ObjectDraft, _ owner: ObjectOwner
+        _ ciphertext: Ciphertext, _ cipher: Cipher, _ key: Object, _ draft: ObjectDraft, _ owner: ObjectOwner,
+        using mechanism: CK_MECHANISM_TYPE
     ) throws(CKError) -> [Object] {
         let specification = try draft.arrivingKey()
         var hasOtherLength = false
         do throws(CKError) {
             return try make(
                 "C_UnwrapKey", [draft], specification, by: owner, on: .transient,
-                purpose: .operation(invalid: CKR_WRAPPED_KEY_INVALID)
+                purpose: .operation(invalid: CKR_WRAPPED_KEY_INVALID), using: mechanism
             ) { (backend, specification, deadline) throws(BackendError) in
                 let description = try backend.unwrap(
                     ciphertext, with: cipher, key: key.keyID, as: specification, deadline: deadline)

@@ -28,6 +28,9 @@ package final class Token: Sendable {
     /// Where the keys live that a session generates.
     let sessionKeyResidence: Residence
     let fallback: Fallback?
+    let notices: Notices = Notices()
+    let pairs: Locked<PairHistory> = Locked(PairHistory())
+    private let listsAllKeyTypes: Bool
     let keyLoader = KeyLoader()
     private let taskLogins = SingleFlight<Int, CKError>()
     /// Said once.
@@ -39,6 +42,7 @@ package final class Token: Sendable {
     ) {
         self.slotID = slotID
         label = settings.label
+        listsAllKeyTypes = settings.listsAllKeyTypes
         self.endpoint = endpoint
         self.backend = backend
         self.fallback = fallback
@@ -118,7 +122,7 @@ package final class Token: Sendable {
     /// - Throws: CKR_DEVICE_ERROR when the KMS cannot be asked and was never asked before.
     package func find(_ template: Template) throws(CKError) -> [CK_OBJECT_HANDLE] {
         var found: [Object] = []
-        let findsNewKeyTypes = template.findsNewKeyTypes
+        let findsNewKeyTypes = listsAllKeyTypes || template.findsNewKeyTypes
         let template = template.mappingID { id in
             String(validating: id, as: UTF8.self).map { Array(backend.shortName($0).utf8) } ?? id
         }
@@ -141,7 +145,21 @@ package final class Token: Sendable {
         }
         if template.token != false { found += givenCertificates.matching(template, in: store) }
         if template.token != true { found += sessionObjects.matching(template) }
+        let count = found.count
         if !findsNewKeyTypes { found.removeAll { $0.key?.keyType ?? 0 >= CKK_ML_KEM } }
+        if found.count < count {
+            Log.info(
+                "C_FindObjects omits \(count - found.count) ML-DSA objects; set list_all_key_types = true if the program knows them"
+            )
+        }
+        if found.isEmpty, template.number(CKA_CLASS) == CKO_CERTIFICATE, !storesCertificates {
+            Log.info("C_FindObjects finds no certificate, and this KMS stores none; set certificates or object_dir")
+        }
+        let hidden = pairs.withLock { $0.hidden }
+        found.removeAll { hidden.contains($0.handle) }
+        // A listing also has the old versions, whose expiry is normal.
+        let isListing = SearchScope(template) == .everything
+        for object in found where !isListing || object.key?.state == .active { warnOfExpiry(object, rereading: false) }
         let isLoggedIn = login.isLoggedIn
         return found.filter { isLoggedIn || !$0.isPrivate }.map(\.handle)
     }
@@ -166,6 +184,9 @@ package final class Token: Sendable {
     package func object(_ handle: CK_OBJECT_HANDLE, or rv: CK_RV = CKR_OBJECT_HANDLE_INVALID) throws(CKError) -> Object
     {
         if let object = store.object(handle) {
+            if object.objectClass == CKO_PUBLIC_KEY, pairs.withLock({ $0.hidden.contains(handle) }) {
+                throw CKError(rv)
+            }
             guard login.isLoggedIn || (!object.isPrivate && login.hasConfiguredCredential) else { throw CKError(rv) }
             return object
         }

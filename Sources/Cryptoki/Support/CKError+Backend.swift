@@ -13,6 +13,13 @@ enum Purpose: Sendable {
     case creation
     /// Looking for objects.
     case search
+
+    var managesObjects: Bool {
+        switch self {
+        case .management, .creation: true
+        case .operation, .signature, .search: false
+        }
+    }
 }
 
 extension CKError {

@@ -6,15 +6,19 @@ package struct CKError: Error, Equatable {
     package let rv: CK_RV
     /// The log has a line with the cause.
     private(set) var isLogged = false
-    /// The cause and the place in the source. Only the debug log shows it, so it is nil at other levels.
     private(set) var reason: String?
+    /// What the operator can do. An error that has it is always a refusal for the log.
+    private(set) var remedy: String?
+    /// The place in the source. Only the debug log shows it, so it is nil at other levels.
+    private(set) var place: String?
 
     /// - Parameter reason: may name attributes, mechanisms and lengths, but never a value or data.
     package init(
         _ rv: CK_RV, _ reason: @autoclosure () -> String? = nil, file: StaticString = #fileID, line: UInt = #line
     ) {
         self.rv = rv
-        if Log.level == .debug { self.reason = (reason().map { "\($0) " } ?? "") + "(\(file):\(line))" }
+        self.reason = reason()
+        if Log.level == .debug { place = "(\(file):\(line))" }
     }
 
     /// An error about an attribute. `problem` follows the attribute's name.
@@ -26,6 +30,12 @@ package struct CKError: Error, Equatable {
     }
 
     package static func == (lhs: CKError, rhs: CKError) -> Bool { lhs.rv == rhs.rv }
+
+    func advising(_ remedy: String) -> CKError {
+        var error = self
+        error.remedy = remedy
+        return error
+    }
 
     var logged: CKError {
         var error = self

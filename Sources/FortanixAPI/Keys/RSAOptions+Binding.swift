@@ -6,6 +6,7 @@ extension RSAOptions {
     package var binding: AlgorithmBinding? {
         get {
             guard signaturePolicy?.count == 1, let padding = signaturePolicy?.first?.padding else { return nil }
+            if padding.isRaw { return .rawPKCS1 }
             return AlgorithmBinding(
                 padding.name == "PSS" ? .pss : .pkcs1, padding.hash.flatMap(HashAlgorithm.init(rawValue:)))
         }
@@ -14,6 +15,7 @@ extension RSAOptions {
             signaturePolicy = [
                 Policy(padding: Padding(newValue.scheme == .pss ? "PSS" : "PKCS1_V15", hash: newValue.hash))
             ]
+            signaturePolicy?[0].padding?.isRaw = newValue == .rawPKCS1
         }
     }
 }

@@ -151,6 +151,8 @@ package struct RSAOptions: Codable, Sendable, Equatable {
         package var name: String
         /// The hash of MGF1, and of OAEP's label, in the spelling of `HashAlgorithm`; nil: any.
         package var hash: String?
+        /// Asks a KMS with fixed algorithms for a key without a fixed hash. It is never sent.
+        package var isRaw: Bool = false
 
         private struct AnyKey: CodingKey {
             var stringValue: String

@@ -121,7 +121,7 @@ extension OtherKMS: KeyManager {
 extension KeySpecification {
     init(_ request: SobjectRequest) {
         self.init(name: request.name, type: request.objType ?? .other, operations: request.keyOps ?? [])
-        binding = request.rsa?.binding.map { AlgorithmBinding($0.scheme, $0.hash ?? .sha256) }
+        binding = request.rsa?.binding.map { $0 == .rawPKCS1 ? $0 : AlgorithmBinding($0.scheme, $0.hash ?? .sha256) }
         curve = request.ellipticCurve
         bits = request.keySize ?? curve?.bits ?? request.value.map { $0.count * 8 }
         attributes["id"] = request.customMetadata?[PKCS11Metadata.id].flatMap(PercentCoding.decode)

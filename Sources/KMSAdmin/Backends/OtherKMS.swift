@@ -49,6 +49,10 @@ package final class OtherKMS {
     package func view(_ key: Sobject) -> KeyView {
         var view = KeyView(key, token: slot.label, isOnlyToken: isOnlyToken, group: nil)
         view.algorithm = key.customMetadata?["algorithm"]
+        // The service can give the label to a new key by itself.
+        if hasVersionIDs, view.nginx != nil {
+            view.nginx = view.pkcs11_uri.map { "ssl_certificate_key \"engine:pkcs11:\($0)\";" }
+        }
         return view
     }
 
@@ -104,6 +108,7 @@ package final class OtherKMS {
             var failure = CommandFailure(error, slot) { _ in "Allow this operation in the credential's policy." }
             if error.kind != .forbidden, !error.isOutage { failure.remedy = error.remedy }
             if error.kind == .forbidden { failure.cause = .denied }
+            if error.kind == .unsupported { failure.cause = .unsupported }
             throw failure
         }
     }
@@ -115,11 +120,15 @@ package final class OtherKMS {
         if let last, last.label == label { return last.keys }
         var keys: [KeyDescription] = []
         var page: PageToken?
+        let overlay = ObjectOverlay(backend, of: slot, context: try ToolContext.get(), keys: slotKeys)
         do {
             repeat {
-                let answer = try slotKeys.list(
-                    matching: KeyQuery(label: label), page: page, deadline: deadline)
-                keys += answer.keys
+                let query = KeyQuery(label: label)
+                let answer =
+                    if let overlay { try overlay.listKeys(matching: query, page: page, deadline: deadline) } else {
+                        try slotKeys.list(matching: query, page: page, deadline: deadline)
+                    }
+                keys += answer.keys.filter { !ObjectOverlay.isLocal($0) }
                 page = answer.next
             } while page != nil && keys.count < enough
         } catch {
@@ -140,6 +149,8 @@ extension Sobject {
         keySize = key.bits
         ellipticCurve = key.curve
         state = key.state
+        activationDate = key.startSeconds.map { Timestamp(seconds: $0) }
+        deactivationDate = key.endSeconds.map { Timestamp(seconds: $0) }
         // OpenBao disables a key by soft deletion.
         if state == .deleted { enabled = false }
         neverExportable = key.isNeverExportable

@@ -92,9 +92,10 @@ package struct OwnProvider {
     package var assumesFIPS: Bool { configuration.value("assume_fips", in: section) == "yes" }
 
     /// Whether the provider is in one of the places where the NGINX module searches for it.
-    package static var isInstalled: Bool {
-        access("\(Folder.provider.path ?? "")/kms.so", R_OK) == 0
-            || access("/usr/lib/kms-pkcs11/kms_openssl.so", R_OK) == 0
+    package static var isInstalled: Bool { installedPath != nil }
+
+    package static var installedPath: String? {
+        ["\(Folder.provider.path ?? "")/kms.so", "/usr/lib/kms-pkcs11/kms_openssl.so"].first { access($0, R_OK) == 0 }
     }
 
     /// In the openssl.cnf that holds here.
@@ -106,7 +107,7 @@ package struct OwnProvider {
 
     /// What it logs in with at the first slot; nil: CLOUDHSM_PIN is not set, or OpenSSL does not know this provider.
     package static func credential() throws -> Secret? {
-        guard let pin = Environment.value("CLOUDHSM_PIN"),
+        guard let pin = Environment.value("CLOUDHSM_PIN"), pin != CredentialSource.configuredPIN,
             configured != nil || !links(in: .engine).isEmpty || !links(in: .provider).isEmpty
         else { return nil }
         guard CredentialSource.isReference(pin) || !pin.contains(":") else {

@@ -40,6 +40,7 @@ package final class KMSSession: Sendable {
     /// Whether the log has said that the nodes differ.
     let hasWarned = Atomic(false)
     private let state = Locked(State())
+    private let renewalLog: RenewalLog = RenewalLog()
     /// The last request found no KMS.
     private let isAway = Atomic(false)
 
@@ -278,6 +279,7 @@ package final class KMSSession: Sendable {
         do throws(BackendError) {
             if let old, try dialect.renew(old, on: self, deadline: deadline) {
                 state.withLock { KMSSession.end(number, &$0) }
+                renewalLog.succeeded()
                 return old
             }
             let token = try dialect.logIn(credential, on: self, deadline: deadline)
@@ -293,11 +295,16 @@ package final class KMSSession: Sendable {
                 terminate(token, deadline: deadline)
                 throw BackendError(.unauthenticated, "logged out while the session was being renewed")
             }
+            renewalLog.succeeded()
             return token
         } catch {
             let stillGood = state.withLock { noteFailure(error, of: number, credential, &$0) }
             guard let stillGood else { throw error }
-            Log.info("\(error.message); keeping the current token")
+            if stillGood.hasLease {
+                renewalLog.failed(error, secondsLeft: stillGood.secondsLeft)
+            } else {
+                Log.info("\(error.message); keeping the current token")
+            }
             return stillGood
         }
     }

@@ -46,6 +46,10 @@ package final class SessionToken: Sendable {
     /// How long it lives without use or renewal; 0: not told, or for ever.
     package var seconds: Int { span.load(ordering: .relaxed) }
 
+    var secondsLeft: Int {
+        max(0, seconds &- Int(clamping: (Deadline.now &- began.load(ordering: .relaxed)) / 1_000_000_000))
+    }
+
     func noteUse() { if !hasLease { began.store(Deadline.now, ordering: .relaxed) } }
 
     /// - Parameter seconds: its life from now on; nil: as long as before.

@@ -168,6 +168,7 @@ package struct AWSSettings: BackendSettings {
     package var missingCredential: (cause: String, remedy: String)?
     package var warnings: [String] = []
 
+    package var tokenFile: String? { if case .temporary(let role)? = source { role.tokenFile?.path } else { nil } }
     package var keyLocation: String? { "region \(region)" }
 
     package init() {}

@@ -18,11 +18,11 @@ extension AWSKMS {
 
     /// One page of ListAliases, which has at most 100.
     func aliases(
-        of key: String?, page: PageToken?, deadline: Deadline
+        of key: String?, page: PageToken?, size: Int? = nil, deadline: Deadline
     ) throws(BackendError) -> (aliases: [AWSAlias], next: PageToken?) {
         let call = AWSCall("ListAliases", doing: "list aliases", key: key)
         let answer = try self.call(call, as: AWSAliasList.self, deadline: deadline) {
-            $0.add("Limit", 100)
+            $0.add("Limit", size ?? 100)
             if let page { $0.add("Marker", page.text) }
         }
         return (answer.aliases, try PageToken.next(answer.isTruncated == true ? answer.next : nil, after: page))

@@ -7,8 +7,8 @@ extension AWSKMS: KeyNameListing {
 
     package var hasPublicKeys: Bool { false }
 
-    package func listNames(page: PageToken?, deadline: Deadline) throws(BackendError) -> KeyNamePage {
-        let answer = try aliases(of: nil, page: page, deadline: deadline)
+    package func listNames(page: PageToken?, size: Int?, deadline: Deadline) throws(BackendError) -> KeyNamePage {
+        let answer = try aliases(of: nil, page: page, size: size, deadline: deadline)
         return KeyNamePage(names: answer.aliases.filter { $0.key != nil }.map(\.name), next: answer.next)
     }
 }

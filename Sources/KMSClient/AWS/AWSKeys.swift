@@ -125,6 +125,7 @@ extension AWSKMS {
         description.isEnabled = metadata.isEnabled
         description.isLocal = metadata.origin == "AWS_KMS"
         description.isChangeable = readsTags
+        description.endSeconds = metadata.validTo.flatMap { UInt32(exactly: $0.rounded()) }.map(Int64.init)
         if spec.type != .hmac {
             let call = AWSCall("GetPublicKey", doing: "get the public key of \(name)", key: reference)
             do throws(BackendError) {

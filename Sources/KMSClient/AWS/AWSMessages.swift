@@ -11,6 +11,7 @@ struct AWSKeyMetadata: Decodable, Sendable {
         case usage = "KeyUsage"
         case state = "KeyState"
         case origin = "Origin"
+        case validTo = "ValidTo"
     }
 
     var id: String
@@ -18,6 +19,8 @@ struct AWSKeyMetadata: Decodable, Sendable {
     var usage: String?
     var state: String?
     var origin: String?
+    /// When imported key material expires, in seconds since 1970.
+    var validTo: Double?
 }
 
 /// Of DescribeKey and CreateKey.

@@ -21,6 +21,10 @@ enum Azure: BackendKind {
             ConfigurationKey(
                 "hsm_keys", .flag { _, _, _ in }, standard: "true for Managed HSM",
                 effective: { "\($0[AzureSettings.self].createsHSMKeys)" }),
+            ConfigurationKey(
+                "key_lifetime_days",
+                .number(1...36_500) { slot, days, _ in slot[AzureSettings.self].lifetimeDays = days }, standard: "none",
+                unit: "days"),
         ]
     }
 
@@ -38,7 +42,7 @@ enum Azure: BackendKind {
     static func complete(
         _ slot: inout Configuration.Slot, _ entries: [String: ConfigurationEntry], _ scope: ConfigurationScope
     ) throws(ConfigurationError) {
-        var settings = AzureSettings()
+        var settings = slot[AzureSettings.self]
         let urls = slot.endpoints.compactMap { try? EndpointURL($0) }
         if urls.contains(where: { !$0.path.isEmpty }), let entry = entries["api_endpoint"] ?? entries["endpoints"] {
             throw entry.error("it must be the vault's URL without a path, such as https://NAME.vault.azure.net")
@@ -47,10 +51,12 @@ enum Azure: BackendKind {
         let domain = (slot.tls.serverName ?? urls.first?.host ?? "").lowercased().drop { $0 != "." }.dropFirst()
         let isManagedHSM = domain.hasPrefix("managedhsm.")
         settings.createsHSMKeys = entries["hsm_keys"]?.flag ?? isManagedHSM
+        if isManagedHSM || domain.hasPrefix("vault.") { settings.resource = "https://\(domain)" }
         if scope.hasCredentials, slot.apiKey == nil {
-            let resource = "https://\(isManagedHSM || domain.hasPrefix("vault.") ? domain : "vault.azure.net")"
-            settings.source = try AzureCredentials(resource: resource, slot: slot, entries: entries, scope: scope)
-                .find()
+            settings.source = try AzureCredentials(
+                resource: settings.resource, slot: slot, entries: entries, scope: scope
+            )
+            .find()
             slot.needsNoKey = settings.source != nil
         }
         slot[AzureSettings.self] = settings
@@ -60,6 +66,8 @@ enum Azure: BackendKind {
     static func make(_ slot: Configuration.Slot, transport: any HTTPTransport) -> any Backend {
         AzureKeyVault(slot[AzureSettings.self], keys: slot.keys, transport: transport)
     }
+
+    static var retriesInternalErrors: Bool { true }
 
     static var remedies: Remedies {
         Remedies(
@@ -90,6 +98,11 @@ struct AzureSettings: BackendSettings {
     var servers: [String] = []
     var createsHSMKeys: Bool = false
     var source: (any TokenSource)?
+    /// The audience of the tokens.
+    var resource: String = "https://vault.azure.net"
+    var lifetimeDays: Int?
+
+    var tokenFile: String? { source?.tokenFile }
 
     /// The path of a URL without a query, if it points to the vault.
     func path(of address: some StringProtocol) -> String? {

@@ -15,6 +15,11 @@ struct AzureCredentials {
 
     static var defaultAuthority: String { "login.microsoftonline.com" }
 
+    private var cloudAuthority: String {
+        if resource.hasSuffix(".usgovcloudapi.net") { return "login.microsoftonline.us" }
+        return resource.hasSuffix(".azure.cn") ? "login.chinacloudapi.cn" : Self.defaultAuthority
+    }
+
     func find() throws(ConfigurationError) -> (any TokenSource)? {
         let isManaged = entries["managed_identity"]?.flag
         let entry = entries["client_secret"] ?? entries["client_certificate"] ?? entries["federated_token_file"]
@@ -32,14 +37,15 @@ struct AzureCredentials {
         guard let id = tenant.text, id.first ?? "." != ".", PercentCoding.encode(id.utf8) == id else {
             throw tenant.error("it must be the tenant's ID or domain name")
         }
-        var authority = entries["authority_host"]?.text ?? Self.defaultAuthority
+        var authority = entries["authority_host"]?.text ?? cloudAuthority
         if !authority.hasSuffix("/") { authority += "/" }
         let endpoint = try (entries["authority_host"] ?? entry).credential { () throws(CredentialError) in
             try TokenEndpoint("\(authority)\(id)/oauth2/v2.0/token", slot)
         }
         return AzureApplication(
             origin: "the application \(client), with \(entry.isVariable ? entry.origin : entry.key)", client: client,
-            resource: resource, endpoint: endpoint, proof: try proof(entry))
+            resource: resource, endpoint: endpoint, proof: try proof(entry),
+            tokenFile: entry.key == "federated_token_file" ? entry.located(entry.text ?? "") : nil)
     }
 
     private typealias Proof = AzureApplication.Proof
@@ -142,7 +148,9 @@ struct AzureCredentials {
         let endpoint = try ConfigurationEntry("", variable: variable, text: address).credential {
             () throws(CredentialError) in
             // The service responds with 404 or 410 while it is being updated.
-            try TokenEndpoint(address + "?" + TokenService.form(query), slot, mayBeLocal: true, transient: [404, 410])
+            try TokenEndpoint(
+                address + "?" + TokenService.form(query), slot, mayBeLocal: true,
+                mayBePrivate: variable == "IDENTITY_ENDPOINT", transient: [404, 410])
         }
         return MetadataService(
             origin: "the managed identity", endpoint: endpoint, headers: headers + [("Metadata", Secret("true"))],
@@ -163,6 +171,7 @@ private struct AzureApplication: TokenSource {
     let resource: String
     let endpoint: TokenEndpoint
     let proof: CredentialFile<Proof>
+    let tokenFile: String?
 
     func reload() { proof.reload() }
 

@@ -43,6 +43,7 @@ extension AzureKeyVault {
         body.add("kty", specification.type.rawValue + (settings.createsHSMKeys ? "-HSM" : ""))
         body.add("key_ops", operations(of: specification))
         if let exponent = specification.publicExponent, exponent != 65_537 { body.add("public_exponent", exponent) }
+        try add(tags(of: specification), to: &body)
         return try create(name, specification.curve, bits: specification.bits, body, deadline)
     }
 
@@ -57,8 +58,26 @@ extension AzureKeyVault {
         var body = JSONText()
         body.add("kty", current.key.kty)
         body.add("key_ops", current.key.key_ops ?? [])
-        if let tags = current.tags, !tags.isEmpty { body.add("tags", raw: try WireJSON.encode(tags)) }
+        let start = current.attributes?.created.map { max(0, $0) }
+        let lifetime = old.endSeconds.flatMap { end in start.flatMap { end > $0 ? min(end - $0, 1 << 32) : nil } }
+        // An ID or a label of a program stays with its own key pair.
+        try add(AzureTags.tags(for: [:], keeping: current.tags), lifetime: lifetime, to: &body)
         return try create(name, old.curve, bits: old.bits, body, deadline)
+    }
+
+    private func tags(of specification: KeySpecification) throws(BackendError) -> [String: String] {
+        // A rotation must be able to move the name.
+        try AzureTags.tags(
+            for: specification.attributes.filter {
+                !$0.key.hasSuffix("label") || $0.value != specification.name.map { Array($0.utf8) }
+            })
+    }
+
+    /// - Parameter lifetime: in seconds. The slot's setting takes precedence.
+    private func add(_ tags: [String: String], lifetime: Int64? = nil, to body: inout JSONText) throws(BackendError) {
+        if !tags.isEmpty { body.add("tags", raw: try WireJSON.encode(tags)) }
+        guard let seconds = settings.lifetimeDays.map({ Int64($0) * 86_400 }) ?? lifetime else { return }
+        body.add("attributes") { $0.add("exp", Int(Timestamp.now.seconds + seconds)) }
     }
 
     private func create(
@@ -83,7 +102,8 @@ extension AzureKeyVault {
         }
         var call = KMSCall(method: .put, path: Self.path("keys/\(name)"), doing: "import \(name)", isRepeatable: false)
         // A buffer that grows would leave copies of the key behind.
-        var body = JSONText(reserving: 8_192)
+        var body = JSONText(reserving: 16_384)
+        try add(tags(of: specification), to: &body)
         body.add("key") { key in
             key.add("kty", specification.type.rawValue)
             key.add("key_ops", operations(of: specification))

@@ -14,12 +14,15 @@ final class AzureKeyVault: VersionedBackend {
     let session: KMSSession
     let cache: VersionCache
     let context: Locked<LibraryContext?> = Locked(nil)
+    /// The version that signs for each refused one.
+    let renewals: Locked<[KeyID: (version: KeyID, until: Deadline)]> = Locked([:])
 
     init(_ settings: AzureSettings, keys: [String], transport: any HTTPTransport) {
         let entries = keys.compactMap(settings.parse)
         let check = Self.path("keys/" + (entries.first?.text ?? "kms-pkcs11-login-check"))
         self.settings = settings
-        session = KMSSession(AzureDialect(source: settings.source, loginCheck: check), transport: transport)
+        session = KMSSession(
+            AzureDialect(source: settings.source, loginCheck: check, resource: settings.resource), transport: transport)
         cache = VersionCache(entries: entries)
     }
 
@@ -40,13 +43,13 @@ final class AzureKeyVault: VersionedBackend {
 
     // MARK: Lists
 
-    func listNames(page: PageToken?, deadline: Deadline) throws(BackendError) -> KeyNamePage {
-        let (items, next) = try list("keys", page: page, deadline)
+    func listNames(page: PageToken?, size: Int?, deadline: Deadline) throws(BackendError) -> KeyNamePage {
+        let (items, next) = try list("keys", page: page, size: size, deadline)
         return KeyNamePage(names: items.compactMap { KeyVersion(azureID: $0.kid)?.name }, next: next)
     }
 
     func states(of name: String, deadline: Deadline) throws(BackendError) -> [(id: KeyVersion, isEnabled: Bool)] {
-        let all = try listVersions(of: name, deadline)
+        let all = try listVersions(of: name, deadline).map { (id: $0.id, isEnabled: $0.isEnabled) }
         guard all.count > 1 else { return all }
         // Creation times have whole seconds, so only the vault knows the newest version.
         let newest = try BackendError.ignoring(.forbidden) { () throws(BackendError) in try key(name, deadline) }
@@ -54,8 +57,8 @@ final class AzureKeyVault: VersionedBackend {
         return all.filter { $0.id != newest } + all.filter { $0.id == newest }
     }
 
-    private func listVersions(of name: String, _ deadline: Deadline) throws(BackendError) -> [(
-        id: KeyVersion, isEnabled: Bool
+    func listVersions(of name: String, _ deadline: Deadline) throws(BackendError) -> [(
+        id: KeyVersion, isEnabled: Bool, end: Int64
     )] {
         var items: [AzureList.Item] = []
         var page: PageToken?
@@ -65,16 +68,17 @@ final class AzureKeyVault: VersionedBackend {
             page = response.next
         } while page != nil
         return items.sorted { $0.attributes?.created ?? 0 < $1.attributes?.created ?? 0 }.compactMap { item in
-            KeyVersion(azureID: item.kid).map { ($0, item.attributes?.enabled ?? true) }
+            KeyVersion(azureID: item.kid).map { ($0, item.attributes?.enabled ?? true, item.attributes?.exp ?? .max) }
         }
     }
 
     /// Pages can be short or empty. Only a missing link ends the list.
-    private func list(
-        _ resource: String, page: PageToken?, _ deadline: Deadline
+    func list(
+        _ resource: String, page: PageToken?, size: Int? = nil, _ deadline: Deadline
     ) throws(BackendError) -> (items: [AzureList.Item], next: PageToken?) {
         let doing = "list \(resource)"
-        let response: AzureList = try session.get(page?.text ?? Self.path(resource), doing: doing, deadline: deadline)
+        let first = Self.path(resource) + (size.map { "&maxresults=\($0)" } ?? "")
+        let response: AzureList = try session.get(page?.text ?? first, doing: doing, deadline: deadline)
         guard let link = response.nextLink, !link.isEmpty else { return (response.value, nil) }
         let address = link.prefix { $0 != "?" }
         guard settings.path(of: address) != nil, Secret(link).isToken else {
@@ -100,27 +104,34 @@ final class AzureKeyVault: VersionedBackend {
     }
 
     func versions(of name: String, deadline: Deadline) throws(BackendError) -> [KeyDescription] {
-        let newest = try objects(of: key(name, deadline), deadline)
+        let newest = try objects(of: key(name, deadline), withCertificate: true, deadline)
         let all = try BackendError.ignoring(.forbidden) { () throws(BackendError) in
             try listVersions(of: name, deadline)
         }
         let older = (all ?? []).filter { $0.isEnabled && $0.id.text != newest.first?.id.text }.suffix(maxVersions - 1)
-        let found = try Crew.map(older.map(\.id), threads: concurrentRequests) { id throws(BackendError) in
+        let found = try Crew.map(Array(older), threads: concurrentRequests) { old throws(BackendError) in
             try BackendError.ignoring(.notFound, .forbidden) { () throws(BackendError) in
-                try self.version(id, deadline: deadline)
+                try self.objects(
+                    of: self.key(old.id.text, deadline), withCertificate: old.end > Timestamp.now.seconds, deadline)
             } ?? []
         }
-        return found.flatMap(\.self) + newest
+        let objects = found.flatMap(\.self) + newest
+        return objects.map { Self.renewed($0, by: Self.renewal(of: $0, among: objects)) }
     }
 
-    func version(_ id: KeyVersion, deadline: Deadline) throws(BackendError) -> [KeyDescription] {
-        try objects(of: key(id.text, deadline), deadline)
+    func version(_ id: KeyVersion, withCertificate: Bool, deadline: Deadline) throws(BackendError) -> [KeyDescription] {
+        try objects(of: key(id.text, deadline), withCertificate: withCertificate, deadline).map {
+            key throws(BackendError) in
+            Self.renewed(key, by: try renewal(of: key, deadline))
+        }
     }
 
     /// A certificate has the name and version of its key. Reading it needs a permission that a web server lacks.
-    private func objects(of response: AzureKey, _ deadline: Deadline) throws(BackendError) -> [KeyDescription] {
+    private func objects(of response: AzureKey, withCertificate: Bool, _ deadline: Deadline) throws(BackendError)
+        -> [KeyDescription]
+    {
         let key = try description(of: response)
-        guard response.managed == true else { return [key] }
+        guard withCertificate, response.managed == true else { return [key] }
         let found = try BackendError.ignoring(.notFound, .forbidden) { () throws(BackendError) -> AzureCertificate in
             try session.get(
                 Self.path("certificates/\(key.id)"), doing: "read certificate \(key.id)", deadline: deadline)
@@ -161,6 +172,10 @@ final class AzureKeyVault: VersionedBackend {
         key.isNeverExportable = response.attributes?.exportable != true && response.managed != true
         key.startSeconds = response.attributes?.nbf.map { max(0, $0) }
         key.endSeconds = response.attributes?.exp.map { max(0, $0) }
+        key.deriveStateFromDates()
+        // The key of a certificate cannot be updated.
+        key.isChangeable = response.managed != true
+        key.attributes.merge(AzureTags.attributes(in: response.tags)) { $1 }
         return key
     }
 }

@@ -36,6 +36,7 @@ struct AzureList: Decodable {
     struct Item: Decodable {
         var kid: String
         var attributes: AzureAttributes?
+        var tags: [String: String]?
     }
 
     var value: [Item]

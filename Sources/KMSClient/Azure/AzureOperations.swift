@@ -16,6 +16,12 @@ extension AzureKeyVault {
     }
 
     func sign(_ request: SignatureRequest, deadline: Deadline) throws(BackendError) -> [UInt8] {
+        try followingRenewal(of: request.key, deadline) { version throws(BackendError) in
+            try sign(exactly: SignatureRequest(request.input, request.scheme, key: version), deadline)
+        }
+    }
+
+    private func sign(exactly request: SignatureRequest, _ deadline: Deadline) throws(BackendError) -> [UInt8] {
         if request.scheme == .pkcs1Block { return try perform("sign", "RSNULL", request.input, request.key, deadline) }
         let (input, algorithm, key) = (request.input, try request.algorithm(), request.key)
         if let obstacle = obstacle(to: algorithm) { throw BackendError(.invalid, "sign: \(obstacle)") }

@@ -50,6 +50,11 @@ package struct Configuration: Sendable {
         /// 0: no limit.
         package var maxSignaturesPerSecond: Int = 0
         package var batchesSignatures: Bool = true
+        /// Keeps the attributes and certificates that programs write.
+        package var objectDirectory: String?
+        package var listsAllKeyTypes: Bool = false
+        /// Why the credential that the cloud's own tools use is unusable.
+        var credentialFailure: String?
 
         package init() {}
 
@@ -60,6 +65,8 @@ package struct Configuration: Sendable {
     /// The credentials and client certificates that `load` reads. A slot is given by its position.
     package enum Secrets: Sendable, Equatable {
         case everything, nothing
+        /// All, but a broken credential that the file does not name fails only a login without a PIN.
+        case forLogins
         case all(ofSlot: Int)
         case clientCertificate(ofSlot: Int)
     }
@@ -145,7 +152,7 @@ package struct Configuration: Sendable {
         let scope = ConfigurationScope(environment: variable, context: context)
         (configuration.slots, configuration.values) = try layers.slots(in: scope, reading: secrets)
         configuration.warnings += configuration.slots.flatMap(\.warnings)
-        for slot in configuration.slots where secrets == .everything && slot.credential == nil {
+        for slot in configuration.slots where [.everything, .forLogins].contains(secrets) && slot.credential == nil {
             guard configuration.slots.contains(where: { $0.fallback == slot.label }) else { continue }
             configuration.warnings.append(
                 "the fallback \"\(slot.label)\" has no credential, so it cannot sign during an outage; set its api_key")

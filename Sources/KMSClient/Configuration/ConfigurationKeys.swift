@@ -38,6 +38,9 @@ package enum ConfigurationKeys {
                 effective: { $0.hasLocalSessionKeys ? "\"local\"" : "\"kms\"" }),
             ConfigurationKey("fallback", .text { slot, label, _ in slot.fallback = label }, standard: "none"),
             ConfigurationKey("certificates", .text(SlotRules.certificates), standard: "none"),
+            ConfigurationKey("object_dir", .text(SlotRules.objectDirectory), standard: "none"),
+            ConfigurationKey(
+                "list_all_key_types", .flag { slot, isOn, _ in slot.listsAllKeyTypes = isOn }, standard: "false"),
         ]
     }
 

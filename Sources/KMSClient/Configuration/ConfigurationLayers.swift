@@ -53,7 +53,7 @@ struct ConfigurationLayers {
                     entries, variables(of: backend, beside: entries, scope, isFallback: false))
             }
             let hasClientCertificate = entries["cert_file"] != nil
-            scope.hasCredentials = secrets == .everything || secrets == .all(ofSlot: index)
+            scope.hasCredentials = [.everything, .forLogins, .all(ofSlot: index)].contains(secrets)
             if !scope.hasCredentials {
                 let readsClient = secrets == .clientCertificate(ofSlot: index)
                 for key in ConfigurationKeys.slot
@@ -61,7 +61,20 @@ struct ConfigurationLayers {
                     entries[key.name] = nil
                 }
             }
-            var settings = try self.settings(entries, of: backend, scope)
+            var settings: Configuration.Slot
+            do {
+                settings = try self.settings(entries, of: backend, scope)
+            } catch {
+                let isNamed = ConfigurationKeys.slot.contains {
+                    $0.group == .credential && entries[$0.name]?.isVariable == false
+                }
+                scope.hasCredentials = false
+                guard secrets == .forLogins, !isNamed, let rest = try? self.settings(entries, of: backend, scope) else {
+                    throw error
+                }
+                settings = rest
+                settings.credentialFailure = error.description
+            }
             settings.hasClientCertificate = hasClientCertificate
             guard !done.contains(where: { $0.label == settings.label }) else {
                 throw ConfigurationError(

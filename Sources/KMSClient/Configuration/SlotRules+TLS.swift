@@ -89,7 +89,9 @@ extension SlotRules {
         }
         var keyFile = try key.file(keyPath)
         guard !keyFile.isWorldReadable else {
-            throw key.error("every user of this machine can read \(keyFile.path); chmod 600 it", .permission)
+            throw key.error(
+                "every user of this machine can read \(keyFile.path); chmod 600 it (Kubernetes: defaultMode: 0440)",
+                .permission)
         }
         let pair = try key.reading(keyFile.path) { context in
             let keys = try KeyFile.withPrivateKey(Secret(copying: &keyFile.bytes), in: context).privateKeys

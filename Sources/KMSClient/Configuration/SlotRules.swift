@@ -45,6 +45,20 @@ enum SlotRules {
         }
     }
 
+    static func objectDirectory(_ slot: inout Configuration.Slot, _ path: String, _ entry: ConfigurationEntry)
+        throws(ConfigurationError)
+    {
+        let folder = entry.absolute(path)
+        do {
+            _ = try GivenFile.names(inFolder: folder)
+        } catch {
+            throw entry.error(
+                "cannot read the directory \(Redaction.path(folder)): \(error.reason); create it for this user",
+                error.kind)
+        }
+        slot.objectDirectory = folder
+    }
+
     /// Fetches the credential, so this rule runs last, and not when a variable has another one.
     static func apiKey(
         _ slot: inout Configuration.Slot, _ text: String, _ entry: ConfigurationEntry

@@ -27,12 +27,17 @@ final class CredentialFile<Value: Sendable>: Sendable {
     private let read: @Sendable () throws(CredentialError) -> Value
     private let last: Locked<Value>
 
-    init(initial: Value, _ read: @escaping @Sendable () throws(CredentialError) -> Value) {
-        (self.read, last) = (read, Locked(initial))
+    /// Set for a token that the platform replaces.
+    let path: String?
+
+    init(initial: Value, path: String? = nil, _ read: @escaping @Sendable () throws(CredentialError) -> Value) {
+        (self.read, self.path, last) = (read, path, Locked(initial))
     }
 
-    convenience init(_ read: @escaping @Sendable () throws(CredentialError) -> Value) throws(CredentialError) {
-        self.init(initial: try read(), read)
+    convenience init(tokenPath: String? = nil, _ read: @escaping @Sendable () throws(CredentialError) -> Value)
+        throws(CredentialError)
+    {
+        self.init(initial: try read(), path: tokenPath, read)
     }
 
     /// - Parameter parse: gets the content, and whether every user can read it. Its error follows the path.
@@ -85,7 +90,9 @@ final class CredentialFile<Value: Sendable>: Sendable {
 
 extension CredentialError {
     static var worldReadable: CredentialError {
-        CredentialError("can be read by every user of this machine; chmod 600 it", isPermission: true)
+        CredentialError(
+            "can be read by every user of this machine; chmod 600 it (Kubernetes: defaultMode: 0440)",
+            isPermission: true)
     }
 }
 

@@ -6,6 +6,9 @@ package import KMSSupport
 /// libp11 0.4.12 cuts a PIN in a URI at 32 characters, and a PIN in openssl.cnf is there for everyone to read; the short
 /// forms answer both.
 package enum CredentialSource {
+    /// The PIN that selects the slot's own credential, for programs that refuse an empty PIN.
+    package static var configuredPIN: String { "configured" }
+
     /// - Parameter text: the credential itself; `file:/path` or `file:///path`, a file that holds just the credential,
     ///   or a configuration file with `api_key`; `env:NAME`.
     /// - Throws: a sentence that names file or variable, never anything of their content.
@@ -76,7 +79,8 @@ package enum CredentialSource {
         let file = try CredentialContent(path: path, limit: 1 << 16, failure: "cannot read credential file")
         guard !file.isWorldReadable else {
             throw CredentialError(
-                "every user of this machine can read credential file \(path); chmod 600 it", isPermission: true)
+                "every user of this machine can read credential file \(path); chmod 600 it (Kubernetes: defaultMode: 0440)",
+                isPermission: true)
         }
         return file.secret
     }

@@ -20,6 +20,13 @@ protocol TokenSource: Sendable {
 
     /// Reads the source's files again.
     func reload()
+
+    /// As `BackendSettings.tokenFile`.
+    var tokenFile: String? { get }
+}
+
+extension TokenSource {
+    var tokenFile: String? { nil }
 }
 
 /// The login to a KMS that takes OAuth 2.0 bearer tokens. The PIN is such a token; without one, `source` provides it.

@@ -14,17 +14,20 @@ final class TokenEndpoint: Sendable {
 
     /// - Parameters:
     ///   - mayBeLocal: allows http:// to loopback and link-local addresses, which never goes through a proxy.
+    ///   - mayBePrivate: also allows the addresses of RFC 1918, where App Service can have its identity endpoint.
     ///   - transient: statuses that are retried beside 429 and 5xx.
     init(
-        _ address: String, _ slot: Configuration.Slot, mayBeLocal: Bool = false, transient: [Int] = []
+        _ address: String, _ slot: Configuration.Slot, mayBeLocal: Bool = false, mayBePrivate: Bool = false,
+        transient: [Int] = []
     ) throws(CredentialError) {
         let base = address.prefix { $0 != "?" }
         let host = base.drop { $0 != "/" }.dropFirst(2).prefix { $0 != "/" && $0 != ":" }
         let numbers = host.split(separator: ".", omittingEmptySubsequences: false)
-        let isLinkLocal =
-            host.hasPrefix("169.254.") && numbers.count == 4
+        let networks = ["169.254."] + (mayBePrivate ? ["10.", "192.168."] + (16...31).map { "172.\($0)." } : [])
+        let isLocal =
+            networks.contains { host.hasPrefix($0) } && numbers.count == 4
             && numbers.allSatisfy { UInt8($0)?.description == String($0) }
-        let plain = mayBeLocal && (isLinkLocal || host == "metadata.google.internal") ? [String(host)] : []
+        let plain = mayBeLocal && (isLocal || host == "metadata.google.internal") ? [String(host)] : []
         // The path may contain an @, as that of a service account does.
         let pathStart =
             base.indices.filter { base[$0] == "/" }.dropFirst(Array(base.utf8).offset(of: "://") == nil ? 0 : 2).first
@@ -44,11 +47,12 @@ final class TokenEndpoint: Sendable {
     }
 
     func post(
-        _ fields: [(String, String)], secrets: [(String, Secret)], deadline: Deadline
+        _ fields: [(String, String)], secrets: [(String, Secret)], authorization: Secret? = nil, deadline: Deadline
     ) throws(BackendError) -> AccessToken {
         var request = TokenService.post(path, fields, secrets: secrets, accept: "application/json")
+        request.authorization = authorization.map { Authorization($0) }
         defer { request.wipeBody() }
-        return try token(in: send(request, hiding: secrets.map(\.1), deadline))
+        return try token(in: send(request, hiding: secrets.map(\.1) + (authorization.map { [$0] } ?? []), deadline))
     }
 
     func post(json: JSONText, bearer: Secret, deadline: Deadline) throws(BackendError) -> AccessToken {

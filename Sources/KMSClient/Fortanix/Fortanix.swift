@@ -37,6 +37,9 @@ enum Fortanix: BackendKind {
         FortanixDSM(transport: transport, appID: slot[FortanixSettings.self].appID)
     }
 
+    /// Base64 of the nil UUID and ":invalid".
+    static var invalidCredential: String { "MDAwMDAwMDAtMDAwMC0wMDAwLTAwMDAtMDAwMDAwMDAwMDAwOmludmFsaWQ=" }
+
     static var remedies: Remedies {
         Remedies(
             noCredential:

@@ -11,8 +11,8 @@ extension FortanixDSM: KeyNameListing {
     package var hasPublicKeys: Bool { true }
 
     /// Leaves out keys whose label is not their name: only names are unique.
-    package func listNames(page: PageToken?, deadline: Deadline) throws(BackendError) -> KeyNamePage {
-        let entries = try entries("", page: page, deadline: deadline)
+    package func listNames(page: PageToken?, size: Int?, deadline: Deadline) throws(BackendError) -> KeyNamePage {
+        let entries = try entries("", page: page, size: size, deadline: deadline)
         var names = KeyNamePage(next: entries.last?.kid.map { PageToken($0) })
         for case .readable(let sobject) in entries where sobject.objType.isAsymmetric {
             let key = KeyDescription(sobject, id: KeyID(sobject.kid ?? ""), certificate: nil)

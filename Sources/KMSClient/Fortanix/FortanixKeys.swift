@@ -65,10 +65,12 @@ extension FortanixDSM {
     }
 
     /// In the order of `kid`, so that a page can begin after the last key of the one before.
-    func entries(_ filter: String, page: PageToken?, deadline: Deadline) throws(BackendError) -> [FortanixKeyList.Entry]
+    func entries(_ filter: String, page: PageToken?, size: Int? = nil, deadline: Deadline) throws(BackendError)
+        -> [FortanixKeyList.Entry]
     {
         var path =
-            "/crypto/v1/keys?limit=\(FortanixDSM.pageSize)&sort=kid:asc&show_pub_key=true&show_kcv=true" + filter
+            "/crypto/v1/keys?limit=\(size ?? FortanixDSM.pageSize)&sort=kid:asc&show_pub_key=true&show_kcv=true"
+            + filter
         if let page { path += "&start=" + PercentCoding.encode(page.text.utf8) }
         var request = HTTPRequest(.get, path)
         let isSearch = !filter.isEmpty && page == nil

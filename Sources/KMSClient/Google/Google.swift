@@ -64,6 +64,12 @@ enum Google: BackendKind {
         GoogleKMS(slot[GoogleSettings.self], keys: slot.keys, transport: transport)
     }
 
+    static var retriesInternalErrors: Bool { true }
+
+    private static var gapRemedy: String {
+        " If its first versions were deleted, allow cloudkms.cryptoKeyVersions.list, or specify NAME/VERSION."
+    }
+
     static var remedies: Remedies {
         Remedies(
             noCredential:
@@ -76,10 +82,10 @@ enum Google: BackendKind {
                 "Check key_ring. Listing needs roles/cloudkms.viewer on the key ring.",
             noKey:
                 "Generate a key (kmsctl key generate NAME --type ec), and grant roles/cloudkms.signerVerifier on it.",
-            unseenKey: "Check key_ring and the name, and grant roles/cloudkms.signerVerifier on the key.",
+            unseenKey: "Check key_ring and the name, and grant roles/cloudkms.signerVerifier on the key." + gapRemedy,
             namedKey:
                 "Check key_ring and the name in the keys setting (see gcloud kms keys list), and grant"
-                + " roles/cloudkms.signerVerifier on the key.",
+                + " roles/cloudkms.signerVerifier on the key." + gapRemedy,
             signing: "Grant roles/cloudkms.signerVerifier on the key.",
             notForSigning: "Use a key with the purpose ASYMMETRIC_SIGN.",
             export: "Cloud KMS does not export private keys; agents need a key in another KMS.",
@@ -101,6 +107,7 @@ struct GoogleSettings: BackendSettings {
     var source: (any TokenSource)?
     var quotaProject: String?
 
+    var tokenFile: String? { source?.tokenFile }
     var keyLocation: String? { ring }
 
     func parse(_ text: String) -> KeyVersion? {

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+internal import FoundationEssentials
 internal import KMSBackend
 internal import KMSModel
 internal import KMSSupport
@@ -14,6 +15,7 @@ struct GoogleCredentials: TokenSource {
     private let file: CredentialFile<Account>
 
     var origin: String { file.value.source.origin }
+    var tokenFile: String? { file.value.source.tokenFile }
 
     func token(deadline: Deadline) throws(BackendError) -> AccessToken {
         try file.use { account throws(BackendError) in try account.source.token(deadline: deadline) }
@@ -85,6 +87,17 @@ struct GoogleCredentialFields: Decodable {
     var service_account_impersonation_url: String?
     var workforce_pool_user_project: String?
     var credential_source: GoogleExternalAccount.Source?
+    var delegates: [String]?
+    var source_credentials: Nested?
+
+    final class Nested: Decodable {
+        let fields: GoogleCredentialFields
+
+        init(from decoder: any Decoder) throws {
+            guard decoder.codingPath.count == 1 else { throw CredentialError("source_credentials are nested") }
+            fields = try GoogleCredentialFields(from: decoder)
+        }
+    }
 
     init(_ content: Secret) throws(CredentialError) {
         do {
@@ -99,7 +112,9 @@ struct GoogleCredentialFields: Decodable {
         return value
     }
 
-    fileprivate func source(_ slot: Configuration.Slot, _ context: LibraryContext) throws(CredentialError)
+    /// - Parameter isSource: its tokens are for an impersonation.
+    fileprivate func source(_ slot: Configuration.Slot, _ context: LibraryContext, isSource: Bool = false)
+        throws(CredentialError)
         -> any TokenSource
     {
         guard universe_domain ?? "googleapis.com" == "googleapis.com" else {
@@ -110,6 +125,7 @@ struct GoogleCredentialFields: Decodable {
             let pem = try Self.required(private_key, "private_key").value
             return ServiceAccount(
                 email: try Self.required(client_email, "client_email"), keyID: private_key_id,
+                audience: isSource ? "https://iamcredentials.googleapis.com" : Google.defaultEndpoint,
                 key: try JWT.signingKey((try? KeyFile(pem, in: context))?.privateKeys.first, in: context))
         case "authorized_user":
             return User(
@@ -118,10 +134,32 @@ struct GoogleCredentialFields: Decodable {
                     ("client_secret", try Self.required(client_secret, "client_secret").value),
                     ("refresh_token", try Self.required(refresh_token, "refresh_token").value),
                 ], endpoint: try TokenEndpoint(token_uri ?? "https://oauth2.googleapis.com/token", slot))
-        case "external_account": return try GoogleExternalAccount(self, slot)
+        case "external_account":
+            let url = service_account_impersonation_url
+            let account = try GoogleExternalAccount(self, slot, isSource: isSource || url != nil)
+            guard let url else { return account }
+            return GoogleImpersonation(
+                source: account, endpoint: try TokenEndpoint(url, slot), role: "workloadIdentityUser")
+        case "impersonated_service_account":
+            return GoogleImpersonation(
+                source: try Self.required(source_credentials, "source_credentials").fields.source(
+                    slot, context, isSource: true),
+                endpoint: try TokenEndpoint(
+                    Self.required(service_account_impersonation_url, "service_account_impersonation_url"), slot),
+                delegates: delegates ?? [], role: "serviceAccountTokenCreator")
+        case "external_account_authorized_user":
+            let client = try Self.required(client_id, "client_id")
+            var pair = Data(
+                Secret(joining: [Secret(client + ":"), try Self.required(client_secret, "client_secret").value]))
+            var encoded = pair.base64EncodedData()
+            pair.wipe()
+            return User(
+                client: client, secrets: [("refresh_token", try Self.required(refresh_token, "refresh_token").value)],
+                endpoint: try TokenEndpoint(Self.required(token_url, "token_url"), slot),
+                authorization: Secret(joining: [Secret("Basic "), Secret(wiping: &encoded)]))
         default:
             throw CredentialError(
-                "has the unsupported type \"\(type.prefix(60))\"; use service_account, authorized_user or external_account"
+                "has the unsupported type \"\(type.prefix(60))\"; use service_account, authorized_user, external_account or impersonated_service_account"
             )
         }
     }
@@ -131,12 +169,13 @@ struct GoogleCredentialFields: Decodable {
 private struct ServiceAccount: TokenSource {
     let email: String
     let keyID: String?
+    let audience: String
     let key: PrivateKey
 
     var origin: String { "the service account \(email)" }
 
     func token(deadline: Deadline) throws(BackendError) -> AccessToken {
-        var jwt = JWT(client: email, audience: Google.defaultEndpoint + "/", seconds: 3_600)
+        var jwt = JWT(client: email, audience: audience + "/", seconds: 3_600)
         if let keyID { jwt.header.add("kid", keyID) }
         return AccessToken(value: try jwt.signed(with: key), seconds: 3_600, isIssued: false)
     }
@@ -148,12 +187,15 @@ private struct User: TokenSource {
     let client: String
     let secrets: [(String, Secret)]
     let endpoint: TokenEndpoint
+    /// A workforce identity sends its client in this header.
+    var authorization: Secret?
 
     var origin: String { "gcloud's user credentials" }
 
     func token(deadline: Deadline) throws(BackendError) -> AccessToken {
         try endpoint.post(
-            [("grant_type", "refresh_token"), ("client_id", client)], secrets: secrets, deadline: deadline)
+            [("grant_type", "refresh_token")] + (authorization == nil ? [("client_id", client)] : []), secrets: secrets,
+            authorization: authorization, deadline: deadline)
     }
 
     func reload() {}

@@ -25,7 +25,9 @@ struct GoogleDialect: OAuthDialect {
     func cause(of response: HTTPResponse, _ message: String) -> BackendError.Cause? {
         let failure = failure(response.body)
         return switch (failure?.status, failure?.cause) {
-        case (_, "ACCESS_TOKEN_SCOPE_INSUFFICIENT"), (_, "SERVICE_DISABLED"), (_, "USER_PROJECT_DENIED"): .accessRule
+        case (_, "ACCESS_TOKEN_SCOPE_INSUFFICIENT"), (_, "SERVICE_DISABLED"), (_, "USER_PROJECT_DENIED"),
+            (_, "BILLING_DISABLED"), (_, "VPC_SERVICE_CONTROLS"), (_, "SECURITY_POLICY_VIOLATED"):
+            .accessRule
         case (_, "KEY_DISABLED"): .keyDisabled
         case ("FAILED_PRECONDITION", _): .keyState
         // Only the message tells that the request was damaged.
@@ -42,6 +44,9 @@ struct GoogleDialect: OAuthDialect {
         case (_, "SERVICE_DISABLED"):
             "Enable the API in the caller's project: gcloud services enable cloudkms.googleapis.com."
         case (_, "USER_PROJECT_DENIED"): "Grant roles/serviceusage.serviceUsageConsumer on the quota project."
+        case (_, "BILLING_DISABLED"): "Enable billing for the key's project: gcloud billing projects link."
+        case (_, "VPC_SERVICE_CONTROLS"), (_, "SECURITY_POLICY_VIOLATED"):
+            "Add an ingress rule for this caller to the VPC Service Controls perimeter of the key's project."
         case (_, "KEY_DISABLED"): "Enable the version: kmsctl key enable NAME/VERSION."
         case ("FAILED_PRECONDITION", _): Self.stateRemedy
         case ("ALREADY_EXISTS", _): "Choose another name. Google keeps the name of a destroyed key."
@@ -69,7 +74,10 @@ struct GoogleFailure: Decodable {
         var message: String?
         var details: [Detail]?
 
-        var cause: String? { details?.lazy.compactMap { $0.reason ?? $0.violations?.first?.type }.first }
+        var cause: String? {
+            details?.lazy.compactMap { $0.reason ?? $0.violations?.first?.type }.first
+                ?? (message?.hasPrefix("Billing is disabled") == true ? "BILLING_DISABLED" : nil)
+        }
     }
 
     var error: Status

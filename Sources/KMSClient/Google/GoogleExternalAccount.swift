@@ -38,22 +38,19 @@ struct GoogleExternalAccount: TokenSource {
     private let form: [(String, String)]
     private let subject: Subject
     private let exchange: TokenEndpoint
-    private let impersonation: TokenEndpoint?
+    let tokenFile: String?
 
-    private static var scope: String { "https://www.googleapis.com/auth/cloudkms" }
-
-    init(_ fields: GoogleCredentialFields, _ slot: Configuration.Slot) throws(CredentialError) {
+    /// - Parameter isSource: its tokens are for an impersonation.
+    init(_ fields: GoogleCredentialFields, _ slot: Configuration.Slot, isSource: Bool) throws(CredentialError) {
         typealias Fields = GoogleCredentialFields
         let audience = try Fields.required(fields.audience, "audience")
         origin = "the external account of \(audience)"
         subject = try Self.subject(Fields.required(fields.credential_source, "credential_source"), slot)
         exchange = try TokenEndpoint(Fields.required(fields.token_url, "token_url"), slot)
-        impersonation = try fields.service_account_impersonation_url.map { url throws(CredentialError) in
-            try TokenEndpoint(url, slot)
-        }
+        tokenFile = fields.credential_source?.file
         var form = [
             ("grant_type", "urn:ietf:params:oauth:grant-type:token-exchange"), ("audience", audience),
-            ("scope", impersonation == nil ? Self.scope : "https://www.googleapis.com/auth/iam"),
+            ("scope", isSource ? GoogleImpersonation.sourceScope : GoogleImpersonation.scope),
             ("requested_token_type", "urn:ietf:params:oauth:token-type:access_token"),
             ("subject_token_type", try Fields.required(fields.subject_token_type, "subject_token_type")),
         ]
@@ -103,9 +100,8 @@ struct GoogleExternalAccount: TokenSource {
         func exchanged(_ token: Secret) throws(BackendError) -> AccessToken {
             try exchange.post(form, secrets: [("subject_token", token)], deadline: deadline)
         }
-        let federated: AccessToken
         switch subject {
-        case .file(let file): federated = try file.use(exchanged)
+        case .file(let file): return try file.use(exchanged)
         case .url(let endpoint, let headers, let field):
             guard let token = Self.token(in: try endpoint.get(headers: headers, deadline: deadline), field: field)
             else {
@@ -113,18 +109,7 @@ struct GoogleExternalAccount: TokenSource {
                     .unauthenticated, "login: the response of \(endpoint.url) contains no token",
                     remedy: "Check url and format in the file's credential_source.")
             }
-            federated = try exchanged(token)
-        }
-        guard let impersonation else { return federated }
-        var body = JSONText()
-        body.add("scope", [Self.scope])
-        body.add("lifetime", "3600s")
-        do throws(BackendError) {
-            return try impersonation.post(json: body, bearer: federated.value, deadline: deadline)
-        } catch var error {
-            error.remedy =
-                error.remedy ?? "Grant the external identity roles/iam.workloadIdentityUser on the service account."
-            throw error
+            return try exchanged(token)
         }
     }
 }

@@ -47,15 +47,16 @@ final class GoogleKMS: VersionedBackend {
     // MARK: Lists
 
     private func list(
-        _ path: String, page: PageToken?, doing: String, _ deadline: Deadline
+        _ path: String, page: PageToken?, size: Int? = nil, doing: String, _ deadline: Deadline
     ) throws(BackendError) -> (GoogleList, next: PageToken?) {
-        let query = "?pageSize=100" + (page.map { "&pageToken=" + PercentCoding.encode($0.text.utf8) } ?? "")
+        let query = "?pageSize=\(size ?? 100)" + (page.map { "&pageToken=" + PercentCoding.encode($0.text.utf8) } ?? "")
         let response: GoogleList = try session.get(path + query, doing: doing, deadline: deadline)
         return (response, try PageToken.next(response.nextPageToken, after: page))
     }
 
-    func listNames(page: PageToken?, deadline: Deadline) throws(BackendError) -> KeyNamePage {
-        let (response, next) = try list("/v1/\(settings.ring)/cryptoKeys", page: page, doing: "list keys", deadline)
+    func listNames(page: PageToken?, size: Int?, deadline: Deadline) throws(BackendError) -> KeyNamePage {
+        let (response, next) = try list(
+            "/v1/\(settings.ring)/cryptoKeys", page: page, size: size, doing: "list keys", deadline)
         let usable = (response.cryptoKeys ?? []).filter { key in
             guard let purpose = key.purpose, purpose.hasSuffix("ENCRYPT_DECRYPT") else { return true }
             Log.info("key \(key.name) is skipped: its purpose is \(purpose)")
@@ -108,7 +109,7 @@ final class GoogleKMS: VersionedBackend {
     }
 
     /// Finds the versions with the role signerVerifier, which cannot list them. Their numbers count up from 1, so a
-    /// binary search finds the newest.
+    /// binary search finds the end of a run. Deleted versions leave gaps, so it then tries the next ten numbers.
     private func probe(_ name: String, _ deadline: Deadline) throws(BackendError) -> [KeyDescription] {
         var results: [Int: Result<KeyDescription, BackendError>] = [:]
         func read(_ number: Int) throws(BackendError) -> Result<KeyDescription, BackendError> {
@@ -125,17 +126,32 @@ final class GoogleKMS: VersionedBackend {
             if case .unsupportedType = error.cause { return true }
             return error.cause == .keyDisabled || error.cause == .keyState
         }
-        var (newest, missing) = (1, 2)
-        while missing < 1 << 20, try exists(missing) { (newest, missing) = (missing, missing * 2) }
-        while missing - newest > 1 {
-            let middle = (newest + missing) / 2
-            if try exists(middle) { newest = middle } else { missing = middle }
+        var (newest, next) = (0, 1)
+        while next <= newest + 10, newest < 1 << 20 {
+            guard try exists(next) else {
+                next += 1
+                continue
+            }
+            var step = 1
+            newest = next
+            while step < 1 << 20, try exists(newest + step) { (newest, step) = (newest + step, step * 2) }
+            while step > 1 {
+                step /= 2
+                if try exists(newest + step) { newest += step }
+            }
+            next = newest + 1
         }
+        if newest == 0, case .failure(let error) = try read(1), error.kind == .notFound {
+            Log.warning(
+                "\(name) has none of the versions 1 to 10; if they were deleted, allow cloudkms.cryptoKeyVersions.list, or specify \(name)/VERSION"
+            )
+        }
+        newest = max(1, newest)
         let found = try (1...newest).suffix(maxVersions).map(read).compactMap { try? $0.get() }
         return found.isEmpty ? [try read(newest).get()] : found
     }
 
-    func version(_ id: KeyVersion, deadline: Deadline) throws(BackendError) -> [KeyDescription] {
+    func version(_ id: KeyVersion, withCertificate: Bool, deadline: Deadline) throws(BackendError) -> [KeyDescription] {
         do throws(BackendError) {
             return [try publicKey(of: id, deadline)]
         } catch {

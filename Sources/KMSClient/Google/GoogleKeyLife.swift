@@ -8,13 +8,21 @@ internal import OpenSSLCrypto
 extension GoogleKMS {
     private var level: String { settings.level.rawValue.uppercased() }
 
+    private func algorithm(for key: KeySpecification) throws(BackendError) -> GoogleAlgorithm {
+        guard key.curve != .secP256K1 || settings.level == .hsm else {
+            throw BackendError(
+                .unsupported, "Google has secp256k1 only for HSM keys", remedy: "Set protection_level = \"hsm\".")
+        }
+        return try GoogleAlgorithm.chosen(for: key)
+    }
+
     func check(_ specification: KeySpecification) throws(BackendError) {
-        _ = try GoogleAlgorithm.chosen(for: specification)
+        _ = try algorithm(for: specification)
         _ = try newName(for: specification, doing: "create a key")
     }
 
     func generate(_ specification: KeySpecification, deadline: Deadline) throws(BackendError) -> KeyDescription {
-        let algorithm = try GoogleAlgorithm.chosen(for: specification)
+        let algorithm = try algorithm(for: specification)
         let name = try newName(for: specification, doing: "generate a key")
         try createKey(name, algorithm, isEmpty: false, deadline)
         return try finished(id(of: KeyID(name + "/1")), deadline)
@@ -96,7 +104,7 @@ extension GoogleKMS {
         -> KeyDescription
     {
         let doing = "import a key"
-        let algorithm = try GoogleAlgorithm.chosen(for: specification)
+        let algorithm = try algorithm(for: specification)
         let name = try newName(for: specification, doing: doing)
         let material = try crypto(.unsupported, doing) { context throws(CryptoError) in
             algorithm.type == .hmac ? value : try PrivateKey(der: value, in: context).pkcs8()

@@ -133,6 +133,8 @@ enum OpenBao: BackendKind {
 }
 
 package struct OpenBaoSettings: BackendSettings {
+    package var tokenFile: String? { jwtFile?.path }
+
     /// How the credential becomes a token.
     package enum Way: String, Sendable, CaseIterable {
         /// It is one.
@@ -168,4 +170,7 @@ package struct OpenBaoSettings: BackendSettings {
 extension Configuration.Slot {
     /// Whether an endpoint on this machine may be `http://`, as the listener of a Vault or OpenBao agent usually is.
     package var allowsLoopbackHTTP: Bool { backend == OpenBao.name }
+
+    /// The endpoint adds its own token to each request.
+    package var hasLocalAgent: Bool { self[OpenBaoSettings.self].way == .agent }
 }

@@ -13,8 +13,8 @@ extension OpenBaoTransit: KeyNameListing {
         return text.map { OpenBaoKeyID($0)?.name ?? $0 }
     }
 
-    package func listNames(page: PageToken?, deadline: Deadline) throws(BackendError) -> KeyNamePage {
-        let limit = 10_000
+    package func listNames(page: PageToken?, size: Int?, deadline: Deadline) throws(BackendError) -> KeyNamePage {
+        let limit = size ?? 10_000
         let names = try names(after: page?.text ?? "", limit: limit, deadline)
         return KeyNamePage(names: names, next: try PageToken.next(names.count < limit ? nil : names.last, after: page))
     }

@@ -19,7 +19,9 @@ extension VersionedBackend {
                 .invalid, "\"\(name)\" is not a valid key name in this KMS, which allows \(nameRule)",
                 remedy: "Choose another name.")
         }
-        try specification.requireNoAttributes(butLabel: name, id: "\(name)/VERSION", doing: doing)
+        if !storesAttributes {
+            try specification.requireNoAttributes(butLabel: name, id: "\(name)/VERSION", doing: doing)
+        }
         return name
     }
 

@@ -22,8 +22,11 @@ protocol VersionedBackend: Backend, KeyNameListing, KeyAdministration {
     /// The newest `maxVersions` usable versions and their certificates, with the current version last.
     func versions(of name: String, deadline: Deadline) throws(BackendError) -> [KeyDescription]
 
-    /// One version, then its certificate. It must not list anything.
-    func version(_ id: KeyVersion, deadline: Deadline) throws(BackendError) -> [KeyDescription]
+    /// One version, then its certificate. It must not list keys.
+    func version(_ id: KeyVersion, withCertificate: Bool, deadline: Deadline) throws(BackendError) -> [KeyDescription]
+
+    /// The keys to which a program has given this ID or label.
+    func names(taggedFor query: KeyQuery, deadline: Deadline) throws(BackendError) -> [String]
 
     /// The versions that can be enabled or disabled, the newest last.
     func states(of name: String, deadline: Deadline) throws(BackendError) -> [(id: KeyVersion, isEnabled: Bool)]
@@ -70,6 +73,8 @@ extension VersionedBackend {
         (query.storedID.map { String(decoding: $0, as: UTF8.self) } ?? query.label).flatMap(parse)?.name
     }
 
+    func names(taggedFor query: KeyQuery, deadline: Deadline) -> [String] { [] }
+
     /// A listing omits old versions.
     func lists(label: String) -> Bool { parse(label)?.version == nil }
 
@@ -77,7 +82,7 @@ extension VersionedBackend {
 
     func listKeys(matching query: KeyQuery, page: PageToken?, deadline: Deadline) throws(BackendError) -> KeyPage {
         if query.storedID != nil || query.label != nil { return KeyPage(keys: try search(query, deadline), next: nil) }
-        let names = try listNames(page: page, deadline: deadline)
+        let names = try listNames(page: page, size: nil, deadline: deadline)
         let found = try Crew.map(names.keys.keys.sorted(), threads: concurrentRequests) { name throws(BackendError) in
             try self.listed(name, deadline)
         }
@@ -86,9 +91,15 @@ extension VersionedBackend {
 
     private func search(_ query: KeyQuery, _ deadline: Deadline) throws(BackendError) -> [KeyDescription] {
         do throws(BackendError) {
-            guard let bytes = query.storedID else { return try keys(named: query.label ?? "", deadline: deadline) }
-            guard let id = parse(String(decoding: bytes, as: UTF8.self)), id.version != nil else { return [] }
-            return labelled(try version(id, deadline: deadline))
+            if let id = query.storedID.flatMap({ parse(String(decoding: $0, as: UTF8.self)) }), id.version != nil {
+                return labelled(try version(id, withCertificate: query.wantsCertificates, deadline: deadline))
+            }
+            let found = query.storedID == nil ? try keys(named: query.label ?? "", deadline: deadline) : []
+            guard found.isEmpty, cache.entries.isEmpty else { return found }
+            let names = try BackendError.ignoring(.forbidden) { () throws(BackendError) in
+                try self.names(taggedFor: query, deadline: deadline)
+            }
+            return try (names ?? []).map { name throws(BackendError) in try listed(name, deadline) }.flatMap(\.self)
         } catch {
             guard error.kind == .notFound else { throw error }
             if error.cause != nil { Log.warning("\(error.message). \(error.remedy ?? "")") }
@@ -118,7 +129,7 @@ extension VersionedBackend {
                 }
                 if let found = all?.filter({ $0.version == id }), !found.isEmpty { return found }
             }
-            return labelled(try version(id, deadline: deadline))
+            return labelled(try version(id, withCertificate: true, deadline: deadline))
         } catch {
             // With a cause, the key exists but is unusable.
             guard error.kind == .notFound, error.cause == nil else { throw error }
@@ -142,7 +153,11 @@ extension VersionedBackend {
     }
 
     func describe(_ key: KeyID, deadline: Deadline) throws(BackendError) -> KeyDescription {
-        guard let found = labelled(try version(id(of: key), deadline: deadline)).first(where: { $0.id == key }) else {
+        let id = try id(of: key)
+        guard
+            let found = labelled(try version(id, withCertificate: id.text != key.text, deadline: deadline)).first(
+                where: { $0.id == key })
+        else {
             throw BackendError(.notFound, "\(key) no longer exists")
         }
         return found

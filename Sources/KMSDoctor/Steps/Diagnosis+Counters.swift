@@ -21,25 +21,10 @@ extension Diagnosis {
             return ((), CountersReport.summary(reports))
         }
         guard steps.last?.state == .ok, let setup else { return }
-        let nginx = setup.configuration
-        let user = nginx.values(of: "user").first ?? "nobody"
-        guard setup.keys.contains(where: { $0.kind.needsKMS }),
-            Self.isDenied(folder, to: user, group: nginx.arguments(of: "user").first?.dropFirst().first ?? user)
-        else { return }
+        guard let user = setup.worker(denied: W_OK | X_OK, to: folder) else { return }
         warn(
             .counters, slot: nil, subject: folder, "NGINX's workers run as \(user), who cannot write to \(folder)",
             remedy: "Grant write access and reload NGINX. For /run/kms-pkcs11, run `usermod -aG kms-metrics \(user)`.")
-    }
-
-    /// Asks the kernel with the user's IDs, so that ACLs and parent directories apply. Only root can; others get false.
-    private static func isDenied(_ folder: String, to user: String, group: String) -> Bool {
-        guard geteuid() == 0, let account = getpwnam(user)?.pointee else { return false }
-        var ownGroups = [gid_t](repeating: 0, count: 65_536)
-        let (count, ownGroup) = (getgroups(65_536, &ownGroups), getegid())
-        let gid = getgrnam(group)?.pointee.gr_gid ?? account.pw_gid
-        defer { _ = (seteuid(0), setegid(ownGroup), setgroups(Int(count), ownGroups)) }
-        return initgroups(user, gid) == 0 && setegid(gid) == 0 && seteuid(account.pw_uid) == 0
-            && faccessat(AT_FDCWD, folder, W_OK | X_OK, AT_EACCESS) != 0
     }
 }
 

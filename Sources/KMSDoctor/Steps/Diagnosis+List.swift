@@ -43,7 +43,7 @@ extension Diagnosis {
 
     private mutating func checkPermission(toList names: any KeyNameListing, _ slot: Configuration.Slot) {
         do throws(BackendError) {
-            _ = try names.listNames(page: nil, deadline: slot.deadline)
+            _ = try names.listNames(page: nil, size: nil, deadline: slot.deadline)
         } catch {
             guard error.kind == .forbidden else { return }
             warn(

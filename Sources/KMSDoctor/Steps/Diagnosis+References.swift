@@ -22,12 +22,13 @@ extension Diagnosis {
         for file in references where file.token.map({ $0 == slot.label }) ?? (target.configuredSlotCount == 1) {
             var candidates = keys
             var cause: CommandFailure?
+            let isVersion = backend.capabilities.contains(.versionIDs) && !backend.lists(label: file.name)
             // A key's entry in the keys setting covers its old versions.
             let isCovered =
                 backend.capabilities.contains(.versionIDs)
                 && slot.keys.contains { file.name.hasPrefix(backend.shortName($0) + "/") }
             if slot.keys.isEmpty || isCovered, !isComplete || !backend.lists(label: file.name),
-                !keys.contains(where: file.names)
+                !keys.contains(where: { file.names($0) && (!isVersion || file.hasName(of: $0)) })
             {
                 do throws(BackendError) {
                     candidates = try backend.keys(named: file.name, deadline: slot.deadline)
@@ -52,6 +53,12 @@ extension Diagnosis {
                 remedy: "Regenerate the file with `kmsctl key reference`.")
         }
         let found = keys.filter(file.names)
+        // A reference to a disabled version does not follow to another one.
+        if let own = found.first(where: { $0.id.text == file.name }) {
+            var obstacle = own.obstacleToSigning(in: slot)
+            obstacle?.remedy?.append(" Or \(rewrite)")
+            return obstacle
+        }
         if let key = found.first { return found.contains(where: \.signs) ? nil : key.obstacleToSigning(in: slot) }
         guard isComplete else { return nil }
         guard keys.contains(where: file.hasName) else {

@@ -33,6 +33,10 @@ extension Diagnosis {
             return .loggedIn(nil)
         }
         signingKeys[label] = keys.filter(\.signs)
+        for notice in slot.keys.compactMap(keys.spellingNotice) {
+            warn(.list, slot: label, subject: nil, notice, remedy: "Use that spelling everywhere.")
+        }
+        objectDirectory(of: slot, backend)
         size(keys.count, slot: label)
         strangersToEngine(keys, slot)
         if let warning = keys.unsupportedKeysWarning {
@@ -72,10 +76,15 @@ extension Diagnosis {
         _ keys: [KeyDescription], _ names: [String], _ slot: Configuration.Slot, _ backend: any Backend,
         isOnlySlot: Bool
     ) {
-        // A disabled key is a fault only if the slot names it.
+        // A disabled key is a fault only if the slot names it. Old versions expire in due course.
         let wanted =
             names.isEmpty
-            ? keys.filter { slot.keys.isEmpty ? $0.signs : $0.isSigningKey }
+            ? keys.filter {
+                slot.keys.isEmpty
+                    ? $0.signs
+                    : $0.isSigningKey
+                        && (!$0.hasExpired || slot.keys.map(backend.shortName).contains(where: $0.isCalled))
+            }
             : keys.filter { names.contains(where: $0.isCalled) && !$0.isCertificate }
         for name in names where !wanted.contains(where: { $0.isCalled(name) }) {
             let _: Void? = run(.signature, slot: slot.label, subject: name) { () throws(CommandFailure) in
@@ -86,7 +95,8 @@ extension Diagnosis {
                 }
                 throw CommandFailure(
                     .notFound, "the app sees no key \"\(name)\"\(slot.inKeyLocation)",
-                    remedy: slot.remedyForUnseenKey
+                    remedy: (keys.first { $0.name.lowercased() == name.lowercased() }.map { "Write \"\($0.name)\"." }
+                        ?? slot.remedyForUnseenKey)
                         + (isOnlySlot ? "" : " This is slot \"\(slot.label)\"; --slot tests only one slot."))
             }
         }
@@ -159,6 +169,14 @@ extension KeyDescription {
                 .refused, BackendError(key: name, unsupportedType: unsupportedType).message,
                 remedy: slot.remedies.notForSigning)
         }
+        if hasExpired, let notice = Self.expiryNotice(lastSeconds) {
+            return .init(.refused, "\(name) is not active: it \(notice)", remedy: Self.expiryRemedy)
+        }
+        if state == .preActive, let startSeconds {
+            return .init(
+                .refused, "\(name) is not active before \(Timestamp(seconds: startSeconds).rfc3339)",
+                remedy: "Wait, or change its start date in the KMS.")
+        }
         guard isUsable else {
             return .init(
                 .refused, "\(name) is disabled or not active", remedy: "Enable it.")
@@ -170,7 +188,7 @@ extension KeyDescription {
     }
 
     /// What TLS asks of such a key.
-    fileprivate var algorithms: [SigningAlgorithm] {
+    var algorithms: [SigningAlgorithm] {
         if let binding { return binding.signingAlgorithm.map { [$0] } ?? [] }
         return type == .ec && curve == nil ? [] : KeyFamily(type, curve)?.row.signatures ?? []
     }

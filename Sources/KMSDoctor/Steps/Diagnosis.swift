@@ -1,4 +1,5 @@
 import CommandSupport
+import KMSAdmin
 import KMSBackend
 import KMSClient
 import KMSModel
@@ -11,7 +12,7 @@ package struct Diagnosis {
     package struct Step: Encodable {
         package enum Name: String, Encodable, CaseIterable {
             case configuration, dns, tcp, proxy, tls, clock, authentication, list, signature, nodes, counters, openssl,
-                nginx, selinux, fallback
+                nginx, selinux, fallback, expiry, latency, token, paging, refusal, mechanism, handshake, scratch
 
             /// Those on the way of every signature.
             static var usual: [Name] { [.configuration, .dns, .tcp, .tls, .clock, .authentication, .list, .signature] }
@@ -36,6 +37,9 @@ package struct Diagnosis {
     package private(set) var failure: CommandFailure.Code?
     /// The endpoint that the following steps test, if the slot has several.
     package var node: String?
+    /// What `--full` has received, for its report.
+    var exchanges: [RedactedResponse] = []
+    var targets: [Target] = []
     var references: [ReferenceFile] = []
     /// The public keys of the private keys that the slots have listed, by label.
     var publicKeys: [String: [[UInt8]]] = [:]

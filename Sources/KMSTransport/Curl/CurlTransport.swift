@@ -27,6 +27,7 @@ package final class CurlTransport: HTTPTransport {
         nodes = urls.map { CurlNode($0, maximumIdleSeconds: options.maximumIdleSeconds) }
         endpoints = Endpoints(
             options.endpoints, choice: options.endpointChoice, failoverMilliseconds: options.failoverMilliseconds,
+            retriesInternalErrors: options.retriesInternalErrors,
             counters: options.counters)
         limit = RequestLimit(options.maximumRequests)
     }

@@ -21,17 +21,20 @@ package final class Endpoints: Sendable {
     /// How long the KMS has responded with nothing but 429.
     private let throttling = Outage()
     private let failoverMilliseconds: Int
+    private let retriesInternalErrors: Bool
     private let counters: Counters
 
     /// - Parameters:
     ///   - addresses: for messages; an attempt gets an index of them.
     ///   - failoverMilliseconds: how long an endpoint may be silent before another one is asked.
     package init(
-        _ addresses: [String], choice: EndpointChoice, failoverMilliseconds: Int, counters: Counters = Counters()
+        _ addresses: [String], choice: EndpointChoice, failoverMilliseconds: Int, retriesInternalErrors: Bool = false,
+        counters: Counters = Counters()
     ) {
         endpoints = addresses.map { Endpoint($0) }
         order = EndpointOrder(endpoints, choice)
         self.failoverMilliseconds = failoverMilliseconds
+        self.retriesInternalErrors = retriesInternalErrors
         self.counters = counters
     }
 
@@ -40,6 +43,7 @@ package final class Endpoints: Sendable {
     ) throws(TransportError) -> HTTPResponse {
         if let node = request.node { return try ask(node, request, deadline: deadline, now: now, attempt) }
         var run = EndpointRun(deadline: deadline)
+        run.isPatient = deadline.remaining(at: now) > RetrySchedule.patienceMilliseconds
         var began = now
         while true {
             if let response = try tryEach(request, &run, now: began, attempt) { return response }
@@ -119,7 +123,8 @@ package final class Endpoints: Sendable {
             let limits = limits(for: request, run.deadline, candidate, others: others, now: now)
             do throws(TransportError) {
                 let response = try send(request, to: candidate.index, limits, attempt)
-                let verdict = RetryVerdict(response, to: request)
+                var verdict = RetryVerdict(response, to: request)
+                if verdict == .elsewhere, retriesInternalErrors, run.retries < 3 { verdict = .again }
                 guard verdict != .final else { return response }
                 run.note(response, verdict, from: address)
             } catch {
@@ -200,6 +205,11 @@ private struct EndpointRun {
     private var mayPass = false
     private var schedule = RetrySchedule()
 
+    /// The caller allows more time than a handshake would, so it waits for the end of a throttling.
+    var isPatient: Bool = false
+
+    var retries: Int { schedule.count }
+
     init(deadline: Deadline) { self.deadline = deadline }
 
     /// - Parameter verdict: that of the response.
@@ -236,6 +246,7 @@ private struct EndpointRun {
         if verdict == .later {
             isAllowed =
                 isOpen || response?.retryAfterSeconds != nil || schedule.count + 1 < RetrySchedule.maximumThrottled
+            if !isAllowed, isPatient { return schedule.longWait(before: deadline) }
         } else {
             isAllowed = isOpen && mayPass
         }

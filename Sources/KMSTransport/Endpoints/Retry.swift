@@ -42,6 +42,7 @@ enum RetryVerdict {
 /// When a request is sent again to endpoints that have failed it, and after how long.
 package struct RetrySchedule {
     private var attempts = 0
+    private var longWaits: Int = 0
 
     package init() {}
 
@@ -60,6 +61,17 @@ package struct RetrySchedule {
         attempts += 1
         let wait = max(Int.random(in: step / 2...step), min(requested ?? 0, 3_600) * 1_000)
         return wait < deadline.remaining ? wait : nil
+    }
+
+    /// Just above the default of `retry_timeout_millis`.
+    static var patienceMilliseconds: Int { 10_500 }
+
+    /// Up to 1, 2, 4, 8, 16, 16 … seconds, as Microsoft advises. The last attempt still has a second.
+    mutating func longWait(before deadline: Deadline) -> Int? {
+        let step = 1_000 << min(longWaits, 4)
+        longWaits += 1
+        let wait = min(Int.random(in: step * 3 / 4...step), deadline.remaining - 1_000)
+        return deadline.allowsRetries && wait >= 500 ? wait : nil
     }
 
     /// Tries so far that ended in a wait.

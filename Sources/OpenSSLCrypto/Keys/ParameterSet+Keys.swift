@@ -98,13 +98,31 @@ extension ParameterSet {
             && EVP_DigestFinalXOF(hash, &mark, 32) == 1 && key.indices.contains { key[$0...].starts(with: mark) }
     }
 
-    /// The content is `[0] seed`, a SEQUENCE of seed and expanded key, or the bare seed of older programs.
+    /// The content is `[0] seed`, a SEQUENCE of seed and expanded key, or the bare seed of older programs. Bouncy Castle
+    /// 1.79 puts it into an OCTET STRING.
     private func seed(in content: UnsafeRawBufferPointer) -> Secret? {
         let length = UInt8(clamping: seedLength)
         let rest = content.count - 4
         let both = [0x30, 0x82, UInt8(clamping: rest >> 8), UInt8(truncatingIfNeeded: rest), 0x04, length]
-        let header = content.count == seedLength ? [] : content.count == seedLength + 2 ? [0x80, length] : both
+        let header =
+            content.count == seedLength
+            ? [] : content.count == seedLength + 2 ? [content.first == 0x04 ? 0x04 : 0x80, length] : both
         guard content.starts(with: header), content.count >= header.count + seedLength else { return nil }
         return Secret(content.dropFirst(header.count).prefix(seedLength))
+    }
+}
+
+extension PrivateKey {
+    /// Fails if a part does not belong to the key's seed. It ignores empty parts, and keys without a seed.
+    package func checkSeed(expandedKey: [UInt8], subjectPublicKeyInfo info: [UInt8]) throws(CryptoError) {
+        guard let seed, case .seeded(let set) = kind else { return }
+        guard expandedKey.isEmpty || expandedKey.count == set.expandedKeyLength else {
+            throw CryptoError(
+                "an expanded \(set.name) key has \(set.expandedKeyLength) bytes, not \(expandedKey.count)")
+        }
+        for part in [expandedKey, info]
+        where !part.isEmpty && !part.withUnsafeBytes({ set.key($0, follows: seed, in: context) }) {
+            throw CryptoError("the expanded key or the public key does not belong to the seed")
+        }
     }
 }

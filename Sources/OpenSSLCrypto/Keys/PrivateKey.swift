@@ -36,6 +36,8 @@ package final class PrivateKey: @unchecked Sendable {
         }
         let obstacle = set.obstacle(in: context)
         let isIntact = der.withBytes { $0.count < set.publicKeyLength || set.key($0, follows: seed, in: context) }
+        // OpenSSL does not read every old form of a lone seed.
+        let der = der.count < set.publicKeyLength ? try set.pkcs8(seed: seed) : der
         guard isIntact, let key = obstacle == nil ? Self.decode(der, in: context) : EVP_PKEY_new() else {
             throw CryptoError("the \(set.name) key is damaged: its seed and its expanded key differ")
         }

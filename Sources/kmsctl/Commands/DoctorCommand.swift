@@ -1,7 +1,9 @@
 import ArgumentParser
 import CommandSupport
+import Glibc
 import KMSAdmin
 import KMSDoctor
+import KMSSupport
 
 struct DoctorCommand: ParsableCommand {
     static var configuration: CommandConfiguration {
@@ -46,6 +48,28 @@ struct DoctorCommand: ParsableCommand {
         completion: .file())
     var keyFiles: [String] = []
 
+    @Flag(help: "Also test each mechanism, TLS, a second login, paging and refusals. This changes nothing in the KMS.")
+    var full: Bool = false
+    @Option(help: ArgumentHelp("With --full: create, change and delete keys with this new name.", valueName: "name"))
+    var scratch: String?
+    @Option(
+        help: ArgumentHelp("With --full: write a report without secrets or names to this new file.", valueName: "file"),
+        completion: .file())
+    var report: String?
+
+    func validate() throws {
+        guard full || (scratch == nil && report == nil) else {
+            throw ValidationError("--scratch and --report need --full.")
+        }
+        guard let report else { return }
+        guard !Path.isTaken(report) else {
+            throw ValidationError("--report: \(report) already exists; choose a new name.")
+        }
+        guard !report.isEmpty, access(Path.parent(of: report), W_OK) == 0 else {
+            throw ValidationError("--report: its directory is missing or not writable.")
+        }
+    }
+
     func run() throws {
         let isUTF8 = Environment.isUTF8
         var diagnosis = Diagnosis(showsProgress: !options.json) { step in
@@ -61,6 +85,11 @@ struct DoctorCommand: ParsableCommand {
             }
         }
         diagnosis.examine(options, keys: keys, keyFiles: keyFiles, nginxConfiguration: nginxConfiguration)
+        if full { diagnosis.examineFully(options, keys: keys) }
+        if let scratch { diagnosis.examineScratch(scratch, options) }
+        if let report {
+            try PrivateFile.write(Array((Output.compact(FullReport(diagnosis)) + "\n").utf8), to: report, mode: 0o644)
+        }
         if options.json { try Output.json(Result(diagnosis)) }
         if let code = diagnosis.failure { throw ExitCode(code.exit.command.status) }
         if !options.json { Output.print(diagnosis.summary) }

@@ -31,6 +31,9 @@ extension KeyCommand {
                     .refused, "\"\(name)\" is not a private key",
                     remedy: "Specify a private key of a supported type; kmsctl key list shows the types.")
             }
+            if let state = key.stateName, state != "Active" {
+                Output.note("\"\(name)\" does not sign now: it is \(state); see `kmsctl key show`")
+            }
             guard let file = try place.file() else {
                 return try Output.show(["pem": pem], asJSON: options.json) { String(pem.dropLast()) }
             }

@@ -5,12 +5,20 @@ import FortanixAPI
 import KMSModel
 
 struct PaddingOption: ParsableArguments {
-    enum Padding: String, WordArgument { case pss, pkcs1 }
+    enum Padding: String, WordArgument {
+        case pss, pkcs1
+        case rawPKCS1 = "raw-pkcs1"
+    }
 
-    @Option(help: "Allow only this signature padding for an RSA key. Default: both, or pss with Google Cloud KMS.")
+    @Option(
+        help:
+            "Allow only this signature padding for an RSA key. Default: both, or pss with Google Cloud KMS. There, only raw-pkcs1 allows every hash."
+    )
     var padding: Padding?
 
-    var binding: AlgorithmBinding? { padding.map { AlgorithmBinding($0 == .pss ? .pss : .pkcs1, nil) } }
+    var binding: AlgorithmBinding? {
+        padding.map { $0 == .rawPKCS1 ? .rawPKCS1 : AlgorithmBinding($0 == .pss ? .pss : .pkcs1, nil) }
+    }
 
     func apply(to request: inout SobjectRequest) throws {
         guard let binding else { return }

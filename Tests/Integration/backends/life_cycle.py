@@ -50,6 +50,11 @@ class KMS:
         self.environment: dict[str, str] = {}
         self.settings = dict(self.backend.settings)
 
+    def show_date(self, month: int, end: int) -> bool:
+        """Moves the key's expiry to `end`, and does the service's work of a month. False: its keys do not expire."""
+        self.rotate()
+        return False
+
     def wait_for_expiry(self):
         """Until every session that exists now has expired. Transit rounds its leases up to seconds."""
         end = time.monotonic() + self.lifetime + 1
@@ -114,6 +119,11 @@ class Fortanix(BehindFront):
 
     def rotate(self):
         self.server.ask("POST", "/crypto/v1/keys/rekey", {"name": self.key})
+
+    def show_date(self, month, end):
+        date = datetime.fromtimestamp(end, UTC).strftime("%Y%m%dT%H%M%SZ")
+        self.server.ask("PATCH", f"/crypto/v1/keys/{self.kid}", {"deactivation_date": date})
+        return True
 
     def rename(self):
         self.server.ask("PATCH", f"/crypto/v1/keys/{self.kid}", {"name": f"{self.key}-renamed"})
@@ -204,6 +214,15 @@ class AWS(KMS):
     def rotate(self):
         self.server.ask("UpdateAlias", AliasName=f"alias/{self.key}", TargetKeyId=self.server.make_key("ECC_NIST_P256"))
 
+    def show_date(self, month, end):
+        metadata = {"KeyId": self.id, "KeySpec": "ECC_NIST_P256", "KeyUsage": "SIGN_VERIFY", "KeyState": "Enabled"}
+        response = 200, {"KeyMetadata": metadata | {"Origin": "EXTERNAL", "ValidTo": float(end)}}
+        names = (self.id, f"alias/{self.key}")
+        self.server.answer = lambda call, fields: (
+            response if call == "DescribeKey" and fields["KeyId"] in names else None
+        )
+        return True
+
     def rename(self):
         self.server.ask("CreateAlias", AliasName=f"alias/{self.key}-renamed", TargetKeyId=self.id)
         self.server.ask("DeleteAlias", AliasName=f"alias/{self.key}")
@@ -252,9 +271,26 @@ class OAuthCloud(KMS):
 class Azure(OAuthCloud):
     CAUSES = {"credential": "invalid_client", "key": "disabled"}
 
+    def show_date(self, month, end):
+        """The vault renews every quarter, and the older versions expire a month later."""
+        *older, newest = self.server.keys[self.key]
+        for version in older:
+            version.attributes["exp"] = int(time.time()) - 60
+        if month % 3 == 1:
+            newest.attributes["exp"] = int(time.time()) + 86400
+            newest = self.server.renew(self.key)
+        newest.attributes["exp"] = end
+        return True
+
 
 class Google(OAuthCloud):
     CAUSES = {"credential": "invalid_grant", "key": "DISABLED"}
+
+    def show_date(self, month, end):
+        self.rotate()
+        if month % 3 == 2:
+            self.server.delete_version(self.key, month)
+        return False
 
 
 KINDS = {"fortanix": Fortanix, "openbao": Transit, "vault": Transit, "aws": AWS, "azure": Azure, "google": Google}

@@ -87,7 +87,7 @@ def test_a_group_moves_only_after_allow_export(move, kms, backend, tmp_path):
     copy = move.destination.json("key", "show", move.name("www"))
     assert move.destination.public_key(move.name("www")) == key.public_key()
     assert "EXPORT" not in copy["key_ops"]
-    assert (copy["id"] == "0102") == (kind(backend) in ("fortanix", "aws"))
+    assert (copy["id"] == "0102") == (kind(backend) in ("fortanix", "aws", "azure"))
     if kind(backend) not in CLOUDS:
         commands = ["--test-command", "true", "--reload-command", "true"]
         move.destination("agent", "deploy", move.name("www"), "--output", tmp_path / "site.pem", *commands)

@@ -3,6 +3,7 @@
 import re
 import signal
 import tempfile
+import time
 from contextlib import ExitStack
 from pathlib import Path
 
@@ -207,3 +208,24 @@ def test_a_key_that_may_not_sign_is_named(serve, kms, way, is_named, has_signed)
     assert len(lines) >= VISITS, site.nginx.error_log()[-3000:]
     code, report = site.doctor()
     assert code != 0 and kms.CAUSES["key"] in report, report
+
+
+def test_a_year(serve, kms):
+    """The clock stands still, and each month moves the service's dates 30 days closer."""
+    site = serve("reference", False)
+    for month in range(1, 13):
+        assert "expires at" not in site.nginx.error_log()
+        expires = kms.show_date(month, int(time.time()) + (365 - 30 * month) * 86400)
+        kms.throttle = Throttle() if month == 4 else None
+        site.check()
+        assert month != 4 or kms.throttle.refusals
+        kms.throttle = None
+        if month == 7:
+            kms.revoke_credential()
+            assert kms.CAUSES["credential"] in site.doctor()[1]
+            kms.restore_credential()
+        site.nginx.reload()
+        site.check()
+    code, text = site.doctor()
+    assert code == 0, text
+    assert bool(re.search(r"expiry .* expires at", text)) == ("expires at" in site.nginx.error_log()) == expires

@@ -57,7 +57,7 @@ def test_a_key_is_made_used_and_destroyed(tool, server, tmp_path):
     signature = tool.sign("ECDSA-SHA256", "made", server.root, b"data", tmp_path, "--signature-format", "openssl")
     verify_message(public_key_file(server, "made"), "sha256", tmp_path / "data", signature)
     text = login("--keypairgen", "--key-type", "EC:prime256v1", "--label", "chosen", "--id", "01", check=False)
-    assert "The id will be chosen/1" in text and server.send("GET", "transit/keys/chosen")[0] == 404
+    assert "whose id is chosen/1" in text and server.send("GET", "transit/keys/chosen")[0] == 404
     for label, reason in (("made", "must be unique"), ("two words", "letters, digits")):
         text = login("--keypairgen", "--key-type", "EC:prime256v1", "--label", label, check=False)
         assert "CKR_ATTRIBUTE_VALUE_INVALID" in text and reason in text

@@ -161,6 +161,16 @@ class Inside:
         template = {ck.CKA_TOKEN: True, ck.CKA_LABEL: label, ck.CKA_ID: bytes.fromhex(id), ck.CKA_VALUE_LEN: 32}
         return self.session.generate(ck.Mechanism(ck.CKM_AES_KEY_GEN), template)
 
+    def generate_pair(self, label: str, id: str = ""):
+        """The public and the private P-256 key."""
+        both = {ck.CKA_TOKEN: True, ck.CKA_LABEL: label} | ({ck.CKA_ID: bytes.fromhex(id)} if id else {})
+        public = both | {ck.CKA_EC_PARAMS: bytes.fromhex("06082a8648ce3d030107"), ck.CKA_ENCAPSULATE: False}
+        private = both | {ck.CKA_SIGN: True, ck.CKA_DECAPSULATE: False}
+        return self.session.generate_pair(ck.Mechanism(ck.CKM_EC_KEY_PAIR_GEN), public, private)
+
+    def begin(self, verb: str, mechanism: int, key: int):
+        ck.check(getattr(self.session, f"C_{verb}Init")(ck.Mechanism(mechanism), key), verb)
+
     def decrypt_gcm(self, key: int, sealed: str, iv: str, associated: str = ""):
         """All in hexadecimal digits; `sealed` ends with a tag of 16 bytes."""
         iv, associated, sealed = (bytes.fromhex(text) for text in (iv, associated, sealed))

@@ -226,7 +226,7 @@ private let privateKey = TestIdentity.privateKey
         #expect(try folder.load(sample).slots.count == 1)
 
         try folder.write(certificate, to: "ca.pem")
-        for name in ["ca.d", "certificates"] {
+        for name in ["ca.d", "certificates", "objects"] {
             try FileManager.default.createDirectory(
                 atPath: folder.path + "/" + name, withIntermediateDirectories: false)
             try folder.write(certificate, to: name + "/one.pem")

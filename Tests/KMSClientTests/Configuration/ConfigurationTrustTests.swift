@@ -144,7 +144,7 @@ import Testing
         let key = try folder.write("canary", to: "api-key", mode: 0o644)
         let message = try folder.failure("api_key = 'file:\(key)'")
         #expect(message.hasPrefix("kms-pkcs11.conf:1: api_key: every user of this machine can read"), "\(message)")
-        #expect(message.hasSuffix("chmod 600 it") && !message.contains("canary"))
+        #expect(message.contains("chmod 600 it") && !message.contains("canary"))
     }
 
     // MARK: - Where values come from

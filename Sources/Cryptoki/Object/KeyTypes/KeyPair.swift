@@ -36,7 +36,7 @@ enum KeyPairObjects {
         let facts = Object.KeyFacts(
             keyType: type, type: source.description.type, bits: kind.bits, curve: kind.curve,
             isEnabled: source.description.isEnabled, state: source.description.state,
-            binding: source.description.binding)
+            binding: source.description.binding, lastSeconds: source.description.lastSeconds)
 
         var objects: [Object] = []
         if source.description.attributes[hiddenPublicKey] == nil || source.description.isPublicOnly {

@@ -13,7 +13,7 @@ enum SeedParts: KeyPairParts {
         ]
     }
 
-    /// A KMS imports the seed. The expanded key in CKA_VALUE is ignored.
+    /// A KMS imports the seed. The expanded key in CKA_VALUE is only checked.
     static var privateRules: [AttributeRule] {
         [
             AttributeRule(CKA_PARAMETER_SET, .part), AttributeRule(CKA_SEED, .part),

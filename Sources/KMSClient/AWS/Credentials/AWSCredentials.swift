@@ -25,6 +25,7 @@ final class AWSCredentials: Sendable {
 
     private let source: AWSCredentialSource?
     private let state = Locked(State())
+    private let renewalLog: RenewalLog = RenewalLog()
     private let flights = SingleFlight<String, BackendError>()
 
     init(_ source: AWSCredentialSource?) { self.source = source }
@@ -68,7 +69,7 @@ final class AWSCredentials: Sendable {
                 return try renew(current, role, deadline: deadline)
             } catch {
                 guard !isUrgent else { throw error }
-                Log.info("\(error.message); keeping the current credentials")
+                renewalLog.failed(error, secondsLeft: Int((current.key.end ?? 0) - Timestamp.now.seconds))
                 return current
             }
         }
@@ -109,7 +110,7 @@ final class AWSCredentials: Sendable {
             }
         }
         switch outcome {
-        case .done: break
+        case .done: renewalLog.succeeded()
         case .failed(let error): throw error
         case .waitedInVain: throw BackendError(.timedOut, "another thread's renewal of AWS credentials took too long")
         }

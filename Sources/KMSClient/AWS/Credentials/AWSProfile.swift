@@ -83,7 +83,8 @@ struct AWSProfile {
         fileprivate init(_ section: AWSSharedFile.Section, in file: AWSSharedFile) throws(ConfigurationError) {
             guard !file.isWorldReadable || section.settings["aws_secret_access_key"] == nil else {
                 throw ConfigurationError(
-                    "\(file.path): every user of this machine can read the secret access key; chmod 600 it", .permission
+                    "\(file.path): every user of this machine can read the secret access key; chmod 600 it (Kubernetes: defaultMode: 0440)",
+                    .permission
                 )
             }
             if let line = section.settings.values.compactMap(\.continuation).min() {

@@ -22,7 +22,7 @@ extension CredentialFile<Secret> {
     /// - Parameter origin: the line or variable that names the file.
     static func awsToken(at path: String, _ origin: String) throws(ConfigurationError) -> CredentialFile {
         do throws(CredentialError) {
-            return try CredentialFile { () throws(CredentialError) in
+            return try CredentialFile(tokenPath: path) { () throws(CredentialError) in
                 let content = try CredentialContent(path: path, failure: "cannot use")
                 return try CredentialSource.word(content.secret, origin: "cannot use \(path):")
             }

@@ -17,7 +17,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("www")]
 
 @pytest.mark.parametrize(
     "change, cause",
-    [({"enabled": False}, "disabled"), ({"exp": 1}, "expired"), ({"nbf": 2**32}, "valid"), ({}, "sign")],
+    [({"enabled": False}, "disabled"), ({"exp": 1}, "expired"), ({"nbf": 2**32}, "not active before"), ({}, "sign")],
     ids=str,
 )
 def test_a_key_that_cannot_sign(vault, slot, www, change, cause):

@@ -201,12 +201,13 @@ def test_generate_and_destroy(vault, slot):
     host.sign(key=generate_pair(host, "session", {ck.CKA_TOKEN: False}))
     for attribute in (ck.CKA_ID, ck.CKA_SUBJECT):
         with refused("ATTRIBUTE|TEMPLATE"):
-            generate_pair(host, "www", {attribute: b"\x30\0"})
+            generate_pair(host, "www", {attribute: bytes(200)})
     assert not vault.api.matching("POST")
     key, rotated = generate_pair(host, "www"), generate_pair(host, "rotated")
     assert_signs(host, vault.find("www"))
-    with refused("ATTRIBUTE_READ_ONLY|ACTION_PROHIBITED"):
-        host.relabel(key=key, label="other")
+    vault.find("www").tags["team"] = "web"
+    host.relabel(key=key, label="an other")
+    assert slot.host().key("an other") == key and vault.find("www").tags["team"] == "web"
     host.destroy(key=key)
     vault.rotate("rotated")
     with refused("FUNCTION_NOT_SUPPORTED"):
@@ -244,7 +245,7 @@ def test_a_lost_response_creates_no_second_version(vault, slot):
 
 @slow
 def test_unsupported_keys(vault, slot):
-    for options in ("ed25519", "aes", "hmac", "rsa --size 2560", "ec --curve P-224", "ec --id 01"):
+    for options in ("ed25519", "aes", "hmac", "rsa --size 2560", "ec --curve P-224"):
         slot.kmsctl(f"key generate www --type {options}", fails=True)
     assert not vault.api.matching(CHANGES)
 

@@ -45,7 +45,7 @@ class BuildMachine:
         self.ca = Authority(directory / "ca")
         self.certificate = directory / "release.crt"
         reader.machine.write(f"{PROJECT}/ca.crt", self.ca.certificate.read_bytes())
-        reader.machine.write("/root/askpass", f"#!/bin/sh\necho file:{CREDENTIAL}\n", "755")
+        reader.machine.write("/root/askpass", "#!/bin/sh\necho configured\n", "755")
         reader.shell(UNSIGNED_FILES, PROJECT)
 
     def shell(self, script: str, **environment: str) -> str:

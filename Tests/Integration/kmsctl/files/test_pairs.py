@@ -1,18 +1,15 @@
 """A certificate that is imported without --id gets the CKA_ID of its key, so that programs find the two together."""
 
-import os
-import pty
 import re
-import select
-import subprocess
 
 import pytest
 
 from clients.client_token import ClientToken, make_token
 from clients.java_token import JavaToken
 from clients.nss_database import NSSDatabase
+from clients.pin_prompt import with_pin
 from clients.token_tool import TokenTool
-from processes import PATIENCE, output_of, run
+from processes import output_of, run
 
 pytestmark = pytest.mark.slow
 
@@ -73,23 +70,3 @@ def test_strongswan(certificate, token, tmp_path):
     run("openssl", "req", "-in", request, "-verify", "-noout")
     public = run("openssl", "x509", "-in", certificate, "-pubkey", "-noout").stdout
     assert run("openssl", "req", "-in", request, "-pubkey", "-noout").stdout == public
-
-
-def with_pin(pin: str, command: list[str], env: dict[str, str]) -> bytes:
-    """The output of a program that asks for the PIN on its terminal, and drops what was typed before."""
-    ours, theirs = pty.openpty()
-    process = subprocess.Popen(
-        command, env=env, stdin=theirs, stdout=subprocess.PIPE, stderr=subprocess.PIPE, start_new_session=True,
-        # The first terminal that a session opens is its own.
-        preexec_fn=lambda: os.close(os.open(os.ttyname(0), os.O_RDWR)),
-    )  # fmt: skip
-    os.close(theirs)
-    asked = b""
-    while b"PIN" not in asked:
-        assert select.select([ours], [], [], PATIENCE)[0], asked
-        asked += os.read(ours, 1000)
-    os.write(ours, pin.encode() + b"\n")
-    out, err = process.communicate(timeout=PATIENCE)
-    os.close(ours)
-    assert process.returncode == 0, err.decode()
-    return out

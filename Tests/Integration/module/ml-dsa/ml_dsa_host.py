@@ -70,6 +70,9 @@ class Program:
         self.session = self.library.open(self.library.slots()[0])
         ck.check(self.session.C_Login(ck.CKU_USER, None, 0), "C_Login")
 
+    def open_with(self, flags: int):
+        return self.library.C_OpenSession(self.session.slot, flags, None, None, ctypes.c_ulong())
+
     def version(self) -> tuple[int, ...]:
         info = ck.CK_INFO()
         ck.check(self.library.C_GetInfo(info), "C_GetInfo")
@@ -89,8 +92,8 @@ class Program:
     def verify(self, key: int, signature: bytes, *parts: bytes, **parameter):
         ck.check(self.session.verify(mechanism(**parameter), key, signature, *parts), "C_Verify")
 
-    def begin(self, function: str, key: int, **parameter):
-        ck.check(getattr(self.session, function)(mechanism(**parameter), key), function)
+    def begin(self, function: str, key: int, *more, **parameter):
+        ck.check(getattr(self.session, function)(mechanism(**parameter), key, *more), function)
 
     def output(self, function: str, *arguments, capacity: int | None = None) -> bytes:
         return self.library.sized(lambda *output: getattr(self.session, function)(*arguments, *output), capacity)

@@ -30,13 +30,40 @@ def test_older_interfaces_find_the_key_only_on_request(connect, name, interface)
     for template in ({}, {ck.CKA_CLASS: ck.CKO_PRIVATE_KEY}, {ck.CKA_TOKEN: True, ck.CKA_SIGN: True}):
         found = host.find(template)
         assert other in found and (private in found) == (interface == (3, 2))
-    for attribute in (ck.CKA_LABEL, ck.CKA_ID, ck.CKA_KEY_TYPE, ck.CKA_UNIQUE_ID, ck.CKA_PUBLIC_KEY_INFO):
+    for attribute in (
+        ck.CKA_LABEL,
+        ck.CKA_ID,
+        ck.CKA_KEY_TYPE,
+        ck.CKA_PARAMETER_SET,
+        ck.CKA_UNIQUE_ID,
+        ck.CKA_PUBLIC_KEY_INFO,
+    ):
         assert private in host.find({attribute: host.get(private, attribute)}), ck.ATTRIBUTE_NAMES[attribute]
     key.verify(host.sign(private, MESSAGE), MESSAGE)
 
 
 def test_the_new_functions_are_unsupported(connect):
     host = connect("openbao", OLD).host()
-    functions = ck.FUNCTIONS_3_2[len(ck.FUNCTIONS_3_0) :]
+    functions = [name for name in ck.FUNCTIONS_3_2[len(ck.FUNCTIONS_3_0) :] if "VerifySignature" not in name]
     codes = [getattr(host, name)(*[0 for _ in ck.header.parameters[name][1:]]) for name in functions]
-    assert codes == [ck.CKR_FUNCTION_NOT_SUPPORTED] * 12
+    assert codes == [ck.CKR_FUNCTION_NOT_SUPPORTED] * 8
+    assert host.open_with(ck.CKF_SERIAL_SESSION | ck.CKF_ASYNC_SESSION) == ck.CKR_SESSION_ASYNC_NOT_SUPPORTED
+
+
+def test_verification_with_the_signature_first(connect, name):
+    slot = connect("openbao", OLD)
+    slot.make_key(name)
+    public, private = (host := slot.host()).pair(name)
+    signature = host.sign(private, MESSAGE)
+    for message, code in ((MESSAGE, ck.CKR_OK), (b"other", ck.CKR_SIGNATURE_INVALID)):
+        host.begin("C_VerifySignatureInit", public, signature, len(signature))
+        assert host.C_VerifySignature(message, len(message)) == code
+        host.begin("C_VerifySignatureInit", public, signature, len(signature))
+        assert host.C_VerifySignatureUpdate(message, len(message)) == ck.CKR_OK
+        assert host.C_VerifySignatureFinal() == code
+
+
+def test_a_setting_lists_all_key_types(connect, name):
+    slot = connect("openbao", OLD, list_all_key_types=True)
+    slot.make_key(name)
+    assert (host := slot.host((2, 40))).pair(name)[1] in host.find({})

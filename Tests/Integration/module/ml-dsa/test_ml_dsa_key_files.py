@@ -34,6 +34,12 @@ def test_forms_with_a_seed(slot, name, form):
         assert slot.public_key(f"{name}-{size}") == private_key(size).public_key()
 
 
+def test_a_seed_in_an_octet_string(slot, name):
+    """Bouncy Castle 1.79 writes this form."""
+    slot.import_key(name, key_file("seed-only", "-outform", "DER")[:-34] + b"\x04\x20" + SEED)
+    assert slot.public_key(name) == private_key().public_key()
+
+
 @pytest.mark.parametrize("openssl", [OLD, NEW])
 def test_openbao_gets_only_the_seed(connect, name, openssl):
     slot = connect("openbao", openssl)

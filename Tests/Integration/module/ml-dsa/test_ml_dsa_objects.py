@@ -106,6 +106,8 @@ def test_invalid_templates(host, name):
         ("TEMPLATE_INCOMPLETE", PRIVATE | SET | {ck.CKA_VALUE: bytes(4032)}),
         ("TEMPLATE_INCOMPLETE", PRIVATE | {ck.CKA_SEED: SEED}),
         ("TEMPLATE_INCOMPLETE", PUBLIC | SET),
+        *[("ATTRIBUTE_VALUE_INVALID", private_template() | {ck.CKA_VALUE: bytes(length)}) for length in (7, 4032)],
+        ("ATTRIBUTE_VALUE_INVALID", private_template(65, bytes(32)) | {ck.CKA_PUBLIC_KEY_INFO: spki(KEY)}),
         ("PARAMETER_SET_NOT_SUPPORTED", private_template() | {ck.CKA_PARAMETER_SET: 4}),
         ("ATTRIBUTE_VALUE_INVALID", private_template() | {ck.CKA_PARAMETER_SET: b"\2"}),
         ("ATTRIBUTE_VALUE_INVALID", public_template(44) | SET),

@@ -71,6 +71,7 @@ class KeyVersion:
     attributes: JSON
     version: str = field(default_factory=lambda: secrets.token_hex(16))
     certificate: x509.Certificate | None = None
+    tags: dict[str, str] = field(default_factory=dict)
 
     @property
     def id(self) -> str:
@@ -87,7 +88,12 @@ class KeyVersion:
         return int(self.key.key_size + 7) // 8
 
     def properties(self) -> JSON:
-        return {"attributes": dict(self.attributes), **({"managed": True} if self.certificate else {})}
+        optional = {"managed": bool(self.certificate), "tags": self.tags}
+        return {"attributes": dict(self.attributes), **{name: value for name, value in optional.items() if value}}
+
+    def tag(self, tags: dict[str, str]) -> None:
+        require(len(tags) <= 15 and all(len(value) <= 256 for value in tags.values()), "too many or too long tags")
+        self.tags = tags
 
     def bundle(self, url: str) -> JSON:
         public = self.key.public_key().public_numbers()
@@ -275,6 +281,12 @@ class KeyVault(Tenant):
         old = self.find(name)
         return self.make_key(name, old.curve or old.key.key_size)
 
+    def renew(self, name: str, days: int = 365) -> KeyVersion:
+        """As a certificate's default policy does it: with the same key pair."""
+        new = self.add(name, self.find(name).key)
+        new.attributes["exp"] = int(time.time()) + days * 86400
+        return new
+
     def first_version(self, name: str) -> str:
         return self.keys[name.lower()][0].id
 
@@ -295,6 +307,8 @@ class KeyVault(Tenant):
         principal = self._authenticate(call)
         if self.throttle and self.throttle():
             return THROTTLED
+        if self.is_managed_hsm and "$skiptoken" in call.query:
+            call.query.setdefault("api-version", API_VERSION)
         require(call.query["api-version"] == API_VERSION, "another API version")
         require(call.media_type == "application/json" or not call.body, "the body is not JSON")
         name, version = "/([0-9a-zA-Z-]{1,127})", "/([0-9a-f]{32})"
@@ -351,7 +365,8 @@ class KeyVault(Tenant):
         if end < len(entries):
             cursor = secrets.token_urlsafe(60)
             self._cursors[f"{cursor}="] = page + 1, end
-            link = f"{url}{call.path}?api-version={API_VERSION}&$skiptoken={cursor}%3D&maxresults={limit}"
+            version = "" if self.is_managed_hsm else f"api-version={API_VERSION}&"
+            link = f"{url}{call.path}?{version}$skiptoken={cursor}%3D&maxresults={limit}"
         items = [{"kid": f"{url}/keys/{id}", **entries[id].properties()} for id in sorted(entries)[start:end]]
         return {"value": items, "nextLink": link}
 
@@ -368,25 +383,28 @@ class KeyVault(Tenant):
     def _create(self, call: Call, url: str, name: str) -> JSON:
         fields = call.fields
         if fields["kty"] in ("EC", "EC-HSM"):
-            require_fields(fields, "kty crv", "key_ops attributes")
+            require_fields(fields, "kty crv", "key_ops attributes tags")
         else:
-            require_fields(fields, "kty key_size", "key_ops attributes public_exponent")
+            require_fields(fields, "kty key_size", "key_ops attributes public_exponent tags")
             require(fields["key_size"] in (2048, 3072, 4096), "the key size")
             require(fields.get("public_exponent", 65537) == 65537, "the public exponent")
         return self._store(name, generate(fields.get("crv") or fields["key_size"]), fields).bundle(url)
 
     def _import(self, call: Call, url: str, name: str) -> JSON:
-        require_fields(fields := call.fields, "key", "Hsm attributes")
+        require_fields(fields := call.fields, "key", "Hsm attributes tags")
         return self._store(name, private_key(fields["key"]), fields | fields["key"]).bundle(url)
 
     def _store(self, name: str, key: Any, fields: JSON) -> KeyVersion:
         require(re.fullmatch("(EC|RSA)(-HSM)?", fields["kty"]), "the key type")
-        require(fields.get("attributes", {}) in ({}, {"enabled": True}), "attributes that the mock does not support")
+        require_fields(fields.get("attributes", {}), "", "enabled exp")
         hsm = fields["kty"].endswith("-HSM") or fields.get("Hsm") is True
         require(hsm or not self.is_managed_hsm, "a software key in a Managed HSM")
         if name.lower() in self.keys:
             self._unmanaged(name)
-        return self.add(name, key, fields.get("key_ops"), hsm)
+        new = self.add(name, key, fields.get("key_ops"), hsm)
+        new.attributes |= fields.get("attributes", {})
+        new.tag(fields.get("tags", {}))
+        return new
 
     def _unmanaged(self, name: str, version: str = "") -> KeyVersion:
         if (key := self.find(name, version)).certificate:
@@ -394,10 +412,11 @@ class KeyVault(Tenant):
         return key
 
     def _update(self, call: Call, url: str, name: str, version: str) -> JSON:
-        require_fields(call.fields, "attributes")
-        require_fields(attributes := call.fields["attributes"], "enabled")
-        require(isinstance(attributes["enabled"], bool), "enabled is not a boolean")
+        require_fields(call.fields, "", "attributes tags")
+        require_fields(attributes := call.fields.get("attributes", {}), "", "enabled")
+        require(isinstance(attributes.get("enabled", True), bool), "enabled is not a boolean")
         key = self._unmanaged(name, version)
+        key.tag(call.fields.get("tags", key.tags))
         key.attributes |= attributes | {"updated": int(time.time())}
         return key.bundle(url)
 

@@ -229,10 +229,24 @@ class GoogleIdentity:
             "credential_source": source,
         } | ({"service_account_impersonation_url": self.oauth.url + IMPERSONATION} if impersonate else {})
 
+    def impersonated(self, source: dict) -> dict:
+        return {
+            "type": "impersonated_service_account",
+            "delegates": [],
+            "source_credentials": source,
+            "service_account_impersonation_url": self.oauth.url + IMPERSONATION,
+        }
+
+    def workforce_user(self, principal: Principal) -> dict:
+        own = {"type": "external_account_authorized_user", "token_url": f"{self.oauth.url}/v1/oauthtoken"}
+        return self.authorized_user(principal) | own
+
     # Checks
 
     def authenticate(self, call: Call, scope: str) -> Principal:
-        token = self.tokens.get(call.bearer) or self._self_signed(call.bearer)
+        token = self.tokens.get(call.bearer) or self._self_signed(
+            call.bearer, "cloudkms" if scope == KMS_SCOPE else "iamcredentials"
+        )
         if not token or token.principal.is_revoked or token.expiry < time.time():
             raise APIError("UNAUTHENTICATED", "Request had invalid authentication credentials.")
         if not token.scopes & {scope, PLATFORM_SCOPE}:
@@ -240,7 +254,7 @@ class GoogleIdentity:
             raise APIError("PERMISSION_DENIED", message, "ACCESS_TOKEN_SCOPE_INSUFFICIENT")
         return token.principal
 
-    def _self_signed(self, text: str) -> Token | None:
+    def _self_signed(self, text: str, service: str) -> Token | None:
         try:
             header, claims, signature = jwt_parts(text)
             key, principal = self._accounts[header["kid"]]
@@ -248,7 +262,7 @@ class GoogleIdentity:
         except (ValueError, KeyError, InvalidSignature):
             return None
         require(header["alg"] == "RS256" and not set(text) & set("=+/"), "the JWT is not RS256 in base64url")
-        require(claims["aud"] == "https://cloudkms.googleapis.com/", "the JWT has another audience")
+        require(claims["aud"] == f"https://{service}.googleapis.com/", "the JWT has another audience")
         require(claims["iat"] <= time.time() and claims["exp"] - claims["iat"] <= 3600, "the JWT has wrong times")
         return Token(principal, claims["exp"]) if claims["iss"] == claims["sub"] == EMAIL else None
 
@@ -271,7 +285,12 @@ class GoogleIdentity:
             subject, scope = form.pop("subject_token"), form.pop("scope")
             require(form == EXCHANGE, f"unexpected fields: {form}")
             return self._grant(self._subjects.get(subject), scope)
-        require(call.path == "/token" and form.pop("grant_type") == "refresh_token", "unknown grant")
+        if call.path == "/v1/oauthtoken":
+            client = base64.b64decode(call.headers["authorization"].removeprefix("Basic ")).decode()
+            form["client_id"], form["client_secret"] = client.split(":", 1)
+        require(
+            call.path in ("/token", "/v1/oauthtoken") and form.pop("grant_type") == "refresh_token", "unknown grant"
+        )
         require(set(form) == {"client_id", "client_secret", "refresh_token"}, f"unexpected fields: {set(form)}")
         fields, principal = self._users.get(form["refresh_token"], (form, None))
         if fields != form:

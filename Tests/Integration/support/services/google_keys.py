@@ -162,7 +162,8 @@ class KeyRing:
 
     def add_version(self, key: str, secret=None, **fields) -> Resource:
         fields = self.find(key).fields["versionTemplate"] | {"state": "ENABLED"} | fields
-        version = self._add(f"{key}/cryptoKeyVersions", str(len(self.versions(key)) + 1), fields)
+        last = max(map(int, self.collections.get(f"{key}/cryptoKeyVersions", ())), default=0)
+        version = self._add(f"{key}/cryptoKeyVersions", str(last + 1), fields)
         version.secret = secret or generate(fields["algorithm"])
         return version
 
@@ -236,6 +237,7 @@ class KeyRing:
         template = request.crypto_key.version_template
         algorithm = _enum(template, "algorithm")
         require(_enum(request.crypto_key, "purpose") == _purpose(algorithm), "the purpose does not fit the algorithm")
+        require("SECP256K1" not in algorithm or _enum(template, "protection_level") == "HSM", "secp256k1 needs HSM")
         key = self.add_key(request.crypto_key_id, algorithm, _enum(template, "protection_level"))
         key.fields["importOnly"] = request.crypto_key.import_only
         if not request.skip_initial_version_creation:

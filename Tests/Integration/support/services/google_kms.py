@@ -165,6 +165,9 @@ class GoogleKMS(GoogleIdentity):
     def versions(self, name: str) -> list[Resource]:
         return self.ring.versions(resource_name(name))
 
+    def delete_version(self, name: str, number: int):
+        del self.ring.collections[f"{resource_name(name)}/cryptoKeyVersions"][str(number)]
+
     def first_version(self, name: str) -> str:
         return f"{name}/1"
 
