@@ -17,6 +17,10 @@ package struct LocalNginx {
             throw CommandFailure(
                 .input, "NGINX is not installed", remedy: "Run this command on the web server, with nginx in PATH.")
         }
+        // As an absolute path, a secret would no longer be recognized.
+        if let given, !Redaction.isPath(given) {
+            throw CommandFailure(.input, "cannot read \(Redaction.hiddenPath)", remedy: "Check --nginx-conf.")
+        }
         try self.init(Target.absolute(given ?? program.configurationPath), program)
     }
 
