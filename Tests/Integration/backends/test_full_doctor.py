@@ -6,11 +6,13 @@ import time
 from pathlib import Path
 
 import pytest
+from any_backend import environment
 from managed import Manager, full_access, kind
 
 from processes import output_of, run
 from services.azure_identity import TENANT, Principal, Response, encode
 from services.azure_key_vault import generate
+from services.dsm_proxy import DSMProxy
 
 azure = pytest.mark.parametrize("backend", ["azure"], indirect=True)
 
@@ -67,6 +69,14 @@ def test_scratch_keys(doctor, backend, public_keys):
     assert len(steps) == 7 and [step["subject"] for step in steps if step["state"] != "ok"] == skipped
     assert "was not touched" in doctor("--scratch", "p256", fails=True)[-1]["detail"]
     assert doctor.keys() == before
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("backend", ["fortanix"], indirect=True)
+def test_it_stays_within_the_api_of_dsm(doctor, backend, public_keys, tmp_path):
+    with DSMProxy(backend.server) as proxy:
+        environment(backend, tmp_path / "admin", api_key=backend.pin, api_endpoint=proxy.url)
+        assert str(proxy.port) in str(doctor("--scratch=dsm")) and proxy.violations == []
 
 
 def fault(name: str, vault, call):

@@ -61,9 +61,8 @@ def test_a_key_is_made_used_and_destroyed(tool, server, tmp_path):
     for label, reason in (("made", "must be unique"), ("two words", "letters, digits")):
         text = login("--keypairgen", "--key-type", "EC:prime256v1", "--label", label, check=False)
         assert "CKR_ATTRIBUTE_VALUE_INVALID" in text and reason in text
-    refused = login("--delete-object", "--type", "pubkey", "--label", "made", check=False)
-    # CKR_ACTION_PROHIBITED, of which OpenSC 0.23 knows only the number.
-    assert "destroy the private key" in refused and "0x1b" in refused
+    login("--delete-object", "--type", "pubkey", "--label", "made")
+    assert server.send("GET", "transit/keys/made")[0] == 200
     login("--delete-object", "--type", "privkey", "--label", "made")
     assert server.send("GET", "transit/keys/made")[0] == 404
 

@@ -85,6 +85,8 @@ logout
 ELSEWHERE = ("agent", "audit --follow", "config", "help", "doctor --nginx-conf", "doctor --key-file")
 # These need a CA or a second KMS. The tests in backends run them through the proxy.
 ELSEWHERE += ("cert renew", "cert list", "cert export", "cert rollback", "cert revoke", "key copy", "nginx")
+# backends/test_full_doctor.py has the provider that these need.
+ELSEWHERE += ("doctor --full", "doctor --report", "doctor --scratch")
 # This needs a terminal, and has its own test.
 ELSEWHERE += ("login --enroll-totp",)
 COMMON = {"--endpoint", "--ca-file", "--api-key-file", "--slot", "--timeout", "--json", "--version", "--help"}

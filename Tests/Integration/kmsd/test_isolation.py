@@ -312,7 +312,8 @@ def told(answer) -> tuple:
 def assert_unknown(answer, route: str):
     """404, or the same in a batch's item."""
     if "/keys/batch/" in route:
-        assert answer.status == 200 and answer.json() == [{"status": 404, "error": "sobject does not exist"}]
+        index = {"index": 0} if route.endswith("/sign") else {}
+        assert answer.status == 200 and answer.json() == [{"status": 404, "error": "sobject does not exist"} | index]
     else:
         assert (answer.status, answer.text) == (404, "sobject does not exist"), route
 

@@ -13,6 +13,8 @@ def assert_clean(text: str):
     """No error and no warning of a failed function; "ERR" is how the tool begins a finding."""
     # The tool also tries mechanisms that the token does not list, and the module logs each refused signature.
     text = re.sub(r"kms-pkcs11\[\d+\] error: C_SignInit .*\(CKR_MECHANISM_INVALID\)", "", text)
+    # OpenSC 0.26 also tries a template that the standard forbids.
+    text = re.sub(r"kms-pkcs11\[\d+\] error: C_CreateObject: CKA_VALUE_LEN .*", "", text)
     assert not re.search(r"\bERR\b|[Ee]rror:|failed|rv = CKR", text), text
 
 
