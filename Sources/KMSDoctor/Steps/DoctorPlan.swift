@@ -40,6 +40,11 @@ struct DoctorPlan {
             throw CommandFailure(error)
         }
         notes += configuration.warnings.map { "warning: \($0)" }
+        warnings += Environment.unknownSettings.map {
+            Warning(
+                variable: $0, detail: "\($0) is not a setting",
+                remedy: "Check its spelling in kms-pkcs11.conf(5).")
+        }
     }
 
     /// The options apply to the slot that they select. Without --slot, the other slots are tested as configured.

@@ -85,7 +85,7 @@ struct ConfigCommand: ParsableCommand {
 
         /// What the module notices only when it is at work.
         private static func warnings(of configuration: Configuration) -> [String] {
-            var warnings: [String] = []
+            var warnings = Environment.unknownSettings.map { "\($0) is not a setting; check its spelling" }
             for slot in configuration.slots where slot.endpoints.isEmpty {
                 warnings.append(
                     "slot \"\(slot.label)\" has no endpoint, so its token is not present; \(slot.endpointRemedy)")

@@ -52,3 +52,17 @@ def test_a_mounted_secret(binaries, kms, tmp_path, allowed):
     )
     result = run(binaries.kmsctl, "doctor", "--key", P256_KEY, env=env, check=False)
     assert (result.returncode == 0) == ("every user" not in output_of(result)) == (allowed == "true")
+
+
+@pytest.mark.parametrize("command", [("config", "check"), ("doctor", "--key", P256_KEY)])
+def test_a_mistyped_variable_is_reported(binaries, kms, canary, command):
+    env = clean_environment(
+        KMS_PKCS11_API_ENDPOINT=kms.url,
+        KMS_PKCS11_CA_CERTS_FILE=str(kms.ca_file),
+        KMS_PKCS11_API_KEY="env:KMS_PKCS11_OWN",
+        KMS_PKCS11_OWN=kms.api_key,
+        KMS_PKCS11_LOG="error",
+        KMS_PKCS11_APIKEY=canary,
+    )
+    output = output_of(run(binaries.kmsctl, *command, env=env))
+    assert output.count("is not a setting") == 1 and "KMS_PKCS11_APIKEY" in output and canary not in output
