@@ -93,6 +93,9 @@ package enum CredentialSource {
     package static func credential(
         in content: Secret, of origin: String, environment: (String) -> String?, hops: Int = 1
     ) throws(CredentialError) -> Secret {
+        guard !content.withBytes({ $0.starts(with: "-----BEGIN ".utf8) }) else {
+            throw CredentialError("\(origin) is a PEM file; use the file with the API key or token")
+        }
         var password: Secret?
         do throws(SecretTextError) {
             let word = try SecretText.word(content)

@@ -406,6 +406,10 @@ private let privateKey = TestIdentity.privateKey
                 "file:\(try folder.write("# \(canary)\ncache_ttl = 1", to: "keyless"))",
                 "credential file \(folder.path)/keyless has no api_key"
             ),
+            (
+                "file:\(try folder.write("-----BEGIN PRIVATE KEY-----\n\(canary)\n", to: "pem"))",
+                "credential file \(folder.path)/pem is a PEM file"
+            ),
             ("file:\(chained)", "too many nested file: or env: references"),
         ]
         for (text, expected) in cases {
