@@ -58,7 +58,13 @@ struct CertificateCommand: ParsableCommand {
                     try keepsGroup
                     ? object.request(material, name: name)
                     : kms.request(object.request(material, name: name), group: object.group)
-                return kms.view(try kms.store(certificate: request, replacing: replace))
+                let stored = try kms.store(certificate: request, replacing: replace)
+                // A new object can have any name, so a mismatch is no error.
+                if let key = try? mismatchedKey(for: new, kms) {
+                    Output.note(
+                        "warning: \(mismatch(key)). Import the key's certificate with --replace --allow-downgrade")
+                }
+                return kms.view(stored)
             }
             let facts = CertificateFacts(der: certificate.der)
             if let objection = facts?.objection { Output.note("the certificate \(objection)") }
@@ -102,8 +108,16 @@ struct CertificateCommand: ParsableCommand {
 
         private func version(of key: String, for new: CertificateChain, _ kms: any KeyManager) throws -> Sobject {
             if let version = try kms.version(ofKey: key, for: new) { return version }
-            throw CommandFailure(
-                .refused, "\(file) is not a certificate for the key \"\(key)\"", remedy: "Check the file.")
+            throw CommandFailure(.refused, mismatch(key), remedy: "Check the file.")
+        }
+
+        private func mismatch(_ key: String) -> String { "\(file) is not a certificate for the key \"\(key)\"" }
+
+        /// The key that the object's name refers to, if the certificate is for another one.
+        private func mismatchedKey(for new: CertificateChain, _ kms: any KeyManager) throws -> String? {
+            let owners = [name, String(name.dropLast("-cert".count))].filter { kms.certificateName(ofKey: $0) == name }
+            guard let key = owners.first, try kms.existing(key)?.isPrivateKey == true else { return nil }
+            return try kms.version(ofKey: key, for: new) == nil ? key : nil
         }
 
         /// Whether `key import` accepts the file. An encrypted key is assumed to be valid.
@@ -119,9 +133,8 @@ struct CertificateCommand: ParsableCommand {
                     .refused, "a replacement cannot add APPMANAGEABLE to \"\(name)\"",
                     remedy: "Delete it with `kmsctl key delete`, and import it again.")
             }
-            let owners = [name, String(name.dropLast("-cert".count))].filter { kms.certificateName(ofKey: $0) == name }
-            guard let key = owners.first, try kms.existing(key)?.isPrivateKey == true else { return }
-            _ = try version(of: key, for: new, kms)
+            guard let key = try mismatchedKey(for: new, kms) else { return }
+            throw CommandFailure(.refused, mismatch(key), remedy: "Check the file.")
         }
 
         /// What the file holds, and its certificates: never empty, the one to import first.
