@@ -10,9 +10,11 @@ extension LocalNginx {
         let sites = try configuration.sites.filter { $0.keys.contains(where: isInKMS) }.selected(
             by: names, what: "site with a key in the KMS"
         ) { $0.names.map(\.text) }
+        var chains: [String: CertificateChain] = [:]
         for site in sites {
             for path in site.certificates where !path.contains("$") {
-                let chain = try CertificateChain(file: path)
+                let chain = try chains[path] ?? CertificateChain(file: path)
+                chains[path] = chain
                 // A block without a domain name, as with `localhost`, can have any certificate.
                 let domains = site.names.filter { $0.text.contains(".") }
                 if let first = domains.first, domains.allSatisfy({ ![$0].notCovered(by: chain.names).isEmpty }) {
