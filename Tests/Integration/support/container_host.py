@@ -14,6 +14,9 @@ graphroot = "{directory}/storage"
 runroot = "{directory}/run"
 [storage.options]
 additionalimagestores = ["{base}"]
+[storage.options.overlay]
+# Otherwise a build outside the namespaces leaves a mount behind.
+skip_mount_home = "true"
 """
 # For a machine without systemd, in which nobody may raise limits.
 SETTINGS = """[containers]
