@@ -57,6 +57,11 @@ package final class SiteRelease: SiteChange {
             isEmpty
             ? ["No site is adopted."]
             : editor.files.isEmpty ? [] : ["These files change: \(Output.firstFew(editor.files))."]
+        if purpose == .undo, !isEmpty, rest.sites.isEmpty, rest.connection != nil {
+            report.notes.append(
+                "Unless NGINX still uses the KMS, kmsctl also removes the API key, CA and settings that it installed."
+                    + " To adopt again, repeat `kmsctl server add`.")
+        }
     }
 
     private func restore(_ directives: [NginxDirective]) throws {

@@ -107,7 +107,7 @@ def test_adoption_renewal_and_undo(server, pebble):
         assert new != first and set(new["subjectAltName"]) == set(first["subjectAltName"])
         assert "All steps pass." in server.shell("systemctl start kms-nginx-sync; kmsctl doctor")
         assert server.shell(journal) == lines
-        server.shell("kmsctl nginx adopt --undo --yes")
+        assert "also removes the API key" in server.shell("kmsctl nginx adopt --undo --yes")
     assert sorted(server.shell(TREE).splitlines()) == sorted(before.splitlines()) and served(server, pebble) == first
 
 
