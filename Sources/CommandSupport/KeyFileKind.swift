@@ -14,7 +14,7 @@ package enum KeyFileKind: Sendable {
 
     package static var privateKeyRemedy: String {
         "To keep a key in the KMS, run `kmsctl key import`, and replace the file with the output of"
-            + " `kmsctl key reference`."
+            + " `kmsctl key reference`. For NGINX, `kmsctl nginx adopt` does both."
     }
 
     /// A real private key takes precedence over a reference in the same file.

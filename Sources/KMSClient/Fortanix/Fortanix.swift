@@ -50,7 +50,8 @@ enum Fortanix: BackendKind {
             unavailable:
                 "Check the network and the KMS's load. If kmsd's disk is full (507), run kmsd archive-log there.",
             listing: "Check the app's groups and permissions.",
-            noKey: "Generate or import a key in one of the app's groups: kmsctl key generate, kmsctl key import.",
+            noKey:
+                "Check that the API key belongs to the right app. Otherwise add a key to one of its groups: kmsctl key generate, kmsctl key import.",
             unseenKey: "Check the name (kmsctl key list), and that the key and the app share a group.",
             signing: "Check the key's operations and policy, and the app's permissions in its group.",
             export: "Import or generate it with --exportable.",

@@ -74,7 +74,9 @@ extension Diagnosis {
                     .input, "\(probe.text) serves another chain (\(other)) than \(path)", remedy: remedy)
             }
         } catch {
-            return CommandFailure(.input, "the handshake with \(probe.text) failed: \(error.reason)", remedy: remedy)
+            return CommandFailure(
+                .input, "the handshake with \(probe.text) failed: \(error.reason)",
+                remedy: "Fix any failed step above first. Otherwise reload NGINX, and see its error log.")
         }
         return Replacement(of: nil, by: chain, rules: rules).flaw.map {
             CommandFailure(.input, "clients reject \(probe.text): \($0.message)", remedy: $0.remedy)
