@@ -89,10 +89,11 @@ def test_backup_writes_over_nothing_but_files_elsewhere(new_kms, refused, tmp_pa
 
     # A link to an older backup stays one.
     old = tmp_path / "old"
-    old.write_text("an older backup")
+    run(kms.program, "backup", "--data", kms.data, old)
+    replaced = old.stat().st_ino
     link.symlink_to(old)
     run(kms.program, "backup", "--data", kms.data, "--force", link)
-    assert link.is_symlink() and old.read_bytes().startswith(b"SQLite format 3")
+    assert link.is_symlink() and old.stat().st_ino != replaced and old.read_bytes().startswith(b"SQLite format 3")
 
 
 def test_restore_takes_no_link_and_no_pipe(new_kms, refused, tmp_path):
