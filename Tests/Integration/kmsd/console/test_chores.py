@@ -148,7 +148,8 @@ def test_who_signed(browser, kms):
         )
 
     page.get_by_label("Any time").select_option("Custom range")
-    choose("To", -3600)
+    # The shared kmsd has records from the start of the test run.
+    choose("To", -23 * 3600)
     expect(page.get_by_text("No key operations match.")).to_be_visible()
     expect(rows).to_have_count(0)
     choose("From", -1800)
