@@ -235,7 +235,7 @@ FAULTS = {
         per_operation("DEVICE_ERROR", "FUNCTION_FAILED", "KEY_HANDLE_INVALID", "KEY_HANDLE_INVALID", "FUNCTION_FAILED"),
     ),
     "409": Fault(status(409), per_operation(*["FUNCTION_FAILED"] * 4, "ATTRIBUTE_VALUE_INVALID")),
-    "429": Fault(status(429), once="OK"),
+    "429": Fault(status(429), needs_timeout=True, once="OK"),
     "429 for a second": Fault(status(429, Retry_After="1"), needs_timeout=True, once="OK"),
     "429 for an hour": Fault(status(429, Retry_After="3600"), with_another="OK"),
     "500": Fault(status(500), with_another=REPEATED),
