@@ -32,7 +32,8 @@ def compile_program(name: str, directory: Path) -> Path:
     program = directory / name
     sources = sorted([*SUPPORT.glob("*.c"), *INTEGRATION.glob(PROGRAMS[name])])
     compiler = shlex.split(os.environ.get("CC", "cc"))
-    run(*compiler, *FLAGS, f"-I{INCLUDE}", f"-I{SUPPORT}", "-o", program, *sources, *LIBRARIES)
+    # An emulated compiler can take over a minute.
+    run(*compiler, *FLAGS, f"-I{INCLUDE}", f"-I{SUPPORT}", "-o", program, *sources, *LIBRARIES, timeout=300)
     return program
 
 
