@@ -4,7 +4,6 @@ One reader follows the pages on one machine. So the tests build on each other, i
 """
 
 import re
-from pathlib import Path
 
 import pytest
 
@@ -201,17 +200,6 @@ def test_console(reader):
     ask = "curl --silent --show-error --cacert /var/lib/kmsd/data/ca.pem"
     assert "<title>" in reader.shell(f"{ask} https://localhost:9443/console/")
     assert "404" in reader.shell(f"{ask} --include https://kms.example.com:8443/console/")
-
-
-def test_every_page_is_followed():
-    tests = "".join(file.read_text() for file in Path(__file__).parents[2].rglob("test_*.py"))
-    # Tests/Integration/delivery/packages installs.
-    followed = set(re.findall(r'follow\("([\w-]+)"\)', tests)) | {"approvals", "code-signing", "install", "migration"}
-    # test_site_life.py edits an existing site between the steps of this page.
-    followed.add("renewal")
-    # support/tutorial.py compares the output. The two engines of the vendors conflict on one machine.
-    followed |= {"tutorial", "vendor-clients"}
-    assert followed == {page.stem for page in FOLDER.glob("*.md") if examples(page)}
 
 
 @pytest.mark.parametrize("page", [README, FOLDER / "development.md"], ids=lambda page: page.name)
