@@ -6,7 +6,7 @@ from pathlib import Path
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
-from pages import FOLDER, blocks
+from pages import code_block
 from services.openbao import OpenBao, Transit
 
 TYPES = {"rsa": "rsa-2048", "p256": "ecdsa-p256", "ed25519": "ed25519"}
@@ -76,16 +76,14 @@ def public_key_file(server: Transit, name: str) -> Path:
     return path
 
 
-def example(section: str, word: str) -> str:
-    """The blocks in this section of openbao.md that contain `word`."""
-    found = [block.text for block in blocks(FOLDER / "openbao.md") if block.section == section and word in block.text]
-    assert found, f"openbao.md has no {word} under {section}"
-    return "".join(found)
+def documented_policy() -> str:
+    """The manual's policy for signing, with its additions for decryption and HMAC."""
+    return code_block("openbao.md", "# kms-pkcs11.hcl") + code_block("openbao.md", "transit/decrypt/+")
 
 
 def make_role(server: Transit) -> str:
     """Follows the documentation; the credential."""
-    policy = example("Setup", 'path "transit/')
+    policy = documented_policy()
     server.ask("POST", "sys/auth/approle", {"type": "approle"})
     server.ask("POST", "sys/policies/acl/kms-pkcs11", {"policy": policy})
     role = {"token_policies": "kms-pkcs11", "token_no_default_policy": True, "token_ttl": "1h"}

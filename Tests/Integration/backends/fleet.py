@@ -15,13 +15,11 @@ from managed import CLOUDS, Manager, kind
 
 from certificates import HOST
 from clients.tls_client import Traffic, both_versions, connect
-from pages import FOLDER, blocks
+from pages import code_block
 from processes import PATIENCE, output_of, run, wait_until
 from services.custom_nginx import CustomNginx, http, server
 from services.distant_kms import DistantKMS
 from tls_material import written
-
-PAGE = FOLDER / "renewal.md"
 
 
 def backends(*names):
@@ -40,11 +38,12 @@ def credentials(backend, key: str) -> tuple[str, str]:
     if kind(backend) in CLOUDS:
         return backend.pin, backend.pin
     if kind(backend) == "fortanix":
-        grants = {f"{key}-renewal": re.search(r"renewal --group (\S+)", PAGE.read_text())[1], f"{key}-web": "web=SIGN"}
+        grant = re.search(r"renewal --group (\S+)", code_block("renewal.md", "app create renewal"))[1]
+        grants = {f"{key}-renewal": grant, f"{key}-web": "web=SIGN"}
         for app, grant in grants.items():
             kms.run_kmsctl("app", "create", app, "--group", grant)
         return tuple(kms.run_kmsctl("app", "show-key", app).stdout.decode().strip() for app in grants)
-    (policy,) = (block.text for block in blocks(PAGE) if block.section == "OpenBao and Vault")
+    policy = code_block("renewal.md", "/set-certificate")
     kms.ask("POST", f"sys/policies/acl/{key}", {"policy": policy.replace("www-example-com", key)})
     role = f"auth/approle/role/{key}"
     kms.ask("POST", role, {"token_policies": key, "token_no_default_policy": True})

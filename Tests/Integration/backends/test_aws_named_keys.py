@@ -11,7 +11,7 @@ from clients.reference_pem import reference_uri
 from clients.tls_client import both_versions, visit
 from kms import toml
 from module_host import PRIVATE, ModuleHost
-from pages import FOLDER, blocks
+from pages import code_block
 from processes import PATIENCE, clean_environment, output_of, run
 from samples import render_openssl_cnf
 from services.aws_account import OTHER_ACCOUNT, OWN_ACCOUNT, refusal
@@ -20,12 +20,15 @@ from services.custom_nginx import CustomNginx, http, server
 
 pytestmark = pytest.mark.slow
 PIN = ":".join(ACCESS_KEY)
-ONE_KEY, LISTING, MANAGING = "Setup", "Without `keys`", "Generate, import and delete keys"
+# Each policy is the page's first one with this action.
+ONE_KEY = "kms:Sign"
+LISTING = "kms:ListKeys"
+MANAGING = "kms:CreateKey"
 
 
-def policy(section: str, *keys: str, account: str = OWN_ACCOUNT) -> dict:
-    """The policy in a section of the page, with its statements once for each key."""
-    (text,) = [one.text for one in blocks(FOLDER / "aws-kms.md") if one.section == section and "Statement" in one.text]
+def policy(action: str, *keys: str, account: str = OWN_ACCOUNT) -> dict:
+    """A policy of the page, with its statements once for each key."""
+    text = code_block("aws-kms.md", action)
     text = text.replace("REGION", REGION).replace("ACCOUNT", account)
     return {"Statement": [one for key in keys or [""] for one in json.loads(text.replace("KEY-ID", key))["Statement"]]}
 
@@ -140,14 +143,14 @@ def test_an_older_reference_with_keys(aws, site, configure, engine, binaries, au
     assert not aws.account.denied
 
 
-@pytest.mark.parametrize("section", [LISTING, ONE_KEY])
-def test_nginx_with_references_alone(aws, site, configure, engine, binaries, authority, tmp_path, section):
-    aws.account.policy = policy(section, *site.values())
+@pytest.mark.parametrize("action", [LISTING, ONE_KEY])
+def test_nginx_with_references_alone(aws, site, configure, engine, binaries, authority, tmp_path, action):
+    aws.account.policy = policy(action, *site.values())
     env = configure()
     keys = {key: reference(binaries, env, alias, tmp_path / f"{alias}.key") for alias, key in site.items()}
     assert requests_of_a_check(aws, authority, env | engine, tmp_path, "ssl_engine kms;", keys) <= 10
     assert public_key(binaries, env, "www").stdout == aws.public_key_file(site["www"]).read_bytes()
-    assert set(aws.account.denied) == (set() if section == LISTING else {"ListAliases", "ListResourceTags"})
+    assert set(aws.account.denied) == (set() if action == LISTING else {"ListAliases", "ListResourceTags"})
 
 
 @pytest.mark.parametrize("has_keys", [False, True], ids=["alone", "with_keys"])

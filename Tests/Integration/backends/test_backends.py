@@ -11,10 +11,10 @@ from managed import VERSIONED, supported
 
 import cryptoki as ck
 from clients.openssl_program import verify_eddsa
-from documents import ROLES, documented
+from documents import ROLES
 from kmsd_checks.verification import verify_message
-from module_host import PRIVATE, PUBLIC
-from processes import output_of, run
+from module_host import PRIVATE, PUBLIC, ModuleHost
+from processes import clean_environment, output_of, run
 
 PSS = ("rsa_padding_mode:pss", "rsa_pss_saltlen:digest")
 
@@ -36,9 +36,17 @@ def is_valid(public_key, signature: str) -> bool:
     return True
 
 
-def test_what_the_kms_cannot_do(backend, host):
-    """The table of the backend has what is missing of the documentation's list, and nothing else."""
-    missing = roles({name: row[2] for name, row in documented().items()}) - roles(host.mechanisms())
+@pytest.fixture(scope="module")
+def all_roles(binaries, tmp_path_factory) -> set[str]:
+    """What the module offers with kmsd. It lists mechanisms without a request."""
+    env = clean_environment(FORTANIX_API_ENDPOINT="https://127.0.0.1:1")
+    with ModuleHost(binaries.module, env, tmp_path_factory.mktemp("roles") / "host.log") as host:
+        return roles(host.mechanisms())
+
+
+def test_what_the_kms_cannot_do(backend, host, all_roles):
+    """The table of the backend has what is missing of the module's list, and nothing else."""
+    missing = all_roles - roles(host.mechanisms())
     assert [role for role in sorted(missing) if not any(fnmatch(role, one) for one in backend.cannot)] == []
     assert [one for one in backend.cannot if not any(fnmatch(role, one) for role in missing)] == []
 

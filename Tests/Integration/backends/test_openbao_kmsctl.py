@@ -1,7 +1,6 @@
 """kmsctl and its agent with keys of OpenBao and Vault, under a role with the rights of the documentation."""
 
 import json
-import re
 import signal
 from pathlib import Path
 from types import SimpleNamespace
@@ -15,7 +14,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, load_pem_priv
 from certificates import HOST
 from kms import P256_KEY, toml
 from kmsd_checks.verification import verify_message
-from pages import FOLDER
+from pages import inline_code
 from processes import Service, output_of, run, wait_until
 from tls_material import make_ca
 
@@ -30,7 +29,7 @@ def bao(request, binaries, tmp_path_factory):
     backend = make_backend(request.param, binaries, tmp_path_factory.mktemp(request.param) / "kms")
     backend.start()
     place = "sys/policies/acl/kms-pkcs11"
-    line = re.search(r'`(path "transit/export.*?)`', (FOLDER / "agents.md").read_text())[1]
+    line = inline_code("agents.md", 'path "transit/export')
     backend.server.ask("POST", place, {"policy": f"{backend.server.ask('GET', place)['data']['policy']}\n{line}"})
     backend.make_key("p256", "kept-inside")
     yield backend

@@ -11,13 +11,14 @@ from pathlib import Path
 
 import pytest
 from any_backend import TRANSIT_PARAMS, environment, make_backend
-from backend_openbao import example, public_key_file
+from backend_openbao import public_key_file
 
 import cryptoki as ck
 from clients.tls_client import both_versions, handshakes
 from kmsd_checks.verification import verify_message
 from module_host import PRIVATE, ModuleHost
 from nginx import Nginx
+from pages import code_block
 from processes import as_root, clean_environment, free_port, is_listening, output_of, run, wait_until
 from samples import render_openssl_cnf
 from services.jwt_issuer import AUDIENCE, SUBJECT, Issuer, TokenReview
@@ -238,12 +239,12 @@ def test_a_jwt_as_the_pin(bao, program, tmp_path):
 
 def test_kubernetes(bao, program, doctor, tmp_path):
     ask, file = bao.server.ask, tmp_path / "token"
-    settings = tomllib.loads(example("JWT and Kubernetes", "auth_role ="))
+    settings = tomllib.loads(code_block("openbao.md", "auth_role ="))
     with TokenReview() as api:
         ask("POST", "sys/auth/kubernetes", {"type": "kubernetes"})
         cluster = {"kubernetes_host": api.url, "kubernetes_ca_cert": bao.server.ca_file.read_text()}
         ask("POST", "auth/kubernetes/config", cluster | {"disable_local_ca_jwt": True})
-        _, _, path, *fields = example("JWT and Kubernetes", "bao write").replace("\\", "").split()
+        _, _, path, *fields = code_block("openbao.md", "bao write auth/kubernetes").replace("\\", "").split()
         ask("POST", path, dict(field.split("=") for field in fields))
 
         api.valid = write(file, ISSUER.issue(), 0o644).read_text()
@@ -280,7 +281,7 @@ def agent(bao, shared, tmp_path):
     }  # fmt: skip
 
     def page(word: str) -> str:
-        text = example("OpenBao Agent and Vault Agent", word)
+        text = code_block("openbao.md", word)
         for old, new in values.items():
             text = text.replace(old, str(new))
         return text
@@ -300,7 +301,7 @@ def test_an_agents_token_file(bao, agent, site, shared, tmp_path, has_group):
     file = shared / "bao/token"
     service.start()
     first = wait_until(lambda: file.exists() and file.read_text(), "the agent's login")
-    with site(environment(bao, tmp_path, **tomllib.loads(page("api_key =")))) as (nginx, failures):
+    with site(environment(bao, tmp_path, **tomllib.loads(page("file:/run/bao/token")))) as (nginx, failures):
         assert failures() == 0
         service.stop()
         service.start()
@@ -317,7 +318,7 @@ def test_an_agents_listener(binaries, bao, agent, site, doctor, tmp_path):
     service.start()
     wait_until(lambda: is_listening(port), "the agent's start")
     with RecordingServer(None) as proxy:
-        env = environment(bao, tmp_path, **tomllib.loads(page("api_endpoint =")), tls_server_name="bao.example.com")
+        env = environment(bao, tmp_path, **tomllib.loads(page('auth = "agent"')), tls_server_name="bao.example.com")
         env |= {name: proxy.url for name in ("http_proxy", "https_proxy", "all_proxy")}
         wait_until(lambda: doctor(env)[:2] == (0, ["ok"]), "the agent's login")
         for words in ([], ["--endpoint", f"http://127.0.0.1:{port}"]):
@@ -337,7 +338,7 @@ def test_an_agents_listener(binaries, bao, agent, site, doctor, tmp_path):
 
 @pytest.fixture
 def one_key_token(bao):
-    bao.server.ask("POST", "sys/policies/acl/one", {"policy": example("Single-key policy", "path ")})
+    bao.server.ask("POST", "sys/policies/acl/one", {"policy": code_block("openbao.md", "transit/sign/www-example-com")})
     bao.make_key("p256", "other")
     return new_token(bao, policies=["one"], no_default_policy=True)
 
@@ -356,7 +357,7 @@ def test_a_key_reference_needs_a_policy_for_one_key(binaries, bao, one_key_token
 
 
 def test_named_keys_need_a_policy_for_one_key(bao, one_key_token, site, doctor, tmp_path):
-    keys = tomllib.loads(example("Single-key policy", "keys ="))
+    keys = tomllib.loads(code_block("openbao.md", "keys ="))
     env = environment(bao, tmp_path, auth="token", api_key=one_key_token, **keys)
     before = bao.server.denials()
     with site(env) as (_, failures):

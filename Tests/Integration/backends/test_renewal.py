@@ -43,13 +43,19 @@ def test_five_renewals_fail_no_handshake(fleet):
         assert "certificate unchanged" in fleet.servers[0].deploy()
         assert (fleet.pebble.issued(), fleet.servers[0].workers()) == (issued, workers)
     values = metrics(fleet.metrics) | metrics(fleet.servers[0].metrics)
-    documented = re.findall(r"`(kms_(?:renewal|deploy)_\w+)", (FOLDER / "monitoring.md").read_text())
-    assert set(values) == set(documented)
     for prefix in ("kms_renewal", "kms_deploy"):
         assert values[f"{prefix}_success"] == 1
         assert values[f"{prefix}_certificate_expiry_timestamp_seconds"] == old.not_valid_after_utc.timestamp()
     with_keys = [file for file in fleet.folder.rglob("*.*") if file.is_file() and file.suffix != ".so"]
     assert [file.name for file in with_keys if b"PRIVATE KEY" in file.read_bytes()] == ["admin@example.com.key"]
+
+
+@backends("fortanix")
+def test_the_manual_lists_the_metrics(site):
+    site.renew()
+    values = metrics(site.metrics) | metrics(site.add_server().metrics)
+    documented = re.findall(r"`(kms_(?:renewal|deploy)_\w+)", (FOLDER / "monitoring.md").read_text())
+    assert set(values) == set(documented)
 
 
 @slow

@@ -6,7 +6,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives.serialization import load_pem_public_key
 
 from kms import KMS
-from pages import FOLDER, blocks
+from pages import code_block
 from processes import clean_environment, output_of, run
 from services.aws_account import OWN_ACCOUNT
 from services.aws_kms import ACCESS_KEY, AWSKMS, NO_METADATA, REGION
@@ -30,7 +30,7 @@ class Shell:
         self.env["PATH"] = f"{binaries.kmsctl.parent}:{PROGRAM.parent}:{self.env['PATH']}"
 
     def block(self, page, word):
-        text = next(block.text for block in blocks(FOLDER / page) if word in block.text)
+        text = code_block(page, word)
         return text.replace("/etc/nginx/", f"{self.folder}/").replace("/etc/kms-pkcs11/", f"{self.folder}/")
 
     def __call__(self, script, **variables):

@@ -9,7 +9,7 @@ import ssl
 from contextlib import suppress
 
 import pytest
-from backend_openbao import example
+from backend_openbao import documented_policy
 from key_file_host import Host
 from managed import Manager, kind
 from two_slots import Front
@@ -145,7 +145,7 @@ def test_after_a_refused_batch_signatures_go_alone(server, backend):
     else:
         names = "input prehashed key_version marshaling_algorithm".split()
         rule = f'capabilities = ["update"]\nallowed_parameters = {{ {", ".join(f"{name} = []" for name in names)} }}'
-        policy = example("Setup", 'path "transit/') + f'path "transit/sign/{server.name}one" {{ {rule} }}'
+        policy = documented_policy() + f'path "transit/sign/{server.name}one" {{ {rule} }}'
         backend.server.ask("POST", "sys/policies/acl/kms-pkcs11", {"policy": policy})
     server.serve_batches()
     server.sizes.clear()

@@ -9,9 +9,10 @@ import pytest
 from interface import commands
 from kms import P256_KEY
 from module_host import ModuleHost
+from pages import FOLDER, rows
 from processes import run
 from services.dsm_api import Violation, published_api
-from services.dsm_proxy import CHOSEN_PASSWORD, DSMProxy, is_use_of, kmsd_only_commands
+from services.dsm_proxy import CHOSEN_PASSWORD, KMSD_ONLY_COMMANDS, DSMProxy, is_use_of
 
 pytestmark = pytest.mark.slow
 
@@ -162,9 +163,13 @@ def test_the_page_lists_the_commands_that_only_kmsd_supports(at_dsm, dsm, kms, t
         elif line.startswith("key list"):
             kms.run_kmsctl("login", "--user", kms.admin, "--password-file", kms.password_file)
             kms.run_kmsctl("plugin", "install", "x509-ca", "--name", "ca", "--group", "shop")
-    listed = kmsd_only_commands()
+    listed = KMSD_ONLY_COMMANDS
     assert len(refused) == len(listed)
     assert {command for command in listed for arguments in refused if is_use_of(command, arguments)} == listed
+
+
+def test_the_manual_lists_the_refused_commands():
+    assert {row[0] for row in rows(FOLDER / "kmsctl.md", "only kmsd supports")} == KMSD_ONLY_COMMANDS
 
 
 def test_enrollment_is_refused(at_dsm, kms):

@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from pages import FOLDER, examples
+from pages import procedure
 from processes import clean_environment, output_of, wait_until
 from reader import reader_of_the_pages
 
@@ -44,7 +44,7 @@ def reader(binaries, tmp_path_factory):
         reader.follow("kmsd")
         reader.install_for_nginx()
         reader.follow("nginx")
-        reader.do(examples(FOLDER / "vendor-clients.md", "Set up the engine for one service"), "/root/nginx")
+        reader.do(procedure("vendor-clients.md", "apt-get install libengine-pkcs11-openssl"), "/root/nginx")
         reader.machine.write("/etc/kms-pkcs11/agent-hosts.toml", HOSTS)
         reader.shell(AGENT, "/root/nginx")
         yield reader

@@ -5,6 +5,7 @@ import ssl
 
 from clients.tls_client import client_context, visit
 from kms import RSA_KEY
+from pages import inline_code
 from processes import wait_until
 from services.custom_nginx import CustomNginx, http, server
 
@@ -12,10 +13,10 @@ from services.custom_nginx import CustomNginx, http, server
 TLS_SERVER = re.compile(r"^ *(listen .* ssl\b|bind .* ssl |https_port )", re.MULTILINE)
 
 
-def test_a_client_that_lists_rsa_key_exchange_first(root, site, authority):
+def test_a_client_that_lists_rsa_key_exchange_first(site, authority):
     client = client_context(authority.certificate, ssl.TLSVersion.TLSv1_2)
     client.set_ciphers("AES128-GCM-SHA256:ECDHE-RSA-AES128-GCM-SHA256")
-    (line,) = re.findall(r"`(ssl_ciphers [^`]*;)`", (root / "docs/provider.md").read_text())
+    line = inline_code("provider.md", "ssl_ciphers HIGH")
     nginx = CustomNginx(site.directory / "nginx", site.provider, None)
     files = site.reference(RSA_KEY), site.certificate(RSA_KEY)
     with nginx.configure(http(server(nginx.port, *files, line))):

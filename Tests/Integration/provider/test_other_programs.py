@@ -10,6 +10,7 @@ import pytest
 from clients.tls_client import both_versions, handshakes
 from kms import P256_KEY, RSA_KEY
 from kmsd_checks.verification import verify_message
+from pages import code_block
 from processes import Service, clean_environment, free_port, is_listening, output_of, run, wait_until
 from services.tls_services import PAGE, PLAIN_SERVER
 
@@ -57,8 +58,7 @@ def test_squid(root, site, authority, origin, key):
     port, folder = free_port(), site.directory / "squid"
     folder.mkdir()
     shutil.chown(folder, "proxy")
-    page = (root / "docs/provider.md").read_text()
-    line = page[page.index("https_port 443") :].partition("```")[0]
+    line = code_block("provider.md", "https_port 443")
     for old, new in {
         "443": f"127.0.0.1:{port}",
         "/etc/squid/www.crt": site.certificate(key),

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from pages import FOLDER, examples
+from pages import FOLDER, examples, procedure
 from processes import run, wait_until
 from reader import reader_of_the_pages
 from samples import engines_directory
@@ -44,7 +44,7 @@ def test_cloudhsm(reader):
     for folder in ("enginesdir", "modulesdir"):
         reader.shell(f"ln -sf /usr/lib/kms-pkcs11/kms_openssl.so $(openssl info -{folder})/cloudhsm.so")
     reader.shell(f"sed -i.original /^api_key/d {SETTINGS}")
-    text = reader.do(examples(FOLDER / "vendor-clients.md", "CloudHSM"), "/root/nginx")
+    text = reader.do(procedure("vendor-clients.md", "90-cloudhsm.conf"), "/root/nginx")
     reader.shell(f"mv {SETTINGS}.original {SETTINGS}; rm /etc/nginx/modules-enabled/90-cloudhsm.conf")
     assert PAGE in text
     assert f"engine cloudhsm ({engines_directory()}/cloudhsm.so)" in text

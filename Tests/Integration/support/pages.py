@@ -57,6 +57,33 @@ def examples(page: Path, section: str | None = None) -> list[Block]:
     return [block for block in blocks(page) if block.language and section in (None, block.section)]
 
 
+# The next three functions find code by its content. Tests that only borrow a page's setup use them, so that new wording
+# and new headings do not break those tests.
+
+
+def code_block(page: str, words: str) -> str:
+    """The first fenced block of a page that contains these words."""
+    return _block_with(page, words).text
+
+
+def inline_code(page: str, words: str) -> str:
+    """The first code span of a page that begins with these words."""
+    found = re.search(rf"`({re.escape(words)}[^`]*)`", " ".join((FOLDER / page).read_text().split()))
+    assert found, f"{page} has no code that begins with {words}"
+    return found[1]
+
+
+def procedure(page: str, words: str) -> list[Block]:
+    """The examples of the section in which a block contains these words."""
+    return examples(FOLDER / page, _block_with(page, words).section)
+
+
+def _block_with(page: str, words: str) -> Block:
+    found = [block for block in blocks(FOLDER / page) if words in block.text]
+    assert found, f"{page} has no block with {words}"
+    return found[0]
+
+
 def links(page: Path) -> list[str]:
     """The targets of the links, but for those in code."""
     text = re.sub(r"(?ms)^ *```.*?^ *```$|`[^`\n]*`", "", page.read_text())

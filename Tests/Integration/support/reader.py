@@ -7,7 +7,7 @@ from pathlib import Path
 
 from certificates import Authority, make_rsa_key, public_half
 from kms import Binaries
-from pages import FOLDER, ROOT, Block, examples
+from pages import FOLDER, ROOT, Block, examples, procedure
 from processes import clean_environment, output_of, run
 from systemd_machine import SystemdMachine
 
@@ -67,7 +67,7 @@ class Reader(Operator):
         run("make", "install", f"DESTDIR={target}", f"BUILT={binaries.kmsd.parent}", cwd=ROOT, env=clean_environment())
         self._copy(target, "/")
         self.machine("ln", "-sfn", "/usr/local/share/kms-pkcs11", "/usr/share/kms-pkcs11")
-        self.do(examples(FOLDER / "install.md", "After make install"))
+        self.do(procedure("install.md", "useradd --system"))
 
     def _copy(self, folder: Path, place: str):
         archive = run("tar", "-C", folder, "--owner=0", "--group=0", "--no-overwrite-dir", "-c", ".").stdout

@@ -7,7 +7,7 @@ import pytest
 from clients.client_token import ClientToken
 from clients.java_token import JavaToken
 from kms import toml
-from pages import FOLDER, blocks
+from pages import code_block
 from processes import clean_environment
 from services.aws_kms import ACCESS_KEY, AWSKMS, NO_METADATA
 
@@ -35,7 +35,7 @@ def test_keys_of_keytool_cause_no_warning(java):
 
 
 def test_a_handshake_with_the_token_as_first_provider(java, kms):
-    (documented,) = (block.text for block in blocks(FOLDER / "programs.md") if "slotListIndex" in block.text)
+    documented = code_block("programs.md", "slotListIndex")
     java.configuration.write_text(documented.replace("/usr/lib/kms-pkcs11/kms_pkcs11.so", str(java.token.module)))
     program = Path(__file__).with_name("FirstProvider.java")
     with pytest.raises(AssertionError, match="CKR_"):

@@ -6,7 +6,7 @@ import shutil
 import pytest
 
 from isolated_host import IsolatedHost
-from pages import FOLDER, blocks
+from pages import code_block
 from processes import output_of
 from services.kubernetes import Kubernetes
 from services.openbao import PROGRAM, OpenBao
@@ -16,10 +16,6 @@ pytestmark = [pytest.mark.slow, pytest.mark.soak, pytest.mark.timeout(1800)]
 
 # The cluster's DNS would resolve the Service.
 WEB = ("--detach", "--add-host=renewal:127.0.0.1", "--env=KMS_NGINX_POLL_SECONDS=2")
-
-
-def block_with(page: str, words: str) -> str:
-    return next(block.text for block in blocks(FOLDER / page) if words in block.text)
 
 
 @pytest.fixture(scope="module")
@@ -38,11 +34,11 @@ def bao(host, api, binaries):
         cluster = {"kubernetes_host": api.url, "kubernetes_ca_cert": api.ca_file.read_text()}
         bao.ask("POST", "auth/kubernetes/config", cluster | {"token_reviewer_jwt": api.token})
         for name, page in (("kms-pkcs11", "openbao.md"), ("renewal", "renewal.md")):
-            bao.ask("PUT", f"sys/policies/acl/{name}", {"policy": block_with(page, 'path "transit/sign')})
+            bao.ask("PUT", f"sys/policies/acl/{name}", {"policy": code_block(page, 'path "transit/sign')})
         host.self_signed("www")
         host.shell(f"""export BAO_ADDR={bao.url} BAO_CACERT={bao.ca_file} BAO_TOKEN={bao.root}
             PATH={PROGRAM.parent}:{binaries.kmsctl.parent}:$PATH
-            {block_with("kubernetes.md", "kmsctl key import")}""")
+            {code_block("kubernetes.md", "kmsctl key import")}""")
         yield bao
     finally:
         bao.stop()
@@ -103,7 +99,7 @@ def test_the_workers_use_a_rotated_token(host, api, bao):
 def test_the_pods_follow_a_renewal_with_a_new_key(host, api, bao, tmp_path):
     with Pebble(tmp_path / "pebble", challenge_port=8080) as pebble:
         trust = (f"--volume={pebble.ca_file}:/acme.pem:ro", "--env=LEGO_CA_CERTIFICATES=/acme.pem")
-        steps = block_with("kubernetes.md", "create job").replace("kubectl", shlex.join(api.kubectl))
+        steps = code_block("kubernetes.md", "create job").replace("kubectl", shlex.join(api.kubectl))
         server = f" --server=https://127.0.0.1:{pebble.port}/dir"
         host.shell(steps.replace("option=--dry-run", "option=--force"))
         api("delete", "pod", "renewal")

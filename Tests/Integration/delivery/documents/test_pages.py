@@ -7,7 +7,7 @@ import re
 
 import pytest
 
-from pages import FOLDER, README, SHELL, blocks, examples
+from pages import FOLDER, README, SHELL, blocks, examples, procedure
 from processes import run, wait_until
 
 pytestmark = pytest.mark.slow
@@ -81,7 +81,7 @@ def test_monitoring(reader):
 
 
 def test_fortanix(reader):
-    steps = examples(FOLDER / "vendor-clients.md", "Set up the engine for one service")
+    steps = procedure("vendor-clients.md", "apt-get install libengine-pkcs11-openssl")
     assert "The private key of this page is in the KMS." in reader.do(steps, "/root/nginx")
     assert_upgrade_works(reader)
 

@@ -6,9 +6,10 @@ refused; the key sizes are in the unit that the standard gives for the mechanism
 
 import cryptoki as ck
 import material
+from fnmatch import fnmatch
+
 import pytest
 from cryptoki import Mechanism, Template, rvs
-from documents import documented
 from keys import EXPONENT
 from mechanisms import BY_KIND, FLAGS, OTHER_FLAGS, ROWS, Exercise, begin
 
@@ -26,8 +27,12 @@ EXPECTED = """
 ALL_KINDS = sorted(set(ck.MECHANISM_NAMES))
 
 
-# This suite knows more than the token has. That the document tells the token's list is test_documents.py's matter.
-LISTED = [row for row in ROWS if row.name in documented()]
+# This suite knows more mechanisms than the token has.
+ABSENT = """
+    SHA512_224* SHA512_256* RSA_AES_KEY_WRAP AES_CTS AES_OFB AES_CFB* AES_CCM AES_GMAC AES_MAC* AES_XCBC_MAC*
+    AES_KEY_WRAP_PAD AES_KEY_WRAP_PKCS7 DES3_MAC* DES3_*_ENCRYPT_DATA CONCATENATE_* XOR_BASE_AND_DATA *_KEY_DERIVATION
+""".split()
+LISTED = [row for row in ROWS if not any(fnmatch(row.name, f"CKM_{pattern}") for pattern in ABSENT)]
 
 
 @pytest.fixture(params=LISTED, ids=lambda row: row.name)
@@ -53,6 +58,7 @@ def test_what_is_expected_is_listed(token):
 def test_what_is_listed_is_known(token):
     """5.5.5: this suite can put every listed mechanism to use."""
     assert names(kind for kind in token.library.mechanisms(token.slot) if kind not in BY_KIND) == []
+    assert set(token.library.mechanisms(token.slot)) == {row.kind for row in LISTED}
 
 
 def test_every_flag_is_known(token):

@@ -9,22 +9,22 @@ import threading
 from collections.abc import Callable
 from contextlib import contextmanager, suppress
 from http.server import BaseHTTPRequestHandler
-from pathlib import Path
 
 from processes import free_port, run
 from services.dsm_api import Violation, published_api
 from services.tls_front import Relay
 
-DOCUMENT = Path(__file__).resolve().parents[4] / "docs/kmsctl.md"
 # The password that an invited user chooses after DSM's email.
 CHOSEN_PASSWORD = "chosen after the invitation"
 KMSD_PAGE = 1000
-
-
-def kmsd_only_commands() -> set[str]:
-    """The first column of the table in kmsctl.md, such as `user create --password-file`."""
-    section = DOCUMENT.read_text().partition("## With Fortanix DSM")[2].partition("\n## ")[0]
-    return set(re.findall(r"(?m)^\| `([^`]+)` \|", section))
+KMSD_ONLY_COMMANDS = {
+    "key delete --after",
+    "key restore",
+    "plugin install",
+    "user create --password-file",
+    "user require-totp",
+    "user reset-totp",
+}
 
 
 def is_use_of(command: str, arguments) -> bool:
@@ -76,7 +76,7 @@ class DSMProxy(Relay):
     @contextmanager
     def allowing(self, arguments):
         """Steps aside for a command of kmsctl that only kmsd supports, so that tests can use it for their set-up."""
-        self.is_transparent = any(is_use_of(command, arguments) for command in kmsd_only_commands())
+        self.is_transparent = any(is_use_of(command, arguments) for command in KMSD_ONLY_COMMANDS)
         try:
             yield
         finally:
