@@ -10,6 +10,7 @@ from certificates import Authority
 from kms import KMS, Binaries, running_kms, write_configuration
 from processes import clean_environment, output_of, run
 from clients.sdkms_client import print_verdicts
+from services.pebble import Pebble
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -67,6 +68,12 @@ def kms(populated_kms, tmp_path_factory):
     server.start()
     yield server
     server.stop()
+
+
+@pytest.fixture(scope="module")
+def pebble(tmp_path_factory):
+    with Pebble(tmp_path_factory.mktemp("acme") / "pebble") as ca:
+        yield ca
 
 
 @pytest.fixture

@@ -1,4 +1,4 @@
-"""One suite for every kind of KMS. A kind is a file `backend_NAME.py` in this folder with a class `Backend`:
+"""One suite for every kind of KMS. A kind is a file `backend_NAME.py` in support/backends with a class `Backend`:
 
 Backend(binaries, directory)   a server of its own on 127.0.0.1, not started
 start(), stop()                with all keys kept
@@ -13,28 +13,16 @@ cannot                         mechanism -> why the KMS has it not; all others o
 """
 
 import sys
-import uuid
 from pathlib import Path
 
 import pytest
 
 from clients.pkcs11_tool import PKCS11Tool
 from module_host import ModuleHost
-from services.pebble import Pebble
 
 sys.path.insert(0, str(Path(__file__).parent))
 
-from any_backend import PARAMS, environment, make_backend
-from fleet import Site
-from key_file_host import Host
-
-
-@pytest.fixture(scope="module", params=PARAMS)
-def backend(request, binaries, tmp_path_factory):
-    server = make_backend(request.param, binaries, tmp_path_factory.mktemp(request.param) / "kms")
-    server.start()
-    yield server
-    server.stop()
+from any_backend import backend, environment  # noqa: F401
 
 
 @pytest.fixture(scope="module")
@@ -60,22 +48,3 @@ def host(binaries, backend, env, tmp_path):
     with ModuleHost(binaries.module, env, tmp_path / "host.log") as running:
         running.login(pin=backend.pin)
         yield running
-
-
-@pytest.fixture(scope="module")
-def pebble(tmp_path_factory):
-    with Pebble(tmp_path_factory.mktemp("acme") / "pebble") as ca:
-        yield ca
-
-
-@pytest.fixture
-def site(binaries, nginx_module, backend, pebble, tmp_path):
-    """A key with a renewal machine."""
-    with Site(binaries, nginx_module, backend, pebble, tmp_path, f"www-{uuid.uuid4().hex[:8]}") as site:
-        yield site
-
-
-@pytest.fixture
-def web(binaries, nginx_module, backend, tmp_path):
-    with Host(binaries, nginx_module, backend, tmp_path) as web:
-        yield web

@@ -88,7 +88,7 @@ COMMANDS = {
     "sdkms_get_ephemeral_tls_cert.py": "zone {url} file:{folder}/named p a.example k c --nginx {nginx}",
 }
 OFFLINE_COMMANDS = {"config check", "help", "nginx remove"}
-# These need an NGINX with sites, and resolve their target as `agent deploy` does. backends/adoption runs them.
+# These need an NGINX with sites, and resolve their target as `agent deploy` does. sites/adoption runs them.
 OFFLINE_COMMANDS |= {"nginx adopt", "nginx check", "nginx sync", "nginx delete-key-files"}
 FOR_EVERY_BACKEND = {name for name in COMMANDS if name.startswith(("key", "cert", "agent", "doctor"))}
 FOR_EVERY_BACKEND -= {"key revoke", "key restore", "key copy"}

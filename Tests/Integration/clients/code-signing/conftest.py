@@ -1,6 +1,6 @@
-"""Lets the tests import the modules of this folder, and the backends."""
+"""Lets the tests import the modules of this folder."""
 
 import sys
 from pathlib import Path
 
-sys.path[:0] = [str(Path(__file__).parent), str(Path(__file__).parents[2] / "backends")]
+sys.path.insert(0, str(Path(__file__).parent))

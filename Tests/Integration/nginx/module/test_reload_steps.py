@@ -2,10 +2,10 @@
 
 import shlex
 import shutil
-import sys
 from pathlib import Path
 
 import pytest
+from any_backend import make_backend
 from cryptography import x509
 
 from clients.tls_client import connect
@@ -13,10 +13,6 @@ from kms import P256_KEY, toml, wrong_secret
 from processes import run, wait_until
 from services.custom_nginx import server
 from services.reloading import api_key_file, assert_reload_fails, failures, install_new_app, new_key
-
-sys.path.insert(0, str(Path(__file__).parents[2] / "backends"))
-
-from any_backend import make_backend
 
 pytestmark = pytest.mark.slow
 

@@ -1,4 +1,4 @@
-"""What tests need to work with any kind of KMS. Each kind is a file `backend_NAME.py`, as conftest.py describes."""
+"""What tests need to work with any kind of KMS. backends/conftest.py describes the files `backend_NAME.py`."""
 
 import importlib
 from pathlib import Path
@@ -16,6 +16,14 @@ TRANSIT_PARAMS = [param for param in PARAMS if param.values[0] in ("openbao", "v
 
 def make_backend(name: str, binaries, directory: Path):
     return importlib.import_module(f"backend_{name}").Backend(binaries, directory)
+
+
+@pytest.fixture(scope="module", params=PARAMS)
+def backend(request, binaries, tmp_path_factory):
+    server = make_backend(request.param, binaries, tmp_path_factory.mktemp(request.param) / "kms")
+    server.start()
+    yield server
+    server.stop()
 
 
 def environment(backend, directory: Path, **settings) -> dict[str, str]:

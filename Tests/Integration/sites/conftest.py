@@ -1,0 +1,21 @@
+"""The life of a site: adoption, renewal and deployment."""
+
+import uuid
+
+import pytest
+from any_backend import backend  # noqa: F401
+from fleet import Site
+from key_file_host import Host
+
+
+@pytest.fixture
+def site(binaries, nginx_module, backend, pebble, tmp_path):
+    """A key with a renewal machine."""
+    with Site(binaries, nginx_module, backend, pebble, tmp_path, f"www-{uuid.uuid4().hex[:8]}") as site:
+        yield site
+
+
+@pytest.fixture
+def web(binaries, nginx_module, backend, tmp_path):
+    with Host(binaries, nginx_module, backend, tmp_path) as web:
+        yield web
