@@ -1,8 +1,10 @@
-"""Records what a released version offers and stores, for test_released.py. Run it once for each release:
+"""Records what a released version offers and stores, for the tests here. Run it once for each release:
 
-PYTHONPATH=Tests/Integration/support .venv/bin/python Tests/Integration/delivery/released/record.py CLONE BUILD FOLDER
+cd Tests/Integration
+PYTHONPATH=support:support/backends ../../.venv/bin/python delivery/released/record.py CLONE BUILD NGINX_MODULE FOLDER
 
-CLONE is at the released commit, BUILD has its programs, FOLDER is new and beside this file.
+CLONE is at the released commit. BUILD has its programs, and NGINX_MODULE is its module for this machine's NGINX.
+FOLDER is new and beside this file.
 """
 
 import base64
@@ -12,6 +14,8 @@ import sys
 import tempfile
 from contextlib import closing
 from pathlib import Path
+
+from recorded_host import record_host
 
 from certificates import Authority
 from interface import interface
@@ -48,7 +52,7 @@ def fill(kms: KMS) -> list[list]:
     ]
 
 
-def record(clone: Path, build: Path, folder: Path):
+def record(clone: Path, build: Path, nginx_module: Path, folder: Path):
     binaries = Binaries(build / "libkms_pkcs11.so", build / "kmsd", build / "kmsctl")
     folder.mkdir()
     (folder / "interface.txt").write_text("".join(f"{line}\n" for line in sorted(interface(clone, binaries))))
@@ -56,6 +60,7 @@ def record(clone: Path, build: Path, folder: Path):
         with running_kms(binaries, Path(place, "kms")) as kms:
             kms.populate(Authority(Path(place, "ca")))
             facts = {"api_key": kms.api_key, "password": kms.password_file.read_text(), "uses": fill(kms)}
+            web_server = record_host(kms, nginx_module, Path(place))
             facts["lists"] = {path: kms.ask("GET", path) for path in LISTS}
             facts["log"] = kms.ask("GET", "/sys/v1/logs")["hits"]
         # The reserve is 8 MiB of zeros, which kmsd writes again.
@@ -63,8 +68,9 @@ def record(clone: Path, build: Path, folder: Path):
         facts["files"] = {file.name: file.read_text() for file in files}
         with closing(sqlite3.connect(kms.data / "kmsd.sqlite")) as database:
             (folder / "kmsd.sql").write_text("\n".join(database.iterdump()) + "\n")
+    (folder / "web-server.json").write_text(json.dumps(web_server, indent=1) + "\n")
     (folder / "facts.json").write_text(json.dumps(facts, indent=1, sort_keys=True) + "\n")
 
 
 if __name__ == "__main__":
-    record(*map(Path, sys.argv[1:]))
+    record(*(Path(argument).absolute() for argument in sys.argv[1:]))

@@ -14,44 +14,10 @@ from pathlib import Path
 import pytest
 
 from interface import interface
-from kms import KMS
 from processes import clean_environment, output_of, run
 
 # Use changes them.
 MOVING = {"lastused_at", "last_logged_in_at"}
-
-
-@pytest.fixture(params=sorted(folder.name for folder in Path(__file__).parent.glob("format-*")))
-def release(request) -> Path:
-    return Path(__file__).with_name(request.param)
-
-
-@pytest.fixture
-def facts(release) -> dict:
-    return json.loads((release / "facts.json").read_text())
-
-
-@pytest.fixture
-def old(binaries, release, facts, tmp_path):
-    """A data directory as the release left it."""
-    kms = KMS(binaries, tmp_path)
-    kms.data.mkdir(mode=0o700)
-    with closing(sqlite3.connect(kms.data / "kmsd.sqlite")) as database:
-        database.executescript((release / "kmsd.sql").read_text())
-        database.execute("PRAGMA journal_mode = WAL")
-    for name, text in facts["files"].items():
-        (kms.data / name).write_text(text)
-    kms.password_file.write_text(facts["password"])
-    for file in (kms.password_file, *kms.data.iterdir()):
-        file.chmod(0o600)
-    return kms
-
-
-@pytest.fixture
-def upgraded(old):
-    old.start()
-    yield old
-    old.stop()
 
 
 def assert_kept(old, new, place: str):
@@ -91,7 +57,11 @@ def test_verify_and_backup_change_nothing(binaries, old, facts, tmp_path):
     summary = output_of(run(binaries.kmsd, "verify", "--data", old.data)).strip()
     assert summary.startswith(f"verified {len(facts['lists']['/crypto/v1/keys'])} objects")
     assert summary.endswith("all is well")
+    assert state() == before
     run(binaries.kmsd, "backup", "--data", old.data, tmp_path / "backup")
+    # From format 4 on, a backup records its result for the metrics.
+    if "backup.status" in before:
+        before["backup.status"] = state()["backup.status"]
     assert state() == before
     key = ("--master-key-file", old.data / "master.key")
     assert summary in output_of(run(binaries.kmsd, "restore", "--data", tmp_path / "new", *key, tmp_path / "backup"))
@@ -144,6 +114,7 @@ def test_commands_beside_an_older_server_do_not_migrate(binaries, old, release):
     assert "all is well" in old.verify()
 
 
+@pytest.mark.parametrize("release", ["format-1-b111c99", "format-2-c1a02a8", "format-3-035805e4"], indirect=True)
 def test_the_upgrade_erases_results_and_marks_passwords(old, facts):
     app = base64.b64decode(facts["api_key"]).decode().partition(":")[0]
     (account,), sealed = old.sql("SELECT acct_id FROM app"), os.urandom(200)

@@ -1,0 +1,76 @@
+"""The sites that a released kmsctl adopted can be synced, renewed and undone, with the data of that release's kmsd."""
+
+import json
+from pathlib import Path
+
+import pytest
+from cryptography import x509
+from recorded_host import BOUGHT, RENEWED, make_host, renewal_record, restore_host
+
+from clients.tls_client import both_versions
+from processes import output_of, run
+from services.pebble import Pebble
+from tls_material import written
+
+RELEASES = sorted(file.parent for file in Path(__file__).parent.glob("format-*/web-server.json"))
+pytestmark = pytest.mark.parametrize("release", RELEASES, ids=lambda folder: folder.name)
+
+
+@pytest.fixture
+def pebble(tmp_path):
+    with Pebble(tmp_path / "pebble") as ca:
+        yield ca
+
+
+@pytest.fixture
+def web(release, upgraded, nginx_module, pebble, tmp_path):
+    with make_host(upgraded, nginx_module, tmp_path / "web") as web:
+        web.originals = restore_host(json.loads((release / "web-server.json").read_text()), web, pebble)
+        trusted = written(tmp_path / "trusted.pem", (web.folder / "ca.pem").read_bytes() + pebble.root.read_bytes())
+        web.env["SSL_CERT_FILE"] = str(trusted)
+        web.clients = both_versions(trusted)
+        web.nginx.worker_count = 1
+        web.enter_context(web.nginx)
+        yield web
+
+
+def test_sync_and_the_server_file_change_nothing(web, pebble):
+    before = web.snapshot()
+    assert web("sync") == ""
+    assert web("check").count(": signed") == 2
+    assert web.adopt(web.file).count("unchanged") == 2
+    assert web.snapshot() == before
+    assert (web.reloads(), pebble.issued()) == (0, 0)
+    assert web.uses_kms(RENEWED) and web.uses_kms(BOUGHT)
+    assert 'kms_renewal_success{key="app-aserracorp-com"} 1' in (web.folder / "sites.prom").read_text()
+
+
+def test_renewal_keeps_key_account_and_history(web):
+    (account_key,) = web.folder.glob("acme/accounts/*/*/keys/*.key")
+    account = account_key.read_bytes()
+    # Pebble forgets its accounts when it exits, so lego must register the recorded key again.
+    (account_key.parents[1] / "account.json").unlink()
+    record = renewal_record(web).read_text()
+    old = web.served(RENEWED)
+    with web.traffic():
+        assert "certificate deployed" in web("sync", "--site", RENEWED, "--force")
+    new = web.served(RENEWED)
+    assert new != old and new.public_key() == old.public_key() and web.uses_kms(RENEWED)
+    assert [key.read_bytes() for key in web.folder.glob("acme/**/*.key")] == [account]
+    assert renewal_record(web).read_text() != record
+
+    chain = ("--slot", "Fortanix Token", "--chain-file", web.root / "kms/app-aserracorp-com.crt")
+    history = output_of(run(web.binaries.kmsctl, "cert", "list", "app-aserracorp-com", *chain, env=web.env))
+    assert all(f"{certificate.serial_number:X}" in history for certificate in (old, new))
+
+
+def test_undo_restores_the_original_files(web):
+    assert renewal_record(web).exists()
+    with web.traffic():
+        web.adopt("--undo")
+    assert {path: path.read_text() for path in web.originals} == web.originals
+    for name in (RENEWED, BOUGHT):
+        assert web.served(name) == x509.load_pem_x509_certificate(web.originals[web.root / f"{name}.crt"].encode())
+        assert not web.uses_kms(name)
+    own_files = (web.root / "kms", web.folder / "etc/api-key", web.folder / "sites.prom", renewal_record(web))
+    assert [path for path in own_files if path.exists()] == []
