@@ -3,6 +3,7 @@
 import re
 import shutil
 import subprocess
+from contextlib import suppress
 from pathlib import Path
 
 from processes import as_root, free_port, is_alive, is_listening, run, wait_until
@@ -155,8 +156,12 @@ class Nginx:
 
     def _children(self) -> dict[int, str]:
         """The titles of the master's children by process id, of those too that are shutting down or have just ended."""
-        listing = run("ps", "--ppid", self.master() or 0, "-o", "pid=,args=", check=False).stdout.decode()
-        return {int(pid): title for pid, title in (line.split(maxsplit=1) for line in listing.splitlines())}
+        master, titles = self.master(), {}
+        with suppress(FileNotFoundError, ProcessLookupError):
+            for pid in Path(f"/proc/{master}/task/{master}/children").read_text().split():
+                with suppress(FileNotFoundError, ProcessLookupError):
+                    titles[int(pid)] = Path(f"/proc/{pid}/cmdline").read_text().replace("\0", " ").strip()
+        return titles
 
     def error_log(self) -> str:
         path = self.directory / "error.log"

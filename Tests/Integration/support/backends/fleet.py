@@ -77,6 +77,7 @@ class WebServer(CustomNginx):
         self.tool = Manager(site.binaries, site.backend, folder, api_key=site.web_credential, **settings)
         shutil.copy(site.binaries.module.with_name("libkms_openssl.so"), folder / "kms.so")
         self.tool.env |= {"OPENSSL_MODULES": str(folder), "KMS_PKCS11_MODULE": str(site.binaries.module)}
+        self.tool.env |= site.trust_store
         super().__init__(folder / "nginx", self.tool.env, site.nginx_module)
         self.file, self.metrics = folder / "site.pem", folder / "deploy.prom"
         self.configure(http(server(self.port, self.file, self.file)))
@@ -123,6 +124,10 @@ class Site(ExitStack):
             self.to_kms = self.enter_context(Link(backend.server.port))
             self.chain_options, settings = [], {"api_endpoint": self.to_kms.url}
         self.renewer = Manager(binaries, backend, folder / "renewer", api_key=credential, **settings)
+        # kmsctl reads the whole trust store for each new chain, so a small one saves most of its time.
+        self.trust_store = {"SSL_CERT_FILE": str(pebble.ca_file)}
+        for tool in (self.admin, self.renewer):
+            tool.env |= self.trust_store
         self.renewer.env["LEGO_CA_CERTIFICATES"] = str(pebble.ca_file)
         self.challenge = ["--http", "--http.port", f"127.0.0.1:{pebble.challenge_port}"]
         self.names = ["--domain", HOST]

@@ -25,8 +25,10 @@ def chromium():
     assert program, "chromium is missing: run `make test-all-packages`."
     expect.set_options(timeout=PATIENCE * 1000)
     with sync_playwright() as playwright:
+        only_localhost = "--host-resolver-rules=MAP * ~NOTFOUND , EXCLUDE localhost"
+        # An emulated GPU costs CPU time, and the console needs none.
         browser = playwright.chromium.launch(
-            executable_path=program, args=["--host-resolver-rules=MAP * ~NOTFOUND , EXCLUDE localhost"]
+            executable_path=program, args=[only_localhost, "--disable-gpu", "--disable-software-rasterizer"]
         )
         try:
             yield browser

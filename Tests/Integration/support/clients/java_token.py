@@ -46,6 +46,8 @@ class JavaToken:
         provider = ["-providerClass", "sun.security.pkcs11.SunPKCS11", "-providerArg", self.configuration]
         # Not the user's language, and no files of a shared directory.
         options = ["-J-Duser.language=en", "-J-XX:-UsePerfData"]
+        # The optimizing compiler costs a short run more than it saves.
+        options.append("-J-XX:TieredStopAtLevel=1")
         return run(program, *options, *provider, *keystore, *arguments, env=self.env, check=check)
 
     def entries(self) -> dict[str, str]:

@@ -111,8 +111,15 @@ def reset(client: socket.socket):
     client.close()
 
 
+def _use_p256(contexts: list[ssl.SSLContext]):
+    """For clients that make many handshakes. A system may prefer P-384, which is far slower in OpenSSL 3.0."""
+    for context in contexts:
+        context.set_ecdh_curve("prime256v1")
+
+
 def handshakes(count: int, port: int, contexts: list[ssl.SSLContext], threads: int = 8) -> list[Visit]:
     """`count` visits over several threads, the contexts in turn."""
+    _use_p256(contexts)
     visits: list[Visit] = []
     numbers = iter(range(count))
     turn = threading.Lock()
@@ -153,6 +160,7 @@ class Traffic:
     _crew: list[threading.Thread] = field(default_factory=list)
 
     def __enter__(self):
+        _use_p256(self.contexts)
         self._crew = [threading.Thread(target=self._work, args=(number,)) for number in range(self.threads)]
         for member in self._crew:
             member.start()

@@ -131,7 +131,7 @@ class AWSKMS:
         front.daemon_threads = True
         front.socket = self._tls.wrap_socket(front.socket, server_side=True, do_handshake_on_connect=False)
         self._front = front
-        threading.Thread(target=front.serve_forever, daemon=True).start()
+        threading.Thread(target=front.serve_forever, args=(0.05,), daemon=True).start()
 
     def stop(self):
         """Connections are refused from now on, and those that there are end. ministack, which keeps its keys in memory,
@@ -318,7 +318,7 @@ class Metadata:
         return f"http://127.0.0.1:{self._server.server_port}"
 
     def __enter__(self):
-        threading.Thread(target=self._server.serve_forever, daemon=True).start()
+        threading.Thread(target=self._server.serve_forever, args=(0.05,), daemon=True).start()
         return self
 
     def __exit__(self, *_):

@@ -48,6 +48,9 @@ class Relay:
     def join(self, one: socket.socket, other: socket.socket):
         """Passes bytes both ways until either side ends."""
         self._open += [one, other]
+        # Otherwise a message in two chunks waits 40 ms for an acknowledgement.
+        for end in (one, other):
+            end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         threading.Thread(target=self._pump, args=(one, other), daemon=True).start()
         self._pump(other, one)
 
