@@ -1,13 +1,17 @@
 """Fixtures that every area shares: the programs under test, a running KMS, and the module's environment."""
 
+import fcntl
 import os
+import pickle
 import platform
 import secrets
+import shutil
 from pathlib import Path
 
 import pytest
 from certificates import Authority
 from kms import KMS, Binaries, running_kms, write_configuration
+from kmsd_checks.fake_clock import own_clock
 from processes import clean_environment, output_of, run
 from clients.sdkms_client import print_verdicts
 from services.pebble import Pebble
@@ -46,17 +50,42 @@ def nginx_module() -> Path:
 
 
 @pytest.fixture(scope="session")
-def authority(tmp_path_factory) -> Authority:
-    """Issues the certificates of the web server."""
-    return Authority(tmp_path_factory.mktemp("authority") / "ca")
+def once_per_run(tmp_path_factory):
+    """`once_per_run(name, create)` calls `create(directory)` once for all processes, and returns its result."""
+    base = tmp_path_factory.getbasetemp()
+    base = base.parent if base.name.startswith("popen-") else base
+
+    def get(name: str, create):
+        with open(base / f"{name}.pickle", "a+b") as file:
+            fcntl.flock(file, fcntl.LOCK_EX)
+            if file.seek(0, os.SEEK_END) == 0:
+                pickle.dump(create(tmp_path_factory.mktemp(name) / name), file)
+            file.seek(0)
+            return pickle.load(file)
+
+    return get
 
 
 @pytest.fixture(scope="session")
-def populated_kms(binaries, authority, tmp_path_factory) -> KMS:
+def authority(once_per_run, tmp_path_factory) -> Authority:
+    """Issues the certificates of the web server. All processes have the same CA, each with its own directory."""
+    ca = once_per_run("ca", Authority)
+    ca.directory = shutil.copytree(ca.directory, tmp_path_factory.mktemp("authority") / "ca")
+    return ca
+
+
+@pytest.fixture(scope="session")
+def populated_kms(binaries, authority, once_per_run) -> KMS:
     """A stopped kmsd with group, app, keys and certificates, to be copied."""
-    with running_kms(binaries, tmp_path_factory.mktemp("populated") / "kms") as server:
-        server.populate(authority)
-    return server
+
+    def populate(directory: Path) -> KMS:
+        with running_kms(binaries, directory) as server:
+            server.populate(authority)
+        # Each copy gets its own proxy.
+        server.proxy = None
+        return server
+
+    return once_per_run("populated", populate)
 
 
 @pytest.fixture(scope="module")
@@ -74,6 +103,13 @@ def kms(populated_kms, tmp_path_factory):
 def pebble(tmp_path_factory):
     with Pebble(tmp_path_factory.mktemp("acme") / "pebble") as ca:
         yield ca
+
+
+@pytest.fixture
+def kms_clock(kms, tmp_path):
+    """The wall clock of `kms`. That restarts, so name this fixture before those that log in."""
+    with own_clock(kms, tmp_path) as clock:
+        yield clock
 
 
 @pytest.fixture

@@ -305,9 +305,9 @@ SLOW_SEEDS = [pytest.param(range(first, first + 60), marks=pytest.mark.slow) for
 
 
 @pytest.mark.parametrize("seeds", [range(8), *SLOW_SEEDS], ids=str)
-def test_generated_files(machine, seeds):
+def test_generated_files(machine, seeds, size):
     identities = set()
-    for seed in seeds:
+    for seed in seeds[: size(short=15, whole=None)]:
         setup = generated_setup(seed)
         machine.set_up(**setup)
         expected = machine.identity_of_botocore()

@@ -143,9 +143,10 @@ def test_dsm_gets_every_type_wrapped(move, kms, backend):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("backend", ["openbao"], indirect=True)
-def test_1000_keys_move_with_a_fixed_number_of_requests_each_and_survive_a_kill(move, kms, backend):
+def test_many_keys_move_with_a_fixed_number_of_requests_each_and_survive_a_kill(move, kms, backend, size):
+    count = size(short=200, whole=1000)
     fields = {"obj_type": "EC", "elliptic_curve": "NistP256", "key_ops": ["SIGN", "EXPORT"], "group_id": move.group_id}
-    for number in range(1000):
+    for number in range(count):
         kms.ask("POST", "/crypto/v1/keys", fields | {"name": move.name(f"{number:04}")})
 
     def requests() -> int:
@@ -156,12 +157,12 @@ def test_1000_keys_move_with_a_fixed_number_of_requests_each_and_survive_a_kill(
     # The limit makes any write to a file fatal.
     command = ["prlimit", "--fsize=0", *move.command("--group", move.group)]
     with subprocess.Popen(command, env=move.env, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as process:
-        assert all(json.loads(process.stdout.readline())["status"] == "copied" for _ in range(100))
+        assert all(json.loads(process.stdout.readline())["status"] == "copied" for _ in range(count // 10))
         process.kill()
     rows = move.copy_group()
-    assert len(rows) == 1000 and {detail for _, detail in rows.values()} == {"verified by a signature"}
-    assert (rows["0000"][0], rows["0999"][0]) == ("present", "copied")
-    assert requests() - before < 7 * 1000
+    assert len(rows) == count and {detail for _, detail in rows.values()} == {"verified by a signature"}
+    assert (rows["0000"][0], rows[f"{count - 1:04}"][0]) == ("present", "copied")
+    assert requests() - before < 7 * count
 
 
 @pytest.mark.parametrize("backend", ["google"], indirect=True)

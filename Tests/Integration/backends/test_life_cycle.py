@@ -161,6 +161,7 @@ def test_revoked_sessions_are_replaced(serve, kms, way, is_named):
 
 
 @pytest.mark.parametrize("way, is_named", SETUPS)
+@pytest.mark.soak
 def test_a_site_is_idle_until_its_sessions_expire(serve, kms, way, is_named):
     site = serve(way, is_named, lifetime=3)
     site.check()

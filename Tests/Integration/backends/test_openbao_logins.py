@@ -169,6 +169,7 @@ def test_a_revoked_token_is_reported_and_replaced(bao, program, doctor, tmp_path
         host.sign(key=key)
 
 
+@pytest.mark.soak
 def test_an_idle_program_reports_its_expired_token(bao, program, tmp_path):
     token = new_token(bao, ttl="1h")
     with program(environment(bao, tmp_path, auth="token"), token) as (host, key):

@@ -67,7 +67,7 @@ def test_partial_runs_print_their_rows_and_write_no_page(tmp_path):
     assert not page.exists()
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 def test_http3_handshakes_complete(tmp_path):
     run("make", "bench-programs", cwd=ROOT)
     root_folder("debian13")

@@ -5,7 +5,6 @@ import re
 import stat
 
 import pytest
-from processes import wait_until
 
 
 @pytest.fixture
@@ -53,10 +52,11 @@ def test_old_key_works_for_a_while(admin, app, tmp_path):
     assert admin.done("app", "show-key", app).out == new.read_text()
 
 
-def test_old_key_expires(admin, app, tmp_path):
+def test_old_key_expires(kms_clock, admin, app, tmp_path):
     old = key_file(tmp_path / "old", admin.done("app", "show-key", app).out)
-    admin.done("app", "reset-key", app, "--keep-old", "1s", "--output", tmp_path / "new")
-    wait_until(lambda: "old_key_valid_until" not in admin.done("app", "show-key", app, "--json").json, "the expiry")
+    admin.done("app", "reset-key", app, "--keep-old", "1m", "--output", tmp_path / "new")
+    kms_clock.advance(62)
+    assert "old_key_valid_until" not in admin.done("app", "show-key", app, "--json").json
     assert admin("key", "list", "--api-key-file", old).code == 4
     admin.done("key", "list", "--api-key-file", tmp_path / "new")
 

@@ -8,7 +8,9 @@ import stat
 
 import pytest
 from certificates import HOST, make_rsa_key, public_half
-from processes import run, wait_until
+from managed import pem
+from tls_material import DAY, NOW, make_ca, make_key
+from processes import run
 
 UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 
@@ -219,8 +221,8 @@ def test_certificate(admin, kms, authority, name, tmp_path):
     assert base64.b64decode(view["certificate"]) == der and "nginx" not in view
 
     assert view["subject"] == f"CN = {HOST}" and view["not_after"] in admin.done("key", "list").out
-    expired = authority.issue(kms.public_key_file("p256-key"), f"{name}-old", days=0)
-    wait_until(lambda: run("openssl", "x509", "-checkend", "-1", "-in", expired, check=False).returncode, "its end")
+    expired = tmp_path / "expired.pem"
+    expired.write_bytes(pem(make_ca().issue(HOST, make_key(), begin=NOW - 2 * DAY, end=NOW - DAY)))
     outcome = admin.done("cert", "import", name + "-old", "--file", expired, "--group", kms.group)
     assert "the certificate expired on" in outcome.err
 

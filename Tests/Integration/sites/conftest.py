@@ -19,3 +19,12 @@ def site(binaries, nginx_module, backend, pebble, tmp_path):
 def web(binaries, nginx_module, backend, tmp_path):
     with Host(binaries, nginx_module, backend, tmp_path) as web:
         yield web
+
+
+@pytest.fixture
+def fleet(site):
+    """Three servers: with the defaults, with the setting `keys`, and without a key cache."""
+    assert "certificate renewed" in site.renew()
+    for settings in ({}, {"keys": [site.key]}, {"cache_ttl": 0}):
+        site.add_server(**settings)
+    return site

@@ -1,6 +1,5 @@
 """`cert renew` and `agent deploy` with lego, Pebble and NGINX."""
 
-import itertools
 import re
 import signal
 from concurrent.futures import ThreadPoolExecutor
@@ -18,15 +17,6 @@ from tls_material import DAY, NOW, make_ca
 
 slow = pytest.mark.slow
 both, kmsd = backends("fortanix", "openbao"), backends("fortanix")
-
-
-@pytest.fixture
-def fleet(site):
-    """Three servers: with the defaults, with the setting `keys`, and without a key cache."""
-    assert "certificate renewed" in site.renew()
-    for settings in ({}, {"keys": [site.key]}, {"cache_ttl": 0}):
-        site.add_server(**settings)
-    return site
 
 
 @backends("fortanix", "openbao", "vault", *VERSIONED)
@@ -56,74 +46,6 @@ def test_the_manual_lists_the_metrics(site):
     values = metrics(site.metrics) | metrics(site.add_server().metrics)
     documented = re.findall(r"`(kms_(?:renewal|deploy)_\w+)", (FOLDER / "monitoring.md").read_text())
     assert set(values) == set(documented)
-
-
-@slow
-@both
-def test_the_site_survives_outages_of_the_ca_and_the_kms(fleet):
-    old = fleet.follow()
-    with fleet.traffic():
-        fleet.to_ca.is_cut = True
-        assert "lego exited with status 1" in fleet.renew("--force", "--new-key", code=6)
-        pending = fleet.admin.public_key(fleet.key)
-        fleet.renew("--new-key", code=6)
-        assert metrics(fleet.metrics)["kms_renewal_success"] == 0
-        assert fleet.follow() == old
-        for nginx in fleet.servers:
-            nginx.reload()
-        # The KMS fails while the CA issues.
-        fleet.to_ca.is_cut = False
-        before = fleet.pebble.issued()
-        fleet.to_ca.on_response = lambda: setattr(fleet.to_kms, "is_cut", fleet.pebble.issued() > before)
-        fleet.renew("--new-key", code=3)
-    issued, fleet.to_kms.is_cut, fleet.to_ca.on_response = fleet.pebble.issued(), False, None
-    fleet.backend.stop()
-    try:
-        fleet.renew("--new-key", code=3)
-        for nginx in fleet.servers:
-            nginx.deploy(code=69)
-            assert metrics(nginx.metrics)["kms_deploy_success"] == 0 and nginx.installed() == old
-    finally:
-        fleet.backend.start()
-    expiry = metrics(fleet.metrics)["kms_renewal_certificate_expiry_timestamp_seconds"]
-    assert expiry == old.not_valid_after_utc.timestamp()
-    fleet.renew("--new-key")
-    assert fleet.follow().public_key() == pending != old.public_key()
-    assert fleet.pebble.issued() == issued
-
-
-@slow
-@both
-@pytest.mark.timeout(1200)
-def test_a_renewal_that_is_killed_at_any_step(fleet):
-    with fleet.traffic():
-        for step in itertools.count(1):
-            was_killed = fleet.renew_until_killed(step, "--force", "--new-key")
-            key = fleet.admin.public_key(fleet.key)
-            fleet.servers[step % 3].follow()
-            fleet.renew("--new-key")
-            assert fleet.servers[step % 3].follow().public_key() == key
-            if not was_killed:
-                break
-        assert fleet.follow().public_key() == key
-    print(f"{step - 1} kills")
-    assert step > 15
-
-
-@slow
-@both
-def test_a_server_that_is_down_during_rotations_catches_up(fleet):
-    for absent in fleet.servers:
-        old = fleet.follow()
-        absent.stop()
-        with fleet.traffic([nginx for nginx in fleet.servers if nginx is not absent]):
-            for _ in range(2):
-                fleet.renew("--force", "--new-key")
-                new = fleet.follow()
-        absent.start()
-        with fleet.traffic():
-            assert absent.served() == old
-            assert absent.follow() == new
 
 
 @slow

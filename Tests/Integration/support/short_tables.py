@@ -1,4 +1,4 @@
-"""Shortens long tables of tests for the quick tier: each value of an argument stays, but not each combination.
+"""Shortens long tables of tests: each value of an argument stays, but not each combination.
 
 The choice depends on the names of the tests alone, so it is the same in each run and in each process of a run.
 """

@@ -46,9 +46,10 @@ def names(outcome, output):
     return set(re.findall(rf"^{outcome} \S+::(\w+)", output, re.MULTILINE))
 
 
-def test_the_quick_tier_keeps_each_value_of_a_table(project):
+@pytest.mark.parametrize("option", ["--quick", "--short-tables"])
+def test_a_short_table_keeps_each_value(project, option):
     run_pytest = project({"test_a.py": TABLES})
-    quick, whole = (re.findall(r"(?m)^(long|short) (\S+) (.*)\.$", run_pytest(*a)[1]) for a in (["--quick"], []))
+    quick, whole = (re.findall(r"(?m)^(long|short) (\S+) (.*)\.$", run_pytest(*a)[1]) for a in ([option], []))
     long = [case for case in quick if case[0] == "long"]
     assert {key for _, key, _ in long} == {str(bits) for bits in range(20)}
     assert {word for *_, rest in long for word in rest.split()} == {"sha1", "sha2", "1", "2"}
@@ -68,7 +69,12 @@ def test_the_quick_tier_neither_runs_nor_imports_what_is_slow(project):
     )
     code, output = run_pytest("--quick")
     assert (code, names("PASSED", output)) == (0, {"test_quick"}), output
-    assert names("PASSED", run_pytest("test_a.py")[1]) == {"test_quick", "test_slow"}
+    assert names("PASSED", run_pytest("test_a.py", "--short-tables")[1]) == {"test_quick", "test_slow"}
+
+
+def test_a_size_is_short_only_with_the_tables(project):
+    run_pytest = project({"test_a.py": "def test_size(size): print(f'{size(short=5, whole=100)} rounds')"})
+    assert "5 rounds" in run_pytest("--short-tables")[1] and "100 rounds" in run_pytest()[1]
 
 
 def test_bounds_are_checked_on_request(project):

@@ -94,6 +94,7 @@ def test_a_long_timeout_outlasts_a_throttling(slot, vault, www):
 
 
 @pytest.mark.slow
+@pytest.mark.soak
 def test_a_refused_renewal_is_logged_once(slot, vault, www):
     slot.use("secret")
     vault.token_lifetime = 20

@@ -176,7 +176,9 @@ def kills(site, tmp_path, *command, stride: int = 1, **environment):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("layout", LAYOUTS)
+@pytest.mark.parametrize(
+    "layout", [pytest.param(one, marks=() if one == "behind links" else pytest.mark.soak) for one in LAYOUTS]
+)
 def test_rotation_killed_at_every_call(new_kms, tmp_path, layout):
     site, states = Site(new_kms(), layout), set()
     for _ in kills(site, tmp_path, "rotate-master-key", *site.options):

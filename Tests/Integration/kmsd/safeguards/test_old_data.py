@@ -132,6 +132,7 @@ def test_every_deletion_of_many_is_postponed(kms, clock):
     assert kms.log.read_text().count(POSTPONED) == kms.sql("SELECT count(*) FROM sobject")[0] == 206
 
 
+@pytest.mark.soak
 def test_a_server_that_restarts_all_day_deletes_in_the_end(kms, clock):
     restart(kms, clock, date(kms))
     end = date(kms)

@@ -6,8 +6,10 @@ import ssl
 import subprocess
 
 import pytest
+from cryptography.hazmat.primitives.serialization import Encoding, load_pem_private_key
 from certificates import Authority
-from processes import run, wait_until
+from tls_material import DAY, NOW, make_ca, written
+from processes import run
 from services.tls_front import TLSFront
 
 # openssl's words for a certificate that leads to no trusted authority.
@@ -125,15 +127,12 @@ def test_another_name_than_the_endpoints(attempt, front, authority):
         assert attempt(server.url, tls_server_name="other.example", **trusted).failed("subject name")
 
 
-def test_an_expired_certificate(attempt, identity, kms, authority, tmp_path):
+def test_an_expired_certificate(attempt, identity, kms, tmp_path):
     own = identity("expired")
-    request, expired = tmp_path / "expired.csr", tmp_path / "expired.pem"
-    (tmp_path / "ext").write_text("subjectAltName=DNS:localhost\n")
-    run("openssl", "req", "-new", "-key", own.key, "-subj", "/CN=localhost", "-out", request)
-    run("openssl", "x509", "-req", "-in", request, "-CA", authority.certificate, "-CAkey", authority.directory / "ca.key",
-        "-extfile", tmp_path / "ext", "-days", "0", "-out", expired)  # fmt: skip
-    wait_until(lambda: run("openssl", "x509", "-in", expired, "-noout", "-checkend", "0", check=False).returncode == 1,
-               "the certificate's end")  # fmt: skip
+    key = load_pem_private_key(own.key.read_bytes(), None)
+    ca = make_ca()
+    certificate = ca.issue("localhost", key, begin=NOW - 2 * DAY, end=NOW - DAY)
+    expired = written(tmp_path / "expired.pem", certificate.public_bytes(Encoding.PEM))
     with TLSFront(expired, own.key, kms.port) as server:
         url = f"https://localhost:{server.port}"
-        assert attempt(url, ca_certs_file=str(authority.certificate)).failed("expired", "clock")
+        assert attempt(url, ca_certs_file=str(written(tmp_path / "issuer.pem", ca.pem))).failed("expired", "clock")

@@ -36,11 +36,12 @@ def app(request, nginx) -> str:
     return name
 
 
-def test_an_api_key_with_a_grace_period(nginx, kms, app):
+def test_an_api_key_with_a_grace_period(kms_clock, nginx, kms, app):
     old = f"Basic {api_key_file(nginx).read_text().strip()}"
-    kms.run_kmsctl("app", "reset-key", app, "--keep-old", "2s", "--output", api_key_file(nginx))
+    kms.run_kmsctl("app", "reset-key", app, "--keep-old", "1m", "--output", api_key_file(nginx))
     nginx.reload()
-    wait_until(lambda: kms.send("POST", "/sys/v1/session/auth", None, old)[0] == 401, "the old API key's expiry")
+    kms_clock.advance(62)
+    assert kms.send("POST", "/sys/v1/session/auth", None, old)[0] == 401
     assert failures(nginx) == []
 
 

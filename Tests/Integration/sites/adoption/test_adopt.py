@@ -181,7 +181,7 @@ def test_key_files_are_deleted_only_if_nothing_is_lost(web):
 @kmsd
 @pytest.mark.slow
 @pytest.mark.parametrize("call", ["rename", "sendto"])
-def test_killed_at_any_step(web, pebble, call):
+def test_killed_at_any_step(web, pebble, call, size):
     """strace kills it before each new file or packet."""
     web.add_site()
     web.add_site("b.test")
@@ -198,7 +198,7 @@ def test_killed_at_any_step(web, pebble, call):
         return code != 0
 
     before = web.snapshot()
-    for step in itertools.count(1):
+    for step in itertools.count(1, size(short=4, whole=1)):
         was_killed = is_killed(step, web.enroll(), *options)
         web.adopt(web.file, *options)
         assert len(web.keys()) == 2 and web.uses_kms() and web.uses_kms("b.test")

@@ -7,7 +7,8 @@ import pytest
 from fleet import backends
 
 from certificates import HOST
-from processes import output_of, run, wait_until
+from kmsd_checks.fake_clock import own_clock
+from processes import output_of, run
 from services.dsm_proxy import DSMProxy
 from tls_material import written
 
@@ -47,8 +48,10 @@ def test_after_the_setup_the_file_only_signs(web):
 
 def test_an_unused_file_expires_and_an_unused_server_leaves_nothing(web):
     before = web.kms.json("group", "list")
-    web.enroll("--valid-for", "3s")
-    wait_until(lambda: status(web, credentials(web)[1], "GET") == 401, "the expiry", interval=0.3)
+    with own_clock(web.kms, web.folder) as clock:
+        web.enroll("--valid-for", "1m")
+        clock.advance(62)
+        assert status(web, credentials(web)[1], "GET") == 401
     web.kms.run_kmsctl("server", "remove", web.name, "--yes")
     assert web.kms.json("group", "list") == before
 

@@ -101,7 +101,7 @@ def test_chains_from_a_renewal_machine(web, backend, binaries):
 
 @kmsd
 @pytest.mark.slow
-@pytest.mark.parametrize("count", [250, pytest.param(1000, marks=pytest.mark.soak)])
+@pytest.mark.parametrize("count", [40, *(pytest.param(count, marks=pytest.mark.soak) for count in (250, 1000))])
 def test_many_sites(web, pebble, count):
     for number in range(count):
         web.add_site(f"s{number}.example.com")
@@ -109,7 +109,9 @@ def test_many_sites(web, pebble, count):
     before, began = web.snapshot(), time.monotonic()
     output = web.adopt(web.enroll(), *web.renewal(pebble))
     print(f"{count} sites: {time.monotonic() - began:.1f} s")
-    assert output.count("The KMS signed a handshake") == count and f" of {count}\n" in output and web.reloads() == 1
+    assert output.count("The KMS signed a handshake") == count and web.reloads() == 1
+    # Only a long step shows its progress.
+    assert count == 40 or f" of {count}\n" in output
     requests, logins = web.requests(), web.requests("/sys/v1/session/auth")
     assert web("sync") == ""
     assert web.requests("/sys/v1/session/auth") == logins + 1 and web.requests() - requests < 16 * 6

@@ -3,6 +3,7 @@
 import os
 import shlex
 import time
+from contextlib import contextmanager
 from pathlib import Path
 
 from processes import run
@@ -24,3 +25,23 @@ class Clock:
 
     def now(self) -> float:
         return time.time() + self.offset
+
+    def advance(self, seconds: float):
+        self.set(self.now() + seconds)
+
+
+@contextmanager
+def own_clock(kms, folder: Path):
+    """Restarts a running kmsd with a clock that the test sets, and afterwards with the real one."""
+
+    def restart(environment):
+        kms.stop()
+        kms.environment = environment
+        kms.start()
+
+    clock, original = Clock(folder / "clock"), kms.environment
+    restart(original | clock.environment)
+    try:
+        yield clock
+    finally:
+        restart(original)
