@@ -1,6 +1,6 @@
 # make demo     NGINX in front of a key in a KMS, from nothing, on this machine (CHECK=1: verify and exit)
 # make test     lint, build and the quick tests, as continuous integration runs them
-# make test-all also the slow tests: sanitizers, fuzzers, browser, systemd, newer Debians; needs root and namespaces
+# make test-all also the slow tests, in shards (SHARD=nginx: only that one; RESUME=1: those that have not passed); needs root
 # make soak     the long tests, or one of them (TEST=fuzz)
 # make bench    NGINX with a key in the KMS beside a key file and SoftHSM; kmsd and the module beside their alternatives
 # make growth   what commands and queries cost with up to 100,000 keys and a million audit records
@@ -29,9 +29,9 @@ MICROMAMBA ?= micromamba
 BUILT := .build/release
 GROWTH_KEYS ?= 100000
 GROWTH_RECORDS ?= 1000000
-# One more than there are processors: many tests wait.
-TEST_PROCESSES ?= $(shell echo $$(($$(nproc) + 1)))
-PYTEST_ALL := .venv/bin/pytest Tests/Integration --numprocesses=$(TEST_PROCESSES) --dist=loadfile
+# Tests wait about half of their time.
+TEST_PROCESSES ?= $(shell echo $$((2 * $$(nproc) + 1)))
+PARALLEL := --numprocesses=$(TEST_PROCESSES) --dist=loadfile
 # Servers of the tests change their user, which needs root. It leaves no cache in another user's clone.
 AS_ROOT = $(if $(filter 0,$(shell id -u)),,sudo -n env PYTHONDONTWRITEBYTECODE=1 PYTEST_ADDOPTS="-p no:cacheprovider $${PYTEST_ADDOPTS:-}")
 # The quick tier has only the capabilities of an unprivileged container, so a test that needs more fails everywhere.
@@ -39,27 +39,9 @@ CAPABILITIES := chown dac_override fowner fsetid kill net_bind_service setfcap s
 SETPRIV = setpriv --bounding-set=-all$(shell printf ',+%s' $(CAPABILITIES))
 UNPRIVILEGED = $(AS_ROOT) $(shell $(AS_ROOT) $(SETPRIV) echo $(SETPRIV) 2>/dev/null)
 CONDA_PROGRAMS := vault-2.0.1 openssl-3.5.9 openssl-4.0.1
-ROOTS := Tests/Integration/support/roots
-# Runs pytest on this machine. Its tests boot the root $(1).
-pytest-with-systemd = root=$$($(ROOTS)/make-root $(1)) && DEBIAN13_ROOT="$$root" .venv/bin/pytest -m 'not soak'
-# These need this machine's apt, browser or Swift, so they do not run in a root.
-HOST_TESTS := $(patsubst %,nginx/module/test_%.py,build_script http3_clients static_build) \
-	provider/test_nginx_without_engines.py module/linkage/test_swift_host.py
-TESTING_TESTS := nginx provider/test_nginx.py
-TESTING_PAGES := nginx/test_installed.py delivery/documents/test_site_life.py
-DEBIAN13_TESTS := provider nginx delivery/test_demo.py $(addprefix module/,fork faults transport linkage) \
-	$(addprefix clients/,pkcs11-provider openssl pkcs11-tool p11tool python)
-# Followed on a machine with a systemd, which begins with that Debian 13.
-DEBIAN13_PAGES := $(patsubst %,delivery/documents/test_%.py,provider ml_dsa_page) nginx/test_installed.py provider/test_page.py
-# That Debian 13 has no Traffic Server, libFuzzer of Swift, OpenSSL 4, Squid, acme-tiny or Node.js.
-DEBIAN13_LACKS := test_traffic_server or test_reader_of_references or openssl4 or test_other_programs
-# Together they cause every kind of request that the module, kmsctl and the agents send.
-DSM_TESTS := kmsctl $(patsubst %,module/conformance/test_%.py,mechanisms $(addprefix states_,derivation objects searching wrapping)) \
-	module/conformance/test_states_encryption.py::test_every_way_to_cut module/vectors/test_properties.py::test_rsa_encryption \
-	clients/pkcs11-tool/test_written_objects.py
-# These have servers or a proxy of their own, or add no kind of request.
-DSM_SKIPS := kmsctl/test_targets.py kmsctl/test_dsm.py kmsctl/files \
-	$(patsubst %,kmsctl/agents/test_%.py,ended faults nginx_log open_source_nginx outdated_node output_folder secrecy units unread_log)
+SHARDS = $(shell sed -n 's/^\[\[\(.*\)\]\]$$/\1/p' Tests/Integration/shards.toml | uniq)
+CHOSEN_SHARDS = $(or $(SHARD),unit $(SHARDS))
+UNKNOWN_SHARDS = $(filter-out unit $(SHARDS),$(SHARD))
 BENCH_PROGRAMS := load request sign handshakes quic_handshakes distance
 SWIFT_FILES := Sources Tests Benchmarks/shortcuts Package.swift
 MAN := docs/man
@@ -75,14 +57,14 @@ IMAGES := pkcs11-conf/container
 AWS := pkcs11-conf/aws
 
 .PHONY: help packages test-packages test-all-packages lint-packages products nginx-module provider build lint format man pictures venv venv-all \
-	client conda-programs privileges unit-tests integration-tests whole-tests dsm-tests test test-all sanitizer-build \
+	client conda-programs privileges unit-tests integration-tests roots whole-tests dsm-tests test test-all sanitizer-build \
 	demo image-files image stacks install clean debian13 debian-testing tsan-build asan-build soak bench \
 	bench-packages bench-programs bench-shortcuts growth arm64 reproducible
 
 help:
 	@sed -n 's/^# \(make .*\)/\1/p' Makefile
-	@echo 'Also: build lint format man pictures venv venv-all conda-programs clean unit-tests integration-tests whole-tests dsm-tests debian13' \
-		'debian-testing packaging-tests'
+	@echo 'Also: build lint format man pictures venv venv-all conda-programs clean unit-tests integration-tests packaging-tests'
+	@echo 'Shards: unit $(SHARDS)'
 
 packages:
 	@.ci/packages
@@ -199,8 +181,9 @@ test:
 	@.ci/test test-packages build+lint unit-tests integration-tests
 
 test-all:
-	@.ci/test privileges test-all-packages venv-all conda-programs build+lint+sanitizer-build unit-tests whole-tests dsm-tests debian13 \
-		debian-testing
+	$(if $(UNKNOWN_SHARDS),$(error There is no shard $(UNKNOWN_SHARDS). Set SHARD to any of: unit $(SHARDS)))
+	@.ci/test privileges test-all-packages venv-all conda-programs \
+		build$(if $(SHARD),,+lint+roots)$(if $(filter module,$(CHOSEN_SHARDS)),+sanitizer-build) $(CHOSEN_SHARDS:%=shard-%)
 
 privileges:
 	@unshare --mount --net --pid --fork true || { echo 'The slow tests need namespaces and mounts. Run them as root,' \
@@ -217,31 +200,22 @@ unit-tests: build
 integration-tests: test-packages build venv
 	@echo '== Integration tests of the quick tier'
 	@mkdir -p .build-test
-	@$(UNPRIVILEGED) $(PYTEST_ALL) --quick --junitxml=.build-test/$@.xml
+	@$(UNPRIVILEGED) .venv/bin/pytest $(PARALLEL) --quick --junitxml=.build-test/$@.xml
 
-whole-tests: privileges test-all-packages build sanitizer-build venv-all conda-programs
-	@echo '== All integration tests'
-	$(PYTEST_ALL) --junitxml=.build-test/$@.xml
+# Tests/Integration/shards.toml defines the shards.
+shard-%: privileges test-all-packages build venv-all conda-programs
+	@.venv/bin/python Tests/Integration/support/shards.py $* $(PARALLEL) --no-loadscope-reorder $(if $(WHOLE_TABLES),,--short-tables)
 
-# Once more, through a proxy that allows only what Fortanix DSM's published API has.
-dsm-tests: privileges test-all-packages build venv-all
-	@echo '== Integration tests against the published API of Fortanix DSM'
-	.venv/bin/pytest --dsm $(DSM_TESTS:%=Tests/Integration/%) $(DSM_SKIPS:%=--ignore=Tests/Integration/%) \
-		--numprocesses=$(TEST_PROCESSES) --dist=loadfile --junitxml=.build-test/$@.xml
+shard-unit: unit-tests ;
+shard-module: sanitizer-build
+debian13 debian-testing: %: shard-%
+dsm-tests: shard-dsm
+whole-tests:
+	@.ci/soak tables
 
-# The release build, made here, in a Debian 13 with OpenSSL 3.5, libcurl 8.14, NGINX 1.26 and the provider pkcs11.
-debian13: test-all-packages build venv
-	@echo '== Integration tests in Debian 13'
-	$(ROOTS)/pytest-in-root $@ --numprocesses=auto --dist=loadfile $(DEBIAN13_TESTS:%=Tests/Integration/%) \
-		-k 'not ($(DEBIAN13_LACKS))' $(addprefix --ignore=Tests/Integration/,$(DEBIAN13_PAGES) $(HOST_TESTS))
-	$(call pytest-with-systemd,$@) $(DEBIAN13_PAGES:%=Tests/Integration/%)
-
-# The tests of NGINX with its current stable version.
-debian-testing: test-all-packages build venv-all
-	@echo '== NGINX tests in Debian testing'
-	$(ROOTS)/pytest-in-root $@ --numprocesses=$(TEST_PROCESSES) --dist=loadfile $(TESTING_TESTS:%=Tests/Integration/%) \
-		-k 'not ($(DEBIAN13_LACKS))' $(addprefix --ignore=Tests/Integration/,$(TESTING_PAGES) $(HOST_TESTS))
-	$(call pytest-with-systemd,$@) --numprocesses=$(TEST_PROCESSES) --dist=loadfile $(TESTING_PAGES:%=Tests/Integration/%)
+# The newer Debians. A test that needs a missing one creates it, too.
+roots: venv
+	@for name in debian13 debian-testing; do Tests/Integration/support/roots/make-root $$name; done
 
 arm64: products venv
 	@.ci/packages arm64
@@ -278,7 +252,8 @@ stacks: lint-packages products image-files venv .venv-aws/installed
 	.venv-aws/bin/pip install --no-compile --quiet --disable-pip-version-check --no-input -r $<
 	@touch $@
 
-demo: products
+demo:
+	@.ci/prepare-demo
 	@KMS_PKCS11_BUILD='$(BUILT)' pkcs11-conf/demo/demo
 
 # The module as a plain library in C hosts, under a sanitizer. The module's own build is not touched.
@@ -460,4 +435,4 @@ packaging-tests: build venv-all .build-conda/kubernetes/installed
 	.venv/bin/pytest -m 'soak or not soak' --bounds Tests/Integration/delivery/packages Tests/Integration/delivery/container Tests/Integration/delivery/stacks
 
 clean:
-	rm -rf .build .build-arm64 .build-test .build-conda .build-tsan .build-asan .venv .venv-aws .venv-bench .bench .demo .pytest_cache
+	rm -rf .build .build-arm64 .build-demo .build-test .build-conda .build-tsan .build-asan .venv .venv-aws .venv-bench .bench .demo .pytest_cache

@@ -1,0 +1,138 @@
+"""The shards of shards.toml.
+
+As a program, `shards.py NAME [OPTION...]` runs one shard, and passes the options to pytest. As a pytest plugin, it
+selects the tests of one run, and rejects a file with a test that no shard runs.
+"""
+
+import os
+import subprocess
+import sys
+import tomllib
+from collections.abc import Generator, Sequence
+from dataclasses import dataclass
+from functools import cache
+from pathlib import Path
+
+import pytest
+
+from debian_roots import SCRIPTS, root_folder
+
+TESTS = Path("Tests/Integration")
+# Other make targets run the tests with these marks.
+OUTSIDE_SHARDS = {"soak", "arm64"}
+NEEDS_NEWER_DEBIAN = {"provider", "http3"}
+
+
+@dataclass(frozen=True)
+class Run:
+    """One table of shards.toml, which explains the fields."""
+
+    shard: str
+    number: int
+    tests: Sequence[str]
+    without: Sequence[str] = ()
+    first: Sequence[str] = ()
+    root: str | None = None
+    boots: str | None = None
+    options: Sequence[str] = ()
+
+    @property
+    def name(self) -> str:
+        return f"{self.shard}-{self.number}"
+
+    def includes(self, test: str) -> bool:
+        return any(is_within(test, place) for place in self.tests) and not self.excludes(test)
+
+    def excludes(self, test: str) -> bool:
+        return any(is_within(test, place) for place in self.without)
+
+    def takes(self, item: pytest.Item) -> bool:
+        has_newer_debian = bool(self.root or self.boots)
+        can_run = has_newer_debian or not marks_of(item) & NEEDS_NEWER_DEBIAN
+        return can_run and self.includes(item.nodeid.removeprefix(f"{TESTS}/"))
+
+    def rank(self, item: pytest.Item) -> int:
+        test = item.nodeid.removeprefix(f"{TESTS}/")
+        return next((index for index, place in enumerate(self.first) if is_within(test, place)), len(self.first))
+
+    def execute(self, options: list[str]) -> int:
+        files = dict.fromkeys(str(TESTS / place.partition("::")[0]) for place in self.tests)
+        marks = " and ".join(f"not {mark}" for mark in sorted(OUTSIDE_SHARDS))
+        arguments = [*files, f"--shard-run={self.name}", "-m", marks, f"--junitxml=.build-test/{self.name}.xml"]
+        program = [SCRIPTS / "pytest-in-root", self.root] if self.root else [sys.executable, "-m", "pytest"]
+        variables = {"DEBIAN13_ROOT": str(root_folder(self.boots))} if self.boots else {}
+        return subprocess.run([*program, *arguments, *options, *self.options], env=os.environ | variables).returncode
+
+
+def is_within(test: str, place: str) -> bool:
+    return test == place or test.startswith((f"{place}/", f"{place}::", f"{place}["))
+
+
+def marks_of(item: pytest.Item) -> set[str]:
+    return {mark.name for mark in item.iter_markers()}
+
+
+@cache
+def all_runs(clone: Path) -> list[Run]:
+    shards = tomllib.loads((clone / TESTS / "shards.toml").read_text())
+    return [Run(name, number, **table) for name, tables in shards.items() for number, table in enumerate(tables, 1)]
+
+
+def table_errors(clone: Path) -> list[str]:
+    """What no run of pytest would notice: a file outside every shard, and an entry for a test that is gone."""
+    runs = all_runs(clone)
+    files = sorted(str(file.relative_to(clone / TESTS)) for file in (clone / TESTS).rglob("test_*.py"))
+    errors = [f"No shard has {file}." for file in files if not any(run.includes(file) for run in runs)]
+    for place in sorted({place for run in runs for place in (*run.tests, *run.without, *run.first)}):
+        name, _, test = place.partition("::")
+        path = clone / TESTS / name
+        if not path.exists() or (test and f"def {test}(" not in path.read_text()):
+            errors.append(f"{place} does not exist.")
+    return errors
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--shard-run", help="run only the tests of this table of shards.toml, such as nginx-1")
+
+
+def chosen_run(config: pytest.Config) -> Run | None:
+    return next((run for run in all_runs(config.rootpath) if run.name == config.getoption("shard_run")), None)
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """An excluded file may import what a root lacks."""
+    run = chosen_run(config)
+    return True if run and run.excludes(os.path.relpath(collection_path, config.rootpath / TESTS)) else None
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_make_collect_report(
+    collector: pytest.Collector,
+) -> Generator[None, pytest.CollectReport, pytest.CollectReport]:
+    report = yield
+    runs = all_runs(collector.config.rootpath)
+    for item in report.result:
+        needs_shard = isinstance(item, pytest.Item) and not marks_of(item) & OUTSIDE_SHARDS
+        if needs_shard and not any(run.takes(item) for run in runs):
+            report.outcome = "failed"
+            report.longrepr = f"No shard runs {item.nodeid}. Add it to {TESTS}/shards.toml."
+    return report
+
+
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    if run := chosen_run(config):
+        config.hook.pytest_deselected(items=[item for item in items if not run.takes(item)])
+        items[:] = sorted(filter(run.takes, items), key=run.rank)
+
+
+def main(shard: str, *options: str) -> int:
+    if errors := table_errors(Path.cwd()):
+        sys.exit("\n".join([*errors, f"Correct {TESTS}/shards.toml."]))
+    codes = [run.execute(list(options)) for run in all_runs(Path.cwd()) if run.shard == shard]
+    if not codes:
+        sys.exit(f"{TESTS}/shards.toml has no shard {shard}.")
+    return int(any(codes))
+
+
+if __name__ == "__main__":
+    sys.exit(main(*sys.argv[1:]))

@@ -1,0 +1,106 @@
+"""The shards and the programs of .ci that run and report them, in a small project of their own."""
+
+import re
+import shutil
+import sys
+
+import pytest
+
+from processes import clean_environment, output_of, run
+from shards import TESTS, table_errors
+
+TABLE = """
+[[first]]
+tests = ["first/test_a.py"]
+[[first]]
+tests = ["first"]
+without = ["first/test_a.py", "first/test_b.py::test_elsewhere"]
+[[second]]
+tests = ["first/test_b.py::test_elsewhere"]
+"""
+NOISY_BUILD = """Get:1 file:/packages stable/main nginx
+Unpacking nginx ...
+Fetching https://github.com/apple/swift-nio
+warning: 'swift-nio': found 1 file(s) which are unhandled
+    /clone/.build/checkouts/swift-nio/Docs.docc
+[1/2] Compiling Site.swift
+Site.swift:1:1: error: cannot find 'name' in scope
+"""
+
+
+class Project:
+    def __init__(self, root, folder):
+        self.folder = folder
+        self.support = root / TESTS / "support"
+        shutil.copytree(root / ".ci", folder / ".ci")
+        run("git", "init", folder)
+        self.write(".gitignore", ".build*\n__pycache__\n")
+        self.write("pytest.ini", "[pytest]\naddopts = -p shards -p no:cacheprovider\n")
+        self.write("Makefile", f"shard-%:\n\t@{sys.executable} {self.support}/shards.py $*\n")
+        self.write(TESTS / "shards.toml", TABLE)
+        self.write(TESTS / "first/test_a.py", "import os\ndef test_a(): assert 'BROKEN' not in os.environ\n")
+        self.write(TESTS / "first/test_b.py", "def test_b(): pass\ndef test_elsewhere(): pass\n")
+
+    def write(self, name, text):
+        (self.folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (self.folder / name).write_text(text)
+
+    def __call__(self, *command, code=0, **variables) -> str:
+        env = clean_environment(PYTHONPATH=str(self.support), PYTEST_DISABLE_PLUGIN_AUTOLOAD="1", **variables)
+        result = run(*command, env=env, cwd=self.folder, check=False)
+        assert result.returncode == code, output_of(result)
+        return output_of(result)
+
+    def summary(self, **options) -> list[tuple[str, str]]:
+        output = self(".ci/test", "shard-first", "shard-second", **options)
+        return re.findall(r"(?m)^shard \w+ +(\w+) +\d+:\d\d +(.*)$", output)
+
+
+@pytest.fixture
+def project(root, tmp_path):
+    return Project(root, tmp_path)
+
+
+def test_every_file_is_in_a_shard(root):
+    assert table_errors(root) == []
+
+
+@pytest.mark.slow
+def test_a_failure_stops_nothing_and_the_run_resumes_on_the_same_tree(project):
+    assert project.summary(BROKEN="1", code=1) == [("FAILED", "1 failed, 1 passed"), ("ok", "1 passed")]
+    project("git", "add", ".")
+    assert project.summary(RESUME="1") == [("ok", "2 passed"), ("ok", "1 passed (earlier run)")]
+    project(".ci/test", "shard-first", BROKEN="1", code=1)
+    assert project.summary(RESUME="1") == [("ok", "2 passed"), ("ok", "1 passed (earlier run)")]
+    project.write("new-source", "")
+    assert project.summary(RESUME="1") == [("ok", "2 passed"), ("ok", "1 passed")]
+
+
+@pytest.mark.parametrize(
+    "file, text, error",
+    [
+        ("other/test_c.py", "def test_c(): pass", "No shard has other/test_c.py."),
+        ("first/test_b.py", "def test_b(): pass", "first/test_b.py::test_elsewhere does not exist."),
+        ("first/test_c.py", "import pytest\n@pytest.mark.http3\ndef test_c(): pass", "No shard runs"),
+    ],
+    ids=["folder", "renamed", "newer Debian"],
+)
+def test_a_test_without_a_shard_is_an_error(project, file, text, error):
+    project.write(TESTS / file, text)
+    assert error in project("make", "shard-first", code=2)
+
+
+def test_an_unknown_shard_is_refused_before_the_build(root):
+    result = run("make", "test-all", "SHARD=ngnix", cwd=root, check=False)
+    assert result.returncode == 2 and result.stdout == b""
+    assert re.search(r"no shard ngnix.* nginx ", output_of(result))
+
+
+def test_the_demo_prints_a_line_for_each_stage_and_only_the_errors(project):
+    project.write("output", NOISY_BUILD)
+    project.write("Makefile", 'packages nginx-module products:\n\t@cat output; test "$$BROKEN" != $@\n')
+    stages = project(".ci/prepare-demo").splitlines()
+    assert [line[:3] for line in stages] == ["== "] * 3
+    *lines, of_make, last = project(".ci/prepare-demo", BROKEN="nginx-module", code=1).splitlines()
+    assert lines == [*stages[:2], NOISY_BUILD.splitlines()[-1]] and "Error 1" in of_make
+    assert NOISY_BUILD in (project.folder / last.split()[-1].rstrip(".")).read_text()
