@@ -59,7 +59,7 @@ AWS := pkcs11-conf/aws
 .PHONY: help packages test-packages test-all-packages lint-packages products nginx-module provider build lint format man pictures venv venv-all \
 	client conda-programs privileges unit-tests integration-tests roots whole-tests dsm-tests test test-all sanitizer-build \
 	demo image-files image stacks install clean debian13 debian-testing tsan-build asan-build soak bench \
-	bench-packages bench-programs bench-shortcuts growth arm64 reproducible
+	bench-packages bench-programs bench-shortcuts growth arm64 reproducible shards-check
 
 help:
 	@sed -n 's/^# \(make .*\)/\1/p' Makefile
@@ -182,7 +182,7 @@ test:
 
 test-all:
 	$(if $(UNKNOWN_SHARDS),$(error There is no shard $(UNKNOWN_SHARDS). Set SHARD to any of: unit $(SHARDS)))
-	@.ci/test privileges test-all-packages venv-all conda-programs \
+	@.ci/test privileges test-all-packages venv-all shards-check conda-programs \
 		build$(if $(SHARD),,+lint+roots)$(if $(filter module,$(CHOSEN_SHARDS)),+sanitizer-build) $(CHOSEN_SHARDS:%=shard-%)
 
 privileges:
@@ -205,6 +205,9 @@ integration-tests: test-packages build venv
 # Tests/Integration/shards.toml defines the shards.
 shard-%: privileges test-all-packages build venv-all conda-programs
 	@.venv/bin/python Tests/Integration/support/shards.py $* $(PARALLEL) --no-loadscope-reorder $(if $(WHOLE_TABLES),,--short-tables)
+
+shards-check: venv
+	@.venv/bin/python Tests/Integration/support/shards.py
 
 shard-unit: unit-tests ;
 shard-module: sanitizer-build

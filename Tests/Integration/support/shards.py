@@ -1,7 +1,7 @@
 """The shards of shards.toml.
 
-As a program, `shards.py NAME [OPTION...]` runs one shard, and passes the options to pytest. As a pytest plugin, it
-selects the tests of one run, and rejects a file with a test that no shard runs.
+As a program, `shards.py NAME [OPTION...]` runs one shard, and passes the options to pytest. Without a name, it only
+checks the table. As a pytest plugin, it selects the tests of one run, and rejects a test that no shard runs.
 """
 
 import os
@@ -125,9 +125,11 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         items[:] = sorted(filter(run.takes, items), key=run.rank)
 
 
-def main(shard: str, *options: str) -> int:
+def main(shard: str | None = None, *options: str) -> int:
     if errors := table_errors(Path.cwd()):
         sys.exit("\n".join([*errors, f"Correct {TESTS}/shards.toml."]))
+    if shard is None:
+        return 0
     codes = [run.execute(list(options)) for run in all_runs(Path.cwd()) if run.shard == shard]
     if not codes:
         sys.exit(f"{TESTS}/shards.toml has no shard {shard}.")

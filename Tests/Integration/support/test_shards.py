@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from processes import clean_environment, output_of, run
+from processes import clean_environment, output_of, run, wait_until
 from shards import TESTS, table_errors
 
 TABLE = """
@@ -23,6 +23,8 @@ Unpacking nginx ...
 Fetching https://github.com/apple/swift-nio
 warning: 'swift-nio': found 1 file(s) which are unhandled
     /clone/.build/checkouts/swift-nio/Docs.docc
+/clone/.build/checkouts/swift-nio/A.swift:1:1: warning: this is deprecated
+1 | import Old
 [1/2] Compiling Site.swift
 Site.swift:1:1: error: cannot find 'name' in scope
 """
@@ -72,8 +74,27 @@ def test_a_failure_stops_nothing_and_the_run_resumes_on_the_same_tree(project):
     assert project.summary(RESUME="1") == [("ok", "2 passed"), ("ok", "1 passed (earlier run)")]
     project(".ci/test", "shard-first", BROKEN="1", code=1)
     assert project.summary(RESUME="1") == [("ok", "2 passed"), ("ok", "1 passed (earlier run)")]
+    assert "==== make shard-second" in (project.folder / ".build-test/test.log").read_text()
     project.write("new-source", "")
     assert project.summary(RESUME="1") == [("ok", "2 passed"), ("ok", "1 passed")]
+    (project.folder / "new-source").chmod(0o755)
+    assert "earlier run" not in project(".ci/test", "shard-second", RESUME="1")
+    assert "set RESUME=1" in project(".ci/test", "shard-second", RESUME="yes", code=64)
+
+
+@pytest.mark.parametrize("target", ["conda-programs", "shards-check", "build"])
+def test_no_shard_runs_without_its_prerequisites(project, target):
+    project.write("Makefile", f"{target}:\n\tfalse\n")
+    assert "shard first" not in project(".ci/test", target, "shard-first", code=1)
+
+
+def test_a_second_run_waits_for_the_first(project):
+    second = "{ .ci/test second >output 2>&1 & }; until grep -sq Waiting output; do sleep 0.1; done; touch ended"
+    project.write("Makefile", f"first:\n\t{second}\nsecond:\n\ttest -e ended\n")
+    project(".ci/test", "first")
+    output = project.folder / "output"
+    wait_until(lambda: "The full log" in output.read_text(), "the second run")
+    assert re.search(r"second +ok", output.read_text())
 
 
 @pytest.mark.parametrize(
