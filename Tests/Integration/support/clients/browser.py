@@ -21,14 +21,13 @@ FOCUS_IS_VISIBLE = """(() => {
 @contextmanager
 def chromium():
     """Reaches nothing but this machine, by the name localhost."""
-    program = shutil.which("chromium")
-    assert program, "chromium is missing: run `make test-all-packages`."
+    # The whole browser would build an invisible window for each visitor, which costs more CPU time than the console.
+    program = shutil.which("chromium-headless-shell")
+    assert program, "chromium-headless-shell is missing: run `make test-all-packages`."
     expect.set_options(timeout=PATIENCE * 1000)
     with sync_playwright() as playwright:
-        only_localhost = "--host-resolver-rules=MAP * ~NOTFOUND , EXCLUDE localhost"
-        # An emulated GPU costs CPU time, and the console needs none.
         browser = playwright.chromium.launch(
-            executable_path=program, args=[only_localhost, "--disable-gpu", "--disable-software-rasterizer"]
+            executable_path=program, args=["--host-resolver-rules=MAP * ~NOTFOUND , EXCLUDE localhost"]
         )
         try:
             yield browser
