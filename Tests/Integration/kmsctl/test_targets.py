@@ -231,7 +231,7 @@ def test_the_table_has_every_backend_and_setting(binaries, tmp_path):
 
 
 @pytest.mark.parametrize(("command", "backend"), cases())
-def test_a_credential_reaches_only_its_own_kms(world, command, backend):
+def test_a_credential_reaches_only_its_own_kms(world, command, backend, size):
     own = {name: new_credential(backend) for name in ("A", "B")}
     client = {"cert_file": str(world.folder / "client.pem"), "key_file": str(world.folder / "client.pem")}
     slots = [
@@ -264,7 +264,12 @@ def test_a_credential_reaches_only_its_own_kms(world, command, backend):
     owners = {own["A"].trace: "A", own["B"].trace: "B", variable.trace: home}
     owners |= {server.token: name for name, server in world.servers.items()}
     delivered = set()
-    for (options, variables, server), (key_options, key_variables) in itertools.product(endpoints, credentials):
+    pairs = list(itertools.product(endpoints, credentials))
+    if (command, backend) not in QUICK:
+        # The short table has every endpoint and every credential. It pairs the login with A, and no option with B.
+        none, login, in_variable, in_file = credentials
+        pairs = size(short=zip(endpoints, [login, none, in_file, in_variable] * 2, strict=True), whole=pairs)
+    for (options, variables, server), (key_options, key_variables) in pairs:
         output = world.run(command, slots, *options, *key_options, url=url[server], **variables, **key_variables)
         case = f"{options} {variables} {key_options} {list(key_variables)}\n{output}"
         for trace, owner in owners.items():

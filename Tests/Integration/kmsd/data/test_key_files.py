@@ -203,12 +203,12 @@ def test_rotation_to_a_variable_killed_at_every_call(new_kms, tmp_path):
 
 
 @pytest.mark.slow
-def test_change_of_passphrase_killed(new_kms, tmp_path):
+def test_change_of_passphrase_killed(new_kms, tmp_path, size):
     site = Site(new_kms(), "behind links")
     first = PASSPHRASES["KMSD_PASSPHRASE"]
     site.kmsd("rotate-master-key", "--new-master-key", "passphrase", KMSD_NEW_PASSPHRASE=first)
     wrapped = site.key.read_text()
-    for _ in kills(site, tmp_path, "change-passphrase", stride=4):
+    for _ in kills(site, tmp_path, "change-passphrase", stride=size(short=12, whole=4)):
         passphrase = first if site.key.read_text() == wrapped else PASSPHRASES["KMSD_NEW_PASSPHRASE"]
         site.kmsd("rotate-master-key", "--new-master-key", "file", KMSD_PASSPHRASE=passphrase)
         assert site.added("new-*") == []

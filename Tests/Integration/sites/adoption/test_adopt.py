@@ -198,7 +198,7 @@ def test_killed_at_any_step(web, pebble, call, size):
         return code != 0
 
     before = web.snapshot()
-    for step in itertools.count(1, size(short=4, whole=1)):
+    for step in itertools.count(1, size(short=7, whole=1)):
         was_killed = is_killed(step, web.enroll(), *options)
         web.adopt(web.file, *options)
         assert len(web.keys()) == 2 and web.uses_kms() and web.uses_kms("b.test")
