@@ -242,7 +242,9 @@ let package = Package(
             name: "KMSAdmin", dependencies: ["CLibSSL", "CommandSupport", "KMSClient"], swiftSettings: withoutFoundation
         ),
         .target(name: "KMSAgents", dependencies: ["KMSAdmin"], swiftSettings: withoutFoundation),
-        .target(name: "KMSDoctor", dependencies: ["KMSAdmin"], swiftSettings: withoutFoundation),
+        .target(name: "KMSNginx", dependencies: ["KMSAdmin"], swiftSettings: withoutFoundation),
+        .target(name: "KMSSites", dependencies: ["KMSNginx"], swiftSettings: withoutFoundation),
+        .target(name: "KMSDoctor", dependencies: ["KMSSites"], swiftSettings: withoutFoundation),
         .executableTarget(
             name: "kmsctl", dependencies: ["KMSAgents", "KMSDoctor"], swiftSettings: withoutFoundation,
             linkerSettings: programLinkerSettings),
@@ -251,7 +253,7 @@ let package = Package(
         .testTarget(name: "TestSupport", dependencies: ["KMSAdmin"], swiftSettings: unoptimised),
         .testTarget(name: "CryptokiTests", dependencies: ["Cryptoki", "TestSupport"], swiftSettings: unoptimised),
         .testTarget(name: "KMSAdminTests", dependencies: ["KMSAdmin", "TestSupport"], swiftSettings: unoptimised),
-        .testTarget(name: "KMSAgentsTests", dependencies: ["KMSAgents", "TestSupport"], swiftSettings: unoptimised),
+        .testTarget(name: "KMSSitesTests", dependencies: ["KMSSites", "TestSupport"], swiftSettings: unoptimised),
         .testTarget(name: "KMSChainsTests", dependencies: ["KMSChains", "TestSupport"], swiftSettings: unoptimised),
         .testTarget(name: "KMSClientTests", dependencies: ["KMSClient", "TestSupport"], swiftSettings: unoptimised),
         .testTarget(name: "KMSSupportTests", dependencies: ["KMSSupport"], swiftSettings: unoptimised),

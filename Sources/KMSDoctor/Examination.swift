@@ -2,6 +2,7 @@
 import CommandSupport
 import KMSAdmin
 import KMSClient
+import KMSNginx
 
 extension Diagnosis {
     /// Runs all steps, in order. Without `keys`, it tests every signing key.

@@ -2,7 +2,7 @@ import ArgumentParser
 import CProcess
 import CommandSupport
 import Glibc
-import KMSAgents
+import KMSSites
 import KMSSupport
 
 /// The command line tool of the KMS. Commands parse, call `AdminClient` and print; one file per group of commands.

@@ -85,3 +85,11 @@ extension Sobject {
         objType == .certificate ? value.flatMap { try? Certificate(der: Array($0), in: ToolContext.get()) } : nil
     }
 }
+
+extension CommandFailure {
+    package static var keyMismatch: CommandFailure {
+        CommandFailure(
+            .data, "private key and certificate do not match",
+            remedy: "Specify the certificate that was issued for this key, or import it.")
+    }
+}

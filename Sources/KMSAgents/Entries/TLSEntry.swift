@@ -18,7 +18,7 @@ package struct TLSEntry {
     /// - Throws: `CommandFailure` when the key is not the certificate's, or clients would not accept that for the host:
     ///   what works is never replaced by what cannot.
     init(host: String, key: PrivateKey, certificate: ServerCertificate) throws {
-        guard certificate.isOf(publicKey: try key.subjectPublicKeyInfo()) else { throw Self.mismatch }
+        guard certificate.isOf(publicKey: try key.subjectPublicKeyInfo()) else { throw CommandFailure.keyMismatch }
         try certificate.check(host: host)
         self.host = host
         self.key = try key.pem()
@@ -26,11 +26,7 @@ package struct TLSEntry {
         self.certificate = certificate
     }
 
-    static var mismatch: CommandFailure {
-        CommandFailure(
-            .data, "private key and certificate do not match",
-            remedy: "Specify the certificate that was issued for this key, or import it.")
-    }
+
 
     /// Key and certificates in one text, as `ssl_certificate data:` and `ssl_certificate_key data:` take it.
     package var pem: Secret { chain.withUnsafeBytes { Self.text(key, $0) } }

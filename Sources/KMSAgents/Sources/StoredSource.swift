@@ -62,7 +62,7 @@ package final class StoredSource: EntrySource {
             if whole.flaw == nil { chain = whole.chain.certificates }
         }
         let certificate = try ServerCertificate(chain, rules: rules)
-        guard certificate.isOf(publicKey: Array(publicKey)) else { throw TLSEntry.mismatch }
+        guard certificate.isOf(publicKey: Array(publicKey)) else { throw CommandFailure.keyMismatch }
         try certificate.check(host: host)
         if let held, held.certificate.isSame(as: certificate) { return .keep }
         if let held, client.isAtFallbackNode, held.certificate.remaining > certificate.remaining { return .keep }

@@ -4,6 +4,7 @@ import FoundationEssentials
 import Glibc
 import KMSAdmin
 import KMSClient
+import KMSNginx
 import KMSSupport
 
 /// Finds credentials that every user can read, in configuration files and in the files that these name.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import KMSAdmin
+import KMSNginx
 import OpenSSLCrypto
 
 /// How NGINX reaches the key of an `ssl_certificate_key` line, which decides whether its signatures can pause.

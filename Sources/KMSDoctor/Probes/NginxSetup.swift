@@ -2,6 +2,7 @@
 import CommandSupport
 import Glibc
 import KMSAdmin
+import KMSNginx
 
 /// An NGINX configuration, the installed program, and the keys that they load.
 struct NginxSetup {

@@ -4,6 +4,7 @@ import KMSAdmin
 import KMSBackend
 import KMSClient
 import KMSModel
+import KMSNginx
 import KMSSupport
 import OpenSSLCrypto
 

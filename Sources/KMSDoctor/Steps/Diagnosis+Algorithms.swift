@@ -2,6 +2,7 @@
 import CommandSupport
 import KMSAdmin
 import KMSChains
+import KMSNginx
 import KMSSupport
 import OpenSSLCrypto
 

@@ -6,6 +6,7 @@ import KMSBackend
 import KMSChains
 import KMSClient
 import KMSModel
+import KMSNginx
 
 extension Diagnosis {
     /// Warns of what works today and has a known end.

@@ -2,6 +2,7 @@
 import CommandSupport
 import KMSAdmin
 import KMSClient
+import KMSNginx
 import KMSSupport
 
 extension Diagnosis {

@@ -3,6 +3,7 @@ import CommandSupport
 import KMSAdmin
 import KMSChains
 import KMSModel
+import KMSNginx
 import KMSSupport
 import OpenSSLCrypto
 

@@ -4,6 +4,8 @@ import CommandSupport
 import KMSAdmin
 import KMSAgents
 import KMSChains
+import KMSNginx
+import KMSSites
 
 struct AgentDeploy: ParsableCommand {
     static var configuration: CommandConfiguration {

@@ -2,9 +2,9 @@ import ArgumentParser
 import CommandSupport
 import FortanixAPI
 import KMSAdmin
-import KMSAgents
 import KMSChains
 import KMSModel
+import KMSSites
 import OpenSSLCrypto
 
 struct CertificateCommand: ParsableCommand {

@@ -2,8 +2,8 @@
 import ArgumentParser
 import CommandSupport
 import KMSAdmin
-import KMSAgents
 import KMSChains
+import KMSSites
 
 struct CertificateRollback: ParsableCommand {
     static var configuration: CommandConfiguration {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import ArgumentParser
 import KMSAdmin
-import KMSAgents
+import KMSSites
 
 struct NginxCommand: ParsableCommand {
     static var configuration: CommandConfiguration {

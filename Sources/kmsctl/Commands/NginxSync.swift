@@ -2,9 +2,10 @@
 import ArgumentParser
 import CommandSupport
 import KMSAdmin
-import KMSAgents
 import KMSChains
 import KMSModel
+import KMSNginx
+import KMSSites
 
 struct NginxSync: ParsableCommand {
     static var configuration: CommandConfiguration {

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import ArgumentParser
 import CommandSupport
-import KMSAgents
+import KMSNginx
+import KMSSites
 
 struct NginxOption: ParsableArguments {
     @Option(help: ArgumentHelp("NGINX's main configuration file. Default: NGINX's own.", valueName: "file"))

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import ArgumentParser
 import CommandSupport
-import KMSAgents
 import KMSChains
 import KMSModel
+import KMSSites
 
 /// Reports the result of a timer's command as a log line and as metrics.
 struct RunReport: ParsableArguments {

@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+import KMSAdmin
+import KMSChains
+import KMSSupport
+import OpenSSLCrypto
+
+/// A `server` block with a certificate.
+package struct NginxSite {
+    /// The index of its block.
+    package let block: Int
+    /// The paths of its certificates, and the values of its `ssl_certificate_key` lines.
+    package let certificates: [String]
+    package let keys: [String]
+    /// Host names that select it.
+    package let names: [AlternativeName]
+    fileprivate var listeners: [(address: String, isDefault: Bool, usesProxyProtocol: Bool)] = []
+
+    /// Returns nil if no handshake from this machine can select the block, as with QUIC alone or STARTTLS.
+    package func probe(for chain: CertificateChain) -> TLSProbe? {
+        let covered = chain.names
+        let name = names.first { [$0].notCovered(by: covered).isEmpty }
+        for listener in listeners where listener.isDefault || !names.isEmpty {
+            guard let address = SocketAddress(listener.address), address.isLocal else { continue }
+            var probe = TLSProbe(address, serverName: (name ?? (listener.isDefault ? nil : names.first))?.text)
+            probe.usesProxyProtocol = listener.usesProxyProtocol
+            return probe
+        }
+        return nil
+    }
+}
+
+extension NginxConfiguration {
+    package var sites: [NginxSite] {
+        func listens(_ block: Block) -> [(address: String, words: [String])] {
+            (block.directives["listen"] ?? []).filter { !$0.isEmpty && !$0.contains("quic") && !$0.contains("udp") }
+                .map { (Self.address(ofListen: $0[0]), $0) }
+        }
+        // The parameters of `listen` apply to all blocks with that address.
+        var parameters: [String: Set<String>] = [:]
+        var defaults: [String: Int] = [:]
+        for (index, block) in blocks.enumerated() {
+            for (address, words) in listens(block) {
+                parameters[address, default: []].formUnion(words)
+                if defaults[address] == nil || words.contains("default_server") || words.contains("default") {
+                    defaults[address] = index
+                }
+            }
+        }
+        return blocks.enumerated().compactMap { index, block in
+            guard block.directives["listen"] != nil, values(of: "ssl_reject_handshake", in: block) != ["on"] else {
+                return nil
+            }
+            var site = NginxSite(
+                block: index,
+                certificates: values(of: "ssl_certificate", in: block).map(resolve),
+                keys: values(of: "ssl_certificate_key", in: block),
+                names: (block.directives["server_name"] ?? []).joined().compactMap(HostName.example).map(
+                    AlternativeName.dns))
+            for (address, _) in listens(block) where parameters[address]?.contains("ssl") == true {
+                // A wildcard gets only the addresses that no other block names.
+                let port = String(address.split(separator: ":").last ?? "")
+                let hosts = ["*:" + port: ["127.0.0.1:", "127.0.0.254:"], "[::]:" + port: ["[::1]:"]][address]
+                guard
+                    let target = hosts == nil
+                        ? address : hosts?.map({ $0 + port }).first(where: { parameters[$0] == nil })
+                else { continue }
+                site.listeners.append(
+                    (target, defaults[address] == index, parameters[address]?.contains("proxy_protocol") == true))
+            }
+            return site.certificates.isEmpty ? nil : site
+        }
+    }
+
+    /// The address of a `listen` directive, with a host and a port.
+    package static func address(ofListen word: String) -> String {
+        if UInt16(word) != nil { return "*:" + word }
+        let address = word.hasSuffix("]") || !word.contains(":") ? word + ":80" : word
+        return address.hasPrefix("0.0.0.0:") ? "*" + address.dropFirst("0.0.0.0".count) : address
+    }
+}
+
+extension HostName {
+    /// A host name that matches a name or a leading wildcard.
+    package static func example(of pattern: String) -> String? {
+        pattern == "_"
+            ? nil
+            : parse(pattern.hasPrefix("*.") ? "kmsctl" + pattern.dropFirst() : String(pattern.trimmingPrefix(".")))
+    }
+}

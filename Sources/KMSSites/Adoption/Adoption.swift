@@ -1,0 +1,246 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import FortanixAPI
+import FoundationEssentials
+import KMSAdmin
+import KMSChains
+import KMSClient
+import KMSNginx
+import KMSSupport
+
+/// One run of `kmsctl nginx adopt`.
+///
+/// Each file is written before the one that names it, and old and new lines have the same key and certificate. So NGINX
+/// starts after any step. A site stays pending in the list until it is verified, and the next run completes it.
+package final class Adoption: SiteChange {
+    package private(set) var report: SiteReport = SiteReport()
+    package var isEmpty: Bool { plan.items.isEmpty }
+
+    private let nginx: LocalNginx
+    private let access: ServerAccess
+    private let options: AdoptionOptions
+    private let importer: KeyImporter
+    private var list: SiteList
+    private var plan: AdoptionPlan
+
+    /// CAs limit the number of orders.
+    private static var maxTestOrders: Int { 10 }
+
+    private var renewed: [SiteList.Site] { plan.items.map(\.site).filter { $0.renewal != nil } }
+
+    package init(_ nginx: LocalNginx, _ access: ServerAccess, options: AdoptionOptions) throws {
+        (self.nginx, self.access, self.options, list) = (nginx, access, options, try SiteList(nginx))
+        importer = try KeyImporter(access)
+        plan = try AdoptionPlan(nginx, list, slot: access.slot.label, options: options)
+        var files = SiteFiles(nginx, list)
+        try eachItem("looking up keys") { item in
+            let existing = try importer.existing(item)?.name
+            if existing == nil { _ = try access.importing.get() }
+            var preview = item
+            var details = [
+                existing.map { "Use the key \"\($0)\" in the KMS." } ?? "Import the key as \"\(item.site.key)\"."
+            ]
+            details += try files.add(&preview, reference: "")
+            if let renewal = item.site.renewal {
+                details.append("Renew \(item.members[0].pair.chain.names.text) at \(renewal.server).")
+            }
+            details += item.clients.map { "Take over from \($0.name): rename \($0.file)." }
+            if let reason = item.noRenewal { details.append("No renewal. \(reason)") }
+            report.sites.append(
+                .init(site: item.title, state: .planned, key: existing ?? item.site.key, details: details))
+        }
+        report.sites += untouched
+        guard !isEmpty else { return }
+        try checkReady()
+        report.notes.append(
+            "The KMS is \(access.endpoint)\(access.file.map { ", and this server is \"\($0.name)\"" } ?? ""). Full handshakes will need it."
+        )
+        if let settings = access.missingSettings { report.notes.append("The connection is added to \(settings.file).") }
+        if plan.items.contains(where: { $0.members[0].pair.chain.isRSA }) {
+            report.notes.append("Old clients that have only RSA key exchange will no longer connect.")
+        }
+        if !renewed.isEmpty { report.notes.append("By continuing, you accept the CA's terms of service.") }
+    }
+
+    package func apply() throws {
+        var files = SiteFiles(nginx, list)
+        try eachItem("importing keys") { item in
+            let key = try importer.key(for: item)
+            guard let reference = try access.signing.get().view(key).reference() else { throw CommandFailure.keyMismatch }
+            if item.site.files.isEmpty { item.site.key = key.originalName }
+            _ = try files.add(&item, reference: reference)
+        }
+        var verified: Set<Int> = []
+        do {
+            if !isEmpty { try Transaction.run(nginx) { verified = try install(files, in: $0) } }
+        } catch var failure as CommandFailure where importer.importCount > 0 {
+            failure.remedy =
+                (failure.remedy.map { $0 + " " } ?? "")
+                + "The imported keys stay in the KMS, and the next run uses them."
+            throw failure
+        }
+        summarize(verified: verified)
+        if let note = try access.revokeImport() { report.notes.append(note) }
+    }
+
+    /// Skips the sites for which `body` fails, unless the cause concerns all or the operator has named them.
+    private func eachItem(_ what: String, _ body: (inout AdoptionPlan.Item) throws -> Void) throws {
+        let items = plan.items
+        plan.items = []
+        try Progress.each(items, what) { item in
+            var item = item
+            do {
+                try body(&item)
+                plan.items.append(item)
+            } catch let failure as CommandFailure where !failure.endsRun && failure.cause != .denied {
+                plan.skipped.append((item.title, failure))
+            }
+        }
+        guard
+            (isEmpty && plan.finished.isEmpty) || (!options.sites.isEmpty && !plan.skipped.isEmpty)
+        else { return }
+        guard let last = plan.skipped.last else {
+            throw CommandFailure(
+                .notFound, "\(nginx.path) has no server block with ssl_certificate_key",
+                remedy: "Set up TLS with a key file first, or check --nginx-conf.")
+        }
+        for (site, failure) in plan.skipped.dropLast() { Output.note("cannot adopt \(site). \(failure.sentence)") }
+        throw CommandFailure(
+            last.failure.code, "cannot adopt \(last.site): \(last.failure.message)", remedy: last.failure.remedy)
+    }
+
+    /// Finds what would fail later, before any key is imported.
+    private func checkReady() throws {
+        let configuration = nginx.configuration
+        guard nginx.isRunning else {
+            throw CommandFailure(
+                .input, "NGINX is not running, so no handshake can verify the change",
+                remedy: "Start it. kmsctl finds it by \(configuration.pidFile).")
+        }
+        guard
+            nginx.program.hasStaticModule || !configuration.kmsModules.isEmpty
+                || !configuration.values(of: "ssl_engine").isEmpty || OwnProvider.configured != nil
+        else {
+            throw CommandFailure(
+                .input, "\(nginx.path) does not load the NGINX module, which reads key references",
+                remedy: "Install kms-nginx, and start nginx.conf with `include /etc/nginx/modules-enabled/*.conf;`.")
+        }
+        guard !nginx.directory.contains(where: "$*?[".contains) else {
+            throw CommandFailure(
+                .input, "NGINX would read \(nginx.directory) as a variable or a pattern",
+                remedy: "Move the configuration to another directory.")
+        }
+        _ = try nginx.test()
+        guard let renewal = renewed.first?.renewal else { return }
+        if options.usesTimer { try SyncTimer.checkAvailable(for: nginx) }
+        try Lego(state: renewal.stateDirectory, options: LegoOptions(renewal.legoOptions)).checkReady()
+    }
+
+    /// Returns the `server` blocks that a handshake has verified.
+    private func install(_ files: SiteFiles, in transaction: Transaction) throws -> Set<Int> {
+        var handshakes = SiteHandshakes(nginx, blocks: Set(plan.items.flatMap(\.members).map(\.use.server)))
+        let names = Set(plan.items.map(\.site.name))
+        list.sites = list.sites.filter { !names.contains($0.name) } + plan.items.map(\.site)
+        list.editedFiles = (list.editedFiles + files.editor.files.map(\.realPath)).unique
+        list.connection = list.connection ?? access.missingSettings
+        try transaction.makeDirectory(nginx.directory)
+        try transaction.save(list)
+        try access.configureModule(in: transaction)
+        try Progress.each(files.contents.sorted { $0.key < $1.key }, "writing key references") {
+            try transaction.write($0.value, to: $0.key)
+        }
+        if case .failed(let output) = nginx.program.test(files.pairs, of: nginx.configuration) {
+            throw CommandFailure(
+                .input, "NGINX cannot load the key references: \(output)", remedy: "Check that kms-nginx is installed.")
+        }
+        if !renewed.isEmpty { try HTTPChallenge(nginx).directories.forEach(transaction.makeDirectory) }
+        if !renewed.isEmpty, options.usesTimer {
+            if !SyncTimer.isEnabled() { transaction.onFailure { try? SyncTimer.disable() } }
+            try SyncTimer.enable()
+        }
+        try files.editor.apply(in: transaction)
+        try transaction.testAndReload()
+        try handshakes.verify(nginx)
+        try testRenewals()
+        for file in renewed.flatMap(\.disabledFiles) {
+            try transaction.move(file, to: file + OtherACMEClient.disabledSuffix)
+        }
+        for index in list.sites.indices where names.contains(list.sites[index].name) {
+            list.sites[index].isPending = false
+        }
+        try transaction.save(list)
+        return handshakes.verified
+    }
+
+    private func testRenewals() throws {
+        guard !renewed.isEmpty else { return }
+        let renewer = try SiteRenewer(nginx.reread(), rules: CertificateRules())
+        // Each CA comes first once, so that all are tested.
+        var servers: Set<String?> = []
+        let byNovelty = Dictionary(grouping: renewed) { servers.insert($0.renewal?.server).inserted }
+        let sites = ((byNovelty[true] ?? []) + (byNovelty[false] ?? [])).prefix(Self.maxTestOrders)
+        try Progress.each(Array(sites), "testing renewals") { site in
+            do {
+                let problem = try renewer.withRenewal(of: site, isTest: true, session: access.signing) {
+                    try $0.dryRun()
+                }?.downgrade
+                // Let's Encrypt's test runs at its staging CA.
+                if let problem, site.renewal?.server != LegoOptions.letsEncrypt {
+                    throw CommandFailure(
+                        .issuance, problem.message, remedy: "Specify the site's own CA with --acme-server.")
+                }
+            } catch var failure as CommandFailure {
+                failure.message = "the test renewal of \(site.hosts.first ?? site.name) failed: \(failure.message)"
+                failure.remedy = (failure.remedy.map { $0 + " " } ?? "") + "To adopt only other sites, use --site."
+                throw failure
+            }
+        }
+    }
+
+    private var untouched: [SiteReport.Entry] {
+        plan.finished.unique.map {
+            .init(site: $0, state: .unchanged, details: ["It already uses a key reference or an engine."])
+        }
+            + plan.skipped.map { .init(site: $0.site, state: .skipped, details: [$0.failure.sentence]) }
+    }
+
+    private func summarize(verified: Set<Int>) {
+        report = SiteReport()
+        for item in plan.items {
+            let unverified = item.members.filter { !verified.contains($0.use.server) }.map(\.use.title)
+            let proof =
+                unverified.count < item.members.count
+                ? "The KMS signed a handshake with the key \"\(item.site.key)\"."
+                : "The key \"\(item.site.key)\" signs and NGINX has loaded it, but no local handshake reaches this site. Test it with a client."
+            report.sites.append(
+                .init(
+                    site: item.title, state: .adopted, key: item.site.key,
+                    details: [proof] + (item.site.renewal == nil ? ["kmsctl does not renew its certificate."] : [])))
+        }
+        report.sites += untouched
+        if !renewed.isEmpty {
+            let tested =
+                "A test renewal succeeded for \(min(renewed.count, Self.maxTestOrders)) of \(renewed.count) certificates. "
+            report.notes.append(
+                tested
+                    + (options.usesTimer
+                        ? "\(SyncTimer.name) renews them."
+                        : "Run `\(SyncTimer.command(for: nginx))` every five minutes."))
+        }
+        let keyFiles = list.sites.flatMap(\.edits).filter { $0.digest != nil }.map(\.source).unique.filter(
+            PrivateFile.exists)
+        if !keyFiles.isEmpty {
+            report.notes.append("The key files are still on disk: \(Output.firstFew(keyFiles)).")
+            report.notes.append(
+                "  Once the KMS has a backup, run `kmsctl nginx delete-key-files`. Until then, `kmsctl nginx adopt --undo` works."
+            )
+        }
+        guard let site = renewed.first ?? plan.items.first?.site else { return }
+        report.notes.append(
+            "Replace each key with a new one, because it has been on a disk. As the administrator, run: kmsctl key rotate \(site.key.shellWord)"
+        )
+        report.notes.append(
+            site.renewal == nil
+                ? "  Then see \"Renew a certificate\" in nginx.md." : "  The next sync then obtains its certificate.")
+    }
+}

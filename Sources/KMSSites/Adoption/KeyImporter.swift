@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import FortanixAPI
+import FoundationEssentials
+import KMSAdmin
+import KMSChains
+import KMSClient
+import KMSModel
+import KMSSupport
+
+/// Imports each key once. It recognizes a key in the KMS by its public key.
+final class KeyImporter {
+    private let access: ServerAccess
+    private var byPublicKey: [[UInt8]: Sobject] = [:]
+    private var isListed: Bool = false
+    private(set) var importCount: Int = 0
+
+    init(_ access: ServerAccess) throws {
+        self.access = access
+        let kms = try access.signing.get()
+        do {
+            for key in try kms.inventory() where key.isPrivateKey {
+                if let info = key.publicKeyInfo, byPublicKey[info]?.canSign != true { byPublicKey[info] = key }
+            }
+            isListed = kms.hasPagedInventory
+        } catch let failure as CommandFailure where failure.isRefusal {
+            // A minimal policy allows no listing.
+        }
+    }
+
+    /// The second name is for a KMS in which another key has the first.
+    private func names(for site: SiteList.Site) throws -> [String] {
+        [site.key, try "\(site.key)-\(RenewalState.digest([site.publicKey, access.file?.name ?? ""]).prefix(8))"]
+    }
+
+    /// Returns nil if the key must be imported.
+    func existing(_ item: AdoptionPlan.Item) throws -> Sobject? {
+        let pair = item.members[0].pair
+        for name in try names(for: item.site) + [pair.key.reference?.name].compactMap(\.self)
+        where !isListed && byPublicKey[pair.key.publicKey] == nil {
+            do {
+                byPublicKey[pair.key.publicKey] = try access.signing.get().version(ofKey: name, for: pair.chain)
+            } catch let failure as CommandFailure where !failure.endsRun {}
+        }
+        guard let key = byPublicKey[pair.key.publicKey] else {
+            guard item.members.contains(where: { $0.pair.key.content != nil }) else {
+                throw CommandFailure(
+                    .notFound, "slot \"\(access.slot.label)\" does not have its key",
+                    remedy: "Select its slot with --slot.")
+            }
+            return nil
+        }
+        guard key.canSign else {
+            throw CommandFailure(
+                .refused, "its key is in the KMS as \"\(key.name ?? "")\", but is disabled or revoked",
+                remedy: "Enable that key, or give the site a new one.")
+        }
+        return key
+    }
+
+    /// Returns the key after a test signature with the credential of NGINX.
+    func key(for item: AdoptionPlan.Item) throws -> Sobject {
+        let key = try byPublicKey[item.members[0].pair.key.publicKey] ?? create(item)
+        byPublicKey[item.members[0].pair.key.publicKey] = key
+        try access.signing.get().testSignature(with: key)
+        return key
+    }
+
+    private func create(_ item: AdoptionPlan.Item) throws -> Sobject {
+        guard let member = item.members.first(where: { $0.pair.key.content != nil }),
+            let content = member.pair.key.content
+        else { throw CommandFailure.keyMismatch }
+        let kms = try access.importing.get()
+        var material = try ImportedKey(content, path: member.use.directive.value).material
+        defer { material.value?.withUnsafeMutableBytes { Secret.wipe($0) } }
+        guard material.objType != .rsa || !kms.hasFixedAlgorithms else {
+            throw CommandFailure(
+                .refused, "this KMS limits an RSA key to one padding, which some clients lack",
+                remedy: "Use an EC key, or follow the manual steps in nginx.md.")
+        }
+        material.keyOps = [.sign, .verify]
+        let names = try names(for: item.site)
+        func create(as name: String) throws -> Sobject {
+            material.name = name
+            let key = try kms.create(kms.request(material, group: nil))
+            importCount += 1
+            return key
+        }
+        do {
+            return try create(as: names[0])
+        } catch let failure as CommandFailure where failure.cause == .refusal(.nameTaken) {
+            return try create(as: names[1])
+        } catch var failure as CommandFailure
+            where failure.cause == .denied && access.file == nil
+        {
+            failure.remedy =
+                "Specify a new file from `kmsctl server add`, or a credential that can import with --api-key-file."
+            throw failure
+        }
+    }
+}

@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import FortanixAPI
+import Glibc
+import KMSAdmin
+import KMSChains
+import KMSNginx
+import KMSSupport
+import OpenSSLCrypto
+
+/// The keys and certificates of all `server` blocks.
+struct KeySurvey {
+    /// A key file, or a reference to a key that is in a KMS already.
+    struct Key {
+        let publicKey: [UInt8]
+        var content: KeyFile?
+        var reference: ReferenceURI?
+    }
+
+    struct Pair {
+        let key: Key
+        let chain: CertificateChain
+        let certificate: NginxDirective
+    }
+
+    /// One `ssl_certificate_key` of one block.
+    struct Use {
+        /// The position among the `server` blocks.
+        let server: Int
+        let directive: NginxDirective
+        let serverNames: [String]
+        /// Nil if the directive names a key in a KMS by its label.
+        var pair: Result<Pair, CommandFailure>?
+
+        var title: String { serverNames.first ?? (try? pair?.get().chain.names.first?.text) ?? directive.file }
+    }
+
+    private(set) var uses: [Use] = []
+    private let nginx: NginxConfiguration
+    private let directory: String
+    private var keys: [[String]: Result<Key?, any Error>] = [:]
+    private var chains: [String: Result<CertificateChain, any Error>] = [:]
+
+    init(_ local: LocalNginx) {
+        (nginx, directory) = (local.configuration, local.directory)
+        // A directive stays if any block that inherits it cannot be adopted.
+        var failures: [NginxDirective: CommandFailure] = [:]
+        Progress.each(Array(nginx.servers().enumerated()), "reading server blocks") { server, index in
+            let block = nginx.blocks[index]
+            let names = (block.directives["server_name"] ?? []).joined().filter { !["", "_"].contains($0) }
+            for directive in nginx.directives("ssl_certificate_key", in: block) {
+                var use = Use(
+                    server: server, directive: directive,
+                    serverNames: names.map { String($0.lowercased().trimmingPrefix(".")) })
+                do { use.pair = try pair(directive, in: block).map { .success($0) } } catch {
+                    failures[directive] = CommandFailure(error)
+                }
+                uses.append(use)
+            }
+        }
+        for index in uses.indices {
+            if let failure = failures[uses[index].directive] { uses[index].pair = .failure(failure) }
+        }
+    }
+
+    private mutating func pair(_ directive: NginxDirective, in block: NginxConfiguration.Block) throws -> Pair? {
+        if directive.value.hasPrefix("engine:") || directive.value.hasPrefix("store:") { return nil }
+        let certificates = nginx.directives("ssl_certificate", in: block)
+        let values = certificates.map(\.value) + nginx.values(of: directive.name, in: block)
+        guard !values.contains(where: { $0.contains("$") || $0.hasPrefix("data:") }) else {
+            throw CommandFailure(
+                .input, "a variable or inline data supplies its key or certificate",
+                remedy: "Name the files directly, or follow the manual steps in nginx.md.")
+        }
+        let files = ([directive.value] + nginx.values(of: "ssl_password_file", in: block)).map(nginx.resolve)
+        let read = keys[files] ?? Result { try Self.key(in: files[0], passwordFile: files.dropFirst().first) }
+        keys[files] = read
+        guard let key = try read.get() else { return nil }
+        let isOwn = Path.parent(of: files[0].realPath) == directory
+        guard !isOwn || key.content == nil else {
+            throw CommandFailure(
+                .input, "\(files[0]) has a private key instead of a key reference",
+                remedy: "Move it out of \(directory), and name its new path in the server block.")
+        }
+        for certificate in certificates {
+            let path = nginx.resolve(certificate.value)
+            let chain = chains[path] ?? Result { try CertificateChain(file: path) }
+            chains[path] = chain
+            guard try chain.get().publicKeyInfo == key.publicKey else { continue }
+            try [directive.file, certificate.file].forEach(Self.checkReplaceable)
+            return Pair(key: key, chain: try chain.get(), certificate: certificate)
+        }
+        throw CommandFailure(
+            .input, "no certificate of its server block matches \(files[0])",
+            remedy: isOwn
+                ? "If the site has a new key, name that file in ssl_certificate_key." : "Correct ssl_certificate.")
+    }
+
+    private static func key(in path: String, passwordFile: String?) throws -> Key? {
+        let context = try ToolContext.get()
+        switch try KeyFileKind(path: path) {
+        case .hsmReference: return nil
+        case .reference(let uri, _):
+            return ReferenceURI(uri).publicKey.map {
+                Key(publicKey: PublicKey.normalized($0, in: context), reference: ReferenceURI(uri))
+            }
+        case .privateKey, .encrypted: break
+        }
+        let remedy = "Replace it with an RSA or P-256 key, and adopt that."
+        var content = try KeyFileInput.read(path, what: "the key", remedy: remedy)
+        if content.privateKeys.isEmpty, let passwordFile, var file = try? GivenFile(path: passwordFile) {
+            let passwords: [Secret?] = Secret(copying: &file.bytes).withBytes { bytes in
+                bytes.split(whereSeparator: "\r\n".utf8.contains).map { Secret(UnsafeRawBufferPointer(rebasing: $0)) }
+            }
+            try? content.unlock(passwords, allowsOldCiphers: true, in: context)
+        }
+        guard let found = content.privateKeys.first else {
+            throw CommandFailure(
+                .input, "\(path) is encrypted",
+                remedy: "Put its passphrase into a regular file, and name that in ssl_password_file.")
+        }
+        guard !found.isForPSSOnly, let info = try? found.privateKey(in: context).subjectPublicKeyInfo() else {
+            throw CommandFailure(.input, "the type of the key in \(path) is not supported", remedy: remedy)
+        }
+        return Key(publicKey: PublicKey.normalized(info, in: context), content: content)
+    }
+
+    private static func checkReplaceable(_ file: String) throws {
+        var status = stat()
+        guard stat(file, &status) == 0, status.st_nlink > 1 else { return }
+        throw CommandFailure(
+            .input, "\(file) has a hard link, which an edit would break", remedy: "Use a symbolic link instead.")
+    }
+}

@@ -1,0 +1,195 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import FoundationEssentials
+import Glibc
+import KMSAdmin
+import KMSChains
+import KMSModel
+import KMSNginx
+import KMSSupport
+
+/// Takes sites out of kmsctl's care: `kmsctl nginx adopt --undo` and `kmsctl nginx remove`. Neither needs the KMS.
+package final class SiteRelease: SiteChange {
+    package enum Purpose {
+        /// The site returns to its key file and its former ACME client.
+        case undo
+        /// The operator has deleted the site's `server` blocks.
+        case removal
+    }
+
+    package private(set) var report: SiteReport = SiteReport()
+    package var isEmpty: Bool { sites.isEmpty }
+
+    private let nginx: LocalNginx
+    private let purpose: Purpose
+    private let sites: [SiteList.Site]
+    private let challenge: HTTPChallenge
+    /// The list without these sites.
+    private var rest: SiteList
+    private var editor: ConfigurationEditor
+    private var servers: Set<Int> = []
+
+    private var needsChallenge: Bool { rest.sites.contains { $0.renewal != nil } }
+
+    package init(_ nginx: LocalNginx, sites names: [String], for purpose: Purpose) throws {
+        let (list, configuration) = (try SiteList(nginx), nginx.configuration)
+        (self.nginx, self.purpose, challenge, rest, sites) = (
+            nginx, purpose, HTTPChallenge(nginx), list, try list.sites(named: names)
+        )
+        let chosen = Set(sites.map(\.name))
+        rest.sites.removeAll { chosen.contains($0.name) }
+        // A disabled site must still work when it is enabled again.
+        var (contents, directives) = (configuration.contents, configuration.directives)
+        for file in Set(list.editedFiles).subtracting(configuration.paths.map(\.realPath)) {
+            contents[file] = try? GivenFile(path: file, limit: 64 << 20).bytes
+            directives += NginxDirective.all(in: contents[file] ?? [], of: file)
+        }
+        editor = ConfigurationEditor(contents)
+        try restore(directives)
+        removeChallenges(among: directives)
+        report.sites = sites.map { site in
+            let files = ["Delete \(site.files.joined(separator: ", ")) in \(nginx.directory)."]
+            let restored = (site.edits.map(\.source).unique + site.disabledFiles).map { "Use \($0) again." }
+            return .init(
+                site: Output.firstFew(site.hosts), state: .planned, key: site.key,
+                details: (purpose == .undo ? restored : []) + files)
+        }
+        report.notes =
+            isEmpty
+            ? ["No site is adopted."]
+            : editor.files.isEmpty ? [] : ["These files change: \(Output.firstFew(editor.files))."]
+        if purpose == .undo, !isEmpty, rest.sites.isEmpty, rest.connection != nil {
+            report.notes.append(
+                "Unless NGINX still uses the KMS, kmsctl also removes the API key, CA and settings that it installed."
+                    + " To adopt again, repeat `kmsctl server add`.")
+        }
+    }
+
+    private func restore(_ directives: [NginxDirective]) throws {
+        let (index, configuration) = (EditIndex(sites, nginx), nginx.configuration)
+        let files = Set(sites.flatMap(\.files).map { "\(nginx.directory)/\($0)" })
+        for directive in directives
+        where directive.name.contains("ssl_") && files.contains(configuration.resolve(directive.value).realPath) {
+            let edit = index.edit(of: directive)
+            if configuration.contents[directive.file] != nil {
+                guard purpose == .undo, let edit else {
+                    throw CommandFailure(
+                        .refused, "\(directive.file) still uses \(directive.value), so nothing was changed",
+                        remedy:
+                            "Remove that server block first. If it belongs to another site, see \"Remove a site\" in nginx.md."
+                    )
+                }
+                try checkSource(of: edit)
+            }
+            if let edit { editor.setArgument(of: directive, to: edit.original) }
+        }
+        for (block, server) in configuration.serverOrdinals
+        where configuration.directives("ssl_certificate_key", in: configuration.blocks[block]).contains(where: {
+            index.edit(of: $0) != nil
+        }) {
+            servers.insert(server)
+        }
+    }
+
+    private func checkSource(of edit: SiteList.Edit) throws {
+        guard PrivateFile.exists(edit.source) else {
+            throw CommandFailure(
+                .input, "\(edit.source) is gone, so nothing was changed",
+                remedy: "Restore it from a backup. The KMS does not export the key.")
+        }
+        guard edit.directive == "ssl_certificate", let old = try? CertificateChain(file: edit.source),
+            let current = try? CertificateChain(file: "\(nginx.directory)/\(edit.target)"),
+            old.der != current.der,
+            old.expiry < Timestamp.now.seconds || !current.names.notCovered(by: old.names).isEmpty
+        else { return }
+        throw CommandFailure(
+            .input,
+            "\(edit.source) \(old.expiry < Timestamp.now.seconds ? "has expired" : "lacks " + current.names.notCovered(by: old.names).text), so nothing was changed",
+            remedy: old.publicKeyInfo == current.publicKeyInfo
+                ? "Copy the certificates from \(nginx.directory)/\(edit.target) into it."
+                : "Put a valid certificate for the old key there.")
+    }
+
+    private func removeChallenges(among directives: [NginxDirective]) {
+        let configuration = nginx.configuration
+        let unneeded = Set(sites.flatMap(challenge.servers)).subtracting(rest.sites.flatMap(challenge.servers)).filter(
+            challenge.isIncluded)
+        let candidates =
+            needsChallenge
+            ? unneeded.flatMap { configuration.directives("include", in: configuration.blocks[$0]) } : directives
+        for directive in candidates where directive.words == ["include", challenge.file] { editor.remove(directive) }
+    }
+
+    package func apply() throws {
+        guard !isEmpty else { return }
+        var handshakes = SiteHandshakes(nginx, blocks: servers)
+        try Transaction.run(nginx) { transaction in
+            try editor.apply(in: transaction)
+            try transaction.testAndReload()
+            try handshakes.verify(nginx)
+            for file in sites.flatMap(\.disabledFiles) where purpose == .undo {
+                try transaction.move(file + OtherACMEClient.disabledSuffix, to: file)
+            }
+        }
+        try deleteFiles()
+        report = SiteReport(
+            sites: sites.map {
+                .init(site: Output.firstFew($0.hosts), state: purpose == .undo ? .restored : .removed, key: $0.key)
+            })
+        if !nginx.isRunning { report.notes.append("NGINX is not running. Start it.") }
+        let others = Set(rest.sites.map(\.key))
+        let keys = sites.map(\.key).unique.filter { !others.contains($0) }
+        if !keys.isEmpty {
+            report.notes.append("The keys stay in the KMS. If no other server uses them, run as the administrator:")
+            report.notes.append("  kmsctl key delete --all-versions " + keys.map(\.shellWord).joined(separator: " "))
+        }
+        let originals = sites.flatMap {
+            $0.edits.map(\.source) + $0.disabledFiles.map { $0 + OtherACMEClient.disabledSuffix }
+        }.unique.filter(PrivateFile.exists)
+        if purpose == .removal, !originals.isEmpty {
+            report.notes.append("The site's own files stay: \(originals.joined(separator: ", ")).")
+        }
+    }
+
+    /// The list is last, so that an interrupted run can be repeated.
+    private func deleteFiles() throws {
+        let current = try nginx.reread()
+        let remaining = try SyncSite.all(current, list: rest)
+        var state = SyncState(current)
+        if remaining.isEmpty, !needsChallenge, nginx.isDefault, SyncTimer.isEnabled() { try SyncTimer.disable() }
+        try state.save(remaining, current)
+        for site in sites {
+            if site.renewal != nil { try SiteRenewer.state(of: site, in: nginx.directory).forget() }
+            for name in site.files + [site.keyFile + ".previous"] {
+                _ = try PrivateFile.remove("\(nginx.directory)/\(name)")
+            }
+        }
+        if !needsChallenge {
+            unlink(challenge.file)
+            for directory in challenge.directories.reversed() { rmdir(directory) }
+        }
+        guard rest.sites.isEmpty else { return try Transaction.run(current) { try $0.save(rest) } }
+        if purpose == .undo, let connection = rest.connection { try disconnect(connection, current) }
+        unlink(SiteList.path(nginx))
+        rmdir(nginx.directory)
+    }
+
+    /// Reverts the module's configuration, unless the operator has changed those lines or NGINX still has a key in the KMS.
+    private func disconnect(_ connection: SiteList.Connection, _ nginx: LocalNginx) throws {
+        let configuration = nginx.configuration
+        let isUsed = (["ssl_certificate_key"] + NginxConfiguration.upstreamKeyDirectives).flatMap(configuration.values)
+            .unique.contains { value in
+                switch try? KeyFileKind(path: configuration.resolve(value)) {
+                case .reference?, .hsmReference?: true
+                default: value.hasPrefix("engine:") || value.hasPrefix("store:")
+                }
+            }
+        guard !isUsed, let old = try? GivenFile(path: connection.file).bytes, old.starts(with: connection.text.utf8)
+        else { return }
+        let new = Array(old.dropFirst(connection.text.utf8.count))
+        try Transaction.run(nginx) { try $0.write(new, to: connection.file) }
+        for file in connection.createdFiles where file != connection.file || new.isEmpty {
+            _ = try PrivateFile.remove(file)
+        }
+    }
+}

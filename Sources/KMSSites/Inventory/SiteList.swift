@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import FoundationEssentials
+import KMSNginx
+import KMSSupport
+
+/// `sites.json`: what `kmsctl nginx adopt` has changed, and how it renews each site.
+struct SiteList: Codable {
+    /// A replaced argument of a directive.
+    struct Edit: Codable {
+        /// The configuration file, and the directive's name and ordinal in it.
+        let file: String
+        let directive: String
+        let ordinal: Int
+        /// The name of the file that the directive names now.
+        let target: String
+        /// The argument as it was written, and the path that it meant.
+        let original: String
+        let source: String
+        /// The SHA-256 of the source, if that has a private key.
+        let digest: String?
+    }
+
+    /// A key with a reference file, or a certificate that kmsctl renews.
+    struct Site: Codable {
+        let name: String
+        let slot: String
+        var key: String
+        /// A digest of the adopted public key.
+        let publicKey: String
+        /// The fingerprint of the adopted certificate, if kmsctl renews it.
+        var certificate: String?
+        var hosts: [String] = []
+        /// The names of its files in kmsctl's directory.
+        var files: [String] = []
+        var edits: [Edit] = []
+        var renewal: SiteRenewal?
+        /// The configuration files of the ACME client that renewed it before.
+        var disabledFiles: [String] = []
+        /// Whether an interrupted command has left it unverified.
+        var isPending: Bool = true
+
+        var keyFile: String { name + (renewal == nil ? ".key" : ".pem") }
+        var chainFile: String { name + ".crt" }
+    }
+
+    /// What a server file has added to the module's configuration.
+    struct Connection: Codable {
+        let file: String
+        let text: String
+        let createdFiles: [String]
+    }
+
+    private var format: Int = 1
+    var sites: [Site] = []
+    var editedFiles: [String] = []
+    var connection: Connection?
+
+    static func path(_ nginx: LocalNginx) -> String { nginx.directory + "/sites.json" }
+
+    init(_ nginx: LocalNginx) throws {
+        let path = Self.path(nginx)
+        guard PrivateFile.exists(path) else { return }
+        let bytes = try InputFile.read(path, what: "the list of sites", limit: 256 << 20).bytes
+        guard let list = try? JSONDecoder().decode(Self.self, from: Data(bytes)), list.format == format else {
+            throw CommandFailure(
+                .input, "\(path) is damaged, or was written by a newer kmsctl",
+                remedy: "Restore it from a backup, or upgrade kmsctl. Otherwise delete it, and adopt the sites again.")
+        }
+        self = list
+    }
+
+    func encoded() throws -> [UInt8] {
+        let encoder = JSONEncoder()
+        encoder.outputFormatting = [.prettyPrinted, .sortedKeys, .withoutEscapingSlashes]
+        return Array(try encoder.encode(self))
+    }
+
+    func sites(named names: [String]) throws -> [Site] {
+        try sites.selected(by: names, what: "adopted site") { [$0.name] + $0.hosts }
+    }
+}
+
+extension Array {
+    /// The elements that `--site` selects. Without names, these are all.
+    func selected(by wanted: [String], what: String, hint: String = "", names: (Element) -> [String]) throws
+        -> [Element]
+    {
+        guard !wanted.isEmpty else { return self }
+        let (known, wanted) = (Set(flatMap(names).map { $0.lowercased() }), Set(wanted.map { $0.lowercased() }))
+        if let unknown = wanted.subtracting(known).min() {
+            throw CommandFailure(
+                .notFound, "no \(what) has the name \"\(unknown)\"",
+                remedy: known.isEmpty
+                    ? "This NGINX has none. Check --nginx-conf.\(hint)"
+                    : "Known names: \(Output.firstFew(known.sorted())).\(hint)")
+        }
+        return filter { names($0).contains { wanted.contains($0.lowercased()) } }
+    }
+}
