@@ -30,7 +30,7 @@ def environment(binaries) -> dict[str, str]:
 def checked_run(root, environment) -> str:
     """Returns the output of a run that served the page with libp11 and with key references, and left nothing running."""
     text = output_of(run(root / DEMO, env=environment, cwd=root, timeout=300))
-    assert "All checks passed." in text
+    assert "All checks passed." in text and "is not a setting" not in text
     for part in text.split("NGINX with libp11's engine")[1].split("with two commands"):
         for version in ("TLSv1.2", "TLSv1.3"):
             assert f"Hello from app.aserracorp.com over {version}." in part
