@@ -17,7 +17,11 @@ package final class LibraryContext: @unchecked Sendable {
     /// To make one takes longer than to compute a point with it. Never freed either.
     private let groups = Locked<[String: OpaquePointer]>([:])
 
-    package init() throws(CryptoError) {
+    let parsedCertificates: ParsedCertificates?
+
+    /// - Parameter cachesCertificates: for a program that checks many chains.
+    package init(cachesCertificates: Bool = false) throws(CryptoError) {
+        parsedCertificates = cachesCertificates ? ParsedCertificates() : nil
         guard let context = OSSL_LIB_CTX_new() else { throw CryptoError("cannot create an OpenSSL library context") }
         pointer = context
     }

@@ -29,6 +29,10 @@ extension KeyFile {
 
     /// A `TRUSTED CERTIFICATE` has openssl's notes behind the certificate, which nobody else knows.
     private static func certificate(_ der: Secret, label: String, in context: LibraryContext) -> [UInt8]? {
+        if label == PEM_STRING_X509, context.parsedCertificates != nil {
+            let bytes = der.withBytes { Array($0) }
+            return try? Certificate.withParsed(bytes, in: context) { _ in bytes }
+        }
         let count = context.asDefault {
             der.withBytes { buffer -> Int? in
                 var next = buffer.bytes

@@ -48,6 +48,10 @@ package struct Certificate: Sendable {
     static func withParsed<Value>(
         _ der: [UInt8], in context: LibraryContext, _ body: (OpaquePointer) throws(CryptoError) -> Value
     ) throws(CryptoError) -> Value {
+        if let known = context.parsedCertificates?.certificate(for: der) {
+            defer { X509_free(known) }
+            return try body(known)
+        }
         let certificate = context.asDefault {
             der.withUnsafeBufferPointer { buffer -> OpaquePointer? in
                 var next = buffer.baseAddress
@@ -63,6 +67,7 @@ package struct Certificate: Sendable {
         }
         guard let certificate else { throw CryptoError("not a single DER X.509 certificate") }
         defer { X509_free(certificate) }
+        context.parsedCertificates?.add(certificate, for: der)
         return try body(certificate)
     }
 
