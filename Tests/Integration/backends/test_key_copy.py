@@ -61,6 +61,7 @@ def move(kms, backend, tmp_path):
     return Move(kms, backend, tmp_path)
 
 
+@pytest.mark.slow
 def test_a_group_moves_only_after_allow_export(move, kms, backend, tmp_path):
     key, ca = make_key(), make_ca().intermediate("Issuer")
     chain = written(tmp_path / "chain.pem", pem(ca.issue(HOST, key), ca.certificate))
@@ -172,6 +173,7 @@ def test_a_copy_with_another_padding_is_not_accepted(move):
     assert "only PSS" in move.copy_group("--padding", "pkcs1", code=1)["rsa"][1]
 
 
+@pytest.mark.slow
 def test_a_key_that_needs_approval(move, kms, backend):
     move.add("key generate", "ca", "--type", "ec", "--exportable")
     kms.run_kmsctl("group", "update", move.group, "--approver", kms.admin)
@@ -189,6 +191,7 @@ def test_a_key_that_needs_approval(move, kms, backend):
 
 
 @pytest.mark.parametrize("selection", ["group", pytest.param("key", marks=pytest.mark.slow)])
+@pytest.mark.slow
 def test_the_version_that_the_site_serves_moves_too(move, kms, backend, tmp_path, selection):
     key, name = make_key(), move.name("www")
     chain = written(tmp_path / "chain.pem", pem(make_ca().issue(HOST, key)))

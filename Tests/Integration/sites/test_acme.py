@@ -57,6 +57,7 @@ def test_renew_and_revoke(site, version):
     assert "is revoked" in site.store(pem(first), "--state", site.folder / "acme", code=1)
 
 
+@slow
 def test_an_upgrade_of_lego_keeps_the_account(site):
     site.renew()
     key = site.admin.public_key(site.key)
@@ -70,6 +71,7 @@ def test_an_upgrade_of_lego_keeps_the_account(site):
     revoke(site, "--yes", "--previous")
 
 
+@slow
 def test_the_files_of_a_site_that_runs_lego_stay(site):
     state = site.folder / "acme"
     run("lego", "--path", state, "-d", HOST, *site.lego_options()[1:], "run", env=site.renewer.env)
@@ -84,6 +86,7 @@ def test_the_files_of_a_site_that_runs_lego_stay(site):
     assert site.pebble.issued() == issued + 2 and {file: file.read_bytes() for file in before} == before
 
 
+@slow
 def test_a_staging_ca(site):
     production, staging = site.to_ca, start_ca(site)
     site.renew()
@@ -100,6 +103,7 @@ def test_a_staging_ca(site):
     assert "renewed" in site.renew() and site.stored().issuer == before[0].issuer
 
 
+@slow
 def test_names(site):
     site.names = []
     assert "Specify --domain" in site.renew(code=2)

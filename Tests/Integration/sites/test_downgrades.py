@@ -129,15 +129,18 @@ def test_the_decision_reaches_a_server_that_missed_it(site, nginx):
 
 
 @stores
-def test_chains_that_clients_accept(site, nginx, tmp_path):
+@slow
+def test_chains_that_clients_accept(site, nginx, tmp_path, size):
     old_root = make_ca("Old root")
     expired = old_root.issue("Root", ROOT.key, NOW - 3 * DAY, NOW - DAY, san=False, authority=True)
     signer = written(tmp_path / "old.pem", old_root.pem + key_der(old_root.key, Encoding.PEM))
     weak = run("openssl", "x509", "-CA", signer, "-sha1", input=ROOT.pem).stdout
     outdated = ROOT.issue("Issuer", CA.key, NOW - 3 * DAY, NOW - DAY, san=False, authority=True)
+    chains = ((ROOT.intermediate("New"), b""), (CA, pem(expired)), (CA, weak), (CA, pem(outdated)))
+    ways = (site.store, lambda _: site.renew("--force"), partial(store_without_kmsctl, site))
     with site.traffic():
-        for ca, extra in ((ROOT.intermediate("New"), b""), (CA, pem(expired)), (CA, weak), (CA, pem(outdated))):
-            for store in (site.store, lambda _: site.renew("--force"), partial(store_without_kmsctl, site)):
+        for number, (ca, extra) in enumerate(chains):
+            for store in size(short=[ways[number % len(ways)]], whole=ways):
                 chain = site.issue(ca, NAMES)
                 given = pem(leaf(chain)) + extra + ca.pem
                 site.let_lego_return(given)
@@ -184,6 +187,7 @@ def roll_back_and_forth(site, nginx, rotates: bool):
 
 
 @stores
+@slow
 def test_rollback(site, nginx, uses_file):
     roll_back_and_forth(site, nginx, rotates=not uses_file)
 

@@ -19,11 +19,12 @@ slow = pytest.mark.slow
 both, kmsd = backends("fortanix", "openbao"), backends("fortanix")
 
 
-@backends("fortanix", "openbao", "vault", *VERSIONED)
-def test_five_renewals_fail_no_handshake(fleet):
+@backends("fortanix", "openbao", *VERSIONED, in_soak=["vault"])
+def test_renewals_fail_no_handshake(fleet, size):
+    renewals = size(short=(["--new-key"], []), whole=([], ["--new-key"], ["--new-key"], [], []))
     with fleet.traffic():
         old = fleet.follow()
-        for options in ([], ["--new-key"], ["--new-key"], [], []):
+        for options in renewals:
             fleet.renew("--force", *options)
             new = fleet.follow()
             assert new != old and (new.public_key() != old.public_key()) == bool(options)

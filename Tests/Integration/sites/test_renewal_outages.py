@@ -55,8 +55,8 @@ def test_a_renewal_that_is_killed_at_any_step(fleet, size):
     assert step > 15
 
 
-def test_a_server_that_is_down_during_rotations_catches_up(fleet):
-    for absent in fleet.servers:
+def test_a_server_that_is_down_during_rotations_catches_up(fleet, size):
+    for absent in size(short=fleet.servers[1:2], whole=fleet.servers):
         old = fleet.follow()
         absent.stop()
         with fleet.traffic([nginx for nginx in fleet.servers if nginx is not absent]):

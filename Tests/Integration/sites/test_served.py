@@ -41,6 +41,7 @@ def doctor(nginx, code: int) -> str:
     return output_of(result)
 
 
+@slow
 def test_a_rejected_reload_fails_until_the_certificate_is_served(site, nginx):
     old = nginx.served()
     with site.traffic():

@@ -157,7 +157,7 @@ def mutations(value):
         ("app-service", "metadata", ""),
     ],
 )
-def test_malformed_responses_do_not_crash(vault, slot, www, rsa_key, flow, service, route):
+def test_malformed_responses_do_not_crash(vault, slot, www, rsa_key, flow, service, route, size):
     vault.add("rsa", rsa_key)
     www.attributes |= {"nbf": 1, "exp": 2**32}
     www.certificate = make_ca().issue("www", www.key)
@@ -166,6 +166,7 @@ def test_malformed_responses_do_not_crash(vault, slot, www, rsa_key, flow, servi
     host.find()
     assert_signs(host, www)
     responses = [Response(200, body) for body in mutations(endpoint.handle(endpoint.matching(route)[-1]).body)]
+    responses = responses[:: size(short=5, whole=1)]
     responses += [Response(status, body) for status in (200, 400) for body in (b"", b"<html>\xff", b"[" * 100_000)]
     if route == "/sign":
         responses += [Response(403, body) for body in mutations(error(403, "Forbidden", "No.", "KeyDisabled").body)]

@@ -4,6 +4,7 @@ One reader follows the pages on one machine. So the tests build on each other, i
 """
 
 import re
+import shlex
 
 import pytest
 
@@ -211,7 +212,7 @@ def test_commands_for_developers_exist(root, page):
     made = [command for command in commands if command.startswith("make ")]
     assert made
     for command in made:
-        run("make", "--dry-run", *command.partition("&&")[0].split()[1:], cwd=root)
+        run("make", "--dry-run", *shlex.split(command.partition("&&")[0], comments=True)[1:], cwd=root)
     for command in commands:
         if command.startswith(".venv/bin/pytest"):
             run(*command.split(), "--collect-only", "-q", cwd=root)

@@ -22,7 +22,7 @@ def server(site):
         yield server
 
 
-def test_nothing_is_left(site, server, bound):
+def test_nothing_is_left(site, server, bound, size):
     host = site.host("leaks", server)
     try:
         host.must("login")
@@ -30,7 +30,7 @@ def test_nothing_is_left(site, server, bound):
         # What is filled once is filled by then.
         meet_all(host, server)
         before = host("state")
-        for _ in range(4):
+        for _ in range(size(short=1, whole=4)):
             meet_all(host, server)
         host.must("sign")
         after = host("state")

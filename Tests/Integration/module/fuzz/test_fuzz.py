@@ -27,7 +27,13 @@ NEVER = """
 """.split()
 
 
-@pytest.fixture(params=[{}, {"LD_LIBRARY_PATH": str(ROOT / ".build-conda/openssl-3.5/lib")}], ids=["system", "3.5"])
+@pytest.fixture(
+    params=[
+        # OpenSSL 3.5 reaches the same code of the module, and ML-DSA too.
+        pytest.param({}, id="system", marks=pytest.mark.soak),
+        pytest.param({"LD_LIBRARY_PATH": str(ROOT / ".build-conda/openssl-3.5/lib")}, id="3.5"),
+    ]
+)
 def fuzzed_kms(request, binaries, tmp_path):
     """A kmsd of its own, because it is filled with rubbish. The fuzzer uses the same OpenSSL."""
     server = KMS(binaries, tmp_path / "kms")

@@ -26,11 +26,12 @@ def check_verification(host, key: int, case: dict[str, bytes]):
         host.verify(key, flipped(signature, len(case["msg"]) % len(signature)), case["msg"], context=case["ctx"])
 
 
+@pytest.mark.parametrize("stride", [5, pytest.param(1, marks=pytest.mark.soak)])
 @pytest.mark.parametrize("kind", ["kmsd", "openbao"])
-def test_in_the_kms(connect, name, kind, size):
+def test_in_the_kms(connect, name, kind, size, stride):
     """The module's OpenSSL has no ML-DSA, so the KMS expands the seed. OpenBao cannot verify with a context."""
     host = connect(kind, OLD).host()
-    for number, case in enumerate(vectors(size)):
+    for number, case in enumerate(vectors(size)[::stride]):
         host.create(private_template(size, case["xi"]) | stored(f"{name}-{number}"))
         public, _ = host.pair(f"{name}-{number}")
         assert host.get(public, ck.CKA_VALUE) == case["pk"], number

@@ -3,7 +3,7 @@
 import time
 
 import pytest
-from any_backend import NAMES, environment
+from any_backend import environment
 from fleet import backends
 from managed import Manager, full_access, pem
 
@@ -62,7 +62,7 @@ def test_the_life_of_two_sites(web, pebble):
 
 
 @pytest.mark.slow
-@backends(*NAMES)
+@backends("fortanix", "openbao", "aws", in_soak=("vault", "azure", "google"))
 def test_renewal_is_added_later(web, backend, pebble):
     environment(backend, web.settings.parent, **full_access(backend))
     add_due_site(web)

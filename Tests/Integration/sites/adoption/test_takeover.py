@@ -40,6 +40,7 @@ def test_certbot(web, pebble):
     assert web.served() == first and HOST in renewed()
 
 
+@pytest.mark.slow
 def test_acme_sh_with_an_installed_copy(web, pebble):
     *options, server = web.renewal(pebble)
     web.add_site()

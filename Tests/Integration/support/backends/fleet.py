@@ -22,9 +22,10 @@ from services.distant_kms import DistantKMS
 from tls_material import written
 
 
-def backends(*names):
+def backends(*names, in_soak=()):
     """Only kmsd is in the quick tier."""
     cases = [pytest.param(name, marks=() if name == "fortanix" else pytest.mark.slow) for name in names]
+    cases += [pytest.param(name, marks=[pytest.mark.slow, pytest.mark.soak]) for name in in_soak]
     return pytest.mark.parametrize("backend", cases, indirect=True)
 
 
