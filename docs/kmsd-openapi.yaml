@@ -2337,6 +2337,7 @@ components:
         access_token: { type: string, minLength: 86 }
         recovery_codes: { type: array, items: { type: string }, description: Present if the login completed an enrollment }
         recovery_codes_left: { type: integer, description: Present if the login used a recovery code }
+        credential_valid_until: { type: string, example: 20270101T120000Z, description: Present if a reset has replaced this API key }
         entity_id: { $ref: '#/components/schemas/Id' }
         allowed_mfa_methods: { type: array, items: { type: string } }
     ConsoleSession:

@@ -1,9 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 import FoundationEssentials
+import Glibc
 
 /// Selects the environment variables that another program inherits.
 package struct ChildEnvironment: Sendable {
     private let isInherited: @Sendable (String) -> Bool
+    /// The variables to select from; nil for those of this process.
+    private var source: [String: String]?
+
+    private init(isInherited: @escaping @Sendable (String) -> Bool) { self.isInherited = isInherited }
 
     /// The search path, locale, proxy and TLS trust.
     package static var basic: ChildEnvironment { ChildEnvironment(isInherited: isBasic) }
@@ -25,14 +30,24 @@ package struct ChildEnvironment: Sendable {
         }
     }
 
-    /// Keeps only the basic variables, lego's trust settings, and these.
-    package func limited(to names: Set<String>) -> ChildEnvironment {
-        ChildEnvironment { isInherited($0) && (Self.isBasic($0) || $0.hasPrefix("LEGO_CA_") || names.contains($0)) }
+    /// The same selection from other variables than this process's.
+    package func selecting(from variables: [String: String]?) -> ChildEnvironment {
+        var copy = self
+        copy.source = variables
+        return copy
+    }
+
+    package var variables: [String: String] {
+        (source ?? ProcessInfo.processInfo.environment).filter { isInherited($0.key) }
     }
 
     /// Each entry has the form `NAME=value`.
-    var entries: [String] {
-        ProcessInfo.processInfo.environment.filter { isInherited($0.key) }.map { "\($0.key)=\($0.value)" }
+    var entries: [String] { variables.map { "\($0.key)=\($0.value)" } }
+
+    /// Searches the child's PATH, if that can differ from this process's. Returns nil if the program is not there.
+    func path(of program: String) -> String? {
+        guard let directories = source?["PATH"], !program.contains("/") else { return program }
+        return directories.split(separator: ":").map { "\($0)/\(program)" }.first { access($0, X_OK) == 0 }
     }
 
     private static let kmsPrefixes: [String] = ["FORTANIX_", "CLOUDHSM_", "KMS_PKCS11_", "KMSCTL_", "KMSD_"]
@@ -49,9 +64,13 @@ package struct ChildEnvironment: Sendable {
         name == "KMSCTL_PASSWORD" || name == "KMSCTL_CODE" || name.hasPrefix("KMSD_")
     }
 
-    private static func isBasic(_ name: String) -> Bool {
+    package static func isBasic(_ name: String) -> Bool {
         ["PATH", "HOME", "USER", "LANG", "TZ", "TMPDIR", "GODEBUG"].contains(name)
             || ["LC_", "LD_", "SSL_CERT_"].contains(where: name.hasPrefix)
-            || ["http_proxy", "https_proxy", "no_proxy"].contains(name.lowercased())
+            || isProxySetting(name)
+    }
+
+    package static func isProxySetting(_ name: String) -> Bool {
+        ["http_proxy", "https_proxy", "no_proxy"].contains(name.lowercased())
     }
 }

@@ -3,7 +3,7 @@ import KMSChains
 
 /// The error of every command, agent and step of doctor: a sentence, a remedy, and the exit code.
 package struct CommandFailure: Error {
-    package enum Code: Sendable {
+    package enum Code: String, Codable, Sendable {
         case refused, unreachable, unauthenticated, notFound, invalidResponse
         /// An option, a file or a setting is wrong.
         case input

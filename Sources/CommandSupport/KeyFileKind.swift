@@ -65,6 +65,12 @@ package enum KeyFileKind: Sendable {
         return MasterKeyFormat.matches(Secret(copying: &file.bytes))
     }
 
+    /// The URI in a file that is known to have no private key.
+    package static func referenceURI(inFile path: String) -> String? {
+        guard var file = try? GivenFile(path: path) else { return nil }
+        return uri(in: Secret(copying: &file.bytes))
+    }
+
     /// The URI of the first reference block. It is the last element of the block's DER.
     private static func uri(in content: Secret) -> String? {
         content.withBytes { bytes -> String? in

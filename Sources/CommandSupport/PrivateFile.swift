@@ -119,6 +119,10 @@ package enum PrivateFile {
         return stat(path, &status) == 0 || errno != ENOENT
     }
 
+    package static func isMissingOrEmpty(_ path: String) -> Bool {
+        !exists(path) || (try? GivenFile(path: path, limit: 1))?.bytes == []
+    }
+
     /// Makes the missing folders on the way, each for its owner only.
     package static func makeFolder(of path: String) throws {
         let parts = path.split(separator: "/", omittingEmptySubsequences: true).dropLast()

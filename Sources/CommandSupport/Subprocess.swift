@@ -8,7 +8,12 @@ package enum Subprocess {
     package struct Failure: Error {
         /// The predicate of a sentence, such as "exited with status 1".
         package let reason: String
-        package var hasStarted: Bool = true
+        package let hasStarted: Bool
+
+        package init(reason: String, hasStarted: Bool = true) {
+            self.reason = reason
+            self.hasStarted = hasStarted
+        }
     }
 
     /// Runs a program, and returns what it prints.
@@ -51,7 +56,8 @@ package enum Subprocess {
         // If the caller ignores SIGCHLD, the kernel discards the exit status.
         signal(SIGCHLD, SIG_DFL)
         var child: pid_t = 0
-        let code = posix_spawnp(&child, arguments.first ?? "", &actions, nil, words + [nil], variables + [nil])
+        let program = environment.path(of: arguments.first ?? "")
+        let code = program.map { posix_spawnp(&child, $0, &actions, nil, words + [nil], variables + [nil]) } ?? ENOENT
         guard code == 0 else {
             throw Failure(reason: "cannot be started (\(String(cString: strerror(code))))", hasStarted: false)
         }

@@ -13,6 +13,13 @@ extension ConnectionOptions {
         try target(for: purpose).connect(self)
     }
 
+    /// These options for one of the module's slots. Without --slot, the first slot's variables apply, as in the module.
+    package func asModule(slot: String?) -> ConnectionOptions {
+        var options = self
+        if (try? target(for: .module).slot.label) != slot { options.slot = slot }
+        return options
+    }
+
     package func withKeyManager<Result>(_ body: (any KeyManager) throws -> Result) throws -> Result {
         try connect(for: .keys).closing(body)
     }
@@ -21,9 +28,7 @@ extension ConnectionOptions {
 extension SharedSession {
     /// A session with the credential that the module uses for a slot.
     package convenience init(slot: String?, _ options: ConnectionOptions) {
-        var options = options
-        // Without --slot, the first slot's variables apply, as in the module.
-        if (try? options.target(for: .module).slot.label) != slot { options.slot = slot }
-        self.init { [options] in try options.connect(for: .module) }
+        let own = options.asModule(slot: slot)
+        self.init { try own.connect(for: .module) }
     }
 }

@@ -106,18 +106,27 @@ package struct ServerCertificate {
     /// that an agent that starts again comes to the same time.
     package var untilRenewal: Int { Int(clamping: max(0, renewalTime - rules.now)) }
 
-    package var renewalTime: Int64 {
-        let length = validity.upperBound - validity.lowerBound
-        return validity.lowerBound + length * 2 / 3 - jitter(upTo: length / 10)
-    }
+    package var renewalTime: Int64 { chain[0].renewalTime(validity: validity) }
 
     /// A time in the window that the CA suggests. At least a quarter of the lifetime remains for retries and alerts.
     package func renewalTime(in window: ClosedRange<Int64>) -> Int64 {
         let latest = validity.upperBound - (validity.upperBound - validity.lowerBound) / 4
-        return min(latest, window.lowerBound + jitter(upTo: window.upperBound - window.lowerBound))
+        return min(latest, window.lowerBound + chain[0].jitter(upTo: window.upperBound - window.lowerBound))
     }
 
-    private func jitter(upTo seconds: Int64) -> Int64 { seconds * Int64(chain[0].checkValue.first ?? 0) / 256 }
-
     package func pem() throws -> [UInt8] { try chain.flatMap { try $0.pem() } }
+}
+
+extension CertificateChain {
+    /// The same time as `ServerCertificate.renewalTime`, without parsing the certificate again.
+    package var renewalTime: Int64 { leaf.renewalTime(validity: validity) }
+}
+
+extension Certificate {
+    fileprivate func renewalTime(validity: ClosedRange<Int64>) -> Int64 {
+        let length = validity.upperBound - validity.lowerBound
+        return validity.lowerBound + length * 2 / 3 - jitter(upTo: length / 10)
+    }
+
+    fileprivate func jitter(upTo seconds: Int64) -> Int64 { seconds * Int64(checkValue.first ?? 0) / 256 }
 }

@@ -22,6 +22,7 @@ extension Diagnosis {
         case .success(let setup): self.nginx(setup)
         case .failure(let error): unreadableNginx(error, isRequested: nginxConfiguration != nil)
         }
+        sites(setup, options)
         secrets(keyFiles: keyFiles, nginx: setup?.configuration)
         seLinux()
     }

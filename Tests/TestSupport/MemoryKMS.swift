@@ -12,15 +12,15 @@ import OpenSSLCrypto
 
 /// A KMS with the versions of one P-256 key, and one chain.
 package final class MemoryKMS: KeyManager {
-    package private(set) var versions: [PrivateKey] = []
+    package var versions: [PrivateKey] = []
+    package var disabledVersions: Set<Int> = []
     package var stored: CertificateChain?
     package var canStore = true
     package var isAtFallbackNode = false
     package let hasVersionIDs = false
     package var isShared = false
-    package let hasPagedInventory = false
+    package var hasPagedInventory = false
     package let hasFixedAlgorithms = false
-    package func inventory() -> [Sobject] { [] }
     package let remedies = Configuration.Slot().remedies
     package let chainRemedy = ""
 
@@ -28,9 +28,20 @@ package final class MemoryKMS: KeyManager {
 
     private func object(_ index: Int) throws -> Sobject {
         var key = Sobject(
-            kid: "\(index)", name: "www", objType: .ec, keyOps: [.sign, .export], enabled: true, publicOnly: false)
+            kid: "\(index)", name: "www", objType: .ec, keyOps: [.sign, .export],
+            enabled: !disabledVersions.contains(index), publicOnly: false)
         (key.ellipticCurve, key.pubKey) = (.nistP256, Data(try versions[index].subjectPublicKeyInfo()))
         return key
+    }
+
+    package func inventory() throws -> [Sobject] {
+        let keys = try versions.indices.map(object)
+        guard let material = stored?.material() else { return keys }
+        var certificate = Sobject(
+            kid: "c", name: "www-cert", objType: .certificate, keyOps: [], enabled: true, publicOnly: false)
+        certificate.value = material.value
+        certificate.customMetadata = material.customMetadata
+        return keys + [certificate]
     }
 
     package func key(_ name: String) throws -> Sobject { try object(versions.count - 1) }

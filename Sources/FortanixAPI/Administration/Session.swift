@@ -1,3 +1,5 @@
+package import KMSModel
+
 /// Answer of POST /sys/v1/session/auth.
 package struct AuthResponse: Codable, Sendable {
     package var tokenType: String
@@ -9,6 +11,8 @@ package struct AuthResponse: Codable, Sendable {
     package var recoveryCodes: [String]?
     /// kmsd only: the number of unused recovery codes, if the login used one.
     package var recoveryCodesLeft: Int?
+    /// kmsd only: when the API key expires, if a reset has replaced it.
+    package var credentialValidUntil: Timestamp?
     private var allowedMFAMethods: [IgnoredValue]?
     private var fido2Options: IgnoredValue?
     private var u2fChallenge: IgnoredValue?
@@ -25,6 +29,7 @@ package struct AuthResponse: Codable, Sendable {
         case entityID = "entity_id"
         case recoveryCodes = "recovery_codes"
         case recoveryCodesLeft = "recovery_codes_left"
+        case credentialValidUntil = "credential_valid_until"
         case allowedMFAMethods = "allowed_mfa_methods"
         case fido2Options = "fido2_assertion_options"
         case u2fChallenge = "challenge"

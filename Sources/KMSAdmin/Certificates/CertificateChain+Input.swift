@@ -29,6 +29,14 @@ extension CertificateChain {
             line.map { String(decoding: $0.dropFirst(Self.notesPrefix.count).filter { $0 > 0x20 }, as: UTF8.self) })
     }
 
+    /// Whether kmsctl has written exactly this chain to the file. That is much faster than parsing it.
+    package func isContent(ofChainFile path: String) -> Bool {
+        guard let bytes = try? GivenFile(path: path).bytes, let pem = try? pem(), bytes.starts(with: pem) else {
+            return false
+        }
+        return bytes.count == pem.count || bytes.dropFirst(pem.count).starts(with: Self.notesPrefix.utf8)
+    }
+
     func fileContent() throws -> [UInt8] { try pem() + (notesText.map { "\(Self.notesPrefix)\($0)\n" } ?? "").utf8 }
 
     package init(value: Data?, metadata: [String: String]?, candidates: [Certificate] = []) throws {

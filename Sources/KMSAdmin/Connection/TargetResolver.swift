@@ -126,7 +126,10 @@ package struct TargetResolver {
         guard UserSession.isAccessible, let last = try session.get() else {
             throw CommandFailure(
                 .input, "no KMS endpoint is configured",
-                remedy: "Specify --endpoint https://host:port or set KMSCTL_ENDPOINT.")
+                remedy: "Specify --endpoint https://host:port or set KMSCTL_ENDPOINT."
+                    + (isModule
+                        ? " On a web server, run `kmsctl nginx adopt` with its server file."
+                        : " `kmsctl login` remembers it for later commands."))
         }
         return try Self.url(last.endpoint).text
     }
@@ -199,7 +202,8 @@ package struct TargetResolver {
         if choice.isOwnKMS, given == nil, actsAsSlot {
             slot = try withSecrets(.all(ofSlot: choice.index), choice)
             if !isDiagnosis { slot.warnings.forEach(Output.noteOnce) }
-            if isDiagnosis, choice.index == 0, let pin = try OwnProvider.credential() { slot.apiKey = pin }
+            let readsPIN = isDiagnosis || (isModule && slot.credential == nil)
+            if readsPIN, choice.index == 0, let pin = try OwnProvider.credential() { slot.apiKey = pin }
             let own = try isDiagnosis || !slot.hasFortanixAPI ? slot.credential : APIKey.of(slot)
             if let own { return .app(own) }
         } else if choice.isOwnKMS, slot.hasClientCertificate {

@@ -12,7 +12,9 @@ package struct ChainStore {
     package init(file: String?) { chainFile = file }
 
     package func read(_ key: String, _ kms: any KeyManager) throws -> CertificateChain? {
-        if let chainFile { return PrivateFile.exists(chainFile) ? try CertificateChain(file: chainFile) : nil }
+        if let chainFile {
+            return PrivateFile.isMissingOrEmpty(chainFile) ? nil : try CertificateChain(file: chainFile)
+        }
         guard kms.certificateName(ofKey: key) != nil else {
             throw CommandFailure(.input, "kmsctl stores no certificates in this KMS", remedy: "Specify --chain-file.")
         }

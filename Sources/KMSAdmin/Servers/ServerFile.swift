@@ -67,6 +67,16 @@ package struct ServerFile {
         ])
     }
 
+    package func isForSameApp(as key: Secret?) -> Bool {
+        guard let other = try? key.map(FortanixCredential.init) else { return false }
+        return (try? FortanixCredential(apiKey))?.encodedAppID == other.encodedAppID
+    }
+
+    /// The names that `settings` can have.
+    package static var settingNames: [String] {
+        ["endpoints", "endpoint_choice", "pinned_public_keys", "tls_server_name", "ca_certs_system"]
+    }
+
     /// The lines of kms-pkcs11.conf, except for CA and credential.
     package var settings: [String] {
         func list(_ texts: [String]) -> String { "[\(texts.map(Self.quoted).joined(separator: ", "))]" }

@@ -26,8 +26,6 @@ package struct TLSEntry {
         self.certificate = certificate
     }
 
-
-
     /// Key and certificates in one text, as `ssl_certificate data:` and `ssl_certificate_key data:` take it.
     package var pem: Secret { chain.withUnsafeBytes { Self.text(key, $0) } }
 

@@ -13,7 +13,7 @@ package struct FortanixCredential: Sendable {
     var header: Secret { Secret(joining: [Secret("Basic "), key]) }
 
     /// The app's UUID in base64: its 36 characters take exactly 48.
-    var encodedAppID: String { key.withBytes { String(decoding: $0.prefix(48), as: UTF8.self) } }
+    package var encodedAppID: String { key.withBytes { String(decoding: $0.prefix(48), as: UTF8.self) } }
 
     /// Takes the key as people paste it: with white space, in base64's URL-safe alphabet, without padding.
     ///

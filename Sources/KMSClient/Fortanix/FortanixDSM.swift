@@ -29,6 +29,8 @@ package final class FortanixDSM: Backend {
     /// The UUID of the app that the session belongs to, after a successful `authenticate`.
     package var entityID: String? { session.owner }
 
+    package var loginReport: LoginReport? { session.loginReport }
+
     package func authenticate(_ credential: Secret, deadline: Deadline) throws(BackendError) {
         if credential.isEmpty, let appID {
             return try session.authenticate(FortanixCredential(appID: appID).header, deadline: deadline)

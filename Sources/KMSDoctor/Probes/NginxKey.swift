@@ -60,35 +60,22 @@ enum NginxKey: CaseIterable {
 
     /// Returns nil for a key that is neither in a KMS nor in a file that doctor can check.
     init?(_ value: String, in nginx: NginxConfiguration, loaders: Loaders) {
-        let parts = value.split(separator: ":", maxSplits: 2).map(String.init)
-        switch parts.first {
-        case "engine" where parts.count == 3:
-            guard loaders.isOwn(engine: parts[1]) || parts[1] == "pkcs11" else { return nil }
-            self = loaders.isOwn(engine: parts[1]) ? .ownName : .otherLoader
-        case "store" where parts.count == 3:
-            guard parts[1] == "kms" || parts[1] == "pkcs11" else { return nil }
-            self = parts[1] == "kms" ? .ownName : .otherLoader
-        case "data":
-            guard value.contains("PRIVATE KEY-----") else { return nil }
-            self = .privateKey
-        case _ where value.contains("$"):
-            guard loaders.hasOwnProvider else { return nil }
-            self = .variable
-        default:
-            guard let kind = Self.kind(ofFile: nginx.resolve(value), loaders) else { return nil }
-            self = kind
-        }
+        guard let kind = Self.kind(of: KeySource(value, in: nginx, read: KeyFiles.kind), loaders) else { return nil }
+        self = kind
     }
 
-    private static func kind(ofFile path: String, _ loaders: Loaders) -> NginxKey? {
-        switch try? KeyFiles.kind(of: path) {
-        case .reference(let uri, _)?:
-            guard loaders.hasOwnProvider else { return loaders.hasOtherProvider ? .otherLoader : .unloadedReference }
-            return uri.contains("?x-public-key=") ? .reference : .nameReference
-        case .hsmReference?: return loaders.hasOwnProvider ? .hsmReference : .unloadedHSMReference
-        case .privateKey?: return .privateKey
-        case .encrypted?: return .encrypted
-        case nil: return loaders.hasOwnProvider ? .unreadable : nil
+    private static func kind(of source: KeySource, _ loaders: Loaders) -> NginxKey? {
+        switch source {
+        case .engine(let id): loaders.isOwn(engine: id) ? .ownName : id == "pkcs11" ? .otherLoader : nil
+        case .store(let scheme): scheme == "kms" ? .ownName : scheme == "pkcs11" ? .otherLoader : nil
+        case .inline(let isPrivateKey): isPrivateKey ? .privateKey : nil
+        case .variable: loaders.hasOwnProvider ? .variable : nil
+        case .reference where !loaders.hasOwnProvider: loaders.hasOtherProvider ? .otherLoader : .unloadedReference
+        case .reference(let uri): uri.publicKey == nil ? .nameReference : .reference
+        case .hsmReference: loaders.hasOwnProvider ? .hsmReference : .unloadedHSMReference
+        case .privateKey: .privateKey
+        case .encrypted: .encrypted
+        case .unreadable: loaders.hasOwnProvider ? .unreadable : nil
         }
     }
 }

@@ -24,17 +24,20 @@ struct NginxSetup {
         self.path = path ?? NginxConfiguration.defaultPath
         let nginx = try NginxConfiguration(path: self.path)
         guard !nginx.directives.isEmpty else { throw .init(path: self.path, reason: "it has no NGINX directive") }
-        let overrides = [options.endpoint, options.caFile, options.apiKeyFile, Environment.value("KMS_PKCS11_CONF")]
         isRequested = path != nil
-        isStrict = path != nil || overrides.allSatisfy { $0 == nil }
-        var seen: Set<String> = []
-        let values = (["ssl_certificate_key"] + NginxConfiguration.upstreamKeyDirectives).flatMap(nginx.values(of:))
-            .filter { seen.insert($0).inserted }
+        isStrict = path != nil || Self.usesModuleSettings(options)
+        let values = nginx.keys
         program = values.isEmpty && nginx.values(of: "ssl_engine").isEmpty ? nil : NginxProgram()
         hasModule = program?.hasStaticModule == true || !nginx.kmsModules.isEmpty
         let loaders = NginxKey.Loaders(nginx, hasModule: hasModule)
         keys = values.compactMap { value in NginxKey(value, in: nginx, loaders: loaders).map { (value, $0) } }
         (configuration, self.loaders) = (nginx, loaders)
+    }
+
+    static func usesModuleSettings(_ options: ConnectionOptions) -> Bool {
+        [options.endpoint, options.caFile, options.apiKeyFile, Environment.value("KMS_PKCS11_CONF")].allSatisfy {
+            $0 == nil
+        }
     }
 
     /// The user of workers that need the KMS and lack this access.

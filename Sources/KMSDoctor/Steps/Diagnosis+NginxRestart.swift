@@ -6,15 +6,16 @@ import KMSNginx
 import KMSSupport
 
 extension Diagnosis {
-    /// Warns if the running NGINX has other settings than those that doctor tests.
-    ///
-    /// The NGINX module writes their digest to the start of a file beside the PID file.
+    /// Warns if the running NGINX has other libraries or settings than those that doctor tests.
     mutating func nginxRestart(_ setup: NginxSetup, settingsFile: String, digest: SettingsDigest) {
-        guard setup.isStrict, setup.hasModule, NginxProcess(setup.configuration) != nil,
-            let state = try? GivenFile(path: setup.configuration.pidFile + ".kms").bytes,
-            let context = try? ToolContext.get(),
-            !state.starts(with: digest.current(in: context).bytes)
-        else { return }
+        guard setup.isStrict else { return }
+        if let libraries = NginxProcess(setup.configuration)?.replacedLibraries, !libraries.isEmpty {
+            warn(
+                .nginx, slot: nil, subject: setup.path,
+                "NGINX still runs libraries that have been replaced: \(Output.firstFew(libraries))",
+                remedy: "Restart NGINX. `service nginx upgrade` does that without downtime.")
+        }
+        guard setup.hasModule, LoadedState(setup.configuration)?.hasOtherSettings(than: digest) == true else { return }
         warn(
             .nginx, slot: nil, subject: settingsFile,
             "the running NGINX does not use the current settings of \(settingsFile)",

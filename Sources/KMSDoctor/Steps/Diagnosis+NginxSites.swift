@@ -8,18 +8,14 @@ import KMSSupport
 import OpenSSLCrypto
 
 extension Diagnosis {
-    /// All handshakes together take at most about this long.
-    private static var handshakeMilliseconds: Int { 30_000 }
-
-    /// Whether each site's keys match its certificates, and what the running NGINX serves for keys in the KMS.
+    /// Whether each block's keys and server names match its certificates.
     mutating func nginxSites(_ setup: NginxSetup) {
         guard let rules = try? CertificateRules() else { return }
         let nginx = setup.configuration
         let kmsKeys = Set(setup.keys.filter { $0.kind.needsKMS }.map(\.value))
         let files = Dictionary(references.map { ($0.path, $0) }) { first, _ in first }
-        let (isRunning, deadline) = (NginxProcess(nginx) != nil, Deadline(milliseconds: Self.handshakeMilliseconds))
-        var (compared, probed): (Set<[String]>, Set<String>) = ([], [])
-        var (served, skipped): ([(probe: TLSProbe, chain: CertificateChain)], Int) = ([], 0)
+        let isRunning = NginxProcess(nginx) != nil
+        var compared: Set<[String]> = []
         for site in nginx.sites {
             let chains = site.certificates.compactMap { try? CertificateChain(file: $0) }
             guard chains.count == site.certificates.count else { continue }
@@ -42,45 +38,6 @@ extension Diagnosis {
                     "\(site.certificates[0]) lacks the server name \(missing.text)",
                     remedy: "Use that site's own certificate, or add the name to this one.")
             }
-            for (path, chain) in zip(site.certificates, chains) {
-                guard let probe = site.probe(for: chain), probed.insert(path).inserted else { continue }
-                if deadline.isOver {
-                    skipped += 1
-                } else if let failure = Self.problem(at: probe, path, chain, rules) {
-                    // Doctor often runs between an edit and its reload. Only the agent's files must be served already.
-                    reportProblem(.nginx, subject: probe.text, failure, isError: setup.isStrict && files[path] != nil)
-                } else {
-                    served.append((probe, chain))
-                }
-            }
-        }
-        if let first = served.min(by: { $0.chain.expiry < $1.chain.expiry }) {
-            let others = served.count > 1 ? "; \(served.count - 1) more are served, and last at least as long" : ""
-            pass(
-                .nginx, subject: first.probe.text,
-                "\(first.probe.text) serves its certificate (\(first.chain.summary))\(others)")
-        }
-        if skipped > 0 { skip(.nginx, slot: nil, "no time was left for the handshakes of \(skipped) certificates") }
-    }
-
-    private static func problem(
-        at probe: TLSProbe, _ path: String, _ chain: CertificateChain, _ rules: CertificateRules
-    ) -> CommandFailure? {
-        let remedy = "Reload NGINX, and see its error log."
-        do {
-            let sent = try probe.certificates(like: chain.leaf)
-            guard chain.isSent(as: sent) else {
-                let other = (try? CertificateChain(sent[0], candidates: []))?.summary ?? ""
-                return CommandFailure(
-                    .input, "\(probe.text) serves another chain (\(other)) than \(path)", remedy: remedy)
-            }
-        } catch {
-            return CommandFailure(
-                .input, "the handshake with \(probe.text) failed: \(error.reason)",
-                remedy: "Fix any failed step above first. Otherwise reload NGINX, and see its error log.")
-        }
-        return Replacement(of: nil, by: chain, rules: rules).flaw.map {
-            CommandFailure(.input, "clients reject \(probe.text): \($0.message)", remedy: $0.remedy)
         }
     }
 

@@ -12,7 +12,8 @@ package struct Diagnosis {
     package struct Step: Encodable {
         package enum Name: String, Encodable, CaseIterable {
             case configuration, dns, tcp, proxy, tls, clock, authentication, list, signature, nodes, counters, openssl,
-                nginx, selinux, fallback, expiry, latency, token, paging, refusal, mechanism, handshake, scratch
+                nginx, selinux, fallback, expiry, latency, token, paging, refusal, mechanism, handshake, scratch, site,
+                renewal
 
             /// Those on the way of every signature.
             static var usual: [Name] { [.configuration, .dns, .tcp, .tls, .clock, .authentication, .list, .signature] }

@@ -47,6 +47,9 @@ package struct NginxConfiguration {
         main = try read(path, in: nil, depth: 0)
     }
 
+    /// A configuration without directives.
+    init() { folder = "" }
+
     /// The arguments of each directive with this name.
     package func arguments(of name: String) -> [ArraySlice<String>] {
         directives.filter { $0.name == name }.map { $0.words.dropFirst() }

@@ -13,15 +13,23 @@ package struct NginxSite {
     package let keys: [String]
     /// Host names that select it.
     package let names: [AlternativeName]
-    fileprivate var listeners: [(address: String, isDefault: Bool, usesProxyProtocol: Bool)] = []
+    fileprivate var listeners: [Listener] = []
+
+    fileprivate struct Listener {
+        let address: String
+        let isDefault: Bool
+        let usesProxyProtocol: Bool
+        /// The block's names, except those that an earlier block has at this address.
+        let names: [AlternativeName]
+    }
 
     /// Returns nil if no handshake from this machine can select the block, as with QUIC alone or STARTTLS.
     package func probe(for chain: CertificateChain) -> TLSProbe? {
         let covered = chain.names
-        let name = names.first { [$0].notCovered(by: covered).isEmpty }
-        for listener in listeners where listener.isDefault || !names.isEmpty {
+        for listener in listeners where listener.isDefault || !listener.names.isEmpty {
             guard let address = SocketAddress(listener.address), address.isLocal else { continue }
-            var probe = TLSProbe(address, serverName: (name ?? (listener.isDefault ? nil : names.first))?.text)
+            let name = listener.names.first { [$0].notCovered(by: covered).isEmpty }
+            var probe = TLSProbe(address, serverName: (name ?? (listener.isDefault ? nil : listener.names.first))?.text)
             probe.usesProxyProtocol = listener.usesProxyProtocol
             return probe
         }
@@ -35,12 +43,20 @@ extension NginxConfiguration {
             (block.directives["listen"] ?? []).filter { !$0.isEmpty && !$0.contains("quic") && !$0.contains("udp") }
                 .map { (Self.address(ofListen: $0[0]), $0) }
         }
+        func names(_ block: Block) -> [AlternativeName] {
+            (block.directives["server_name"] ?? []).joined().compactMap(HostName.example).map(AlternativeName.dns)
+        }
+        // NGINX gives a duplicate name to the first block with that address.
+        var owners: [String: [AlternativeName: Int]] = [:]
         // The parameters of `listen` apply to all blocks with that address.
         var parameters: [String: Set<String>] = [:]
         var defaults: [String: Int] = [:]
         for (index, block) in blocks.enumerated() {
             for (address, words) in listens(block) {
                 parameters[address, default: []].formUnion(words)
+                for name in names(block) where owners[address]?[name] == nil {
+                    owners[address, default: [:]][name] = index
+                }
                 if defaults[address] == nil || words.contains("default_server") || words.contains("default") {
                     defaults[address] = index
                 }
@@ -54,8 +70,7 @@ extension NginxConfiguration {
                 block: index,
                 certificates: values(of: "ssl_certificate", in: block).map(resolve),
                 keys: values(of: "ssl_certificate_key", in: block),
-                names: (block.directives["server_name"] ?? []).joined().compactMap(HostName.example).map(
-                    AlternativeName.dns))
+                names: names(block))
             for (address, _) in listens(block) where parameters[address]?.contains("ssl") == true {
                 // A wildcard gets only the addresses that no other block names.
                 let port = String(address.split(separator: ":").last ?? "")
@@ -65,7 +80,10 @@ extension NginxConfiguration {
                         ? address : hosts?.map({ $0 + port }).first(where: { parameters[$0] == nil })
                 else { continue }
                 site.listeners.append(
-                    (target, defaults[address] == index, parameters[address]?.contains("proxy_protocol") == true))
+                    NginxSite.Listener(
+                        address: target, isDefault: defaults[address] == index,
+                        usesProxyProtocol: parameters[address]?.contains("proxy_protocol") == true,
+                        names: site.names.filter { owners[address]?[$0] == index }))
             }
             return site.certificates.isEmpty ? nil : site
         }

@@ -13,7 +13,12 @@ import OpenSSLCrypto
 package struct TLSProbe: Hashable {
     package struct Failure: Error {
         package let reason: String
-        package var isConnected: Bool = true
+        package let isConnected: Bool
+
+        package init(reason: String, isConnected: Bool = true) {
+            self.reason = reason
+            self.isConnected = isConnected
+        }
     }
 
     package let address: SocketAddress
@@ -30,7 +35,7 @@ package struct TLSProbe: Hashable {
     /// Returns the certificates as they were sent. There is at least one.
     ///
     /// - Parameter expected: selects among the RSA and EC certificates of one server.
-    package func certificates(like expected: Certificate) throws(Failure) -> [Certificate] {
+    func certificates(like expected: Certificate) throws(Failure) -> [Certificate] {
         if let found = try? handshake(Self.algorithms(of: expected)) { return found }
         // The server may still have a certificate with another type of key.
         return try handshake(nil)
@@ -92,7 +97,7 @@ package struct TLSProbe: Hashable {
 
 extension CertificateChain {
     /// Whether a server sent this chain. It may add certificates, such as the root or those of its trust store.
-    package func isSent(as certificates: [Certificate]) -> Bool {
+    func isSent(as certificates: [Certificate]) -> Bool {
         certificates.first?.der == leaf.der && Set(certificates.map(\.der)).isSuperset(of: der)
     }
 }

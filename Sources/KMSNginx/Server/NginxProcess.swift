@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import CommandSupport
 import Glibc
 import KMSSupport
 
@@ -17,22 +18,51 @@ package struct NginxProcess {
 
     /// The process IDs of the workers that accept connections. A successful reload replaces all of them.
     package var workers: Set<String> {
-        func read(_ process: String, _ name: String) -> [UInt8] {
-            (try? GivenFile(path: "/proc/\(process)/\(name)").bytes) ?? []
-        }
         let processes = ((try? GivenFile.names(inFolder: "/proc")) ?? []).filter { pid_t($0) != nil }
         // qemu's emulation hides process titles: each child has the master's command line.
         let master = String(decoding: read(String(pid), "cmdline"), as: UTF8.self)
         let isEmulated = master.contains("qemu") && master.contains("nginx") && !master.hasPrefix("nginx: ")
         return Set(
             processes.filter { process in
-                // The state and the parent follow the name in parentheses.
-                let fields = read(process, "stat").split { $0 == UInt8(ascii: ")") }.last?.split { $0 == 32 }
-                guard fields?.dropFirst().first?.elementsEqual(String(pid).utf8) == true else { return false }
+                guard statusField(4, of: process) == String(pid) else { return false }
                 let title = String(decoding: read(process, "cmdline"), as: UTF8.self)
                 return isEmulated || (title.contains("worker process") && !title.contains("shutting down"))
             })
     }
+
+    /// When the oldest worker started, in seconds since 1970. NGINX had read its configuration by then.
+    var workersStartTime: Double? {
+        guard let ticks = workers.compactMap({ statusField(22, of: $0).flatMap(Double.init) }).min() else { return nil }
+        var now = timespec()
+        var uptime = timespec()
+        clock_gettime(CLOCK_REALTIME, &now)
+        clock_gettime(CLOCK_BOOTTIME, &uptime)
+        return now.seconds - uptime.seconds + ticks / Double(sysconf(Int32(_SC_CLK_TCK)))
+    }
+
+    /// The libraries that it runs, but that were replaced or deleted since. Only its own user and root can tell.
+    package var replacedLibraries: [String] {
+        let suffix = " (deleted)"
+        let mappings = String(decoding: read(String(pid), "maps"), as: UTF8.self).split(separator: "\n")
+        let paths = mappings.filter { $0.hasSuffix(suffix) }.map {
+            String($0.drop { $0 != "/" }.dropLast(suffix.count))
+        }
+        return paths.filter { $0.fileName.contains(".so") }.unique
+    }
+
+    /// A field of /proc/PID/stat, numbered as in proc(5). The second one is a name in parentheses.
+    private func statusField(_ number: Int, of process: String) -> String? {
+        let fields = read(process, "stat").split { $0 == UInt8(ascii: ")") }.last?.split { $0 == UInt8(ascii: " ") }
+        return fields?.dropFirst(number - 3).first.map { String(decoding: $0, as: UTF8.self) }
+    }
+
+    private func read(_ process: String, _ name: String) -> [UInt8] {
+        (try? GivenFile(path: "/proc/\(process)/\(name)").bytes) ?? []
+    }
+}
+
+extension timespec {
+    var seconds: Double { Double(tv_sec) + Double(tv_nsec) / 1e9 }
 }
 
 extension NginxConfiguration {

@@ -14,24 +14,29 @@ import KMSSupport
 /// starts after any step. A site stays pending in the list until it is verified, and the next run completes it.
 package final class Adoption: SiteChange {
     package private(set) var report: SiteReport = SiteReport()
-    package var isEmpty: Bool { plan.items.isEmpty }
+    package private(set) var failure: CommandFailure?
+    package var isEmpty: Bool { plan.items.isEmpty && !repair.hasChanges }
 
     private let nginx: LocalNginx
     private let access: ServerAccess
     private let options: AdoptionOptions
     private let importer: KeyImporter
+    private let repair: SiteRepair
     private var list: SiteList
     private var plan: AdoptionPlan
 
     /// CAs limit the number of orders.
     private static var maxTestOrders: Int { 10 }
 
-    private var renewed: [SiteList.Site] { plan.items.map(\.site).filter { $0.renewal != nil } }
+    private var settings: ModuleSettings? { repair.settings == nil ? access.settings : nil }
+    private var renewed: [SiteList.Entry] { plan.items.map(\.site).filter { $0.renewal != nil } }
 
     package init(_ nginx: LocalNginx, _ access: ServerAccess, options: AdoptionOptions) throws {
         (self.nginx, self.access, self.options, list) = (nginx, access, options, try SiteList(nginx))
         importer = try KeyImporter(access)
         plan = try AdoptionPlan(nginx, list, slot: access.slot.label, options: options)
+        repair = try SiteRepair(nginx, access, importer, options, besides: plan.items)
+        plan.leave(repair.hosts)
         var files = SiteFiles(nginx, list)
         try eachItem("looking up keys") { item in
             let existing = try importer.existing(item)?.name
@@ -49,13 +54,28 @@ package final class Adoption: SiteChange {
             report.sites.append(
                 .init(site: item.title, state: .planned, key: existing ?? item.site.key, details: details))
         }
-        report.sites += untouched
-        guard !isEmpty else { return }
-        try checkReady()
+        do {
+            if !plan.items.isEmpty { try checkReady() }
+            if repair.rewritesConfiguration, !plan.items.isEmpty {
+                throw CommandFailure(.input, "sync edits the configuration first")
+            }
+        } catch let obstacle as CommandFailure where repair.hasChanges {
+            // NGINX may be unable to start before the repair.
+            let later = CommandFailure(
+                obstacle.code, obstacle.message, remedy: "Run this command again after the repair of the other sites.")
+            plan.skipped += plan.items.map { ($0.title, later) }
+            plan.items = []
+            report.sites = []
+            failure = later
+        }
+        report.sites += repair.entries + untouched
+        report.notes = repair.notes
+        if isEmpty, let idle = plan.idleRenewalOption { throw idle }
+        guard !plan.items.isEmpty else { return }
         report.notes.append(
             "The KMS is \(access.endpoint)\(access.file.map { ", and this server is \"\($0.name)\"" } ?? ""). Full handshakes will need it."
         )
-        if let settings = access.missingSettings { report.notes.append("The connection is added to \(settings.file).") }
+        if let settings { report.notes.append(settings.description) }
         if plan.items.contains(where: { $0.members[0].pair.chain.isRSA }) {
             report.notes.append("Old clients that have only RSA key exchange will no longer connect.")
         }
@@ -63,24 +83,30 @@ package final class Adoption: SiteChange {
     }
 
     package func apply() throws {
+        let repaired = try repair.apply(slot: access.slot.label)
+        failure = repaired.failure ?? failure
+        list = try SiteList(nginx)
         var files = SiteFiles(nginx, list)
         try eachItem("importing keys") { item in
             let key = try importer.key(for: item)
-            guard let reference = try access.signing.get().view(key).reference() else { throw CommandFailure.keyMismatch }
+            guard let reference = try access.signing.get().view(key).reference() else {
+                throw CommandFailure.keyMismatch
+            }
             if item.site.files.isEmpty { item.site.key = key.originalName }
             _ = try files.add(&item, reference: reference)
         }
         var verified: Set<Int> = []
         do {
-            if !isEmpty { try Transaction.run(nginx) { verified = try install(files, in: $0) } }
+            if !plan.items.isEmpty { try Transaction.run(nginx) { verified = try install(files, in: $0) } }
         } catch var failure as CommandFailure where importer.importCount > 0 {
             failure.remedy =
                 (failure.remedy.map { $0 + " " } ?? "")
                 + "The imported keys stay in the KMS, and the next run uses them."
             throw failure
         }
-        summarize(verified: verified)
-        if let note = try access.revokeImport() { report.notes.append(note) }
+        summarize(verified: verified, others: repaired.entries)
+        // The next attempt may need the permission.
+        if failure == nil, let note = try access.revokeImport() { report.notes.append(note) }
     }
 
     /// Skips the sites for which `body` fails, unless the cause concerns all or the operator has named them.
@@ -97,7 +123,8 @@ package final class Adoption: SiteChange {
             }
         }
         guard
-            (isEmpty && plan.finished.isEmpty) || (!options.sites.isEmpty && !plan.skipped.isEmpty)
+            (plan.items.isEmpty && plan.finished.isEmpty && !repair.hasSites)
+                || (!options.sites.isEmpty && !plan.skipped.isEmpty)
         else { return }
         guard let last = plan.skipped.last else {
             throw CommandFailure(
@@ -118,7 +145,7 @@ package final class Adoption: SiteChange {
                 remedy: "Start it. kmsctl finds it by \(configuration.pidFile).")
         }
         guard
-            nginx.program.hasStaticModule || !configuration.kmsModules.isEmpty
+            nginx.program?.hasStaticModule == true || !configuration.kmsModules.isEmpty
                 || !configuration.values(of: "ssl_engine").isEmpty || OwnProvider.configured != nil
         else {
             throw CommandFailure(
@@ -130,7 +157,7 @@ package final class Adoption: SiteChange {
                 .input, "NGINX would read \(nginx.directory) as a variable or a pattern",
                 remedy: "Move the configuration to another directory.")
         }
-        _ = try nginx.test()
+        try Transaction(nginx.server).test()
         guard let renewal = renewed.first?.renewal else { return }
         if options.usesTimer { try SyncTimer.checkAvailable(for: nginx) }
         try Lego(state: renewal.stateDirectory, options: LegoOptions(renewal.legoOptions)).checkReady()
@@ -142,14 +169,14 @@ package final class Adoption: SiteChange {
         let names = Set(plan.items.map(\.site.name))
         list.sites = list.sites.filter { !names.contains($0.name) } + plan.items.map(\.site)
         list.editedFiles = (list.editedFiles + files.editor.files.map(\.realPath)).unique
-        list.connection = list.connection ?? access.missingSettings
+        if let settings { list.connection = settings.record(after: list.connection) }
         try transaction.makeDirectory(nginx.directory)
-        try transaction.save(list)
-        try access.configureModule(in: transaction)
+        try list.save(nginx, in: transaction)
+        try settings?.install(in: transaction)
         try Progress.each(files.contents.sorted { $0.key < $1.key }, "writing key references") {
             try transaction.write($0.value, to: $0.key)
         }
-        if case .failed(let output) = nginx.program.test(files.pairs, of: nginx.configuration) {
+        if case .failed(let output)? = nginx.program?.test(files.pairs, of: nginx.configuration) {
             throw CommandFailure(
                 .input, "NGINX cannot load the key references: \(output)", remedy: "Check that kms-nginx is installed.")
         }
@@ -159,7 +186,8 @@ package final class Adoption: SiteChange {
             try SyncTimer.enable()
         }
         try files.editor.apply(in: transaction)
-        try transaction.testAndReload()
+        try transaction.testAndReload(nginx)
+        try ModuleSettings.checkLoaded(by: nginx)
         try handshakes.verify(nginx)
         try testRenewals()
         for file in renewed.flatMap(\.disabledFiles) {
@@ -168,22 +196,23 @@ package final class Adoption: SiteChange {
         for index in list.sites.indices where names.contains(list.sites[index].name) {
             list.sites[index].isPending = false
         }
-        try transaction.save(list)
+        try list.save(nginx, in: transaction)
         return handshakes.verified
     }
 
     private func testRenewals() throws {
         guard !renewed.isEmpty else { return }
-        let renewer = try SiteRenewer(nginx.reread(), rules: CertificateRules())
+        let renewer = try SiteRenewer(SiteHost(nginx.reread(), nil))
         // Each CA comes first once, so that all are tested.
         var servers: Set<String?> = []
         let byNovelty = Dictionary(grouping: renewed) { servers.insert($0.renewal?.server).inserted }
         let sites = ((byNovelty[true] ?? []) + (byNovelty[false] ?? [])).prefix(Self.maxTestOrders)
         try Progress.each(Array(sites), "testing renewals") { site in
             do {
-                let problem = try renewer.withRenewal(of: site, isTest: true, session: access.signing) {
+                let problem = try renewer.withRenewal(of: Site(site, nginx), isTest: true, connect: access.signing.get)
+                {
                     try $0.dryRun()
-                }?.downgrade
+                }.downgrade
                 // Let's Encrypt's test runs at its staging CA.
                 if let problem, site.renewal?.server != LegoOptions.letsEncrypt {
                     throw CommandFailure(
@@ -204,7 +233,7 @@ package final class Adoption: SiteChange {
             + plan.skipped.map { .init(site: $0.site, state: .skipped, details: [$0.failure.sentence]) }
     }
 
-    private func summarize(verified: Set<Int>) {
+    private func summarize(verified: Set<Int>, others: [SiteReport.Entry]) {
         report = SiteReport()
         for item in plan.items {
             let unverified = item.members.filter { !verified.contains($0.use.server) }.map(\.use.title)
@@ -217,7 +246,7 @@ package final class Adoption: SiteChange {
                     site: item.title, state: .adopted, key: item.site.key,
                     details: [proof] + (item.site.renewal == nil ? ["kmsctl does not renew its certificate."] : [])))
         }
-        report.sites += untouched
+        report.sites += others + untouched
         if !renewed.isEmpty {
             let tested =
                 "A test renewal succeeded for \(min(renewed.count, Self.maxTestOrders)) of \(renewed.count) certificates. "
@@ -229,7 +258,7 @@ package final class Adoption: SiteChange {
         }
         let keyFiles = list.sites.flatMap(\.edits).filter { $0.digest != nil }.map(\.source).unique.filter(
             PrivateFile.exists)
-        if !keyFiles.isEmpty {
+        if !keyFiles.isEmpty, failure == nil {
             report.notes.append("The key files are still on disk: \(Output.firstFew(keyFiles)).")
             report.notes.append(
                 "  Once the KMS has a backup, run `kmsctl nginx delete-key-files`. Until then, `kmsctl nginx adopt --undo` works."
@@ -239,6 +268,8 @@ package final class Adoption: SiteChange {
         report.notes.append(
             "Replace each key with a new one, because it has been on a disk. As the administrator, run: kmsctl key rotate \(site.key.shellWord)"
         )
+        let otherKeys = plan.items.map(\.site.key).unique.filter { $0 != site.key }
+        if !otherKeys.isEmpty { report.notes.append("  Repeat that for \(Output.firstFew(otherKeys)).") }
         report.notes.append(
             site.renewal == nil
                 ? "  Then see \"Renew a certificate\" in nginx.md." : "  The next sync then obtains its certificate.")

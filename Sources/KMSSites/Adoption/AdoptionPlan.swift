@@ -26,7 +26,7 @@ struct AdoptionPlan {
     typealias Member = (use: KeySurvey.Use, pair: KeySurvey.Pair)
 
     struct Item {
-        var site: SiteList.Site
+        var site: SiteList.Entry
         /// The blocks that have its key. There is at least one.
         var members: [Member] = []
         var clients: [OtherACMEClient] = []
@@ -40,12 +40,15 @@ struct AdoptionPlan {
     var skipped: [(site: String, failure: CommandFailure)] = []
     /// The sites that need no change.
     private(set) var finished: [String] = []
+    private var finishedRenewals: [SiteRenewal] = []
+    /// The sites whose key file is missing.
+    private var lostFiles: Set<String> = []
 
     private let nginx: LocalNginx
     private let options: AdoptionOptions
     private let slot: String
     private let challenge: HTTPChallenge
-    private let known: [String: SiteList.Site]
+    private let known: [String: SiteList.Entry]
     /// The names of sites and files that exist.
     private var takenNames: Set<String>
     private var suffixes: [String: Int] = [:]
@@ -75,6 +78,7 @@ struct AdoptionPlan {
         }
         for use in chosen {
             if case .failure(let failure)? = use.pair { skipped.append((use.title, failure)) }
+            if PrivateFile.isMissingOrEmpty(configuration.resolve(use.directive.value)) { lostFiles.insert(use.title) }
             if use.pair == nil { finished.append(use.title) }
         }
         if options.sites.isEmpty { skipUpstreamKeys() }
@@ -98,6 +102,22 @@ struct AdoptionPlan {
             }
         }
         for index in items.indices { items[index].site.hosts = items[index].site.hosts.unique }
+    }
+
+    /// Leaves these sites to the repair, which also reports them.
+    mutating func leave(_ hosts: Set<String>) {
+        finished.removeAll(where: hosts.contains)
+        skipped.removeAll { hosts.contains($0.site) && lostFiles.contains($0.site) }
+    }
+
+    /// The error for a run that changes nothing, although no site has the renewal that it asks for.
+    var idleRenewalOption: CommandFailure? {
+        guard let email = options.email, !finishedRenewals.contains(where: { $0.email == email }) else { return nil }
+        return CommandFailure(
+            .input, "--acme-email has no effect, because no site gets that renewal",
+            remedy: finishedRenewals.isEmpty
+                ? "See the reasons above, if any. A site that follows a renewal machine needs no such option."
+                : "To change a site's renewal, name it with --site.")
     }
 
     private mutating func skipUpstreamKeys() {
@@ -152,6 +172,7 @@ struct AdoptionPlan {
         if isComplete, renewal == old?.renewal, clients.isEmpty,
             !members.contains(where: { $0.pair.key.content != nil })
         {
+            if let renewal { finishedRenewals.append(renewal) }
             if let noRenewal { Output.note("\(group[0].use.title) gets no renewal. \(noRenewal)") }
             return finished += members.map(\.use.title)
         }
@@ -164,7 +185,7 @@ struct AdoptionPlan {
             items.append(
                 Item(
                     site: old
-                        ?? SiteList.Site(name: name, slot: slot, key: referenced?.key ?? name, publicKey: publicKey)))
+                        ?? SiteList.Entry(name: name, slot: slot, key: referenced?.key ?? name, publicKey: publicKey)))
         }
         items[index].members += members
         if renewal != nil, renewed == nil { items[index].site.certificate = chain.fingerprint }
@@ -211,7 +232,7 @@ struct AdoptionPlan {
                 "the ACME server of its CA \"\(chain.issuerName)\" is unknown",
                 "If there is one, specify it with --acme-server.")
         }
-        var variables = ProcessInfo.processInfo.environment.filter { $0.key.hasPrefix("LEGO_CA_") }
+        var variables = ProcessInfo.processInfo.environment.filter { SiteRenewal.isSaved(variable: $0.key) }
         variables["LEGO_CA_CERTIFICATES"] = variables["LEGO_CA_CERTIFICATES"]?.split(separator: ":").map {
             Target.absolute(String($0))
         }.joined(separator: ":")
@@ -219,7 +240,7 @@ struct AdoptionPlan {
             server: server, email: email, httpPort: hasOwnChallenge ? nil : options.httpPort,
             legoOptions: options.legoOptions,
             variables: variables.merging(current?.variables ?? [:]) { new, _ in new },
-            stateDirectory: Target.absolute(options.stateDirectory))
+            stateDirectory: Target.absolute(options.stateDirectory), usesTimer: options.usesTimer)
     }
 
     private func checkTakeover(from client: OtherACMEClient, renews: Bool, _ users: FileUsers?) throws {
@@ -237,6 +258,10 @@ struct AdoptionPlan {
 
     /// A name that every KMS accepts for a key.
     private mutating func newName(for member: Member) -> String {
+        // A site that sites.json has lost keeps its file.
+        let file = nginx.configuration.resolve(member.pair.certificate.value).realPath
+        let stem = String(file.fileName.prefix { $0 != "." })
+        if file == nginx.file(stem + ".pem"), known[stem] == nil { return stem }
         let host =
             member.use.serverNames.first { HostName.parse($0) != nil } ?? member.pair.chain.names.first?.text ?? ""
         let words = host.split { !$0.isASCII || !($0.isLetter || $0.isNumber) }
@@ -247,14 +272,6 @@ struct AdoptionPlan {
             let name = count == 1 ? base : "\(base)-\(count)"
             if takenNames.insert(name).inserted { return name }
         }
-    }
-}
-
-extension Array where Element: Hashable {
-    /// The elements in their order, without duplicates.
-    var unique: [Element] {
-        var seen: Set<Element> = []
-        return filter { seen.insert($0).inserted }
     }
 }
 

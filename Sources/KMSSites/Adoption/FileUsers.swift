@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import CommandSupport
 import KMSAdmin
 import KMSNginx
 import KMSSupport

@@ -18,7 +18,8 @@ package final class KeyFileDeletion: SiteChange {
         let users = FileUsers(nginx.configuration)
         var sessions: [String: SharedSession] = [:]
         var seen: Set<String> = []
-        try Progress.each(SiteList(nginx).sites(named: names).reversed(), "testing keys") { site in
+        let sites = try SiteList(nginx).sites(named: names)
+        try Progress.each(sites.reversed(), "testing keys") { site in
             let edits = site.edits.reversed().filter {
                 $0.digest != nil && PrivateFile.exists($0.source) && seen.insert($0.source).inserted
             }
@@ -40,11 +41,17 @@ package final class KeyFileDeletion: SiteChange {
                 ? "There is no key file to delete."
                 : "Afterwards `adopt --undo` no longer works, and neither does any other program that reads these files."
         ]
+        let unrecorded = try Inventory(nginx).sites.filter { if case .unrecorded = $0.origin { true } else { false } }
+        let unknown = sites.filter { !$0.edits.contains { $0.digest != nil } }.map(\.name) + unrecorded.map(\.name)
+        guard !unknown.isEmpty else { return }
+        if isEmpty { report.notes = [] }
+        report.notes.append(
+            "sites.json names no key file for \(Output.firstFew(unknown)). If one exists, delete it yourself.")
     }
 
     /// The file must not be the last working copy.
     private static func checkKey(
-        of site: SiteList.Site, in nginx: LocalNginx, _ users: FileUsers, _ kms: any KeyManager
+        of site: SiteList.Entry, in nginx: LocalNginx, _ users: FileUsers, _ kms: any KeyManager
     ) throws {
         guard !site.isPending else {
             throw CommandFailure(

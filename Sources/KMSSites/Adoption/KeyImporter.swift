@@ -6,7 +6,9 @@ import KMSAdmin
 import KMSChains
 import KMSClient
 import KMSModel
+import KMSNginx
 import KMSSupport
+import OpenSSLCrypto
 
 /// Imports each key once. It recognizes a key in the KMS by its public key.
 final class KeyImporter {
@@ -29,7 +31,7 @@ final class KeyImporter {
     }
 
     /// The second name is for a KMS in which another key has the first.
-    private func names(for site: SiteList.Site) throws -> [String] {
+    private func names(for site: SiteList.Entry) throws -> [String] {
         [site.key, try "\(site.key)-\(RenewalState.digest([site.publicKey, access.file?.name ?? ""]).prefix(8))"]
     }
 
@@ -70,8 +72,13 @@ final class KeyImporter {
         guard let member = item.members.first(where: { $0.pair.key.content != nil }),
             let content = member.pair.key.content
         else { throw CommandFailure.keyMismatch }
+        return try create(content, from: member.use.directive.value, names: names(for: item.site))
+    }
+
+    /// - Parameter names: the key's name, and optionally one for the case that it is taken.
+    func create(_ content: KeyFile, from path: String, names: [String]) throws -> Sobject {
         let kms = try access.importing.get()
-        var material = try ImportedKey(content, path: member.use.directive.value).material
+        var material = try ImportedKey(content, path: path).material
         defer { material.value?.withUnsafeMutableBytes { Secret.wipe($0) } }
         guard material.objType != .rsa || !kms.hasFixedAlgorithms else {
             throw CommandFailure(
@@ -79,7 +86,6 @@ final class KeyImporter {
                 remedy: "Use an EC key, or follow the manual steps in nginx.md.")
         }
         material.keyOps = [.sign, .verify]
-        let names = try names(for: item.site)
         func create(as name: String) throws -> Sobject {
             material.name = name
             let key = try kms.create(kms.request(material, group: nil))
@@ -88,7 +94,7 @@ final class KeyImporter {
         }
         do {
             return try create(as: names[0])
-        } catch let failure as CommandFailure where failure.cause == .refusal(.nameTaken) {
+        } catch let failure as CommandFailure where failure.cause == .refusal(.nameTaken) && names.count > 1 {
             return try create(as: names[1])
         } catch var failure as CommandFailure
             where failure.cause == .denied && access.file == nil

@@ -64,7 +64,7 @@ struct KeySurvey {
     }
 
     private mutating func pair(_ directive: NginxDirective, in block: NginxConfiguration.Block) throws -> Pair? {
-        if directive.value.hasPrefix("engine:") || directive.value.hasPrefix("store:") { return nil }
+        if KeySource(withoutFile: directive.value)?.isInKMS == true { return nil }
         let certificates = nginx.directives("ssl_certificate", in: block)
         let values = certificates.map(\.value) + nginx.values(of: directive.name, in: block)
         guard !values.contains(where: { $0.contains("$") || $0.hasPrefix("data:") }) else {
@@ -96,7 +96,7 @@ struct KeySurvey {
                 ? "If the site has a new key, name that file in ssl_certificate_key." : "Correct ssl_certificate.")
     }
 
-    private static func key(in path: String, passwordFile: String?) throws -> Key? {
+    static func key(in path: String, passwordFile: String?) throws -> Key? {
         let context = try ToolContext.get()
         switch try KeyFileKind(path: path) {
         case .hsmReference: return nil

@@ -7,11 +7,19 @@ package protocol SiteChange {
     var report: SiteReport { get }
     var isEmpty: Bool { get }
     func apply() throws
+    /// What makes the command fail after it has shown the result.
+    var failure: CommandFailure? { get }
+}
+
+extension SiteChange {
+    package var failure: CommandFailure? { nil }
 }
 
 package struct SiteReport: Encodable {
     package struct Entry: Encodable {
-        enum State: String, Encodable { case planned, adopted, unchanged, skipped, restored, removed, deleted }
+        enum State: String, Encodable {
+            case planned, adopted, unchanged, repaired, failed, skipped, restored, removed, deleted
+        }
 
         let site: String
         let state: State

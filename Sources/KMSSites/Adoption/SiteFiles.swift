@@ -27,15 +27,16 @@ struct SiteFiles {
 
     /// Records files and edits in the item's site, and returns a line for each edit.
     mutating func add(_ item: inout AdoptionPlan.Item, reference: String) throws -> [String] {
-        let (renews, keyFile) = (item.site.renewal != nil, item.site.keyFile)
-        let chain = renews ? try item.members[0].pair.chain.pem() : []
+        let isCombined = item.site.hasCombinedFile
+        let keyFile = item.site.keyFile
+        let chain = isCombined ? try item.members[0].pair.chain.pem() : []
         var new = [keyFile: Array(reference.utf8) + chain]
-        if renews { new[item.site.chainFile] = chain }
+        if item.site.renewal != nil { new[item.site.chainFile] = chain }
         var lines: [String?] = []
         for (use, pair) in item.members {
             lines.append(try point(use.directive, to: keyFile, &item.site))
             let source = nginx.configuration.resolve(pair.certificate.value)
-            if renews {
+            if isCombined {
                 lines.append(try point(pair.certificate, to: keyFile, &item.site))
             } else if try digest(ofKeyFile: source) != nil {
                 // NGINX must stop using this file, so that the key in it can be deleted.
@@ -47,7 +48,7 @@ struct SiteFiles {
         // An existing file may have a renewed certificate.
         for (name, content) in new where !PrivateFile.exists(path(name)) { contents[path(name)] = content }
         item.site.files = (item.site.files + new.keys.sorted()).unique
-        pairs.append((path(keyFile), renews ? path(keyFile) : item.members[0].pair.certificate.value))
+        pairs.append((path(keyFile), isCombined ? path(keyFile) : item.members[0].pair.certificate.value))
         if item.site.renewal?.httpPort != nil { contents[challenge.file] = Array(challenge.snippet.utf8) }
         for server in challenge.servers(for: item.site).sorted() where !challenge.isIncluded(in: server) {
             guard let first = nginx.configuration.blocks[server].first else { continue }
@@ -57,9 +58,37 @@ struct SiteFiles {
         return lines.compactMap(\.self).unique
     }
 
-    private func path(_ name: String) -> String { "\(nginx.directory)/\(name)" }
+    /// Points the blocks of a site that has only a key reference at one file with reference and chain.
+    ///
+    /// - Parameter content: nil if that file is current.
+    mutating func combine(_ site: Site, _ entry: inout SiteList.Entry, in blocks: [NginxSite], content: [UInt8]?) throws
+    {
+        let configuration = nginx.configuration
+        func lines(_ name: String, of block: NginxSite, with file: String) -> [NginxDirective] {
+            configuration.directives(name, in: configuration.blocks[block.block]).filter {
+                configuration.resolve($0.value).realPath == file
+            }
+        }
+        let keyLines = blocks.map { lines("ssl_certificate_key", of: $0, with: site.keyFile) }
+        guard !keyLines.contains(where: \.isEmpty) else {
+            throw CommandFailure(
+                .input,
+                "a server block uses \(site.certificateFile) without the key reference, and would keep the old certificate",
+                remedy: "Run `kmsctl nginx adopt` for that block.")
+        }
+        let name = entry.combinedFile
+        try Deployment.checkContent(of: path(name))
+        for line in keyLines.joined() + blocks.flatMap({ lines("ssl_certificate", of: $0, with: site.certificateFile) })
+        {
+            _ = try point(line, to: name, &entry)
+        }
+        entry.files = (entry.files + [name]).unique
+        contents[path(name)] = content
+    }
 
-    private mutating func point(_ directive: NginxDirective, to name: String, _ site: inout SiteList.Site) throws
+    private func path(_ name: String) -> String { nginx.file(name) }
+
+    private mutating func point(_ directive: NginxDirective, to name: String, _ site: inout SiteList.Entry) throws
         -> String?
     {
         let source = nginx.configuration.resolve(directive.value)
@@ -95,7 +124,7 @@ struct EditIndex {
     private let nginx: LocalNginx
     private var edits: [[String]: SiteList.Edit] = [:]
 
-    init(_ sites: [SiteList.Site], _ nginx: LocalNginx) {
+    init(_ sites: [SiteList.Entry], _ nginx: LocalNginx) {
         self.nginx = nginx
         for edit in sites.flatMap(\.edits) {
             let place = ["\(nginx.directory)/\(edit.target)", edit.directive, edit.file, "\(edit.ordinal)"]

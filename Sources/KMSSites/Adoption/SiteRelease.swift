@@ -22,7 +22,7 @@ package final class SiteRelease: SiteChange {
 
     private let nginx: LocalNginx
     private let purpose: Purpose
-    private let sites: [SiteList.Site]
+    private let sites: [SiteList.Entry]
     private let challenge: HTTPChallenge
     /// The list without these sites.
     private var rest: SiteList
@@ -47,6 +47,7 @@ package final class SiteRelease: SiteChange {
         editor = ConfigurationEditor(contents)
         try restore(directives)
         removeChallenges(among: directives)
+        let warnings = purpose == .undo ? try checkCertificates(Inventory(nginx, list).sites, chosen) : []
         report.sites = sites.map { site in
             let files = ["Delete \(site.files.joined(separator: ", ")) in \(nginx.directory)."]
             let restored = (site.edits.map(\.source).unique + site.disabledFiles).map { "Use \($0) again." }
@@ -58,6 +59,7 @@ package final class SiteRelease: SiteChange {
             isEmpty
             ? ["No site is adopted."]
             : editor.files.isEmpty ? [] : ["These files change: \(Output.firstFew(editor.files))."]
+        report.notes += warnings
         if purpose == .undo, !isEmpty, rest.sites.isEmpty, rest.connection != nil {
             report.notes.append(
                 "Unless NGINX still uses the KMS, kmsctl also removes the API key, CA and settings that it installed."
@@ -88,6 +90,42 @@ package final class SiteRelease: SiteChange {
             index.edit(of: $0) != nil
         }) {
             servers.insert(server)
+        }
+    }
+
+    /// Refuses to return to a revoked certificate, and returns a warning for each key that has been replaced.
+    private func checkCertificates(_ all: [Site], _ chosen: Set<String>) throws -> [String] {
+        var warnings: [String] = []
+        for site in all {
+            guard let entry = site.entry, chosen.contains(entry.name) else { continue }
+            let current = try? CertificateChain(file: site.certificateFile)
+            let originals = entry.edits.filter { !$0.isOfKey }.map(\.source).unique
+            for file in originals.isEmpty ? [site.certificateFile] : originals {
+                guard let old = try? CertificateChain(file: file) else { continue }
+                let hasSameKey = current.map { $0.publicKeyInfo == old.publicKeyInfo } ?? true
+                guard try !site.renewalState.isRevoked(old) else {
+                    throw CommandFailure(
+                        .refused, "\(file) is revoked (serial \(old.serial)), so nothing was changed",
+                        remedy: hasSameKey && current?.der != old.der
+                            ? "Copy the certificates from \(site.certificateFile) into it."
+                            : "Put a new key and its certificate into the site's original files.")
+                }
+                if !hasSameKey {
+                    warnings.append("Warning: \(site.title) returns to a key that a rotation has replaced.")
+                }
+            }
+        }
+        return warnings
+    }
+
+    /// Saves each chain that only kmsctl's files have, and says where.
+    private func keepChains() throws -> [String] {
+        try sites.filter { $0.renewal != nil }.compactMap { entry in
+            guard let chain = try? CertificateChain(file: nginx.file(entry.chainFile)),
+                chain.fingerprint != entry.certificate
+            else { return nil }
+            return
+                "The last certificate of \(entry.name) is kept in \(try Site(entry, nginx).renewalState.keep(chain))."
         }
     }
 
@@ -125,19 +163,26 @@ package final class SiteRelease: SiteChange {
         var handshakes = SiteHandshakes(nginx, blocks: servers)
         try Transaction.run(nginx) { transaction in
             try editor.apply(in: transaction)
-            try transaction.testAndReload()
+            try transaction.testAndReload(nginx)
             try handshakes.verify(nginx)
             for file in sites.flatMap(\.disabledFiles) where purpose == .undo {
                 try transaction.move(file + OtherACMEClient.disabledSuffix, to: file)
             }
         }
+        let kept = purpose == .undo ? try keepChains() : []
         try deleteFiles()
         report = SiteReport(
             sites: sites.map {
                 .init(site: Output.firstFew($0.hosts), state: purpose == .undo ? .restored : .removed, key: $0.key)
             })
+        report.notes = kept
         if !nginx.isRunning { report.notes.append("NGINX is not running. Start it.") }
-        let others = Set(rest.sites.map(\.key))
+        // An outdated sites.json can lack a file that NGINX uses.
+        let remaining = try Inventory(nginx.reread()).sites
+        let others = Set(rest.sites.map(\.key) + remaining.compactMap(\.key))
+        for key in sites.map(\.key).unique where others.contains(key) {
+            report.notes.append("NGINX still uses the key \"\(key)\". See `kmsctl nginx status`.")
+        }
         let keys = sites.map(\.key).unique.filter { !others.contains($0) }
         if !keys.isEmpty {
             report.notes.append("The keys stay in the KMS. If no other server uses them, run as the administrator:")
@@ -154,13 +199,17 @@ package final class SiteRelease: SiteChange {
     /// The list is last, so that an interrupted run can be repeated.
     private func deleteFiles() throws {
         let current = try nginx.reread()
-        let remaining = try SyncSite.all(current, list: rest)
+        let remaining = try Inventory(current, rest).sites.filter(\.isManaged)
         var state = SyncState(current)
-        if remaining.isEmpty, !needsChallenge, nginx.isDefault, SyncTimer.isEnabled() { try SyncTimer.disable() }
+        if !remaining.contains(where: { $0.hasCombinedFile && !$0.hasOwnTimer }), !needsChallenge, nginx.isDefault,
+            SyncTimer.isEnabled()
+        {
+            try SyncTimer.disable()
+        }
         try state.save(remaining, current)
         for site in sites {
-            if site.renewal != nil { try SiteRenewer.state(of: site, in: nginx.directory).forget() }
-            for name in site.files + [site.keyFile + ".previous"] {
+            if site.renewal != nil { try Site(site, nginx).renewalState.forget() }
+            for name in site.files + [Transaction.backup(of: site.keyFile)] {
                 _ = try PrivateFile.remove("\(nginx.directory)/\(name)")
             }
         }
@@ -168,7 +217,7 @@ package final class SiteRelease: SiteChange {
             unlink(challenge.file)
             for directory in challenge.directories.reversed() { rmdir(directory) }
         }
-        guard rest.sites.isEmpty else { return try Transaction.run(current) { try $0.save(rest) } }
+        guard rest.sites.isEmpty else { return try Transaction.run(current) { try rest.save(nginx, in: $0) } }
         if purpose == .undo, let connection = rest.connection { try disconnect(connection, current) }
         unlink(SiteList.path(nginx))
         rmdir(nginx.directory)
@@ -177,13 +226,7 @@ package final class SiteRelease: SiteChange {
     /// Reverts the module's configuration, unless the operator has changed those lines or NGINX still has a key in the KMS.
     private func disconnect(_ connection: SiteList.Connection, _ nginx: LocalNginx) throws {
         let configuration = nginx.configuration
-        let isUsed = (["ssl_certificate_key"] + NginxConfiguration.upstreamKeyDirectives).flatMap(configuration.values)
-            .unique.contains { value in
-                switch try? KeyFileKind(path: configuration.resolve(value)) {
-                case .reference?, .hsmReference?: true
-                default: value.hasPrefix("engine:") || value.hasPrefix("store:")
-                }
-            }
+        let isUsed = configuration.keys.contains { KeySource($0, in: configuration).isInKMS == true }
         guard !isUsed, let old = try? GivenFile(path: connection.file).bytes, old.starts(with: connection.text.utf8)
         else { return }
         let new = Array(old.dropFirst(connection.text.utf8.count))

@@ -25,14 +25,16 @@ package final class Deployment {
     private let rules: CertificateRules
     private let connect: Connect
     private let file: String
-    private var previous: String { file + ".previous" }
+    private var previous: String { Transaction.backup(of: file) }
     /// The last chain that clients were found to get.
     private var observed: CertificateChain?
     /// What was served at the start; nil if the file is new.
-    private var before: ServedCheck.Finding?
+    private var before: Served?
     private var uses: CertificateUses?
     private(set) var result: Result<Outcome, CommandFailure> = .success(.unchanged)
     package var allowsDowngrade: Bool = false
+    /// Whether an expired chain is better than none. NGINX cannot start without the file.
+    var fillsGapWithExpired: Bool = false
 
     package init(
         key: String, store: ChainStore, output: String, server: WebServer, rules: CertificateRules,
@@ -51,32 +53,28 @@ package final class Deployment {
         try writing { try PrivateFile.checkPlace(file) }
         // The agents of other sites wait, so that their tests and reloads never see an untested file.
         return try DirectoryLock.holding(Path.parent(of: file), isInherited: false) {
-            if try prepare(server.uses()) { try Self.activate([self], in: server) }
+            let transaction = Transaction(server)
+            if try prepare(server.uses(), in: transaction) { try Self.activate([self], in: transaction) }
             return try result.get()
         }
     }
 
     /// Updates the file, and returns whether the server must load it.
-    func prepare(_ uses: CertificateUses?) throws -> Bool {
+    func prepare(_ uses: CertificateUses?, in transaction: Transaction) throws -> Bool {
         (self.uses, result) = (uses, .success(.unchanged))
         try writing {
             for path in [file, previous] {
                 try PrivateFile.checkPlace(path)
-                try PrivateFile.checkContent(
-                    of: path, isOnly: "a key reference and its chain", labels: ["PKCS#11 PROVIDER URI", "CERTIFICATE"])
+                try Self.checkContent(of: path)
             }
         }
-        let installed = try? CertificateChain(file: file)
+        let installed = (try? CertificateChain(file: file)).flatMap { $0.isPlaceholder ? nil : $0 }
         let initial = installed.map(check)
         before = initial.map { observe($0.now(), by: $0) }
         if let content = try connect().closing({ try newContent($0, replacing: installed) }) {
-            try writing {
-                if !PrivateFile.exists(previous) {
-                    try PrivateFile.write((try? GivenFile(path: file).bytes) ?? [], to: previous, mode: 0o644)
-                }
-                try PrivateFile.write(content, to: file, mode: 0o644)
-            }
+            try writing { try transaction.stage(content, in: file) }
         }
+        if hasValidPredecessor { transaction.restoreOnFailure(file) }
         if !PrivateFile.exists(previous), let before, let initial {
             guard let failure = initial.failure(before) else { return false }
             if case .unused = before { throw failure }
@@ -90,40 +88,41 @@ package final class Deployment {
         return true
     }
 
+    /// Fails if the file has anything that a deployment must not overwrite.
+    static func checkContent(of path: String) throws {
+        try PrivateFile.checkContent(
+            of: path, isOnly: "a key reference and its chain", labels: ["PKCS#11 PROVIDER URI", "CERTIFICATE"])
+    }
+
     /// Tests and reloads once, and sets the result of each prepared deployment.
     ///
     /// - Returns: false if the configuration test failed.
     @discardableResult
-    static func activate(_ all: [Deployment], in server: WebServer) throws -> Bool {
-        let seconds: Int
+    static func activate(_ all: [Deployment], in transaction: Transaction) throws -> Bool {
         do {
-            seconds = try server.test()
+            try transaction.test()
         } catch {
-            for one in all { one.conclude { throw try one.rollBack(after: error) } }
+            for one in all { one.result = .failure(one.rejection(by: error)) }
+            try transaction.rollBack()
             return false
         }
-        let uses = try server.uses()
-        let nginx =
-            all.contains { uses?.isDynamic == true || uses?.contains($0.file) == true } ? uses?.configuration : nil
-        func reload() throws -> WebServer.Reload {
-            do {
-                return try server.reload(nginx, seconds: seconds)
-            } catch {
-                throw CommandFailure(
-                    .unreachable,
-                    "\(Output.firstFew(all.map(\.file))) is installed, but the reload command \(error.reason)",
-                    remedy: "Start the server if it is stopped. The next run reloads it.")
-            }
+        let uses = try transaction.server.uses()
+        let isUsed = all.contains { uses?.isDynamic == true || uses?.contains($0.file) == true }
+        let reload: Reload
+        do {
+            reload = try transaction.reload(watching: isUsed ? uses?.configuration : nil)
+        } catch var failure {
+            failure.message = "\(Output.firstFew(all.map(\.file))) is installed, but \(failure.message)"
+            throw failure
         }
-        let first = try reload()
-        var restored: [Deployment] = []
+        var broken: [Deployment] = []
         for one in all {
             one.uses = uses
-            one.conclude { try one.confirm(first) { restored.append(one) } }
+            one.conclude { try one.confirm(reload) { broken.append(one) } }
         }
-        guard !restored.isEmpty else { return true }
-        let second = try reload()
-        for one in restored { _ = try one.check(CertificateChain(file: one.file)).after(second) }
+        if !broken.isEmpty, let second = try transaction.rollBack(only: Set(broken.map(\.file))) {
+            for one in broken { _ = try one.check(CertificateChain(file: one.file)).after(second) }
+        }
         return true
     }
 
@@ -131,7 +130,7 @@ package final class Deployment {
         result = Result(catching: body).mapError { CommandFailure($0) }
     }
 
-    private func confirm(_ reload: WebServer.Reload, onRestore: () -> Void) throws -> Outcome {
+    private func confirm(_ reload: Reload, rollBack: () -> Void) throws -> Outcome {
         let check = check(try CertificateChain(file: file))
         let finding = observe(check.after(reload), by: check)
         var outcome = Outcome.installed
@@ -141,11 +140,11 @@ package final class Deployment {
         // NGINX can neither name a file nor start with it before it exists.
         case (.unused, nil), (.stopped, nil):
             if let failure = check.failure(finding) { Output.note("\(failure.message). \(failure.remedy ?? "")") }
-        case (.handshakeFailed(let probe, let reason), .served?) where try restore():
-            onRestore()
+        case (.handshakeFailed(let probe, let failure), .served?) where hasValidPredecessor:
+            rollBack()
             throw CommandFailure(
                 .unreachable,
-                "with the new certificate, the handshake with \(probe.text) failed: \(reason); \(file) was rolled back",
+                "with the new certificate, the handshake with \(probe.text) failed: \(failure.reason); \(file) was rolled back",
                 remedy: "See the server's error log, and run `kmsctl doctor`. The next run tries again.")
         default: if let failure = check.failure(finding) { throw failure }
         }
@@ -157,7 +156,7 @@ package final class Deployment {
         ServedCheck(file: file, chain: chain, server: server, uses: uses)
     }
 
-    private func observe(_ finding: ServedCheck.Finding, by check: ServedCheck) -> ServedCheck.Finding {
+    private func observe(_ finding: Served, by check: ServedCheck) -> Served {
         switch finding {
         case .served: observed = check.chain
         case .other(_, let other): observed = other
@@ -168,14 +167,16 @@ package final class Deployment {
     }
 
     /// Returns nil if the file is up to date.
-    private func newContent(_ kms: any KeyManager, replacing installed: CertificateChain?) throws -> [UInt8]? {
+    func newContent(_ kms: any KeyManager, replacing installed: CertificateChain?) throws -> [UInt8]? {
         let chain = try store.current(name, kms)
         if kms.isAtFallbackNode, let installed, installed.expiry > chain.expiry {
             Output.note("the standby KMS has an older certificate, which is ignored")
             return nil
         }
         guard let key = try kms.version(ofKey: name, for: chain), let reference = try kms.view(key).reference() else {
-            throw CommandFailure.keyMismatch
+            var failure = CommandFailure.keyMismatch
+            failure.message += ": the KMS has no version of \"\(name)\" for serial \(chain.serial)"
+            throw failure
         }
         guard key.isUsable else {
             throw CommandFailure(
@@ -183,7 +184,8 @@ package final class Deployment {
                 remedy: "Enable it, or obtain a certificate for an active key.")
         }
         let replacement = Replacement(of: installed, by: chain, rules: rules)
-        if let flaw = replacement.flaw { throw CommandFailure(flaw) }
+        let fillsGap = fillsGapWithExpired && installed == nil && chain.expiry < rules.now
+        if !fillsGap, let flaw = replacement.flaw { throw CommandFailure(flaw) }
         let content = Array(reference.utf8) + (try replacement.chain.pem())
         guard (try? GivenFile(path: file).bytes) != content else { return nil }
         if let installed, !allowsDowngrade, let problem = replacement.downgrade {
@@ -191,7 +193,9 @@ package final class Deployment {
         }
         if installed == nil, server.isNginx {
             // The operator is about to switch the site to this file. Of several blocks, any may be the intended one.
-            let problems = check(chain).configured.map { downgrade(from: $0, to: chain) }
+            let problems = check(chain).configured.filter { !$0.chain.isPlaceholder }.map {
+                downgrade(from: $0, to: chain)
+            }
             if let problem = problems.first ?? nil, !problems.contains(where: { $0 == nil }) { throw refusal(problem) }
         }
         if let notice = replacement.notice { Output.note(notice) }
@@ -232,19 +236,16 @@ package final class Deployment {
         )
     }
 
-    /// Returns false if there is no valid predecessor. Otherwise two sites without a usable file would undo each
-    /// other's repair forever.
-    private func restore() throws -> Bool {
-        guard let old = try? CertificateChain(file: previous), old.expiry > rules.now else { return false }
-        try writing { guard rename(previous, file) == 0 else { throw PrivateFile.failure(file) } }
-        return true
+    /// Only a valid chain is restored. Otherwise two sites without a usable file would undo each other's repair forever.
+    private var hasValidPredecessor: Bool {
+        (try? CertificateChain(file: previous)).map { $0.expiry > rules.now } ?? false
     }
 
-    private func rollBack(after test: Subprocess.Failure) throws -> CommandFailure {
-        let outcome = try restore() ? "rolled back" : "kept, because it has no valid predecessor"
+    private func rejection(by test: CommandFailure) -> CommandFailure {
+        let outcome = hasValidPredecessor ? "rolled back" : "kept, because it has no valid predecessor"
         return CommandFailure(
-            .input, "the configuration test \(test.reason); \(file) was \(outcome)",
-            remedy: "Fix the error above. The next run tries again.")
+            test.code, "\(test.message); \(file) was \(outcome)",
+            remedy: "\(test.remedy ?? "") The next run tries again.")
     }
 
     /// Gives file errors the agents' exit code for them.

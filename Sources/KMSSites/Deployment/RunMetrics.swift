@@ -8,6 +8,7 @@ package struct RunMetrics {
     private let prefix: String
     private let labels: String
     private let values: [Int64?]
+    var state: SiteState?
 
     private static let gauges: [(name: String, help: String)] = [
         ("success", "Whether the last run succeeded."),
@@ -40,6 +41,12 @@ package struct RunMetrics {
                 }
                 if !lines.isEmpty { text += "# HELP \(name) \(gauge.help)\n# TYPE \(name) gauge\n" + lines.joined() }
             }
+        }
+        let states = all.compactMap { site in
+            site.state.map { "kms_site_state\(site.labels.dropLast()),state=\"\($0.rawValue)\"} 1\n" }
+        }
+        if !states.isEmpty {
+            text += "# HELP kms_site_state The state of the site.\n# TYPE kms_site_state gauge\n" + states.joined()
         }
         // The directory may be writable for others, so a symbolic link is replaced and not followed.
         try PrivateFile.replace(file, with: Array(text.utf8), mode: 0o644)

@@ -19,10 +19,19 @@ struct SiteList: Codable {
         let source: String
         /// The SHA-256 of the source, if that has a private key.
         let digest: String?
+
+        struct Line: Hashable {
+            let file: String
+            let directive: String
+            let ordinal: Int
+        }
+
+        var line: Line { Line(file: file, directive: directive, ordinal: ordinal) }
+        var isOfKey: Bool { directive == "ssl_certificate_key" }
     }
 
     /// A key with a reference file, or a certificate that kmsctl renews.
-    struct Site: Codable {
+    struct Entry: Codable {
         let name: String
         let slot: String
         var key: String
@@ -40,7 +49,10 @@ struct SiteList: Codable {
         /// Whether an interrupted command has left it unverified.
         var isPending: Bool = true
 
-        var keyFile: String { name + (renewal == nil ? ".key" : ".pem") }
+        /// Whether one file has key reference and chain. Otherwise the certificate file is the operator's.
+        var hasCombinedFile: Bool { renewal != nil || files.contains(combinedFile) }
+        var combinedFile: String { name + ".pem" }
+        var keyFile: String { hasCombinedFile ? combinedFile : name + ".key" }
         var chainFile: String { name + ".crt" }
     }
 
@@ -52,7 +64,7 @@ struct SiteList: Codable {
     }
 
     private var format: Int = 1
-    var sites: [Site] = []
+    var sites: [Entry] = []
     var editedFiles: [String] = []
     var connection: Connection?
 
@@ -70,13 +82,13 @@ struct SiteList: Codable {
         self = list
     }
 
-    func encoded() throws -> [UInt8] {
+    func save(_ nginx: LocalNginx, in transaction: Transaction) throws {
         let encoder = JSONEncoder()
         encoder.outputFormatting = [.prettyPrinted, .sortedKeys, .withoutEscapingSlashes]
-        return Array(try encoder.encode(self))
+        try transaction.write(Array(encoder.encode(self)), to: Self.path(nginx), mode: 0o600)
     }
 
-    func sites(named names: [String]) throws -> [Site] {
+    func sites(named names: [String]) throws -> [Entry] {
         try sites.selected(by: names, what: "adopted site") { [$0.name] + $0.hosts }
     }
 }

@@ -30,22 +30,29 @@ package final class Lego: ACMEClient {
 
     package func advice(on chain: CertificateChain?) -> RenewalAdvice {
         // The same CAs that lego trusts.
-        let files = Environment.value("LEGO_CA_CERTIFICATES")?.split(separator: ":")
+        let files = options.variable("LEGO_CA_CERTIFICATES")?.split(separator: ":")
         var tls = TLSOptions(authorities: files?.flatMap { (try? KeyFileInput.authorities(String($0))) ?? [] })
         tls.addsSystemAuthorities = ["1", "t", "true"].contains(
-            Environment.value("LEGO_CA_SYSTEM_CERT_POOL")?.lowercased())
-        tls.serverName = Environment.value("LEGO_CA_SERVER_NAME")
-        return RenewalAdvice(directory: server, chain: chain, tls: tls)
+            options.variable("LEGO_CA_SYSTEM_CERT_POOL")?.lowercased())
+        tls.serverName = options.variable("LEGO_CA_SERVER_NAME")
+        return RenewalAdvice(directory: server, chain: chain, tls: tls, proxy: .fromEnvironment(options.variable))
     }
 
     package func checkReady() throws {
-        version = try installedVersion()
         for account in Self.paths(in: accounts).flatMap(Self.paths) {
             // lego writes these in place. If it is killed or the disk is full, they stay empty and every run fails.
             for path in Self.keys(in: account) + Self.keys(in: account + "/keys") + [account + "/account.json"] {
                 var status = stat()
                 if lstat(path, &status) == 0, status.st_size == 0 { rename(path, path + ".empty") }
             }
+        }
+        try checkInstallation()
+    }
+
+    /// Whether lego runs, and can read its accounts. This changes nothing.
+    package func checkInstallation() throws {
+        version = try installedVersion()
+        for account in Self.paths(in: accounts).flatMap(Self.paths) {
             // lego 5 would replace the registration, and the old account could no longer revoke its certificates.
             if version == 5, Self.keys(in: account).isEmpty, !Self.keys(in: account + "/keys").isEmpty {
                 throw CommandFailure(

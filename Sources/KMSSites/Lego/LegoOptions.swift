@@ -12,8 +12,8 @@ package struct LegoOptions {
     }
 
     private var options: [Option] = []
-    /// The only variables that a DNS provider or a hook gets; nil for no such limit.
-    var variables: Set<String>?
+    /// The environment of the renewal; nil for this process's.
+    private let variables: [String: String]?
 
     static var letsEncrypt: String { "https://acme-v02.api.letsencrypt.org/directory" }
     private static var letsEncryptStaging: String { "https://acme-staging-v02.api.letsencrypt.org/directory" }
@@ -37,7 +37,8 @@ package struct LegoOptions {
         "http-timeout", "tls-skip-verify", "user-agent",
     ]
 
-    package init(_ words: [String]) throws {
+    package init(_ words: [String], variables: [String: String]? = nil) throws {
+        self.variables = variables
         let own = [
             "renew", "--new-key", "--force", "--domain", "--metrics-file", "--dry-run", "--allow-downgrade", "--serial",
             "--previous", "--reason", "--yes", "--state", "--chain-file",
@@ -64,7 +65,7 @@ package struct LegoOptions {
             options.append(option)
         }
         // lego 4 knows no short names, and 4.9 ignores the variable.
-        if let given = value(of: "server", "s") ?? Environment.value("LEGO_SERVER") {
+        if let given = value(of: "server", "s") ?? variable("LEGO_SERVER") {
             set(
                 server: ["letsencrypt": Self.letsEncrypt, "letsencrypt-staging": Self.letsEncryptStaging][given]
                     ?? given)
@@ -81,7 +82,13 @@ package struct LegoOptions {
         let provider = value(of: "dns") ?? value(of: "http.s3-bucket").map { _ in "s3" }
         let all = ChildEnvironment.lego(
             provider: provider, runsScript: provider == "exec" || options.contains { $0.name.hasSuffix("-hook") })
-        return variables.map(all.limited) ?? all
+        return all.selecting(from: variables)
+    }
+
+    /// Returns nil if it is unset or empty.
+    func variable(_ name: String) -> String? {
+        guard let variables else { return Environment.value(name) }
+        return variables[name].flatMap { $0.isEmpty ? nil : $0 }
     }
 
     /// A test must neither spend Let's Encrypt's rate limit nor hand its certificate to a hook.

@@ -19,6 +19,14 @@ package final class Renewal {
         package var allowsDowngrade: Bool = false
 
         package init() {}
+
+        func droppedNames(of current: CertificateChain?) -> CommandFailure? {
+            guard !allowsDowngrade, !names.isEmpty, let dropped = current?.names.notCovered(by: names), !dropped.isEmpty
+            else { return nil }
+            return CommandFailure(
+                .issuance, "--domain lacks \(dropped.text), which the current certificate has", cause: .invalidRequest,
+                remedy: "Omit --domain to keep the names. To remove a name, add --force and --allow-downgrade.")
+        }
     }
 
     private let keyName: String
@@ -28,13 +36,14 @@ package final class Renewal {
     private let state: RenewalState
     private var record: RenewalState.Record = RenewalState.Record()
     private var rules: CertificateRules
-    private var advice: RenewalAdvice = RenewalAdvice()
+    private(set) var advice: RenewalAdvice = RenewalAdvice()
     private let connect: Connect
     package var onRotation: () -> Void = {}
     /// The KMS's clock, which is asked if the CA's is unknown.
     package var kmsTime: () -> Int64? = { nil }
     /// The stored chain, once it is known.
     package private(set) var current: CertificateChain?
+    package var server: String { acme.server }
     var names: [AlternativeName] { options.names }
 
     /// How long a replaced key outlives its certificate, in seconds.
@@ -134,7 +143,7 @@ package final class Renewal {
         else { return true }
         let certificate = try ServerCertificate(current.certificates, rules: rules)
         if let window = advice.window { record.suggestedTime = certificate.renewalTime(in: window) }
-        var due = record.suggestedTime ?? certificate.renewalTime
+        var due = record.renewalTime(of: current, at: acme.server)
         // A CA that wants every new certificate replaced gets at most five orders a day.
         let recent = record.advisedOrders.filter((rules.now - 86_400...rules.now + 3_600).contains)
         if recent.count == 2, due <= rules.now {
@@ -155,13 +164,7 @@ package final class Renewal {
         return true
     }
 
-    private var droppedNames: CommandFailure? {
-        guard !options.allowsDowngrade, let dropped = current?.names.notCovered(by: options.names), !dropped.isEmpty
-        else { return nil }
-        return CommandFailure(
-            .issuance, "--domain lacks \(dropped.text), which the current certificate has",
-            remedy: "Omit --domain to keep the names. To remove a name, add --force and --allow-downgrade.")
-    }
+    private var droppedNames: CommandFailure? { options.droppedNames(of: current) }
 
     private func renew(_ key: Sobject) throws {
         if let failure = droppedNames { throw failure }

@@ -14,6 +14,8 @@ package struct RenewalAdvice {
     package var clockOffset: Int64?
     /// When to renew, in seconds since 1970.
     package var window: ClosedRange<Int64>?
+    /// Why the CA's directory could not be read.
+    package var outage: String?
 
     package init(clockOffset: Int64? = nil, window: ClosedRange<Int64>? = nil) {
         (self.clockOffset, self.window) = (clockOffset, window)
@@ -26,13 +28,23 @@ package struct RenewalAdvice {
         let suggestedWindow: Window
     }
 
-    init(directory url: String, chain: CertificateChain?, tls: TLSOptions) {
-        guard let response = Self.get(url, tls) else { return }
+    init(directory url: String, chain: CertificateChain?, tls: TLSOptions, proxy: ProxySettings) {
+        // lego 5 also takes the short name of a CA.
+        guard url.hasPrefix("https://") else { return }
+        let response: HTTPResponse
+        do {
+            response = try Self.get(url, tls, proxy)
+        } catch {
+            outage =
+                (error as? TransportError)?.message.replacing("the KMS", with: "the CA")
+                ?? CommandFailure(error).message
+            return
+        }
         clockOffset = response.serverTime.map { Int64($0) - Timestamp.now.seconds }
         guard let id = chain.flatMap(Self.identifier),
             let base = try? JSONDecoder().decode(Directory.self, from: Data(response.body)).renewalInfo
         else { return }
-        window = Self.get(base + (base.hasSuffix("/") ? "" : "/") + id, tls).flatMap { Self.window(in: $0.body) }
+        window = try? Self.window(in: Self.get(base + (base.hasSuffix("/") ? "" : "/") + id, tls, proxy).body)
     }
 
     /// Section 4.1: the issuer's key identifier and the serial number, both in base64url.
@@ -55,14 +67,16 @@ package struct RenewalAdvice {
         return start...end
     }
 
-    private static func get(_ url: String, _ tls: TLSOptions) -> HTTPResponse? {
-        guard url.hasPrefix("https://") else { return nil }
+    private static func get(_ url: String, _ tls: TLSOptions, _ proxy: ProxySettings) throws -> HTTPResponse {
+        guard url.hasPrefix("https://") else { throw CommandFailure(.invalidResponse, "it is no HTTPS URL") }
         let slash = url.dropFirst("https://".count).firstIndex(of: "/") ?? url.endIndex
         var options = TransportOptions(endpoint: String(url[..<slash]))
         (options.tls, options.maximumResponseBytes) = (tls, 64 << 10)
+        options.proxy = proxy
         var request = HTTPRequest(.get, "/" + url[slash...].dropFirst(), isRepeatable: false)
         request.isProbe = true
-        let response = try? CurlTransport(options).perform(request, deadline: Deadline(milliseconds: 10_000))
-        return response?.status == 200 ? response : nil
+        let response = try CurlTransport(options).perform(request, deadline: Deadline(milliseconds: 10_000))
+        guard response.status == 200 else { throw CommandFailure(.invalidResponse, "HTTP status \(response.status)") }
+        return response
     }
 }

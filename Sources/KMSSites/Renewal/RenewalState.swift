@@ -21,6 +21,13 @@ package struct RenewalState {
         /// The times of the last two orders, if the CA had asked for them.
         var advisedOrders: [Int64] = []
         var backoff: OrderBackoff = OrderBackoff()
+
+        /// When a chain is due, by the CA's last advice or else by its lifetime. With another CA, it is due immediately.
+        func renewalTime(of chain: CertificateChain, at configured: String?) -> Int64 {
+            guard certificate == chain.fingerprint else { return chain.renewalTime }
+            let hasOtherCA = configured != nil && configured != server
+            return hasOtherCA ? chain.validity.lowerBound : suggestedTime ?? chain.renewalTime
+        }
     }
 
     private let directory: String
@@ -89,6 +96,14 @@ package struct RenewalState {
     func chains(in path: String) -> [CertificateChain] {
         ((try? GivenFile.names(inFolder: path + "/certificates")) ?? []).filter { $0.hasSuffix(".crt") }
             .compactMap { try? CertificateChain(file: "\(path)/certificates/\($0)") }
+    }
+
+    /// Saves the chain of a site that kmsctl no longer manages, and returns the file's path.
+    func keep(_ chain: CertificateChain) throws -> String {
+        let path = "\(own)/\(site)-\(chain.fingerprint.prefix(8)).crt"
+        try PrivateFile.makeFolder(of: path)
+        try PrivateFile.replace(path, with: chain.pem(), mode: 0o644)
+        return path
     }
 
     // MARK: Revocations

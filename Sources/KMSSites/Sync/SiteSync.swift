@@ -1,166 +1,231 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
-import FortanixAPI
 import KMSAdmin
 import KMSChains
-import KMSModel
 import KMSNginx
 import KMSSupport
+import OpenSSLCrypto
 
-/// One run of `kmsctl nginx sync`: it renews and deploys all sites, with one login per slot and one reload.
+/// One run of `kmsctl nginx sync`: it observes each site, takes the steps of its status, and observes it again.
 ///
 /// The listing and the local files show which sites have changed. A fixed number of the others is checked in turn, for
 /// what only the CA, a handshake or a single lookup shows.
 package final class SiteSync {
-    package struct Event {
-        package let site: String
-        package let file: String
-        /// The new chain that is served.
-        package let result: Result<CertificateChain?, CommandFailure>
+    package struct Options {
+        package var renewal: Renewal.Options = Renewal.Options()
+        /// Whether each site gets a full check, as when the operator has named it.
+        package var checksAll: Bool = false
+        package var ordersCertificates: Bool = true
+        package var metricsFile: String?
+
+        package init() {}
+
+        var asksForRenewal: Bool { renewal.isForced || !renewal.names.isEmpty }
     }
 
-    private typealias Job = (site: SyncSite, deployment: Deployment)
+    package struct Outcome {
+        package fileprivate(set) var status: SiteStatus
+        fileprivate let depth: Observer.Depth
+        /// The step that changed what NGINX has loaded.
+        package fileprivate(set) var completed: SiteStep?
+        /// A step can fail although the site is well, as with `--force`.
+        fileprivate var error: CommandFailure?
 
-    private let nginx: LocalNginx
-    private let server: WebServer
-    private let uses: CertificateUses
-    private let rules: CertificateRules
-    private let renewer: SiteRenewer
-    private let options: Renewal.Options
-    private var state: SyncState
+        package var site: Site { status.site }
+        package var failure: CommandFailure? { status.severity == .failure ? status.problem : error }
+    }
+
+    private let observer: Observer
+    private let options: Options
+    private var outcomes: [Outcome] = []
+    private lazy var renewer: SiteRenewer = SiteRenewer(observer.host)
     /// Later renewals wait for the next run, so that the finished ones are deployed.
     private let renewalDeadline: Deadline = Deadline(milliseconds: 600_000)
 
     private static var maxRoutineChecks: Int { 16 }
+    private var now: Int64 { observer.host.rules.now }
 
-    package init(_ nginx: LocalNginx, options: Renewal.Options, metricsFile: String?) throws {
-        (self.nginx, self.options, server, uses) = (nginx, options, nginx.server, CertificateUses(nginx.configuration))
-        rules = try CertificateRules()
-        renewer = try SiteRenewer(nginx, rules: rules)
-        state = SyncState(nginx)
-        state.metricsFile =
-            metricsFile.map(Target.absolute) ?? state.metricsFile.flatMap { PrivateFile.exists($0) ? $0 : nil }
+    package init(_ observer: Observer, options: Options) {
+        self.observer = observer
+        self.options = options
     }
 
-    /// Returns what has changed or failed.
-    package func run(sites names: [String], _ connection: ConnectionOptions) throws -> [Event] {
-        let all = try SyncSite.all(nginx)
-        let sites = try all.selected(
-            by: names, what: "site with renewal", hint: " `kmsctl nginx adopt --acme-email` adds renewal."
-        ) {
-            [$0.name] + ($0.served?.names.map(\.text) ?? [])
-        }
-        var jobs: [Job] = []
-        for (slot, sites) in Dictionary(grouping: sites, by: \.slot)
-        where connection.slot == nil || connection.slot == slot {
-            do {
-                jobs += try renew(sites, isNamed: !names.isEmpty, SharedSession(slot: slot, connection))
-            } catch {
-                for site in sites { site.deployment = .failure(CommandFailure(error)) }
-            }
-        }
-        // The per-site agents lock this directory.
-        let shared = Path.parent(of: nginx.directory)
-        if Path.isTaken(shared + "/.kmsctl.lock"), shared != nginx.lockDirectory.realPath {
-            try DirectoryLock.holding(shared, isInherited: false) { deploy(jobs) }
-        } else {
-            deploy(jobs)
-        }
-        for (site, deployment) in jobs { site.served = deployment.served }
-        checkFallbacks(of: jobs.map(\.site), connection)
-        for site in sites { state[site].hasDeploymentFailed = (try? site.deployment.get()) == nil }
-        try state.save(all, nginx)
-        return sites.filter { $0.failure != nil || (try? $0.deployment.get()) != .unchanged }.map {
-            Event(site: $0.name, file: $0.file, result: $0.failure.map { .failure($0) } ?? .success($0.served))
+    /// Returns each site's status, and the steps that `run` would take. It changes nothing, and does not ask the CA.
+    package func plan(_ sites: [Site]) throws -> [(status: SiteStatus, steps: [SiteStep])] {
+        try observe(sites)
+        return try outcomes.map(\.status).map { status in
+            if let failure = options.renewal.droppedNames(of: status.observation.storedChain) { throw failure }
+            let certified = Set(options.renewal.names.isEmpty ? [] : status.observation.storedChain?.names ?? [])
+            let isAsked = options.renewal.isForced || !certified.isSuperset(of: options.renewal.names)
+            let steps = isAsked && canRenew(status) ? [.renew] : status.steps
+            return (status, steps.contains(where: \.changesStore) ? (steps + [.deploy]).unique : steps)
         }
     }
 
-    private func checkFallbacks(of sites: [SyncSite], _ connection: ConnectionOptions) {
-        for (slot, sites) in Dictionary(grouping: sites.filter { $0.failure == nil }, by: \.slot) {
-            var connection = connection
-            connection.slot = slot
-            guard let fallback = FallbackSlot(of: try? connection.target(for: .module).slot, connection) else {
-                continue
+    package func run(_ sites: [Site]) throws -> [Outcome] {
+        try observe(sites)
+        for index in outcomes.indices where outcomes[index].depth == .full {
+            // The last failure stays if this run does not repeat its step.
+            let isRepeated = options.ordersCertificates || observer.record[outcomes[index].site].failure?.step != .renew
+            if isRepeated { observer.record[outcomes[index].site].failure = nil }
+            if outcomes[index].site.isRenewedBySync { updateStore(index) }
+        }
+        try updateNginx()
+        try save()
+        return outcomes
+    }
+
+    // MARK: Observing
+
+    private func observe(_ sites: [Site]) throws {
+        if options.asksForRenewal, let site = sites.first(where: { !$0.isRenewedBySync }) {
+            throw site.notRenewedBySync
+        }
+        var routineChecks: [String?: Int] = [:]
+        func lastCheck(_ site: Site) -> Int64 {
+            observer.record[site].checked > now ? 0 : observer.record[site].checked
+        }
+        outcomes = sites.sorted { lastCheck($0) < lastCheck($1) }.map { site in
+            let quick = observer.status(of: site, .quick)
+            // Handshakes would only wait for the same outage.
+            if case .unavailable = quick.observation.kms, !options.checksAll {
+                return Outcome(status: quick, depth: .quick)
             }
-            for site in sites {
-                do { try fallback.check(site.served, ofKey: site.key) } catch {
-                    site.deployment = .failure(CommandFailure(error))
+            if !isUrgent(quick) {
+                let isDue = quick.observation.keys == nil || isStale(lastCheck(site))
+                guard isDue, routineChecks[site.slot, default: 0] < Self.maxRoutineChecks else {
+                    return Outcome(status: quick, depth: .quick)
                 }
+                routineChecks[site.slot, default: 0] += 1
             }
+            return Outcome(status: observer.status(of: site, .full), depth: .full)
         }
     }
 
-    /// Renews the sites of one slot that are due, and returns those to deploy.
-    private func renew(_ sites: [SyncSite], isNamed: Bool, _ session: SharedSession) throws -> [Job] {
-        let kms = try session.get()
-        let listing =
-            kms.hasPagedInventory
-            ? Dictionary(try kms.inventory().map { ($0.name ?? "", $0) }) { first, _ in first } : nil
-        let now = rules.now
-        func isStale(_ time: Int64) -> Bool { !(now - 3_600...now).contains(time) }
-        func age(_ site: SyncSite) -> Int64 { state[site].checked > now ? 0 : state[site].checked }
-        var (jobs, routineChecks): ([Job], Int) = ([], 0)
-        for site in sites.sorted(by: { age($0) < age($1) }) {
-            if let obstacle = site.obstacle {
-                site.deployment = .failure(obstacle)
-                continue
-            }
-            let last = state[site]
-            let due = site.local.flatMap { try? ServerCertificate($0.certificates, rules: rules).renewalTime } ?? .max
-            let isUrgent =
-                isNamed || last.hasRenewalFailed || site.hasKeyChanged(in: listing)
-                || (due <= now && (last.checkedAtCA < due || isStale(last.checkedAtCA)))
-            if !isUrgent, !last.hasDeploymentFailed, site.served?.validity.contains(now) == true,
-                !site.hasChainChanged(in: listing, kms)
-            {
-                guard routineChecks < Self.maxRoutineChecks, listing == nil || isStale(last.checked) else { continue }
-                routineChecks += 1
-            }
-            if let adopted = site.adopted, isUrgent || isStale(last.checkedAtCA) {
-                guard !renewalDeadline.isOver else { continue }
-                do {
-                    try renewer.withRenewal(of: adopted, options, session: session) {
-                        if try $0.run() { site.local = $0.current }
-                    }
-                } catch {
-                    site.renewalFailure = CommandFailure(error)
-                }
-                (state[site].checkedAtCA, state[site].hasRenewalFailed) = (now, site.renewalFailure != nil)
-                if let failure = site.renewalFailure, failure.endsRun { throw failure }
-            }
-            state[site].checked = now
-            let deployment = Deployment(
-                key: site.key, store: site.store, output: site.file, server: server, rules: rules, connect: session.get)
-            deployment.allowsDowngrade = options.allowsDowngrade
-            jobs.append((site, deployment))
-        }
-        return jobs
+    private func isUrgent(_ status: SiteStatus) -> Bool {
+        // KMS_NGINX_POLL_SECONDS is the interval for each site.
+        if case .container = status.site.origin, status.observation.keys == nil { return true }
+        return options.checksAll || status.isSuspect
     }
 
-    private func deploy(_ jobs: [Job]) {
-        // After an outage, the other sites of that slot do not wait for their own timeouts.
-        var outages: [String?: CommandFailure] = [:]
-        let changed = jobs.filter { site, deployment in
+    private func isStale(_ time: Int64) -> Bool { !(now - 3_600...now).contains(time) }
+
+    private func observeAgain(_ index: Int, as site: Site? = nil) {
+        let site = site ?? outcomes[index].site
+        observer.forget(site)
+        outcomes[index].status = observer.status(of: site, .full)
+    }
+
+    private func fail(_ index: Int, at step: SiteStep, _ failure: CommandFailure) {
+        guard outcomes[index].error == nil else { return }
+        outcomes[index].error = failure
+        observer.record[outcomes[index].site].failure = SyncState.Failure(
+            step: step, code: failure.code, message: failure.message, remedy: failure.remedy)
+    }
+
+    // MARK: The store
+
+    private func updateStore(_ index: Int) {
+        guard let slot = observer.slot(of: outcomes[index].site) else { return }
+        func take(_ step: SiteStep, _ body: (SiteStatus) throws -> Bool) {
             do {
-                if let outage = outages[site.slot] { throw outage }
-                return try deployment.prepare(uses)
+                guard try body(outcomes[index].status) else { return }
             } catch {
-                let failure = CommandFailure(error)
-                site.deployment = .failure(failure)
-                if failure.endsRun { outages[site.slot] = failure }
-                return false
+                slot.notice(CommandFailure(error))
+                fail(index, at: step, CommandFailure(error))
             }
+            observeAgain(index)
         }
-        guard !changed.isEmpty else { return }
-        do {
-            let hasPassed = try Deployment.activate(changed.map(\.deployment), in: server)
-            for (site, deployment) in changed { site.deployment = deployment.result }
-            // One file that NGINX rejects must not hold back the others.
-            guard !hasPassed, changed.count > 1, (try? server.test()) != nil else { return }
-            deploy(Array(changed.prefix(changed.count / 2)))
-            deploy(Array(changed.dropFirst(changed.count / 2)))
-        } catch {
-            for job in changed { job.site.deployment = .failure(CommandFailure(error)) }
+        if outcomes[index].status.steps.contains(.restore) { take(.restore) { try restore($0, slot) } }
+        if asksCA(outcomes[index].status) { take(.renew) { try renew($0, slot) } }
+    }
+
+    private func restore(_ status: SiteStatus, _ slot: SlotView) throws -> Bool {
+        guard var chain = status.observation.restorableChain, let name = status.site.key,
+            let key = try slot.version(of: name, for: chain)
+        else { return false }
+        chain.notes.isRestored = status.observation.storedChain == nil ? nil : true
+        try status.site.store?.write(chain, name: name, key: key, slot.kms())
+        Output.note("\(status.site.name): restored \(chain.summary), to the chain file")
+        return true
+    }
+
+    private func canRenew(_ status: SiteStatus) -> Bool {
+        let isBlocked = status.state.severity == .failure && status.state.preventsRenewal && status.steps.isEmpty
+        return status.observation.keys != nil && !isBlocked
+    }
+
+    /// Only the CA knows whether it wants an early renewal.
+    private func asksCA(_ status: SiteStatus) -> Bool {
+        guard options.ordersCertificates, !renewalDeadline.isOver, canRenew(status) else { return false }
+        let last = status.observation.attempts
+        return status.steps.contains(.renew) || options.checksAll || last.hasRenewalFailed || isStale(last.checkedAtCA)
+    }
+
+    /// Returns whether the site's status can have changed.
+    private func renew(_ status: SiteStatus, _ slot: SlotView) throws -> Bool {
+        let site = status.site
+        var settings = options.renewal
+        if settings.names.isEmpty {
+            // The chain may be lost, or be for a key that the KMS no longer has.
+            let chain = status.observation.storedChain ?? status.observation.installed
+            settings.names =
+                chain?.names ?? site.hosts.filter(\.isCertifiable).map { AlternativeName(address: $0) ?? .dns($0) }
+        }
+        observer.record[site].checkedAtCA = now
+        return try renewer.withRenewal(of: site, settings, connect: slot.kms) { renewal in
+            defer {
+                let start = observer.record[site].caOutageStart ?? now
+                observer.record[site].caOutageStart = renewal.advice.outage == nil ? nil : start
+            }
+            return try renewal.run() || status.state != .ok
         }
     }
+
+    // MARK: NGINX
+
+    private func updateNginx() throws {
+        let pending = outcomes.indices.filter { outcomes[$0].depth == .full && outcomes[$0].status.nginxStep != nil }
+        guard !pending.isEmpty else { return }
+        let update = NginxUpdate(observer, allowsDowngrade: options.renewal.allowsDowngrade)
+        let results = try update.run(pending.map { outcomes[$0].status })
+        try observer.refresh()
+        let current = Dictionary(observer.inventory.sites.filter(\.isManaged).map { ($0.name, $0) }) { first, _ in first
+        }
+        for index in pending {
+            let status = outcomes[index].status
+            switch results[status.site.name] {
+            case .failure(let failure)?: fail(index, at: status.nginxStep ?? .deploy, failure)
+            case .success(.unchanged)?, nil: break
+            case .success?: outcomes[index].completed = status.nginxStep
+            }
+            observeAgain(index, as: current[status.site.name])
+        }
+        // The reload can also have repaired a site that had no step.
+        for index in Set(outcomes.indices).subtracting(pending)
+        where outcomes[index].status.observation.served.cause != nil {
+            observeAgain(index)
+        }
+    }
+
+    private func save() throws {
+        for outcome in outcomes { observer.record.remember(outcome.status, outcome.depth) }
+        let lastFile = observer.record.metricsFile.flatMap { PrivateFile.exists($0) ? $0 : nil }
+        observer.record.metricsFile = options.metricsFile.map(Target.absolute) ?? lastFile
+        if !options.checksAll { observer.record.lastRun = now }
+        try observer.record.save(observer.inventory.sites.filter(\.isManaged), observer.host.nginx)
+    }
+}
+
+extension Inventory {
+    /// The sites of a sync. Without names, these are all that have no timer of their own.
+    package func syncedSites(named names: [String] = []) throws -> [Site] {
+        let managed = sites.filter { $0.isManaged && (!$0.hasOwnTimer || !names.isEmpty) }
+        return try managed.named(names, what: "site that kmsctl manages", hint: " See `kmsctl nginx status`.")
+    }
+}
+
+extension String {
+    /// Whether a certificate can have this server name, unlike a regular expression or `localhost`.
+    fileprivate var isCertifiable: Bool { contains(".") && HostName.parse(String(trimmingPrefix("*."))) != nil }
 }

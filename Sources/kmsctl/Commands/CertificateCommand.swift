@@ -24,9 +24,11 @@ struct CertificateCommand: ParsableCommand {
 
         @OptionGroup var options: ConnectionOptions
         @Argument(
-            help: "Name of the new object. With OpenBao, Vault or --chain-file, the name of its key.",
+            help: ArgumentHelp(
+                "Name of the new object. With OpenBao, Vault or --chain-file, the name of its key.", valueName: "name"),
             transform: ObjectName.parse)
-        var name: String
+        var givenName: String?
+        @OptionGroup var site: CertificateSiteOption
         @Option(help: ArgumentHelp("Certificate file (- for standard input).", valueName: "file"))
         var file: String
         @Option(help: ArgumentHelp("File with the passphrase of a PFX file.", valueName: "file"))
@@ -39,15 +41,21 @@ struct CertificateCommand: ParsableCommand {
         @OptionGroup var management: ManagementOption
         @OptionGroup var object: ObjectOptions
 
+        private var name: String { givenName ?? "" }
+
+        func validate() throws { try site.validate(key: givenName) }
+
         func run() throws {
+            let subject = try CertificateSubject(
+                key: givenName, site, chainFile: place.chainFile, state: directory.state, options)
             let (content, chain) = try read()
             let certificate = chain[0]
             let new = try CertificateChain(certificate, candidates: chain)
             try new.noteBrokenLink()
-            if try RenewalState(directory: directory.state, key: name).isRevoked(new), !downgrade.allowDowngrade {
+            if try subject.revocations.isRevoked(new), !downgrade.allowDowngrade {
                 throw CommandFailure(.refused, "the certificate in \(file) is revoked", remedy: "Request a new one.")
             }
-            if let path = place.chainFile { return try store(new, in: path) }
+            guard site.site == nil, subject.store.chainFile == nil else { return try store(new, for: subject) }
             let view = try options.withKeyManager { kms -> KeyView in
                 if replace { try checkReplacement(by: new, kms) }
                 var material = try admitted(new, replacing: current(kms)).material()
@@ -78,16 +86,32 @@ struct CertificateCommand: ParsableCommand {
             try Output.show(view, asJSON: options.json) { view.text }
         }
 
-        private func store(_ new: CertificateChain, in path: String) throws {
-            guard replace || !PrivateFile.exists(path) else {
+        /// Stores the chain of a site or of a chain file.
+        private func store(_ new: CertificateChain, for subject: CertificateSubject) throws {
+            let path = subject.store.chainFile
+            if let path, !replace, site.site == nil, PrivateFile.exists(path) {
                 throw CommandFailure(.refused, "\(path) exists", remedy: "Use --replace.")
             }
-            try options.withKeyManager { kms in
-                let key = try version(of: name, for: new, kms)
-                let chain = try admitted(new, replacing: try? CertificateChain(file: path))
-                try ChainStore(file: path).write(chain, name: name, key: key, kms)
+            try subject.withKMS(.write) { kms in
+                guard path != nil || kms.certificateName(ofKey: subject.key) != nil else {
+                    throw CommandFailure(
+                        .refused, "kmsctl stores no certificates in this KMS",
+                        remedy: "Replace the file in ssl_certificate, and reload NGINX.")
+                }
+                let key = try version(of: subject.key, for: new, kms)
+                // A damaged chain file must not prevent its repair.
+                let old =
+                    path == nil ? try subject.source.read(subject.key, kms) : try? subject.source.read(subject.key, kms)
+                let chain = try admitted(new, replacing: old)
+                // Another copy would push the earlier certificates out of the history.
+                if path != nil || chain.der != old?.der {
+                    try subject.store.write(chain, name: subject.key, key: key, kms)
+                }
             }
-            try Output.show(["output": path], asJSON: options.json) { "Wrote the chain to \(path)." }
+            try Output.show(path.map { ["output": $0] } ?? ["key": subject.key], asJSON: options.json) {
+                "Wrote the chain to \(path ?? "the KMS")."
+            }
+            try subject.deploy(allowsDowngrade: downgrade.allowDowngrade)
         }
 
         private func admitted(_ new: CertificateChain, replacing old: CertificateChain?) throws -> CertificateChain {

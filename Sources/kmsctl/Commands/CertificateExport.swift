@@ -16,7 +16,8 @@ struct CertificateExport: ParsableCommand {
     @OptionGroup var downgrade: DowngradeOption
 
     func run() throws {
-        let chain = try options.withKeyManager { try choice.chain($0) }
+        let subject = try choice.subject(options)
+        let chain = try subject.withKMS(.read) { try choice.chain(of: subject, $0) }
         let pem = String(decoding: try chain.pem(), as: UTF8.self)
         guard let output, output != "-" else {
             return try Output.show(["pem": pem], asJSON: options.json) { String(pem.dropLast()) }

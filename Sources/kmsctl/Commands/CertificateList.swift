@@ -12,13 +12,20 @@ struct CertificateList: ParsableCommand {
 
     @OptionGroup var options: ConnectionOptions
     @Argument(help: "Name of the private key.")
-    var key: String
+    var key: String?
+    @OptionGroup var site: CertificateSiteOption
     @OptionGroup var place: ChainFileOption
     @OptionGroup var directory: StateOption
 
+    func validate() throws { try site.validate(key: key) }
+
     func run() throws {
-        let (store, state) = (ChainStore(file: place.chainFile), try RenewalState(directory: directory.state, key: key))
-        let (all, current) = try options.withKeyManager { kms in
+        let subject = try CertificateSubject(
+            key: key, site, chainFile: place.chainFile, state: directory.state, options)
+        let key = subject.key
+        let store = subject.source
+        let state = try subject.revocations
+        let (all, current) = try subject.withKMS(.read) { kms in
             let all = try store.history(key, kms)
             return (all, try all.isEmpty ? store.current(key, kms) : store.read(key, kms))
         }

@@ -11,7 +11,8 @@ struct CertificateRenew: ParsableCommand {
             commandName: "renew", abstract: "Obtain a certificate by ACME when one is due, and store it in the KMS.",
             discussion: """
                 kmsctl creates the CSR and runs the ACME client lego with the options after "--". Without them, it \
-                uses /etc/kms-pkcs11/renew/KEY.conf. A certificate is due when the CA suggests it, or else after two \
+                uses those of the adopted site, or /etc/kms-pkcs11/renew/KEY.conf. \
+                A certificate is due when the CA suggests it, or else after two \
                 thirds of its lifetime. It is also due if it lacks a --domain, if the ACME server has changed, or if \
                 the key has none. For example:
 
@@ -21,7 +22,8 @@ struct CertificateRenew: ParsableCommand {
 
     @OptionGroup var options: ConnectionOptions
     @Argument(help: "Name of the private key.")
-    var key: String
+    var key: String?
+    @OptionGroup var site: CertificateSiteOption
     @OptionGroup var domains: DomainOptions
     @Flag(
         help:
@@ -39,27 +41,64 @@ struct CertificateRenew: ParsableCommand {
     @Argument(parsing: .postTerminator, help: "Options for lego.")
     var legoOptions: [String] = []
 
-    func validate() throws { _ = try LegoOptions(legoOptions) }
+    func validate() throws {
+        try site.validate(key: key)
+        _ = try LegoOptions(legoOptions)
+    }
 
     func run() throws {
-        guard !legoOptions.isEmpty else {
-            return try Self.withUnitOptions(of: key, omitting: domains.names.isEmpty ? [] : ["--domain"]).run()
+        let subject = try CertificateSubject(
+            key: key, site, chainFile: store.chainFile, state: directory.state, options,
+            needsCA: legoOptions.isEmpty && !Self.hasUnit(for: key))
+        if !legoOptions.isEmpty { return try run(renewal(of: subject), subject) }
+        if let site = subject.site, site.isRenewedBySync {
+            guard !newKey, subject.stateDirectory == site.stateDirectory,
+                subject.store.chainFile == site.store?.chainFile
+            else {
+                throw ValidationError(
+                    "An adopted site takes neither --new-key, --state nor --chain-file. For a new key, run `kmsctl key rotate \(subject.key.shellWord)` as the administrator."
+                )
+            }
+            return try subject.renewer().withRenewal(
+                of: site, settings, isTest: dryRun, connect: { try subject.connect(.write) }
+            ) { try run($0, subject) }
         }
+        if let site = subject.site, !Self.hasUnit(for: subject.key) {
+            throw CommandFailure(
+                .input, "this machine does not renew \(site.title)", remedy: site.notRenewedBySync.remedy)
+        }
+        try Self.withUnitOptions(of: subject.key, omitting: domains.names.isEmpty ? [] : ["--domain"]).run()
+    }
+
+    private var settings: Renewal.Options {
         var settings = Renewal.Options()
-        (settings.names, settings.rotatesKey) = (domains.names, newKey)
-        (settings.isForced, settings.allowsDowngrade) = (force, downgrade.allowDowngrade)
+        settings.names = domains.names
+        settings.rotatesKey = newKey
+        settings.isForced = force
+        settings.allowsDowngrade = downgrade.allowDowngrade
+        return settings
+    }
+
+    /// A renewal with the lego options of the command line.
+    private func renewal(of subject: CertificateSubject) throws -> Renewal {
         let lego = try LegoOptions(legoOptions)
+        let scope = [options.slot, subject.store.chainFile.map(Target.absolute)]
         let renewal = Renewal(
-            key: key, options: settings, store: ChainStore(file: store.chainFile),
-            acme: Lego(state: directory.state, options: dryRun ? lego.forDryRun : lego),
-            state: try RenewalState(
-                directory: directory.state, key: key, scope: [options.slot, store.chainFile.map(Target.absolute)]),
-            rules: try CertificateRules(), connect: { try options.connect(for: .keys) })
+            key: subject.key, options: settings, store: subject.store,
+            acme: Lego(state: subject.stateDirectory, options: dryRun ? lego.forDryRun : lego),
+            state: try RenewalState(directory: subject.stateDirectory, key: subject.key, scope: scope),
+            rules: try CertificateRules(), connect: { try subject.connect(.write) })
+        renewal.kmsTime = { try? options.target(for: .keys).serverTime() }
+        return renewal
+    }
+
+    private func run(_ renewal: Renewal, _ subject: CertificateSubject) throws {
+        let key = subject.key
         guard !dryRun else {
             let (chain, problem) = try renewal.dryRun()
             if let problem, !downgrade.allowDowngrade {
                 Output.note(
-                    "a real run with \(lego.forDryRun.server) would not store it: \(problem.message). This is normal for a staging CA"
+                    "a real run with \(renewal.server) would not store it: \(problem.message). This is normal for a staging CA"
                 )
             }
             return try Output.show(CertificateView(chain, key: key, event: "tested"), asJSON: options.json) {
@@ -67,12 +106,15 @@ struct CertificateRenew: ParsableCommand {
                     "\(key): the dry run obtained a certificate for \(chain.names.text); nothing was stored")
             }
         }
-        renewal.kmsTime = { try? options.target(for: .keys).serverTime() }
         if !options.json { renewal.onRotation = { Output.note("rotated \"\(key)\"; the old key stays usable") } }
         try report.run(metrics: "kms_renewal", key: key, asJSON: options.json, chain: { renewal.current }) {
             let isRenewed = try renewal.run()
-            try FallbackSlot(of: options.target(for: .keys).slot, options)?.check(renewal.current, ofKey: key)
+            // The deployment makes this check afterwards.
+            if !subject.isServedHere {
+                try FallbackSlot(of: options.target(for: .keys).slot, options)?.check(renewal.current, ofKey: key)
+            }
             return RunReport.Event(name: isRenewed ? "renewed" : "unchanged")
         }
+        try subject.deploy(allowsDowngrade: downgrade.allowDowngrade)
     }
 }

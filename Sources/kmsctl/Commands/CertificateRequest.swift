@@ -11,17 +11,25 @@ struct CertificateRequest: ParsableCommand {
 
     @OptionGroup var options: ConnectionOptions
     @Argument(help: "Name or key ID (kid) of the private key.")
-    var key: String
+    var key: String?
+    @OptionGroup var site: CertificateSiteOption
     @OptionGroup var domains: DomainOptions
     @OptionGroup var place: OutputOption
+
+    func validate() throws { try site.validate(key: key) }
 
     func run() throws {
         try place.check()
         let file = try place.file()
         if let file { try PrivateFile.checkContent(of: file, isOnly: "a CSR", labels: ["CERTIFICATE REQUEST"]) }
-        let pem = try options.withKeyManager { kms in
-            let signer = try kms.signingKey(key)
-            let names = try domains.names.isEmpty ? kms.chain(ofKey: key)?.names ?? [] : domains.names
+        let subject = try CertificateSubject(key: key, site, chainFile: nil, state: nil, options)
+        let pem = try subject.withKMS(.read) { kms in
+            let signer = try kms.signingKey(subject.key)
+            func current() throws -> CertificateChain? {
+                try subject.source.chainFile == nil
+                    ? kms.chain(ofKey: subject.key) : subject.source.read(subject.key, kms)
+            }
+            let names = try domains.names.isEmpty ? current()?.names ?? [] : domains.names
             guard !names.isEmpty else {
                 throw ValidationError("Specify --domain: the key has no certificate to take the names from.")
             }

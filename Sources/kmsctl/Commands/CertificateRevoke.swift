@@ -13,7 +13,7 @@ struct CertificateRevoke: ParsableCommand {
             discussion: """
                 The default is the current certificate, which the next renewal then replaces. To avoid an outage, \
                 renew and deploy first, and revoke with --previous. Without lego's options after "--", kmsctl uses \
-                /etc/kms-pkcs11/renew/KEY.conf.
+                those of the adopted site, or /etc/kms-pkcs11/renew/KEY.conf.
                 """)
     }
 
@@ -45,16 +45,29 @@ struct CertificateRevoke: ParsableCommand {
     func validate() throws { _ = try LegoOptions(legoOptions) }
 
     func run() throws {
-        let name = choice.key
-        guard !legoOptions.isEmpty else {
+        let subject = try choice.subject(
+            options, state: directory.state, needsCA: legoOptions.isEmpty && !Self.hasUnit(for: choice.key))
+        let name = subject.key
+        let acme: LegoOptions
+        if !legoOptions.isEmpty {
+            acme = try LegoOptions(legoOptions)
+        } else if let site = subject.site, site.isRenewedBySync {
+            acme = try subject.renewer().settings(of: site).options
+        } else if let site = subject.site, !Self.hasUnit(for: name) {
+            throw CommandFailure(
+                .input, "this machine has no ACME account for \(site.title)",
+                remedy: "Run `kmsctl cert revoke \(name.shellWord)` on the machine that renews it, or ask its CA.")
+        } else {
             return try Self.withUnitOptions(
                 of: name,
                 omitting: ["--domain", "--new-key", "--force", "--dry-run", "--metrics-file"]
             ).run()
         }
-        let (chain, current) = try options.withKeyManager { (try choice.chain($0), try choice.store.read(name, $0)) }
+        let (chain, current) = try subject.withKMS(.read) {
+            (try choice.chain(of: subject, $0), try subject.source.read(name, $0))
+        }
         let isCurrent = chain.leaf.der == current?.leaf.der
-        let state = try RenewalState(directory: directory.state, key: name)
+        let state = try subject.revocations
         if !state.isRevoked(chain) {
             if !yes {
                 let confirmation = Confirmation(verb: "revoke")
@@ -63,17 +76,22 @@ struct CertificateRevoke: ParsableCommand {
                     "Revoke the \(isCurrent ? "CURRENT" : "earlier") certificate for \(chain.names.text) (\(chain.summary))?"
                 )
             }
-            let lego = Lego(state: directory.state, options: try LegoOptions(legoOptions))
+            let lego = Lego(state: subject.stateDirectory, options: acme)
             try state.whileLocked {
                 try lego.checkReady()
                 try state.withScratchDirectory { try lego.revoke(chain, reason: reason.code, in: $0) }
                 try state.markRevoked(chain)
             }
         }
+        // Another account can have another --state, but sync and undo read only the site's.
+        if let site = subject.site {
+            let own = try RenewalState(directory: site.stateDirectory, key: name)
+            try own.whileLocked { try own.markRevoked(chain) }
+        }
         if reason == .keyCompromise, chain.publicKeyInfo == current?.publicKeyInfo {
             Output.note("the compromised key is still in use: run `kmsctl key rotate \(name.shellWord)`, and renew")
         } else if isCurrent {
-            Output.note("the servers still use it: run `kmsctl cert renew \(name.shellWord)` now")
+            Output.note("the servers still use it: run `kmsctl cert renew \(subject.selector)` now")
         }
         try Output.show(CertificateView(chain, key: name, event: "revoked"), asJSON: options.json) {
             Output.printable("\(name): serial \(chain.serial) is revoked")

@@ -9,7 +9,9 @@ struct CertificateRollback: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
             commandName: "rollback", abstract: "Make an earlier certificate of a key current again.",
-            discussion: "The default is the previous certificate. The agents install it at their next run.")
+            discussion:
+                "The default is the previous certificate. With --site, it is deployed immediately. Other servers install it at their next run."
+        )
     }
 
     @OptionGroup var options: ConnectionOptions
@@ -18,9 +20,14 @@ struct CertificateRollback: ParsableCommand {
     @OptionGroup var directory: StateOption
 
     func run() throws {
-        let (name, store, rules) = (choice.key, choice.store, try CertificateRules())
-        let (chain, isChanged) = try options.withKeyManager { kms in
-            let (old, current) = (try choice.chain(kms, defaultsToPrevious: true), try store.read(name, kms))
+        let subject = try choice.subject(options, state: directory.state)
+        let name = subject.key
+        let store = subject.store
+        let rules = try CertificateRules()
+        let (chain, isChanged) = try subject.withKMS(.write) { kms in
+            let (old, current) = (
+                try choice.chain(of: subject, kms, defaultsToPrevious: true), try store.read(name, kms)
+            )
             guard old.der != current?.der else { return (old, false) }
             func refusal(_ reason: String, or alternative: String = "run `kmsctl cert renew --force`") -> CommandFailure
             {
@@ -31,7 +38,7 @@ struct CertificateRollback: ParsableCommand {
             if let flaw = Replacement(of: nil, by: old, rules: rules).flaw, flaw.cause != .unsupported {
                 throw refusal(flaw.message)
             }
-            if try RenewalState(directory: directory.state, key: name).isRevoked(old) { throw refusal("it is revoked") }
+            if try subject.revocations.isRevoked(old) { throw refusal("it is revoked") }
             guard let key = try kms.version(ofKey: name, for: old), key.canSign else {
                 throw refusal(
                     "its key is not an active version of \"\(name)\"",
@@ -51,8 +58,10 @@ struct CertificateRollback: ParsableCommand {
             CertificateView(chain, key: name, event: isChanged ? "restored" : "unchanged"), asJSON: options.json
         ) {
             Output.printable(
-                "\(name): the stored certificate is \(isChanged ? "now" : "already") \(chain.summary). The agents install it at their next run."
+                "\(name): the stored certificate is \(isChanged ? "now" : "already") \(chain.summary)."
+                    + (subject.isServedHere ? "" : " The agents install it at their next run.")
             )
         }
+        try subject.deploy(allowsDowngrade: downgrade.allowDowngrade)
     }
 }

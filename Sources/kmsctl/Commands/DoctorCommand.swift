@@ -18,6 +18,7 @@ struct DoctorCommand: ParsableCommand {
                   - the file in OPENSSL_CONF loads the module through an engine or provider
                   - NGINX can load its key references, and the KMS has their keys
                   - each key matches its certificate, and the running NGINX serves that certificate
+                  - each site is in a good state, and its next renewal can work: timer, lego and CA
                   - NGINX can serve other clients while it waits for a signature
                   - NGINX's configuration uses no real private keys
                   - no credential is world-readable

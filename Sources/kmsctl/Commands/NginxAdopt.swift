@@ -10,7 +10,7 @@ struct NginxAdopt: ParsableCommand {
             discussion: """
                 kmsctl shows its plan and asks. It then imports the keys, replaces their paths with key references, \
                 reloads NGINX, and verifies each site by a handshake. If a step fails, it restores the configuration. \
-                The key files stay. For example:
+                The key files stay. It also verifies and repairs the sites that were adopted before. For example:
 
                   kmsctl nginx adopt web1.kms --acme-email admin@example.com
                 """)
@@ -57,7 +57,7 @@ struct NginxAdopt: ParsableCommand {
         {
             throw ValidationError("--acme-email must be an email address.")
         }
-        if acmeEmail == nil, acmeServer != nil || !legoOptions.isEmpty {
+        if acmeEmail == nil, acmeServer != nil || !legoOptions.isEmpty || httpPort != 80 || directory.state != nil {
             throw ValidationError("Renewal needs --acme-email.")
         }
         if acmeServer?.hasPrefix("https://") == false {
@@ -80,7 +80,9 @@ struct NginxAdopt: ParsableCommand {
         (settings.sites, settings.email, settings.acmeServer, settings.httpPort) = (
             sites.names, acmeEmail, acmeServer, httpPort
         )
-        (settings.legoOptions, settings.stateDirectory, settings.usesTimer) = (legoOptions, directory.state, !noTimer)
+        settings.legoOptions = legoOptions
+        settings.stateDirectory = directory.state ?? settings.stateDirectory
+        settings.usesTimer = !noTimer
         let server = try file.map(ServerFile.init(path:))
         try change.run(asJSON: options.json) { nginx in
             try Adoption(

@@ -13,17 +13,35 @@ struct NginxCheck: ParsableCommand {
 
     @OptionGroup var nginx: NginxOption
     @OptionGroup var sites: SiteOption
-
+    @Flag(help: "Succeed if any site completes a handshake, and only print the other problems. For health checks.")
+    var anySite: Bool = false
     @Flag(help: "Print results and errors as JSON.")
     var json: Bool = false
 
     func run() throws {
-        for target in try LocalNginx(path: nginx.nginxConf).checkSigning(sites: sites.names) {
-            if json {
-                try Output.line(["handshake": target, "event": "signed"])
-            } else {
-                Output.print(Output.printable("\(target): signed"))
-            }
+        let local = try LocalNginx(path: nginx.nginxConf)
+        let observer = try Observer(SiteHost(local, nil))
+        let chosen = try observer.inventory.sites.filter(\.usesKMS).named(
+            sites.names, what: "site with a key in the KMS")
+        let statuses = chosen.map { observer.status(of: $0, .full) }
+        let isUp = anySite && statuses.contains(where: \.observation.hasSigned)
+        let byFailure = Dictionary(grouping: statuses) { $0.state.affectsClients && !isUp }
+        let signed = (byFailure[false] ?? []).filter(\.observation.hasSigned)
+        try signed.forEach(show)
+        for problem in SiteProblem.all(in: byFailure[false] ?? []) { Output.note(problem.failure.message) }
+        try SiteProblem.all(in: byFailure[true] ?? []).fail(asJSON: json)
+        guard signed.isEmpty else { return }
+        throw CommandFailure(
+            .input, "\(local.path) has no site with a key in the KMS that a local handshake can select",
+            remedy: "Check --nginx-conf. A site needs `listen … ssl`, and a certificate path without variables.")
+    }
+
+    private func show(_ status: SiteStatus) throws {
+        let target = status.observation.probe?.text ?? ""
+        if json {
+            try Output.line(["handshake": target, "event": "signed", "state": status.state.rawValue])
+        } else {
+            Output.print(Output.printable("\(target): signed"))
         }
     }
 }

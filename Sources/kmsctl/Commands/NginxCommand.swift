@@ -8,7 +8,9 @@ struct NginxCommand: ParsableCommand {
         CommandConfiguration(
             commandName: "nginx",
             abstract: "Move the keys of this machine's NGINX into the KMS, and renew its certificates.",
-            subcommands: [NginxAdopt.self, NginxSync.self, NginxCheck.self, DeleteKeyFiles.self, Remove.self])
+            subcommands: [
+                NginxAdopt.self, NginxStatus.self, NginxSync.self, NginxCheck.self, DeleteKeyFiles.self, Remove.self,
+            ])
     }
 
     struct DeleteKeyFiles: ParsableCommand {

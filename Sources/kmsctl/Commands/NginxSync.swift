@@ -2,8 +2,6 @@
 import ArgumentParser
 import CommandSupport
 import KMSAdmin
-import KMSChains
-import KMSModel
 import KMSNginx
 import KMSSites
 
@@ -12,7 +10,7 @@ struct NginxSync: ParsableCommand {
         CommandConfiguration(
             commandName: "sync", abstract: "Renew and deploy the certificates of all sites, with one reload.",
             discussion:
-                "It renews the adopted sites that are due, and updates each kms-KEY.pem of `kmsctl agent deploy`. It prints nothing if nothing has changed."
+                "It renews the adopted sites that are due, and deploys the stored chains. It repairs what differs, or fails and names it. It prints nothing if nothing has changed."
         )
     }
 
@@ -24,8 +22,15 @@ struct NginxSync: ParsableCommand {
     @OptionGroup var domains: DomainOptions
     @OptionGroup var downgrade: DowngradeOption
     @OptionGroup var report: RunReport
+    @Flag(help: "Show the steps, and change nothing. The CA is not asked.")
+    var dryRun: Bool = false
+    @Flag(help: "Only write the missing files of KMS_NGINX_SITES. The image does this before it starts NGINX.")
+    var beforeStart: Bool = false
 
     func validate() throws {
+        if beforeStart, dryRun || !sites.names.isEmpty || report.metricsFile != nil || nginx.nginxConf != nil {
+            throw ValidationError("--before-start takes only the options of the connection.")
+        }
         if force || downgrade.allowDowngrade, sites.names.isEmpty {
             throw ValidationError("--force and --allow-downgrade need --site.")
         }
@@ -35,30 +40,22 @@ struct NginxSync: ParsableCommand {
     }
 
     func run() throws {
-        var settings = Renewal.Options()
-        (settings.names, settings.isForced, settings.allowsDowngrade) = (domains.names, force, downgrade.allowDowngrade)
-        let events = try LocalNginx(path: nginx.nginxConf).whileLocked {
-            try SiteSync($0, options: settings, metricsFile: report.metricsFile).run(sites: sites.names, options)
-        }
-        // An outage is one line, however many sites it affects.
-        var failures: [String: (failure: CommandFailure, sites: [String])] = [:]
-        for event in events {
-            switch event.result {
-            case .failure(let failure): failures[failure.message, default: (failure, [])].sites.append(event.site)
-            case .success(let chain):
-                let expiry = Timestamp(seconds: chain?.expiry ?? 0).rfc3339
-                let line = ["site": event.site, "event": "deployed", "file": event.file, "not_after": expiry]
-                if options.json {
-                    try Output.line(line)
-                } else {
-                    Output.print(Output.printable("\(event.site): certificate deployed, valid until \(expiry)"))
-                }
+        guard !beforeStart else { return try ContainerStart.writeFiles(options) }
+        var settings = SiteSync.Options()
+        settings.renewal.names = domains.names
+        settings.renewal.isForced = force
+        settings.renewal.allowsDowngrade = downgrade.allowDowngrade
+        settings.checksAll = !sites.names.isEmpty
+        settings.metricsFile = report.metricsFile
+        try LocalNginx(path: nginx.nginxConf).whileLocked { nginx in
+            let observer = try Observer(SiteHost(nginx, options))
+            let chosen = try sites.inSlot(of: options, observer.inventory.syncedSites(named: sites.names))
+            let sync = SiteSync(observer, options: settings)
+            if dryRun {
+                try SyncReport.show(plan: sync.plan(chosen), asJSON: options.json)
+            } else {
+                try SyncReport.show(sync.run(chosen), asJSON: options.json)
             }
         }
-        let all = failures.sorted { $0.key < $1.key }.map {
-            CommandFailure($1.failure.code, "\(Output.firstFew($1.sites)): \($0)", remedy: $1.failure.remedy)
-        }
-        for failure in all.dropLast() { Output.report(failure, asJSON: options.json) }
-        if let last = all.last { throw last }
     }
 }

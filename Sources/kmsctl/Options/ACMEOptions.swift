@@ -5,20 +5,29 @@ import KMSSites
 import KMSSupport
 
 struct StateOption: ParsableArguments {
-    @Option(help: ArgumentHelp("Directory for the ACME account and the state of renewals.", valueName: "directory"))
-    var state: String = RenewalState.defaultDirectory
+    @Option(
+        help: ArgumentHelp(
+            "Directory for the ACME account and the state of renewals. Default: \(RenewalState.defaultDirectory).",
+            valueName: "directory"))
+    var state: String?
 
     func validate() throws {
-        guard !state.isEmpty else { throw ValidationError("The --state path is empty.") }
+        guard state != "" else { throw ValidationError("The --state path is empty.") }
     }
 }
 
 extension ParsableCommand {
+    private static func unitFile(of key: String) -> String {
+        Environment.value("KMSCTL_OPTIONS_FILE") ?? SiteUnits.renewalFile(of: key)
+    }
+
+    static func hasUnit(for key: String?) -> Bool { key.map { PrivateFile.exists(unitFile(of: $0)) } ?? false }
+
     /// This `cert` command with the options and variables of the key's renewal unit. The command line takes precedence.
     ///
     /// - Parameter omitted: options of the unit to leave out.
     static func withUnitOptions(of key: String, omitting omitted: Set<String>) throws -> Self {
-        let path = Environment.value("KMSCTL_OPTIONS_FILE") ?? "/etc/kms-pkcs11/renew/\(key).conf"
+        let path = unitFile(of: key)
         guard PrivateFile.exists(path), case let file = try OptionsFile(path: path), !file.words("LEGO_OPTIONS").isEmpty
         else {
             throw ValidationError(

@@ -7,27 +7,36 @@ import KMSChains
 /// Selects one of a key's certificates.
 struct CertificateChoice: ParsableArguments {
     @Argument(help: "Name of the private key.")
-    var key: String
+    var key: String?
+    @OptionGroup var site: CertificateSiteOption
     @Option(help: ArgumentHelp("Serial number of the certificate, as `kmsctl cert list` shows it.", valueName: "hex"))
     var serial: String?
     @Flag(help: "Select the certificate before the current one.")
     var previous: Bool = false
     @OptionGroup var place: ChainFileOption
 
-    var store: ChainStore { ChainStore(file: place.chainFile) }
+    func subject(_ options: ConnectionOptions, state: String? = nil, needsCA: Bool = false) throws -> CertificateSubject
+    {
+        try CertificateSubject(key: key, site, chainFile: place.chainFile, state: state, options, needsCA: needsCA)
+    }
 
     func validate() throws {
+        try site.validate(key: key)
         guard serial == nil || !previous else { throw ValidationError("Specify either --serial or --previous.") }
     }
 
-    func chain(_ kms: any KeyManager, defaultsToPrevious: Bool = false) throws -> CertificateChain {
+    func chain(of subject: CertificateSubject, _ kms: any KeyManager, defaultsToPrevious: Bool = false) throws
+        -> CertificateChain
+    {
+        let key = subject.key
+        let store = subject.source
         guard serial != nil || previous || defaultsToPrevious else { return try store.current(key, kms) }
         let (all, current) = (try store.history(key, kms), try store.read(key, kms))
         let wanted = serial?.uppercased().filter { $0 != ":" }.drop { $0 == "0" }
         guard serial != nil || defaultsToPrevious || current?.notes.isRestored != true else {
             throw CommandFailure(
                 .input, "--previous is ambiguous after a rollback",
-                remedy: "Use --serial; see `kmsctl cert list \(key.shellWord)`.")
+                remedy: "Use --serial; see `kmsctl cert list \(subject.selector)`.")
         }
         let earlier =
             all.filter { $0.fingerprint == current?.notes.predecessor }
@@ -38,6 +47,7 @@ struct CertificateChoice: ParsableArguments {
         throw CommandFailure(
             .notFound,
             "\"\(key)\" has no " + (serial == nil ? "earlier certificate" : "certificate with that serial number"),
-            remedy: "See `kmsctl cert list \(key.shellWord)`. To restore a file, use `kmsctl cert import --replace`.")
+            remedy: "See `kmsctl cert list \(subject.selector)`. To restore a file, use `kmsctl cert import --replace`."
+        )
     }
 }

@@ -1,8 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import ArgumentParser
 import CommandSupport
+import Glibc
+import KMSAdmin
+import KMSClient
 import KMSNginx
 import KMSSites
+import KMSSupport
 
 struct NginxOption: ParsableArguments {
     @Option(help: ArgumentHelp("NGINX's main configuration file. Default: NGINX's own.", valueName: "file"))
@@ -14,6 +18,20 @@ struct SiteOption: ParsableArguments {
         name: .customLong("site"),
         help: ArgumentHelp("Only the site with this server name. Repeatable.", valueName: "name"))
     var names: [String] = []
+
+    /// The sites of --slot. It is an error if that leaves none, or leaves out a named one.
+    func inSlot(of options: ConnectionOptions, _ sites: [Site]) throws -> [Site] {
+        guard let label = options.slot else { return sites }
+        _ = try options.target(for: .module)
+        let first = try? options.asModule(slot: nil).target(for: .module).slot.label
+        let found = sites.filter { $0.usesKMS && $0.slot ?? first == label }
+        guard !found.isEmpty, names.isEmpty || found.count == sites.count else {
+            throw CommandFailure(
+                .notFound, "slot \"\(label)\" has \(found.isEmpty ? "none" : "only some") of these sites",
+                remedy: "Omit --slot.")
+        }
+        return found
+    }
 }
 
 /// Shows a plan, asks, and applies it.
@@ -27,6 +45,10 @@ struct SiteChangeOptions: ParsableArguments {
     func run(asJSON: Bool, _ plan: (LocalNginx) throws -> any SiteChange) throws {
         Environment.disableCoreDumps()
         try LocalNginx(path: nginx.nginxConf).whileLocked { nginx in
+            guard access(Path.parent(of: nginx.path), W_OK) == 0 else {
+                throw CommandFailure(
+                    .input, "cannot write to \(Path.parent(of: nginx.path))", remedy: "Run this command as root.")
+            }
             let change = try plan(nginx)
             if !dryRun {
                 if !change.isEmpty, !(asJSON && yes) { Output.write(change.report.text + "\n\n") }
@@ -40,6 +62,7 @@ struct SiteChangeOptions: ParsableArguments {
             try Output.show(change.report, asJSON: asJSON) {
                 change.report.text + (dryRun ? "\nThis was a dry run, so nothing was changed." : "")
             }
+            if let failure = change.failure { throw failure }
         }
     }
 }

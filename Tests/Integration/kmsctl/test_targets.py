@@ -89,7 +89,7 @@ COMMANDS = {
 }
 OFFLINE_COMMANDS = {"config check", "help", "nginx remove"}
 # These need an NGINX with sites, and resolve their target as `agent deploy` does. sites/adoption runs them.
-OFFLINE_COMMANDS |= {"nginx adopt", "nginx check", "nginx sync", "nginx delete-key-files"}
+OFFLINE_COMMANDS |= {"nginx adopt", "nginx check", "nginx status", "nginx sync", "nginx delete-key-files"}
 FOR_EVERY_BACKEND = {name for name in COMMANDS if name.startswith(("key", "cert", "agent", "doctor"))}
 FOR_EVERY_BACKEND -= {"key revoke", "key restore", "key copy"}
 NEED_A_LOGIN = {"logout", "password"}
@@ -297,8 +297,17 @@ def test_the_variable_without_its_endpoint_stays_away_from_other_slots(world):
         assert ("FORTANIX_API_KEY is not sent" in output) == (not receivers)
 
 
+def one_of_each_group(table: list) -> list:
+    """The commands of a group, such as `key`, connect alike. `make soak` runs the other cases."""
+    chosen = {case.values[0].split()[0]: case for case in table if case.values[1] == "fortanix"}
+    chosen |= {case.values[1]: case for case in table}
+    soak = [pytest.mark.slow, pytest.mark.soak]
+    return [case if case in chosen.values() else pytest.param(*case.values, marks=soak) for case in table]
+
+
 @pytest.mark.parametrize(
-    ("command", "backend"), cases(lambda command, backend: backend == "fortanix" or command in FOR_EVERY_BACKEND)
+    ("command", "backend"),
+    one_of_each_group(cases(lambda command, backend: backend == "fortanix" or command in FOR_EVERY_BACKEND)),
 )
 def test_every_connection_setting_holds(world, command, backend):
     key, folder, servers = NAMED[backend], world.folder, world.servers

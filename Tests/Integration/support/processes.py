@@ -167,7 +167,7 @@ class Service:
         self.log = log
         self.process: subprocess.Popen | None = None
 
-    def start(self):
+    def start(self) -> None:
         with open(self.log, "ab") as output:
             self.process = subprocess.Popen(
                 self.command, env=self.env, stdin=subprocess.DEVNULL, stdout=output, stderr=subprocess.STDOUT,

@@ -53,7 +53,7 @@ RUN ln -s /usr/lib/kms-pkcs11/kms_openssl.so "$(openssl info -enginesdir)/cloudh
 COPY nginx.conf /etc/nginx/
 COPY index.html /usr/share/nginx/html/
 COPY dhparam.pem /etc/ssl/certs/
-COPY --chmod=755 run.sh default-site kms-sites healthy /usr/local/bin/
+COPY --chmod=755 run.sh default-site healthy /usr/local/bin/
 
 # run.sh points this link to CLUSTER_CERT.
 ENV SSL_CERT_FILE=/run/kms/authorities.crt

@@ -25,6 +25,50 @@ store() {
     esac
 }
 
+# sync_sites OPTION...: runs `kmsctl nginx sync`. As in the provider, CLOUDHSM_PIN takes precedence over a file's API key.
+sync_sites() (
+    if [ -n "${CLOUDHSM_PIN:-}" ] && [ -z "${KMS_PKCS11_API_KEY:-}${KMS_PKCS11_API_KEY_FILE:-}" ]; then
+        export KMS_PKCS11_API_KEY="$CLOUDHSM_PIN"
+    fi
+    exec kmsctl nginx sync "$@" >&2
+)
+
+write_sites() {
+    until sync_sites --before-start; do
+        # Status 3 is an outage.
+        [ $? -eq 3 ] || fail 'cannot write the files of KMS_NGINX_SITES; see the error above.'
+        echo 'run.sh: waiting for the KMS. Check KMS_PKCS11_API_ENDPOINT and KMS_PKCS11_CA_CERTS_FILE.' >&2
+        sleep 5
+    done
+}
+
+# The timer of a container. The first run comes early, because the files may be those of an earlier start.
+follow_sites() {
+    sleep $((seconds < 10 ? seconds : 10))
+    while :; do
+        sync_sites --nginx-conf "$configuration" || :
+        sleep "$seconds"
+    done
+}
+
+# configuration_of COMMAND...: prints NGINX's configuration file, or nothing if the command does not start NGINX.
+configuration_of() (
+    set -f
+    file='' previous=''
+    # A shell's script is split into its words.
+    # shellcheck disable=SC2046
+    case ${1##*/} in sh | bash) set -- $(printf '%s ' "$@" | tr ";&'\"" '    ') ;; esac
+    for word in "$@"; do
+        case ${previous##*/}:$word in
+            kmsctl:* | healthy:*) ;;
+            *:nginx | *:nginx-debug | *bin/nginx | *bin/nginx-debug) file=/etc/nginx/nginx.conf ;;
+            -c:*) file=${file:+$word} ;;
+        esac
+        previous=$word
+    done
+    echo "$file"
+)
+
 case ${KMS_NGINX_HEALTH:-nginx} in
     nginx | sign) ;;
     *) fail 'KMS_NGINX_HEALTH must be nginx or sign.' ;;
@@ -47,24 +91,22 @@ fi
 # For commands that come later, by `podman exec`.
 ln -sf $authorities /run/kms/authorities.crt
 
-# It stays empty unless the command is NGINX.
-configuration=
-if [ "${1:-}" = nginx ] || [ "${1:-}" = nginx-debug ]; then
-    configuration=/etc/nginx/nginx.conf previous=''
-    for word in "$@"; do
-        [ "$previous" != -c ] || configuration=$word
-        previous=$word
-    done
+configuration=$(configuration_of "$@" "")
+if [ -n "$configuration" ]; then
     echo "$configuration" >/run/kms/nginx-conf
     grep -sqE '^[^#]*(ngx_kms_pause_module|modules-enabled)' "$configuration" ||
         echo "run.sh: warning: begin $configuration with: load_module modules/ngx_kms_pause_module.so;" >&2
     if [ -n "${KMS_NGINX_SITES:-}" ]; then
+        seconds=${KMS_NGINX_POLL_SECONDS:-300}
+        case $seconds in 0* | *[!0-9]* | ???????*) fail 'KMS_NGINX_POLL_SECONDS must be a number from 1 to 999999.' ;; esac
         # Process 1 ignores a signal that it has no handler for.
         trap 'exit 0' INT QUIT TERM
-        kms-sites fetch &
+        write_sites &
         wait $!
-        kms-sites follow &
+        follow_sites &
     fi
+elif [ -n "${KMS_NGINX_SITES:-}" ] && [ "${1:-}" != kmsctl ]; then
+    echo 'run.sh: KMS_NGINX_SITES is ignored, because the command does not name nginx. A script can end with: exec run.sh nginx …' >&2
 fi
 
 # shellcheck source=default-site

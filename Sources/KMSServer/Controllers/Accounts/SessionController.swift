@@ -2,6 +2,7 @@ internal import FortanixAPI
 internal import GRDB
 internal import HTTPTypes
 internal import Hummingbird
+internal import KMSModel
 internal import KMSStore
 
 /// /sys/v1/session: login, renewal, choice of account, logout.
@@ -30,7 +31,8 @@ struct SessionController {
         switch try await credential(request, context) {
         case .app(let login):
             let id = login.app.id
-            return try answer(try await begin(login, context), .app(id), id)
+            let expiry = login.credential == login.app.credentialTag ? nil : login.app.previous?.until
+            return try answer(try await begin(login, context), .app(id), id, credentialExpiry: expiry)
         case .user(let login):
             return try answer(try await begin(login, context), .user(login.user.id), login.user.id, login)
         }
@@ -136,11 +138,15 @@ struct SessionController {
         return (token, session)
     }
 
-    private func answer(_ token: String, _ owner: Sessions.Owner, _ id: String, _ login: UserLogin? = nil) throws
+    private func answer(
+        _ token: String, _ owner: Sessions.Owner, _ id: String, _ login: UserLogin? = nil,
+        credentialExpiry: Timestamp? = nil
+    ) throws
         -> Response
     {
         var response = AuthResponse(accessToken: token, expiresIn: owner.idleLimit, entityID: id)
         (response.recoveryCodes, response.recoveryCodesLeft) = (login?.recoveryCodes, login?.recoveryCodesLeft)
+        response.credentialValidUntil = credentialExpiry
         return try .json(response)
     }
 }

@@ -78,15 +78,46 @@ def test_three_sites_a_new_chain_and_a_disabled_key(host, start):
     )
     host.wait_for_page("shop", 9443)
     host.shell("podman healthcheck run web; podman exec kms kmsctl key disable blog --yes")
-    assert "blog.example.com failed" in host.shell("! podman exec web healthy")
-    host.shell("podman exec web healthy nginx; podman exec kms kmsctl key enable blog")
+    assert "blog.example.com failed" in host.shell("podman exec web healthy")
+    host.shell("for key in shop www-example-com; do podman exec kms kmsctl key disable $key --yes; done")
+    assert "www.example.com failed" in host.shell("! podman exec web healthy")
+    host.shell("podman exec web healthy nginx")
+    host.shell("for key in blog shop www-example-com; do podman exec kms kmsctl key enable $key; done")
     host.wait_for("podman healthcheck run web")
+
+
+@pytest.mark.parametrize("lack", ["expired", "chain", "key"])
+def test_a_broken_site_stops_nothing_and_recovers(host, start, lack):
+    """With its key, the site passes the health check even alone, so that its challenges arrive."""
+    key = f"lacks-{lack}"
+    host.self_signed(key)
+    kmsctl = "podman exec -i kms kmsctl"
+    import_key = f"{kmsctl} key import {key} --file - --group web <{key}.key"
+    import_chain = f"{kmsctl} cert import {key}-cert --file - --group web --replace"
+    if lack != "key":
+        host.shell(import_key)
+    if lack == "expired":
+        host.shell(f"openssl x509 -in {key}.crt -key {key}.key -days 0 | {import_chain}; sleep 1")
+    sites = key + ",www-example-com" * (lack == "key")
+    block = SERVER.format("www", *["/run/tls/kms-www-example-com.pem"] * 2)
+    (host.folder / "www.conf").write_text(block * (lack == "key"))
+    options = "--env KMS_NGINX_POLL_SECONDS=1 --volume $PWD/www.conf:/etc/nginx/conf.d/www.conf"
+    start(f"--env KMS_NGINX_SITES={sites} {options}", """kms-nginx sh -c 'exec /usr/sbin/nginx -g "daemon off;"'""")
+    host.wait_for("podman exec web healthy sign")
+    host.shell("curl --fail http://127.0.0.1/")
+    state = {"expired": "expired", "chain": "chain-unusable", "key": "key-missing"}[lack]
+    assert f"[{state}]" in host.shell("! podman exec web kmsctl nginx status")
+    host.wait_for(f"podman logs web 2>&1 | grep -F '[{state}]'")
+    if lack == "key":
+        host.wait_for_page("www", 9443)
+        host.shell(import_key)
+    host.shell(f"{import_chain} <{key}.crt")
+    host.wait_for_page(key)
 
 
 @pytest.mark.parametrize(
     ("variable", "sentence"),
     [
-        ("KMS_NGINX_SITES=www-example-com,wwx", "cannot install /run/tls/kms-wwx.pem"),
         ("KMS_NGINX_SITES=www-example-com,www-example-com", "two entries"),
         ("KMS_NGINX_HEALTH=signing", "must be nginx or sign"),
         ("KMS_NGINX_KEY_REFERENCE_FILE=/key --volume $PWD/www.key:/key", "is a private key"),

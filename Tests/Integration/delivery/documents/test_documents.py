@@ -108,3 +108,9 @@ def test_settings_of_kmsd(binaries):
     known |= {name: "none" for name in re.findall(r"(?m)^# (\S+) is not set$", shown)}
     assert len(known) > 20 and tomllib.loads(shown)
     assert {name: default for name, default, _ in rows(FOLDER / "kmsd.md", "setting")} == known
+
+
+def test_the_states_of_a_site():
+    source = (ROOT / "Sources/KMSSites/Status/SiteState.swift").read_text()
+    states = {text or name for name, text in re.findall(r'(?m)^    case (\w+)(?: = "(.+)")?$', source)}
+    assert {name for row in rows(FOLDER / "status.md", "state") for name in row[0].split(", ")} == states

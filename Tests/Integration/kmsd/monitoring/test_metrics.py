@@ -84,4 +84,4 @@ def test_the_page_names_exactly_the_metrics_of_module_and_kmsd(app, kms, binarie
     (counters,) = tmp_path.glob("*.prom")
     real = set(re.findall(r"(?m)^# TYPE (\S+)", counters.read_text() + app.expect(200, "GET", "/metrics").text))
     named = {name for row in rows(FOLDER / "monitoring.md", "metric") for name in row[0].split(", ")}
-    assert real == {name for name in named if not name.startswith(("kms_renewal_", "kms_deploy_"))}
+    assert real == {name for name in named if not name.startswith(("kms_renewal_", "kms_deploy_", "kms_site_"))}

@@ -83,6 +83,33 @@ class Host(ExitStack):
     def adopt(self, *options, code: int = 0) -> str:
         return self("adopt", "--yes", *options, code=code)
 
+    def cert(self, verb: str, *options, code: int = 0) -> str:
+        site = ("--site", HOST, "--nginx-conf", self.nginx.configuration)
+        result = run(self.binaries.kmsctl, "cert", verb, *site, *options, env=self.env, check=False)
+        assert result.returncode == code, output_of(result)
+        return output_of(result)
+
+    def status(self) -> dict:
+        """The first row."""
+        result = run(*self.command("status", "--json"), env=self.env, check=False)
+        rows = json.loads(result.stdout)
+        assert (result.returncode != 0) == any(row["severity"] == "failure" for row in rows)
+        return rows[0]
+
+    def doctor(self):
+        return run(self.binaries.kmsctl, "doctor", "--nginx-conf", self.nginx.configuration, env=self.env, check=False)
+
+    def back_up_kms(self):
+        run(self.binaries.kmsd, "backup", "--data", self.kms.data, self.folder / "backup")
+        shutil.copy(self.kms.data / "master.key", self.folder)
+
+    def restore_kms(self):
+        self.kms.stop()
+        shutil.rmtree(self.kms.data)
+        key = ("--master-key-file", self.folder / "master.key")
+        run(self.binaries.kmsd, "restore", "--data", self.kms.data, *key, self.folder / "backup")
+        self.kms.start()
+
     def keys(self) -> list[str]:
         return [key["name"] for key in self.kms.json("key", "list", "--group", self.name)]
 

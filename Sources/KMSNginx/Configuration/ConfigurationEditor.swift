@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import KMSAdmin
-import KMSNginx
 import KMSSupport
 
 /// Changes single directives, and keeps every other byte.
@@ -11,7 +10,7 @@ package struct ConfigurationEditor {
 
     package init(_ contents: [String: [UInt8]]) { self.contents = contents }
 
-    var files: [String] { changes.keys.sorted() }
+    package var files: [String] { changes.keys.sorted() }
 
     /// The first argument as it is written.
     package func argument(of directive: NginxDirective) -> String {
@@ -47,7 +46,7 @@ package struct ConfigurationEditor {
         return new + old[position...]
     }
 
-    func apply(in transaction: Transaction) throws {
+    package func apply(in transaction: Transaction) throws {
         try Progress.each(files, "editing files") { file in
             guard (try? GivenFile(path: file, limit: 64 << 20).bytes) == contents[file] else {
                 throw CommandFailure(

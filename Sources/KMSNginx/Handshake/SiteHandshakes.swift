@@ -3,11 +3,10 @@ import CommandSupport
 import KMSAdmin
 import KMSChains
 import KMSModel
-import KMSNginx
 import OpenSSLCrypto
 
 /// Handshakes with `server` blocks before and after a change.
-struct SiteHandshakes {
+package struct SiteHandshakes {
     private struct Attempt: Hashable {
         let block: Int
         let certificate: Int
@@ -15,22 +14,25 @@ struct SiteHandshakes {
     }
 
     private let blocks: Set<Int>
-    private var failures: [Attempt: String] = [:]
+    private var failures: Set<Attempt> = []
     private var passed: Set<Attempt> = []
 
     /// The blocks that have sent each of their certificates.
-    var verified: Set<Int> { Set(passed.map(\.block)).subtracting(failures.keys.filter { !$0.isTLS12 }.map(\.block)) }
+    package var verified: Set<Int> {
+        Set(passed.map(\.block)).subtracting(failures.filter { !$0.isTLS12 }.map(\.block))
+    }
 
-    init(_ nginx: LocalNginx, blocks: Set<Int>) {
+    package init(_ nginx: LocalNginx, blocks: Set<Int>) {
         self.blocks = blocks
         try? run(nginx, required: [])
     }
 
     /// Repeats them with the changed configuration, and fails at the first that no longer works.
-    mutating func verify(_ nginx: LocalNginx) throws { try run(nginx.reread(), required: passed) }
+    package mutating func verify(_ nginx: LocalNginx) throws { try run(nginx.reread(), required: passed) }
 
     private mutating func run(_ nginx: LocalNginx, required: Set<Attempt>) throws {
-        (passed, failures) = ([], [:])
+        passed = []
+        failures = []
         let servers = nginx.configuration.serverOrdinals
         let sites = nginx.configuration.sites.compactMap { site in
             servers[site.block].flatMap { blocks.contains($0) ? ($0, site) : nil }
@@ -44,18 +46,14 @@ struct SiteHandshakes {
                 for isTLS12 in chain.isRSA ? [false, true] : [false] {
                     probe.isLimitedToTLS12 = isTLS12
                     let attempt = Attempt(block: block, certificate: position, isTLS12: isTLS12)
-                    do throws(TLSProbe.Failure) {
-                        if try chain.isSent(as: probe.certificates(like: chain.leaf)) {
-                            passed.insert(attempt)
-                        } else {
-                            failures[attempt] = "it sent another certificate"
-                        }
-                    } catch {
-                        failures[attempt] = error.reason
+                    guard let cause = Served(chain, at: probe, nginx.control).cause else {
+                        passed.insert(attempt)
+                        continue
                     }
-                    guard let reason = failures[attempt], required.contains(attempt) else { continue }
+                    failures.insert(attempt)
+                    guard required.contains(attempt) else { continue }
                     throw CommandFailure(
-                        .unreachable, "the handshake with \(probe.text) failed after the change: \(reason)",
+                        .unreachable, "after the change, \(cause)",
                         remedy: isTLS12
                             ? "Add :!kRSA to its ssl_ciphers."
                             : "See NGINX's error log. Its workers must be able to reach the KMS.")
@@ -67,11 +65,11 @@ struct SiteHandshakes {
 
 extension NginxConfiguration {
     /// The position of each block among the `server` blocks. Unlike a block's index, it survives kmsctl's edits.
-    var serverOrdinals: [Int: Int] { Dictionary(zip(servers(), 0...)) { first, _ in first } }
+    package var serverOrdinals: [Int: Int] { Dictionary(zip(servers(), 0...)) { first, _ in first } }
 }
 
 extension CertificateChain {
-    var isRSA: Bool {
+    package var isRSA: Bool {
         (try? PublicKey(subjectPublicKeyInfo: publicKeyInfo, in: ToolContext.get()).kind().objectType) == .rsa
     }
 }

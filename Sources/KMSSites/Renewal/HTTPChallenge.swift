@@ -80,7 +80,7 @@ struct HTTPChallenge {
         return found
     }
 
-    func servers(for site: SiteList.Site) -> Set<Int> {
+    func servers(for site: SiteList.Entry) -> Set<Int> {
         site.renewal?.httpPort.map { servers(for: site.hosts, port: $0) } ?? []
     }
 

@@ -2,40 +2,32 @@
 import CommandSupport
 import KMSAdmin
 import KMSChains
-import KMSNginx
 import KMSSupport
 import OpenSSLCrypto
 
 /// Finds out whether clients get the chain in a file: by handshakes, or else by NGINX's new workers.
-struct ServedCheck {
-    enum Finding {
-        case served
-        /// Nothing can show what is served. The text says why.
-        case unknown(String)
-        case other(TLSProbe, CertificateChain)
-        case handshakeFailed(TLSProbe, reason: String)
-        case reloadRejected, stopped, unused
-    }
-
+package struct ServedCheck {
     private let file: String
-    let chain: CertificateChain
+    package let chain: CertificateChain
     private let server: WebServer
     private let uses: CertificateUses?
     private var nginx: NginxConfiguration? { uses?.configuration }
-    private var probes: [TLSProbe] = []
+    package private(set) var probes: [TLSProbe] = []
     /// The blocks that use the file.
     private var users: [NginxSite] = []
     private var isUsed: Bool = false
 
     /// A reload applies to all blocks or to none, so a few stand for the rest. Each handshake costs a signature.
-    private static var maxProbes: Int { 4 }
+    package static var maxProbes: Int { 4 }
 
-    init(file: String, chain: CertificateChain, server: WebServer, uses: CertificateUses?) {
+    package init(
+        file: String, chain: CertificateChain, server: WebServer, uses: CertificateUses?, maxProbes: Int = maxProbes
+    ) {
         (self.file, self.chain, self.server, self.uses) = (file, chain, server, uses)
         if let uses {
             isUsed = uses.isDynamic || uses.contains(file)
             users = uses.sites(using: file)
-            probes = Array(users.compactMap { $0.probe(for: chain) }.prefix(Self.maxProbes))
+            probes = Array(users.compactMap { $0.probe(for: chain) }.prefix(maxProbes))
         }
         if let address = server.address {
             probes = [TLSProbe(address, serverName: chain.names.compactMap { HostName.example(of: $0.text) }.first)]
@@ -43,10 +35,10 @@ struct ServedCheck {
     }
 
     /// The chain of another file that a `server` block has, and that block's names.
-    typealias Predecessor = (chain: CertificateChain, names: [AlternativeName])
+    package typealias Predecessor = (chain: CertificateChain, names: [AlternativeName])
 
     /// What is configured for the chain's names.
-    var configured: [Predecessor] {
+    package var configured: [Predecessor] {
         let names = chain.names
         return (uses?.sites ?? []).filter { $0.names.overlap(names) }.flatMap { site in
             site.certificates.compactMap { try? (CertificateChain(file: $0), site.names) }
@@ -54,30 +46,29 @@ struct ServedCheck {
     }
 
     /// What a reload would replace in blocks that use the file, but have a name that the chain lacks.
-    var endangered: [Predecessor] {
+    package var endangered: [Predecessor] {
         let names = chain.names
         return users.filter { !$0.names.notCovered(by: names).isEmpty }.prefix(Self.maxProbes).compactMap { site in
-            guard let sent = try? site.probe(for: chain)?.certificates(like: chain.leaf) else { return nil }
-            return try? (CertificateChain(sent[0], candidates: sent), site.names)
+            guard let probe = site.probe(for: chain),
+                case .other(_, let sent) = Served(chain, at: probe, server.control)
+            else { return nil }
+            return (sent, site.names)
         }
     }
 
-    private var workers: Set<String> { isUsed ? nginx.flatMap(NginxProcess.init)?.workers ?? [] : [] }
+    private var hasWorkers: Bool { isUsed && nginx.map(server.control.isRunning) == true }
 
-    func now() -> Finding {
+    package func now() -> Served {
         guard server.confirms else { return .unknown("--no-confirm is set") }
         for probe in probes {
-            do {
-                let sent = try probe.certificates(like: chain.leaf)
-                if chain.isSent(as: sent) { continue }
-                return .other(probe, (try? CertificateChain(sent[0], candidates: sent)) ?? chain)
-            } catch {
-                guard !error.isConnected, server.address == nil, workers.isEmpty else {
-                    return .handshakeFailed(probe, reason: error.reason)
-                }
+            switch Served(chain, at: probe, server.control) {
+            case .served: continue
+            case .handshakeFailed(_, let failure) where !failure.isConnected && server.address == nil && !hasWorkers:
                 return server.isNginx ? .stopped : .unknown("NGINX is not running")
+            case let finding: return finding
             }
         }
+        if server.isNginx, uses?.awaitsReload(file) == true { return .notLoaded }
         guard probes.isEmpty else { return .served }
         guard let nginx, server.isNginx else { return .unknown("specify --connect or --nginx-conf") }
         guard isUsed else { return .unused }
@@ -86,7 +77,7 @@ struct ServedCheck {
     }
 
     /// Waits until the chain is served.
-    func after(_ reload: WebServer.Reload) -> Finding {
+    package func after(_ reload: Reload) -> Served {
         let (deadline, hasNewWorkers) = (reload.deadline, isUsed && reload.hasNewWorkers == true)
         if isUsed, reload.hasNewWorkers == false {
             let finding = now()
@@ -107,27 +98,20 @@ struct ServedCheck {
     }
 
     /// Returns nil unless the finding shows that the chain is not served.
-    func failure(_ finding: Finding) -> CommandFailure? {
+    package func failure(_ finding: Served) -> CommandFailure? {
+        guard let cause = finding.cause else { return nil }
         let log = "See the server's error log" + ((nginx?.values(of: "error_log").first).map { " (\($0))" } ?? "")
-        let (cause, remedy): (String, String)
+        let remedy: String
         switch finding {
-        case .served, .unknown: return nil
         case .unused:
             return CommandFailure(
                 .input, "no server block in \(nginx?.paths.first ?? "") uses \(file)",
                 remedy: "Set ssl_certificate and ssl_certificate_key to that file, and run the agent again.")
-        case .stopped: (cause, remedy) = ("NGINX is not running", "Start it")
-        case .reloadRejected: (cause, remedy) = ("NGINX did not reload", log)
-        case .other(let probe, let sent):
-            (cause, remedy) = (
-                "\(probe.text) still serves another chain (\(sent.summary))",
-                log + " for a rejected reload or a conflicting server name"
-            )
-        case .handshakeFailed(let probe, let reason):
-            (cause, remedy) = (
-                "the handshake with \(probe.text) failed: \(reason)",
-                log + ", or specify another address with --connect"
-            )
+        case .stopped: remedy = "Start it"
+        case .other: remedy = log + " for a rejected reload or a conflicting server name"
+        case .handshakeFailed:
+            remedy = log + ", and run `kmsctl doctor`. `agent deploy` can test another address with --connect"
+        default: remedy = log
         }
         return CommandFailure(
             .unreachable, "\(file) is not served: \(cause)", remedy: remedy + ". The next run tries again.")

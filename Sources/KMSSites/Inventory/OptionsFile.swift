@@ -51,6 +51,15 @@ package struct OptionsFile {
 
     package func words(_ name: String) -> [String] { variables[name]?.shellWords ?? [] }
 
+    /// The values of one of kmsctl's options, such as `--slot`, in their order.
+    package func values(of option: String) -> [String] {
+        let words = words("KMSCTL_OPTIONS")
+        return words.indices.compactMap { index in
+            if words[index] == option { return words.dropFirst(index + 1).first }
+            return words[index].hasPrefix(option + "=") ? String(words[index].dropFirst(option.count + 1)) : nil
+        }
+    }
+
     private static func trimmed(_ text: Substring) -> String {
         String(text.drop(while: \.isWhitespace).reversed().drop(while: \.isWhitespace).reversed())
     }

@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import KMSAdmin
+
+/// Where the argument of an `ssl_certificate_key` line leads.
+package enum KeySource {
+    case reference(ReferenceURI)
+    case hsmReference
+    /// `engine:ID:NAME` and `store:SCHEME:NAME`. The name can contain a PIN, so it is not kept.
+    case engine(id: String)
+    case store(scheme: String)
+    case variable
+    case inline(isPrivateKey: Bool)
+    case privateKey
+    case encrypted
+    case unreadable(CommandFailure)
+
+    /// - Parameter read: lets a caller read each file only once.
+    package init(
+        _ value: String, in nginx: NginxConfiguration, read: (String) throws -> KeyFileKind = KeyFileKind.init(path:)
+    ) {
+        self = KeySource(withoutFile: value) ?? KeySource(Result { try read(nginx.resolve(value)) })
+    }
+
+    /// Returns nil if the argument is a fixed path.
+    package init?(withoutFile value: String) {
+        let parts = value.split(separator: ":", maxSplits: 2).map(String.init)
+        switch parts.first {
+        case "engine" where parts.count > 1: self = .engine(id: parts[1])
+        case "store" where parts.count > 1: self = .store(scheme: parts[1])
+        case "data": self = .inline(isPrivateKey: value.contains("PRIVATE KEY-----"))
+        case _ where value.contains("$"): self = .variable
+        default: return nil
+        }
+    }
+
+    private init(_ file: Result<KeyFileKind, any Error>) {
+        switch file {
+        case .success(.reference(let uri, _)): self = .reference(ReferenceURI(uri))
+        case .success(.hsmReference): self = .hsmReference
+        case .success(.privateKey): self = .privateKey
+        case .success(.encrypted): self = .encrypted
+        case .failure(let error): self = .unreadable(CommandFailure(error))
+        }
+    }
+
+    /// Nil if the line does not show where the key is.
+    package var isInKMS: Bool? {
+        switch self {
+        case .reference, .hsmReference, .engine, .store: true
+        case .privateKey, .encrypted, .inline(isPrivateKey: true): false
+        case .variable, .unreadable, .inline(isPrivateKey: false): nil
+        }
+    }
+
+    package var reference: ReferenceURI? {
+        if case .reference(let uri) = self { uri } else { nil }
+    }
+}
+
+extension NginxConfiguration {
+    /// The keys of servers and of upstream connections, as they are written, each once.
+    package var keys: [String] { (["ssl_certificate_key"] + Self.upstreamKeyDirectives).flatMap(values).unique }
+}

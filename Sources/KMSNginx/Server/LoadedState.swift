@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import Glibc
+import KMSAdmin
+import KMSClient
+import KMSSupport
+
+/// What a running NGINX has loaded, as far as no handshake shows it.
+///
+/// The NGINX module writes a file of digests beside the PID file: first that of kms-pkcs11.conf, and then one for each
+/// key reference (`NginxModule/ngx_kms_state.c`).
+package final class LoadedState {
+    private let configuration: NginxConfiguration
+    private let process: NginxProcess
+    /// Nil if they are unknown.
+    private let digests: [ArraySlice<UInt8>]?
+    private lazy var loadTime: Double? = process.workersStartTime
+    private lazy var lacksReferences: Bool = {
+        guard let digests else { return false }
+        let named = configuration.keys.compactMap { KeySource($0, in: configuration).reference?.publicKey }
+        return Set(digests.dropFirst()).count < Set(named).count
+    }()
+
+    private static var digestSize: Int { 32 }
+
+    /// Returns nil if NGINX is not running.
+    package init?(_ configuration: NginxConfiguration) {
+        guard let process = NginxProcess(configuration) else { return nil }
+        self.configuration = configuration
+        self.process = process
+        let path = configuration.pidFile + ".kms"
+        if let bytes = try? GivenFile(path: path, limit: 64 << 20).bytes {
+            digests = stride(from: 0, to: bytes.count, by: Self.digestSize).map { bytes[$0...].prefix(Self.digestSize) }
+        } else {
+            let hasNoReference = !PrivateFile.exists(path) && !configuration.kmsModules.isEmpty
+            digests = hasNoReference ? [] : nil
+        }
+    }
+
+    /// Whether NGINX read other settings at its start than the file has now.
+    package func hasOtherSettings(than settings: SettingsDigest) -> Bool {
+        guard let loaded = digests?.first, let context = try? ToolContext.get() else { return false }
+        return !loaded.elementsEqual(settings.current(in: context).bytes)
+    }
+
+    /// Whether a block got its key reference after the last reload. Its old key file may still sign.
+    ///
+    /// The digests do not name their keys. So a reference must be missing, and the block's file must have changed.
+    func lacksReference(of site: NginxSite) -> Bool {
+        let lines = configuration.directives("ssl_certificate_key", in: configuration.blocks[site.block])
+        return lines.contains {
+            hasChanged($0.file) && lacksReferences && KeySource($0.value, in: configuration).reference != nil
+        }
+    }
+
+    private func hasChanged(_ file: String) -> Bool {
+        var status = stat()
+        guard let loadTime, stat(file, &status) == 0 else { return false }
+        // A restored file can have an old modification time, but not an old change time.
+        return status.st_ctim.seconds > loadTime
+    }
+}

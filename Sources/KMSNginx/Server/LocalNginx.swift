@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import Glibc
+import KMSAdmin
+import KMSSupport
+
+/// The NGINX on this machine, and the files that kmsctl keeps for it.
+package struct LocalNginx {
+    package let path: String
+    /// Nil if NGINX is not installed.
+    package let program: NginxProgram?
+    package private(set) var configuration: NginxConfiguration
+    /// The directory of the key references, the chains and the list of sites.
+    package let directory: String
+    package var control: any ServerControl
+
+    /// A machine whose NGINX has no configuration yet, or that has no NGINX.
+    package static var absent: LocalNginx { LocalNginx(NginxConfiguration(), program: nil) }
+
+    package init(path given: String?) throws {
+        guard let program = NginxProgram() else {
+            throw CommandFailure(
+                .input, "NGINX is not installed, or `nginx -V` cannot run",
+                remedy: "Run this command on the web server, with nginx in PATH and a writable /tmp.")
+        }
+        // As an absolute path, a secret would no longer be recognized.
+        if let given, !Redaction.isPath(given) {
+            throw CommandFailure(.input, "cannot read \(Redaction.hiddenPath)", remedy: "Check --nginx-conf.")
+        }
+        self.init(try Self.read(Target.absolute(given ?? program.configurationPath)), program: program)
+    }
+
+    package init(_ configuration: NginxConfiguration, program: NginxProgram?) {
+        self.configuration = configuration
+        self.program = program
+        path = Target.absolute(configuration.paths.first ?? NginxConfiguration.defaultPath)
+        directory = Path.parent(of: path).realPath + "/kms"
+        control = ShellControl(testCommand: "\((program?.path ?? "nginx").shellWord) -t -q -c \(path.shellWord)") {
+            // A signal saves `nginx -s reload` from loading every key once more.
+            guard let master = NginxProcess(configuration), !master.workers.isEmpty else { return "true" }
+            return "kill -HUP \(master.pid)"
+        }
+    }
+
+    private static func read(_ path: String) throws -> NginxConfiguration {
+        let configuration: NginxConfiguration
+        do {
+            configuration = try NginxConfiguration(path: path)
+        } catch {
+            throw CommandFailure(
+                .input, "cannot read \(error.path): \(error.reason)",
+                remedy: "Run this command as root, and check --nginx-conf.")
+        }
+        guard configuration.isMain else {
+            throw CommandFailure(
+                .input, "\(path) has no events block, so it is not NGINX's main configuration",
+                remedy: "Specify nginx.conf with --nginx-conf.")
+        }
+        return configuration
+    }
+
+    package func reread() throws -> LocalNginx {
+        var current = self
+        current.configuration = try Self.read(path)
+        return current
+    }
+
+    /// Whether NGINX and the timer use this configuration without an option.
+    package var isDefault: Bool {
+        path.realPath == (program?.configurationPath ?? NginxConfiguration.defaultPath).realPath
+    }
+
+    package var isRunning: Bool { control.isRunning(configuration) }
+
+    package var server: WebServer { WebServer(control, nginxConfiguration: path) }
+
+    private var lockDirectory: String { Path.parent(of: configuration.pidFile) }
+
+    /// Excludes other `kmsctl nginx` commands. `body` gets the configuration as they have left it.
+    package func whileLocked<Result>(_ body: (LocalNginx) throws -> Result) throws -> Result {
+        guard access(lockDirectory, W_OK) == 0 else {
+            throw CommandFailure(.input, "cannot write to \(lockDirectory)", remedy: "Run this command as root.")
+        }
+        // The workers must be able to read lego's challenge files.
+        umask(0o022)
+        return try DirectoryLock.holding(lockDirectory, isInherited: false) { try body(reread()) }
+    }
+
+    /// Also excludes the per-site agents, which lock the configuration's directory.
+    package func excludingAgents(_ body: () throws -> Void) throws {
+        let shared = Path.parent(of: directory)
+        let hasAgents = access(shared + "/.kmsctl.lock", W_OK) == 0 && shared != lockDirectory.realPath
+        try hasAgents ? DirectoryLock.holding(shared, isInherited: false, body) : body()
+    }
+}

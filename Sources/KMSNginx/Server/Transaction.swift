@@ -1,0 +1,157 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import Glibc
+import KMSAdmin
+import KMSSupport
+
+/// The one way to change what a server loads: write, test, reload, and roll back.
+package final class Transaction {
+    private struct Reversal {
+        /// The staged file that it restores. Such a file can be rolled back alone.
+        let file: String?
+        let run: () throws -> Void
+    }
+
+    package let server: WebServer
+    private var reversals: [Reversal] = []
+    private var reloadSeconds: Int = 0
+    /// The configuration whose workers a reload must replace.
+    private var watched: NginxConfiguration?
+    private var hasReloaded: Bool = false
+
+    package init(_ server: WebServer) { self.server = server }
+
+    /// Rolls everything back if `body` fails.
+    package static func run(_ nginx: LocalNginx, _ body: (Transaction) throws -> Void) throws {
+        let transaction = Transaction(nginx.server)
+        try nginx.excludingAgents {
+            do {
+                try body(transaction)
+            } catch {
+                var failure = CommandFailure(error)
+                do {
+                    try transaction.rollBack().map(requireNewWorkers)
+                    failure.message += "; NGINX and its files are as before"
+                } catch {
+                    failure.message += "; the rollback failed too: \(CommandFailure(error).message)"
+                }
+                throw failure
+            }
+        }
+    }
+
+    // MARK: The server
+
+    package func test() throws(CommandFailure) {
+        do {
+            reloadSeconds = try server.control.test()
+        } catch {
+            throw CommandFailure(
+                .input, "the configuration test \(error.reason)",
+                remedy: server.isNginx ? "Fix the error that `nginx -t` prints." : "Fix the error above.")
+        }
+    }
+
+    /// The test must have passed.
+    package func reload(watching nginx: NginxConfiguration?) throws(CommandFailure) -> Reload {
+        watched = nginx
+        do {
+            let reload = try server.control.reload(nginx, seconds: reloadSeconds)
+            hasReloaded = reload.hasNewWorkers != false
+            return reload
+        } catch {
+            throw CommandFailure(
+                .unreachable, "the reload command \(error.reason)",
+                remedy: "Start the server if it is stopped. The next run reloads it.")
+        }
+    }
+
+    /// Fails unless NGINX is stopped, or has new workers afterwards.
+    package func testAndReload(_ nginx: LocalNginx) throws {
+        try test()
+        if nginx.isRunning { try Self.requireNewWorkers(reload(watching: nginx.configuration)) }
+    }
+
+    private static func requireNewWorkers(_ reload: Reload) throws {
+        guard reload.hasNewWorkers != true else { return }
+        throw CommandFailure(
+            .unreachable, "NGINX did not reload",
+            remedy: "See its error log. If it has used other KMS settings since its start, restart it first.")
+    }
+
+    // MARK: Rolling back
+
+    package func onFailure(_ reversal: @escaping () throws -> Void) {
+        reversals.append(Reversal(file: nil, run: reversal))
+    }
+
+    /// Reverts everything or only these staged files, and reloads if the server has loaded them.
+    @discardableResult
+    package func rollBack(only files: Set<String?>? = nil) throws -> Reload? {
+        // An error ends the loop: if a configuration file cannot be restored, the files that it names must stay.
+        for reversal in reversals.reversed() where files?.contains(reversal.file) ?? true { try reversal.run() }
+        return hasReloaded ? try reload(watching: watched) : nil
+    }
+
+    // MARK: Staged files
+
+    /// The file with the old content of a staged file. It outlasts a kill, so the next run can finish or roll back.
+    package static func backup(of file: String) -> String { file + ".previous" }
+
+    package func stage(_ bytes: [UInt8], in file: String) throws {
+        let backup = Self.backup(of: file)
+        if !PrivateFile.exists(backup) {
+            try PrivateFile.write((try? GivenFile(path: file).bytes) ?? [], to: backup, mode: 0o644)
+        }
+        try PrivateFile.write(bytes, to: file, mode: 0o644)
+    }
+
+    /// Lets a rollback restore a file that this run or an earlier one has staged.
+    package func restoreOnFailure(_ file: String) {
+        reversals.append(
+            Reversal(file: file) {
+                guard rename(Self.backup(of: file), file) != 0 else { return }
+                throw CommandFailure(.cannotCreate, PrivateFile.failure(file).message)
+            })
+    }
+
+    // MARK: Other files
+
+    package func makeDirectory(_ path: String) throws {
+        guard !Path.isTaken(path) else { return }
+        guard mkdir(path, 0o755) == 0 else { throw PrivateFile.failure(path) }
+        onFailure { rmdir(path) }
+    }
+
+    /// - Parameter mode: for a new file. An existing one keeps its owner and mode.
+    package func write(_ bytes: [UInt8], to path: String, mode: mode_t = 0o644) throws {
+        let file = Path.target(of: path)
+        let old = PrivateFile.exists(file) ? try InputFile.read(file, what: "the file", limit: 256 << 20).bytes : nil
+        guard old != bytes else { return }
+        try Self.replace(file, with: bytes, mode: mode)
+        onFailure { if let old { try Self.replace(file, with: old, mode: mode) } else { unlink(file) } }
+    }
+
+    /// Does nothing if an earlier run has moved the file.
+    package func move(_ old: String, to new: String) throws {
+        guard Path.isTaken(old) else { return }
+        guard !Path.isTaken(new) else {
+            throw CommandFailure(
+                .input, "both \(old) and \(new) exist",
+                remedy: "Move \(new) away, unless it has settings that \(old) lacks.")
+        }
+        guard rename(old, new) == 0 else { throw PrivateFile.failure(new) }
+        onFailure { rename(new, old) }
+    }
+
+    private static func replace(_ file: String, with bytes: [UInt8], mode: mode_t) throws {
+        var old = stat()
+        let exists = stat(file, &old) == 0
+        // `include DIR/*` ignores this name, so NGINX starts even if kmsctl is killed.
+        guard var new = AtomicFile(file, temporaryPath: Path.parent(of: file) + "/.kmsctl-unfinished", mode: 0o600),
+            !exists || fchown(new.descriptor, old.st_uid, old.st_gid) == 0,
+            fchmod(new.descriptor, exists ? old.st_mode & 0o7777 : mode) == 0, writeAll(bytes, to: new.descriptor),
+            new.commit()
+        else { throw PrivateFile.failure(file) }
+    }
+}

@@ -1,0 +1,197 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import Glibc
+import KMSAdmin
+import KMSClient
+import KMSNginx
+import KMSSupport
+import KMSTransport
+
+/// What a server file changes in the module's configuration: endpoint, CA and credential.
+struct ModuleSettings {
+    private let file: ServerFile
+    /// The lines of an earlier adoption, which the new ones replace.
+    private let oldLines: [String]
+    private var lines: [String] = [Self.marker]
+    private var writtenFiles: [String] = []
+
+    static var path: String {
+        Target.absolute(
+            Configuration.pathVariables.compactMap(Environment.value).first ?? Configuration.defaultPaths[0])
+    }
+    private static var keyFile: String { Path.parent(of: path) + "/api-key" }
+    private static var caFile: String { Path.parent(of: path) + "/ca.pem" }
+    private static var marker: String { "# Added by `kmsctl nginx adopt`." }
+    private static var keyLine: String { "api_key = \(ServerFile.quoted("file:" + keyFile))" }
+    private static var caLine: String { "ca_certs_file = \(ServerFile.quoted(caFile))" }
+
+    var isReplacement: Bool { !oldLines.isEmpty }
+
+    var description: String {
+        "The connection to \(file.endpoints[0]) \(isReplacement ? "replaces the one in" : "is added to") \(Self.path)."
+    }
+
+    /// The record for `--undo`.
+    func record(after earlier: SiteList.Connection?) -> SiteList.Connection {
+        SiteList.Connection(
+            file: Self.path, text: Self.text(lines), createdFiles: ((earlier?.createdFiles ?? []) + writtenFiles).unique
+        )
+    }
+
+    static func load() throws -> Configuration {
+        do {
+            return try Configuration.load(in: try? ToolContext.get()) { name in
+                Environment.value(name).flatMap {
+                    Configuration.pathVariables.contains(name) && !PrivateFile.exists($0) ? nil : $0
+                }
+            }
+        } catch {
+            throw CommandFailure(.input, error.description)
+        }
+    }
+
+    /// Compares the file with the installed settings.
+    ///
+    /// - Returns: the slot that the file concerns, and the change, if one is needed.
+    static func compare(_ file: ServerFile, _ options: ConnectionOptions) throws -> (
+        slot: Configuration.Slot, change: ModuleSettings?
+    ) {
+        var change = ModuleSettings(file: file, oldLines: installedLines())
+        let namedFiles = change.oldLines.contains(caLine) ? [keyFile, caFile] : [keyFile]
+        if change.isReplacement, namedFiles.contains(where: PrivateFile.isMissingOrEmpty) {
+            // The configuration cannot be loaded without them.
+            change.replace(endpoints: change.ownsEndpoints, ca: namedFiles.contains(caFile))
+            return (Configuration.Slot(), change)
+        }
+        let configuration = try load()
+        let own = configuration.slots.first { $0.apiKey == file.apiKey && !$0.endpoints.isEmpty }
+        let slot = own ?? configuration.slots[0]
+        func loginFailure() -> CommandFailure? {
+            do { _ = try SharedSession(slot: slot.label, options).get() } catch { return CommandFailure(error) }
+            return nil
+        }
+        let hasEndpoints = file.endpoints.allSatisfy(slot.endpoints.contains)
+        let hasCA = file.tls.authorities.map { (slot.tls.authorities ?? []).firstRange(of: $0) != nil } ?? true
+        if own != nil, hasEndpoints, hasCA { return (slot, nil) }
+        let ownsCA = namedFiles.contains(caFile) || slot.tls.authorities == nil
+        let canReplace =
+            change.isReplacement && configuration.slots.count == 1 && (hasEndpoints || change.ownsEndpoints)
+            && (hasCA || ownsCA)
+        // A credential that works is not given up for another server's file.
+        if canReplace, file.isForSameApp(as: slot.apiKey) || loginFailure() != nil {
+            change.replace(endpoints: !hasEndpoints, ca: !hasCA)
+            return (slot, change)
+        }
+        guard own != nil else {
+            try change.add(to: slot, of: configuration)
+            return (slot, change)
+        }
+        let difference =
+            slot.endpoints.contains(file.endpoints[0])
+            ? loginFailure()?.message : "it lacks the endpoint \(file.endpoints[0])"
+        guard let difference else { return (slot, nil) }
+        throw CommandFailure(
+            .input, "\(configuration.source) differs from the server file: \(difference)",
+            remedy:
+                "kmsctl did not write those settings. Copy endpoint and CA from the server file, and restart NGINX. Or repeat `kmsctl server add` with --server-endpoint."
+        )
+    }
+
+    private init(file: ServerFile, oldLines: [String]) {
+        self.file = file
+        self.oldLines = oldLines
+    }
+
+    private static func text(_ lines: [String]) -> String { lines.map { $0 + "\n" }.joined() }
+
+    /// The lines that an adoption has put at the top of the file, unless the operator has added others among them.
+    private static func installedLines() -> [String] {
+        guard let bytes = try? GivenFile(path: path).bytes, bytes.starts(with: marker.utf8),
+            let end = bytes.firstRange(of: "\n\(keyLine)\n".utf8)?.upperBound
+        else { return [] }
+        let lines = String(decoding: bytes[..<(end - 1)], as: UTF8.self).split(
+            separator: "\n", omittingEmptySubsequences: false
+        ).map(String.init)
+        let isUntouched = lines.allSatisfy { line in
+            [marker, caLine, keyLine].contains(line) || ServerFile.settingNames.contains { line.hasPrefix($0 + " = ") }
+        }
+        return isUntouched ? lines : []
+    }
+
+    private var ownsEndpoints: Bool { oldLines.contains { $0.hasPrefix("endpoints = ") } }
+
+    private mutating func replace(endpoints: Bool, ca: Bool) {
+        let writesCA = ca && file.tls.authorities != nil
+        let keepsCA = oldLines.contains(Self.caLine) && (file.tls.authorities != nil || !(endpoints || ca))
+        lines += endpoints ? file.settings : oldLines.filter { ![Self.marker, Self.caLine, Self.keyLine].contains($0) }
+        if writesCA || keepsCA { lines.append(Self.caLine) }
+        lines.append(Self.keyLine)
+        if writesCA { writtenFiles.append(Self.caFile) }
+        if (try? APIKey.file(Self.keyFile)) != file.apiKey { writtenFiles.append(Self.keyFile) }
+    }
+
+    private mutating func add(to slot: Configuration.Slot, of configuration: Configuration) throws {
+        let isCompatible =
+            slot.endpoints.isEmpty
+            || (slot.endpoints == file.endpoints && Target.absolute(configuration.source) == Self.path)
+        guard configuration.slots.count == 1, slot.hasFortanixAPI, slot.credential == nil, isCompatible else {
+            throw CommandFailure(
+                .input,
+                "this machine has another KMS or API key than the file for \"\(file.name)\" (see \(configuration.source))",
+                remedy:
+                    "Use this server's own file, or omit the file. To switch to this one, put its api_key into \(Self.keyFile), and reload NGINX."
+            )
+        }
+        if slot.endpoints.isEmpty { lines += file.settings }
+        if try isMissing(Self.keyFile, isSame: { try APIKey.file($0) == file.apiKey }) {
+            writtenFiles.append(Self.keyFile)
+        }
+        if let pem = file.tls.authorities, slot.tls.authorities == nil {
+            lines.append(Self.caLine)
+            if try isMissing(Self.caFile, isSame: { try KeyFileInput.authorities($0) == pem }) {
+                writtenFiles.append(Self.caFile)
+            }
+        }
+        lines.append(Self.keyLine)
+        if !PrivateFile.exists(Self.path) { writtenFiles.append(Self.path) }
+    }
+
+    private func isMissing(_ path: String, isSame: (String) throws -> Bool) throws -> Bool {
+        guard !PrivateFile.isMissingOrEmpty(path) else { return true }
+        guard (try? isSame(path)) != true else { return false }
+        throw CommandFailure(
+            .input, "\(path) exists, and differs from the server file", remedy: "If nothing uses it, move it away.")
+    }
+
+    func install(in transaction: Transaction) throws {
+        try transaction.makeDirectory(Path.parent(of: Self.path))
+        if writtenFiles.contains(Self.keyFile) {
+            let old = try? APIKey.file(Self.keyFile)
+            unlink(Self.keyFile)
+            transaction.onFailure {
+                unlink(Self.keyFile)
+                if let old { try PrivateFile.create(Self.keyFile, with: old) }
+            }
+            try PrivateFile.create(Self.keyFile, with: file.apiKey)
+        }
+        if writtenFiles.contains(Self.caFile) {
+            // A CA file that no adoption has named is the operator's.
+            if !oldLines.contains(Self.caLine) {
+                _ = try isMissing(Self.caFile) { try KeyFileInput.authorities($0) == file.tls.authorities }
+            }
+            try transaction.write(file.tls.authorities ?? [], to: Self.caFile)
+        }
+        // Top-level settings must precede any table.
+        let rest = ((try? GivenFile(path: Self.path).bytes) ?? []).trimmingPrefix(Self.text(oldLines).utf8)
+        try transaction.write(Array(Self.text(lines).utf8) + rest, to: Self.path)
+        _ = try Self.load()
+    }
+
+    /// Fails if NGINX started with other settings. A handshake would then prove nothing about this KMS.
+    static func checkLoaded(by nginx: LocalNginx) throws {
+        guard try LoadedState(nginx.configuration)?.hasOtherSettings(than: load().digest) == true else { return }
+        throw CommandFailure(
+            .input, "the running NGINX has other KMS settings than \(path), and a reload does not read them",
+            remedy: "Restart NGINX, and run this command again. `service nginx upgrade` restarts it without downtime.")
+    }
+}

@@ -1,0 +1,197 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import FortanixAPI
+import KMSAdmin
+import KMSChains
+import KMSClient
+import KMSNginx
+import OpenSSLCrypto
+
+/// The part of `kmsctl nginx adopt` for sites that name a key in the KMS already.
+///
+/// It restores what they lack: the connection, a key, a record, a file or the timer. Then each must pass its check.
+final class SiteRepair {
+    private var host: SiteHost
+    private let importer: KeyImporter
+    private let statuses: [SiteStatus]
+    private let needsTimer: Bool
+    private var lostKeys: [(site: Site, path: String, key: KeyFile)] = []
+    /// Nil if nothing is missing, or if the new sites install it.
+    let settings: ModuleSettings?
+
+    private var nginx: LocalNginx { host.nginx }
+    var hasSites: Bool { !statuses.isEmpty }
+    var hasChanges: Bool { !notes.isEmpty || statuses.contains { !repairs(of: $0).isEmpty } }
+    var rewritesConfiguration: Bool { statuses.contains { $0.steps.contains(.follow) } }
+    /// The server names that its report covers.
+    var hosts: Set<String> {
+        Set(statuses.flatMap { $0.site.hosts + ($0.observation.installed?.names.map(\.text) ?? []) })
+    }
+
+    init(
+        _ nginx: LocalNginx, _ access: ServerAccess, _ importer: KeyImporter, _ options: AdoptionOptions,
+        besides items: [AdoptionPlan.Item]
+    ) throws {
+        self.importer = importer
+        host = try SiteHost(nginx, nil)
+        host.session = { _ in access.signing }
+        let observer = try Observer(host)
+        let adoptedNames = Set(items.map(\.site.name))
+        let adoptedFiles = Set(
+            items.flatMap(\.members).map { nginx.configuration.resolve($0.use.directive.value).realPath })
+        let wanted = Set(options.sites.map { $0.lowercased() })
+        let sites = observer.inventory.sites.filter { site in
+            if case .configuration(let source) = site.origin, source.isInKMS != true { return false }
+            let isChosen = wanted.isEmpty || site.hosts.contains(where: wanted.contains)
+            let isAdoptedNow = adoptedNames.contains(site.name) || adoptedFiles.contains(site.keyFile)
+            let isInUse = observer.inventory.uses.keyFiles.contains(site.keyFile)
+            return isChosen && isInUse && !isAdoptedNow && site.slot ?? access.slot.label == access.slot.label
+        }
+        statuses = sites.map { site in
+            let quick = observer.status(of: site, .quick)
+            return site.isManaged && quick.observation.keys == nil ? observer.status(of: site, .full) : quick
+        }
+        let comesFirst = items.isEmpty || sites.contains(where: \.isManaged) || access.settings?.isReplacement == true
+        settings = comesFirst ? access.settings : nil
+        let wantsTimer = options.usesTimer && sites.contains { $0.isRenewedBySync && $0.renewal?.usesTimer != false }
+        needsTimer =
+            wantsTimer && !Timers().isRunning(SyncTimer.name) && (try? SyncTimer.checkAvailable(for: nginx)) != nil
+        lostKeys = statuses.compactMap(Self.lostKey)
+        try refuseForeignFile(access.file)
+    }
+
+    /// The original file of a key that the KMS no longer has.
+    private static func lostKey(_ status: SiteStatus) -> (site: Site, path: String, key: KeyFile)? {
+        guard let keys = status.observation.keys, keys.canSign.isEmpty else { return nil }
+        for edit in status.site.entry?.edits.reversed() ?? [] where edit.isOfKey && edit.digest != nil {
+            guard (try? SiteFiles.digest(ofKeyFile: edit.source)) == edit.digest,
+                let key = try? KeySurvey.key(in: edit.source, passwordFile: nil), let content = key.content
+            else { continue }
+            // A rotation was meant to end the key that has been on a disk.
+            if key.publicKey == status.observation.installed?.publicKeyInfo {
+                return (status.site, edit.source, content)
+            }
+        }
+        return nil
+    }
+
+    private func refuseForeignFile(_ file: ServerFile?) throws {
+        let seen = statuses.compactMap(\.observation.keys)
+        guard let file, settings != nil, lostKeys.isEmpty, !seen.isEmpty, seen.allSatisfy(\.canSign.isEmpty) else {
+            return
+        }
+        throw CommandFailure(
+            .notFound, "the server \"\(file.name)\" sees none of the keys that this NGINX uses, so nothing was changed",
+            remedy: Self.ownFileRemedy)
+    }
+
+    private static var ownFileRemedy: String {
+        "Use this server's own file, or repeat `kmsctl server add` with the --group of its keys."
+    }
+
+    /// A site with a chain file was renewed here, and needs --acme-email instead.
+    private func lacksOnlyRecord(_ site: Site) -> Bool {
+        guard case .unrecorded = site.origin else { return false }
+        let hasOwnName = site.keyFile == nginx.file(site.name + (site.hasCombinedFile ? ".pem" : ".key"))
+        return hasOwnName && !(site.hasCombinedFile && PrivateFile.exists(nginx.file(site.name + ".crt")))
+    }
+
+    // MARK: The plan
+
+    var notes: [String] {
+        [settings?.description, needsTimer ? "\(SyncTimer.name) is enabled." : nil].compactMap(\.self)
+    }
+
+    var entries: [SiteReport.Entry] {
+        statuses.map { status in
+            let details = repairs(of: status)
+            guard details.isEmpty else {
+                return .init(site: status.site.title, state: .planned, key: status.site.key, details: details)
+            }
+            return Self.entry(
+                status, failure: settings == nil && status.severity == .failure ? status.problem : nil,
+                isRepaired: false)
+        }
+    }
+
+    private func repairs(of status: SiteStatus) -> [String] {
+        var lines = lostKeys.filter { $0.site.name == status.site.name }.map {
+            "The KMS lacks its key. Import \($0.path) again."
+        }
+        if lacksOnlyRecord(status.site) { lines.append("Add it to \(SiteList.path(nginx)) again.") }
+        return lines + status.steps.filter { $0 != .renew }.map { "Sync will \($0.action)." }
+    }
+
+    private static func entry(_ status: SiteStatus, failure: CommandFailure?, isRepaired: Bool) -> SiteReport.Entry {
+        let proof = status.observation.probe == nil ? "" : " The KMS signs its handshakes."
+        return SiteReport.Entry(
+            site: status.site.title, state: failure != nil ? .failed : isRepaired ? .repaired : .unchanged,
+            key: status.site.key,
+            details: [failure?.sentence ?? "It already uses a key reference or an engine." + proof])
+    }
+
+    // MARK: The repair
+
+    /// Returns an entry for each site, and the first failure.
+    func apply(slot: String) throws -> (entries: [SiteReport.Entry], failure: CommandFailure?) {
+        let repaired = Set(statuses.filter { settings != nil || !repairs(of: $0).isEmpty }.map(\.site.name))
+        var imported: Set<String?> = []
+        for lost in lostKeys where imported.insert(lost.site.key).inserted {
+            let name = lost.site.key ?? lost.site.name
+            do {
+                _ = try importer.create(lost.key, from: lost.path, names: [name])
+            } catch let failure as CommandFailure where failure.cause == .refusal(.nameTaken) {
+                throw CommandFailure(
+                    .notFound, "the KMS has a key \"\(name)\" that this credential does not see",
+                    remedy: Self.ownFileRemedy)
+            }
+        }
+        try install(slot: slot)
+        guard hasSites else { return ([], nil) }
+        try ModuleSettings.checkLoaded(by: nginx)
+        // NGINX reads a new credential, and looks for an imported key, when it loads the keys.
+        let lacksFiles = statuses.contains { $0.observation.defect != nil }
+        if settings != nil || !lostKeys.isEmpty, !lacksFiles { try Transaction(nginx.server).testAndReload(nginx) }
+        let outcomes = try sync()
+        let entries = outcomes.map {
+            Self.entry(
+                $0.status, failure: $0.failure, isRepaired: repaired.contains($0.site.name) || $0.completed != nil)
+        }
+        guard let failed = outcomes.first(where: { $0.failure != nil }), let cause = failed.failure else {
+            return (entries, nil)
+        }
+        let remedy = [cause.remedy, "Then run this command again."].compactMap(\.self).joined(separator: " ")
+        return (entries, CommandFailure(cause.code, "\(failed.site.title): \(cause.message)", remedy: remedy))
+    }
+
+    /// These changes stay even if NGINX cannot use them yet, because its next start needs them.
+    private func install(slot: String) throws {
+        var list = try SiteList(nginx)
+        var names = Set(list.sites.map(\.name))
+        let unrecorded = statuses.filter { lacksOnlyRecord($0.site) && names.insert($0.site.name).inserted }
+        for status in unrecorded {
+            let site = status.site
+            list.sites.append(
+                SiteList.Entry(
+                    name: site.name, slot: slot, key: site.key ?? site.name,
+                    publicKey: try (status.observation.installed?.publicKeyInfo ?? []).sha256, hosts: site.hosts,
+                    files: [site.keyFile.fileName], isPending: false))
+        }
+        if let settings { list.connection = settings.record(after: list.connection) }
+        try Transaction.run(nginx) { transaction in
+            if !list.sites.isEmpty, settings != nil || !unrecorded.isEmpty { try list.save(nginx, in: transaction) }
+            try settings?.install(in: transaction)
+            if needsTimer { try SyncTimer.enable() }
+        }
+    }
+
+    private func sync() throws -> [SiteSync.Outcome] {
+        let observer = try Observer(host)
+        let files = Set(statuses.map(\.site.keyFile))
+        var options = SiteSync.Options()
+        options.checksAll = true
+        options.ordersCertificates = false
+        return try SiteSync(observer, options: options).run(
+            observer.inventory.sites.filter { files.contains($0.keyFile) })
+    }
+}

@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import KMSAdmin
+import KMSChains
+import KMSNginx
+import KMSSupport
+import OpenSSLCrypto
+
+extension Inventory {
+    /// The remaining certificates of the `server` blocks.
+    func configuredSites() -> [Site] {
+        // Two blocks can have one certificate, and only one of them the key reference.
+        var seen = Set(sites.map { [$0.certificateFile, $0.keyFile] })
+        return uses.sites.flatMap(pairs).compactMap { certificate, key in
+            let keyFile = nginx.configuration.resolve(key).realPath
+            guard seen.insert([certificate, keyFile]).inserted else { return nil }
+            let source = KeySource(key, in: nginx.configuration)
+            let isOwn = source.reference != nil && Path.parent(of: keyFile) == nginx.directory && !has(keyFile)
+            return Site(
+                name: isOwn ? String(keyFile.fileName.prefix { $0 != "." }) : certificate,
+                origin: isOwn ? .unrecorded : .configuration(source), certificateFile: certificate, keyFile: keyFile,
+                slot: source.reference?.token, key: source.reference?.keyName(expected: nil))
+        }
+    }
+
+    /// Each certificate's real path, with its key as it is written. The lines can be in any order.
+    func pairs(in block: NginxSite) -> [(certificate: String, key: String)] {
+        zip(block.certificates, block.keys).map { certificate, key in
+            // Inline data can contain a private key, so it is neither kept nor shown.
+            guard !certificate.contains("/data:") else { return (Site.inlineCertificate, key) }
+            guard block.keys.count > 1, let chain = try? CertificateChain(file: certificate) else {
+                return (certificate.realPath, key)
+            }
+            let matching = block.keys.first { KeySource($0, in: nginx.configuration).reference?.isFor(chain) == true }
+            return (certificate.realPath, matching ?? key)
+        }
+    }
+}
+
+extension Site {
+    static var inlineCertificate: String { "data:…" }
+
+    /// False if a variable or inline data supplies the certificate.
+    var hasCertificateFile: Bool { certificateFile != Self.inlineCertificate && !certificateFile.contains("$") }
+}
+
+extension ReferenceURI {
+    /// Nil if the reference has no public key.
+    func isFor(_ chain: CertificateChain) -> Bool? {
+        publicKey.map {
+            $0 == chain.publicKeyInfo || (try? PublicKey.normalized($0, in: ToolContext.get())) == chain.publicKeyInfo
+        }
+    }
+
+    /// The key's name without a version, as in `www/2` or `www (rotated at …)`.
+    ///
+    /// - Parameter expected: the name that the file's name suggests.
+    func keyName(expected: String?) -> String? {
+        guard let name else { return nil }
+        if let expected, name.hasPrefix(expected + "/") { return expected }
+        if let suffix = name.firstRange(of: " (rotated at ") { return String(name[..<suffix.lowerBound]) }
+        guard let slash = name.lastIndex(of: "/"), Self.isVersion(name[slash...].dropFirst()) else { return name }
+        return String(name[..<slash])
+    }
+
+    /// Azure's versions are 32 hexadecimal digits, and the others are numbers.
+    private static func isVersion(_ text: Substring) -> Bool {
+        UInt(text) != nil || (text.count == 32 && text.allSatisfy(\.isHexDigit))
+    }
+}

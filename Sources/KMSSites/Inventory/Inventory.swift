@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import KMSAdmin
+import KMSChains
+import KMSNginx
+import OpenSSLCrypto
+
+/// All sites of this machine. Each reader in this folder adds those of one form.
+package struct Inventory {
+    /// The sites that NGINX serves, or should serve.
+    package private(set) var sites: [Site] = []
+    /// The sites that this machine only renews.
+    package private(set) var renewedOnly: [Site] = []
+    package let uses: CertificateUses
+    let nginx: LocalNginx
+    private var files: Set<String> = []
+
+    package init(_ nginx: LocalNginx) throws { try self.init(nginx, SiteList(nginx)) }
+
+    init(_ nginx: LocalNginx, _ list: SiteList) throws {
+        self.nginx = nginx
+        uses = CertificateUses(nginx.configuration)
+        let units = SiteUnits()
+        add(adoptedSites(list))
+        add(try containerSites())
+        add(deployedSites(units))
+        add(configuredSites())
+        renewedOnly = units.sites(except: Set(sites.filter { (try? $0.unitOptions == nil) != true }.compactMap(\.key)))
+    }
+
+    func has(_ certificateFile: String) -> Bool { files.contains(certificateFile) }
+
+    private mutating func add(_ found: [Site]) {
+        for var site in found {
+            let serverNames = uses.sites(using: site.certificateFile).flatMap {
+                (nginx.configuration.blocks[$0.block].directives["server_name"] ?? []).joined()
+            }
+            let hosts = serverNames.map { String($0.lowercased().trimmingPrefix(".")) }.filter {
+                !["", "_"].contains($0)
+            }
+            site.hosts = (hosts + site.hosts).unique
+            sites.append(site)
+            files.insert(site.certificateFile)
+        }
+    }
+
+    /// The one site that a `cert` command means.
+    package func site(named name: String) throws -> Site {
+        let all = (sites + renewedOnly).filter { $0.key != nil }
+        let found = try all.named([name], what: "site with a key in the KMS")
+        let exact = found.filter { $0.name == name }
+        guard let site = exact.first ?? found.first, exact.count == 1 || found.count == 1 else {
+            throw CommandFailure(
+                .input, "\(name) has several certificates",
+                remedy: "Give --site one of these: \(Output.firstFew(found.map(\.name))).")
+        }
+        return site
+    }
+}
+
+extension [Site] {
+    /// The sites that `--site` selects, by server name, by their own name, or by a name in their certificate.
+    package func named(_ names: [String], what: String, hint: String = "") throws -> [Site] {
+        // Reading every certificate takes much longer.
+        if let found = try? selected(by: names, what: what, names: { [$0.name] + $0.hosts }) { return found }
+        return try selected(by: names, what: what, hint: hint) { site in
+            [site.name] + site.hosts + ((try? CertificateChain(file: site.certificateFile))?.names.map(\.text) ?? [])
+        }
+    }
+}

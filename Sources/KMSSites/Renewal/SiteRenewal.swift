@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+
+/// How an adopted site gets its certificates. The chain is in a local file, because the server's credential only signs.
+struct SiteRenewal: Codable, Equatable {
+    let server: String
+    let email: String
+    /// The port of the HTTP challenge; nil if `legoOptions` choose a challenge.
+    let httpPort: UInt16?
+    let legoOptions: [String]
+    /// The variables with which the adoption reached the CA.
+    let variables: [String: String]
+    let stateDirectory: String
+    /// False with `--no-timer`; nil if the release that adopted the site did not record it.
+    var usesTimer: Bool?
+
+    /// The timer lacks the shell's trust settings and proxy.
+    static func isSaved(variable name: String) -> Bool {
+        name.hasPrefix("LEGO_CA_") || ChildEnvironment.isProxySetting(name)
+    }
+}

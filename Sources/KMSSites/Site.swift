@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import KMSAdmin
+import KMSNginx
+
+/// A certificate of this machine, with its key and with whatever keeps it current.
+package struct Site {
+    /// How kmsctl knows of it.
+    enum Origin {
+        /// An entry of `sites.json`.
+        case adopted(SiteList.Entry)
+        /// A file in kmsctl's directory that `sites.json` lacks.
+        case unrecorded
+        /// A file of `kmsctl agent deploy`, with or without per-site units.
+        case deployed
+        /// An entry of `KMS_NGINX_SITES`.
+        case container
+        /// Only NGINX's configuration names it, so the operator maintains its files.
+        case configuration(KeySource)
+        /// This machine renews it, and other machines serve it.
+        case renewalUnit
+    }
+
+    /// What obtains its next certificate.
+    enum Renewer {
+        case sync(SiteRenewal)
+        /// `kms-renew@KEY`, with its options file.
+        case unit(Result<OptionsFile, CommandFailure>)
+        /// Another machine or an operator stores the chain.
+        case elsewhere
+        /// kmsctl knows of nothing.
+        case unknown
+    }
+
+    /// It is unique among the managed sites, and labels the metrics.
+    package let name: String
+    let origin: Origin
+    /// The real paths that NGINX should use. They are equal if one file has both key reference and chain.
+    package let certificateFile: String
+    let keyFile: String
+    /// The server names.
+    package var hosts: [String] = []
+    /// Nil for the first slot.
+    package var slot: String?
+    /// The name of its key in the KMS, if that is known.
+    package var key: String?
+    /// Where its current chain is; nil if it follows none.
+    package var store: ChainStore?
+    var renewer: Renewer = .unknown
+    /// Whether `kms-deploy@KEY.timer` deploys it instead of sync.
+    var hasOwnTimer: Bool = false
+
+    /// Whether kmsctl is responsible for what it serves.
+    package var isManaged: Bool {
+        switch origin {
+        case .adopted, .unrecorded, .deployed, .container: true
+        case .configuration, .renewalUnit: false
+        }
+    }
+
+    /// A key that is unreadable, or that a variable selects, may be in the KMS.
+    package var usesKMS: Bool {
+        if case .configuration(let source) = origin { source.isInKMS != false } else { true }
+    }
+
+    package var hasCombinedFile: Bool { certificateFile == keyFile }
+
+    package var isRenewedBySync: Bool { renewal != nil }
+
+    /// The name for people.
+    package var title: String { hosts.first ?? name }
+
+    var entry: SiteList.Entry? {
+        if case .adopted(let entry) = origin { entry } else { nil }
+    }
+
+    var renewal: SiteRenewal? {
+        if case .sync(let settings) = renewer { settings } else { nil }
+    }
+
+    /// The options of its renewal unit on this machine.
+    package var unitOptions: OptionsFile? {
+        get throws { if case .unit(let options) = renewer { try options.get() } else { nil } }
+    }
+
+    /// The directory of its ACME account and of the revocations.
+    package var stateDirectory: String {
+        renewal?.stateDirectory ?? (try? unitOptions)?.values(of: "--state").last ?? RenewalState.defaultDirectory
+    }
+
+    var renewalState: RenewalState {
+        get throws {
+            let renewalSlot = isRenewedBySync ? slot : (try? unitOptions)?.values(of: "--slot").last
+            return try RenewalState(
+                directory: stateDirectory, key: key ?? name, scope: [renewalSlot, store?.chainFile])
+        }
+    }
+
+    /// The error for a renewal option that sync cannot apply to it.
+    package var notRenewedBySync: CommandFailure {
+        let remedy =
+            switch renewer {
+            case .sync, .unit: "Its unit renews it. Run `kmsctl cert renew --site \(name.shellWord) --force`."
+            case .elsewhere:
+                "It follows its stored chain. Run `kmsctl cert renew` on the machine that renews it, or `kmsctl cert import`."
+            case .unknown: "`kmsctl nginx adopt --acme-email` adds renewal. For another CA, use `kmsctl cert request`."
+            }
+        return CommandFailure(.input, "sync does not renew \(title)", remedy: remedy)
+    }
+}

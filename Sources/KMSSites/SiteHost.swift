@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import FoundationEssentials
+import KMSAdmin
+import KMSChains
+import KMSNginx
+
+/// The surroundings of this machine's sites: NGINX, the KMS, the CA and the clock.
+package struct SiteHost {
+    package var nginx: LocalNginx
+    package let rules: CertificateRules
+    /// Opens the session of a slot. Without it, the KMS is not asked.
+    package var session: ((_ slot: String?) -> SharedSession)?
+    package var fallback: (_ slot: String?) -> FallbackSlot? = { _ in nil }
+    package var acmeClient: (ACMESettings) -> any ACMEClient = { $0.lego }
+
+    package init(_ nginx: LocalNginx, rules: CertificateRules) {
+        self.nginx = nginx
+        self.rules = rules
+    }
+
+    /// With `connection`, each slot uses the module's credential.
+    package init(_ nginx: LocalNginx, _ connection: ConnectionOptions?) throws {
+        self.init(nginx, rules: try CertificateRules())
+        guard let connection else { return }
+        session = { SharedSession(slot: $0, connection) }
+        fallback = { slot in
+            FallbackSlot(of: try? connection.asModule(slot: slot).target(for: .module).slot, connection)
+        }
+    }
+}

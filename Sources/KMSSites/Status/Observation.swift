@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import KMSChains
+import KMSNginx
+import OpenSSLCrypto
+
+/// What was seen of one site. It is only data, so that the decision needs nothing else.
+package struct Observation {
+    /// What NGINX's configuration names.
+    enum Use {
+        case ownFiles
+        /// The file that the site had before its adoption.
+        case original(String)
+        case nothing
+    }
+
+    /// What is wrong with the site's files.
+    enum Defect {
+        /// The file is missing or empty, or has only a placeholder.
+        case missing(String)
+        /// The file has something that kmsctl must not overwrite.
+        case unusable(CommandFailure)
+        case keyMismatch
+    }
+
+    /// The versions of the site's key, each by its public key.
+    struct Keys {
+        var newest: [UInt8]?
+        /// A version that the KMS does not show has no entry.
+        var canSign: [[UInt8]: Bool] = [:]
+
+        var newestCanSign: Bool { newest.flatMap { canSign[$0] } == true }
+    }
+
+    enum KMS {
+        case notAsked
+        case unavailable(CommandFailure)
+        case shows(Keys)
+    }
+
+    /// The current chain of the site's store.
+    enum Stored {
+        case unknown
+        case nothing
+        case unusable(CommandFailure)
+        case chain(CertificateChain)
+    }
+
+    /// Whether anything will run the site's next step.
+    enum Schedule {
+        case running
+        /// The timer that the adoption enabled is not running.
+        case stopped(timer: String)
+        /// Nothing shows that a timer or cron runs. The text is the remedy.
+        case doubtful(String)
+    }
+
+    /// Seconds since 1970.
+    let now: Int64
+
+    // The configuration and the files.
+    var use: Use = .ownFiles
+    var defect: Defect?
+    package var installed: CertificateChain?
+    /// Whether a deployment was interrupted, or the file's key reference is not the one that kmsctl would write.
+    var needsRewrite: Bool = false
+    /// Why clients reject the installed chain, and a server name that it is not for.
+    var flaw: ChainProblem?
+    var foreignName: String?
+
+    // The running NGINX.
+    package var served: Served = .unknown("no handshake was made")
+    /// The target of the handshake, if there was one.
+    package var probe: TLSProbe?
+
+    // The KMS and the store.
+    var kms: KMS = .notAsked
+    var stored: Stored = .unknown
+    /// The store's chains, the newest first. They are read only if the current one is not for the newest key.
+    var history: [CertificateChain] = []
+    /// The fingerprints of those that some clients of the installed chain would reject.
+    var downgrades: Set<String> = []
+    var fallbackGap: CommandFailure?
+
+    // The CA and the timers.
+    /// The fingerprints of those chains that kmsctl has revoked.
+    var revoked: Set<String> = []
+    /// When this machine renews the stored chain.
+    package var renewalTime: Int64?
+    var schedule: Schedule = .running
+    /// What only an attempt shows, as sync has recorded it.
+    var attempts: SyncState.Entry = SyncState.Entry()
+
+    var keys: Keys? {
+        if case .shows(let keys) = kms { keys } else { nil }
+    }
+
+    var storedChain: CertificateChain? {
+        if case .chain(let chain) = stored { chain } else { nil }
+    }
+
+    /// The chain that clients get, as far as that is known.
+    package var servedChain: CertificateChain? {
+        if case .other(_, let chain) = served { chain } else { installed }
+    }
+
+    /// Whether a handshake with the site's own chain has succeeded.
+    package var hasSigned: Bool {
+        if case .served = served { true } else { false }
+    }
+
+    package var ignoresStoredChain: Bool { storedChain.map { $0.leaf.der != installed?.leaf.der } ?? false }
+
+    func isRevoked(_ chain: CertificateChain) -> Bool { revoked.contains(chain.fingerprint) }
+
+    /// It is assumed if the KMS was not asked.
+    func canSign(for chain: CertificateChain) -> Bool { keys.map { $0.canSign[chain.publicKeyInfo] == true } ?? true }
+
+    /// Whether the key was rotated, and its new version has never had a certificate.
+    var hasUncertifiedKey: Bool {
+        guard let keys, keys.newestCanSign else { return false }
+        let chains = history + [storedChain, installed].compactMap(\.self)
+        return !chains.contains { $0.publicKeyInfo == keys.newest }
+    }
+}

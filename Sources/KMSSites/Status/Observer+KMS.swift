@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import FortanixAPI
+import FoundationEssentials
+import KMSAdmin
+import KMSChains
+import KMSSupport
+import OpenSSLCrypto
+
+extension Observer {
+    func readStoreAndKMS(of site: Site, _ depth: Depth, into seen: inout Observation) {
+        if let file = site.store?.chainFile { seen.stored = storedChain(in: file, of: site, installed: seen.installed) }
+        guard let slot = slot(of: site), let key = site.key else { return }
+        do {
+            guard try slot.isListed() || depth == .full else { return }
+            let newest = try slot.object(key)
+            if let store = site.store, store.chainFile == nil {
+                seen.stored = try newest == nil ? .nothing : storedChain(of: key, in: slot, installed: seen.installed)
+            }
+            try readKeys(of: site, key, newest: newest, in: slot, into: &seen)
+            if depth == .full { try compareReference(of: site, key, in: slot, into: &seen) }
+        } catch {
+            slot.notice(CommandFailure(error))
+            seen.kms = .unavailable(CommandFailure(error))
+        }
+    }
+
+    private func storedChain(in file: String, of site: Site, installed: CertificateChain?) -> Observation.Stored {
+        guard !PrivateFile.isMissingOrEmpty(file) else { return .nothing }
+        if let installed, installed.isContent(ofChainFile: file) { return .chain(installed) }
+        do {
+            let chain = try chain(in: file)
+            let ownNames = site.hosts.map(AlternativeName.dns) + (installed?.names ?? [])
+            // A renewal would take its names from this chain.
+            if site.isRenewedBySync, chain.publicKeyInfo != installed?.publicKeyInfo, !chain.names.overlap(ownNames) {
+                throw CommandFailure(.data, "\(file) has another site's certificate, for \(chain.names.text)")
+            }
+            return .chain(asServed(chain))
+        } catch {
+            var failure = CommandFailure(error)
+            if site.isRenewedBySync { failure.remedy = "Move it away. `kmsctl nginx sync` then writes it again." }
+            return .unusable(failure)
+        }
+    }
+
+    private func storedChain(of key: String, in slot: SlotView, installed: CertificateChain?) throws
+        -> Observation.Stored
+    {
+        do {
+            guard let chain = try slot.chain(of: key, installed: installed) else { return .nothing }
+            // A standby can be an outdated copy.
+            if try slot.kms().isAtFallbackNode, let installed, installed.expiry > chain.expiry { return .unknown }
+            return .chain(chain.der == installed?.der ? chain : asServed(chain))
+        } catch let failure as CommandFailure where !failure.endsRun {
+            return .unusable(failure)
+        }
+    }
+
+    /// A deployment leaves out an expired cross-certificate.
+    private func asServed(_ chain: CertificateChain) -> CertificateChain {
+        Replacement(of: nil, by: chain, rules: host.rules).chain
+    }
+
+    private func readKeys(
+        of site: Site, _ name: String, newest: Sobject?, in slot: SlotView, into seen: inout Observation
+    ) throws {
+        var keys = Observation.Keys()
+        let current = seen.storedChain ?? seen.installed
+        if let newest {
+            // Normalizing a public key is slow, and seldom changes it.
+            let isCurrent = newest.pubKey.map(Array.init) == current?.publicKeyInfo
+            keys.newest = isCurrent ? current?.publicKeyInfo : newest.publicKeyInfo
+            keys.canSign[keys.newest ?? []] = newest.canSign
+        }
+        for case let chain? in [seen.installed, seen.storedChain] where keys.canSign[chain.publicKeyInfo] == nil {
+            keys.canSign[chain.publicKeyInfo] = try slot.version(of: name, for: chain)?.canSign
+        }
+        if newest != nil, seen.storedChain != nil, current?.publicKeyInfo != keys.newest {
+            seen.history = try site.store?.history(name, slot.kms()) ?? []
+            let worse = seen.history.filter { Replacement(of: seen.installed, by: $0, rules: host.rules).downgrade != nil }
+            seen.downgrades = Set(worse.map(\.fingerprint))
+        }
+        // A key that a standby lacks is not lost, so nothing may return to an older one.
+        if try slot.kms().isAtFallbackNode, let installed = seen.installed, keys.canSign[installed.publicKeyInfo] == nil
+        {
+            throw CommandFailure(
+                .notFound, "the first KMS endpoint is unreachable, and the standby lacks the key \"\(name)\"",
+                remedy: "Start the first KMS, or refresh the standby.")
+        }
+        seen.kms = .shows(keys)
+    }
+
+    /// A migration or a rotation can change the name by which the reference finds its key.
+    private func compareReference(of site: Site, _ name: String, in slot: SlotView, into seen: inout Observation) throws
+    {
+        guard let installed = seen.installed, let version = try slot.version(of: name, for: installed) else { return }
+        do { try slot.fallback?.check(installed, ofKey: name) } catch { seen.fallbackGap = CommandFailure(error) }
+        // The next certificate brings a new reference anyway.
+        guard site.hasCombinedFile, !seen.hasUncertifiedKey, let reference = try slot.kms().view(version).reference()
+        else { return }
+        if (try? GivenFile(path: site.keyFile).bytes.starts(with: reference.utf8)) == false { seen.needsRewrite = true }
+    }
+}

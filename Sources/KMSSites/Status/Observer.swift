@@ -1,0 +1,202 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import KMSAdmin
+import KMSChains
+import KMSNginx
+import KMSSupport
+import OpenSSLCrypto
+
+/// Collects what the configuration names, what NGINX has loaded and serves, and what the KMS has. It changes nothing.
+package final class Observer {
+    package enum Depth {
+        /// Only the files and the KMS's listing.
+        case quick
+        /// Also a handshake, the chain's validation, and a lookup if the KMS has no listing.
+        case full
+    }
+
+    let host: SiteHost
+    package private(set) var inventory: Inventory
+    var record: SyncState
+    /// Without them, the schedule is not checked.
+    package var timers: Timers?
+    private lazy var isRunning: Bool = host.nginx.isRunning
+    private var slots: [String?: SlotView] = [:]
+    /// Parsing a certificate is the largest cost of a site.
+    private var chains: [String: Result<CertificateChain, any Error>] = [:]
+
+    package init(_ host: SiteHost) throws {
+        self.host = host
+        inventory = try Inventory(host.nginx)
+        record = SyncState(host.nginx)
+    }
+
+    package func status(of site: Site, _ depth: Depth) -> SiteStatus {
+        var seen = Observation(now: host.rules.now)
+        seen.attempts = record[site]
+        seen.use = use(of: site)
+        guard site.hasCertificateFile else { return SiteStatus(site, seen) }
+        readFiles(of: site, into: &seen)
+        if site.isManaged {
+            readStoreAndKMS(of: site, depth, into: &seen)
+            seen.schedule = timers.map { schedule(of: site, $0) } ?? .running
+        }
+        askNginx(about: site, depth, into: &seen)
+        readRenewalState(of: site, into: &seen)
+        return SiteStatus(site, seen)
+    }
+
+    /// Checks as many sites in full as the time allows, and first those that were or seem to be in trouble.
+    ///
+    /// - Returns: all statuses in their order, and how many had only the quick check.
+    package func survey(_ sites: [Site], milliseconds: Int?) -> (statuses: [SiteStatus], quickOnly: Int) {
+        guard let milliseconds else { return (sites.map { status(of: $0, .full) }, 0) }
+        var statuses = sites.map { status(of: $0, .quick) }
+        let deadline = Deadline(milliseconds: milliseconds)
+        let bySuspicion = Dictionary(grouping: sites.indices.filter { sites[$0].usesKMS }) { statuses[$0].isSuspect }
+        var remaining = ((bySuspicion[true] ?? []) + (bySuspicion[false] ?? []))[...]
+        var count = 0
+        // A small server gets the same result on a slow machine, unless its handshakes hang.
+        var hasFailure = false
+        while !deadline.isOver || (count < Self.minFullChecks && !hasFailure), let index = remaining.popFirst() {
+            statuses[index] = status(of: sites[index], .full)
+            if case .handshakeFailed = statuses[index].observation.served { hasFailure = true }
+            count += 1
+        }
+        return (statuses, remaining.count)
+    }
+
+    private static var minFullChecks: Int { 16 }
+
+    /// Call it after a change to the site's files.
+    func forget(_ site: Site) {
+        for case let file? in [site.certificateFile, site.store?.chainFile] { chains[file] = nil }
+    }
+
+    /// Call it after a reload or an edit of the configuration.
+    func refresh() throws { inventory = try Inventory(host.nginx.reread()) }
+
+    func slot(of site: Site) -> SlotView? {
+        guard let session = host.session else { return nil }
+        if slots[site.slot] == nil {
+            slots[site.slot] = SlotView(session(site.slot), fallback: host.fallback(site.slot))
+        }
+        return slots[site.slot]
+    }
+
+    func chain(in file: String) throws -> CertificateChain {
+        let result = chains[file] ?? Result { try CertificateChain(file: file) }
+        chains[file] = result
+        return try result.get()
+    }
+
+    // MARK: Configuration and files
+
+    private func use(of site: Site) -> Observation.Use {
+        guard site.isManaged else { return .ownFiles }
+        let uses = inventory.uses
+        let edits = site.entry?.edits ?? []
+        // Any block with the old certificate file would miss the renewals.
+        if site.hasCombinedFile, let edit = edits.first(where: { !$0.isOfKey && uses.contains($0.source) }) {
+            return .original(edit.source)
+        }
+        if uses.keyFiles.contains(site.keyFile), uses.files.contains(site.certificateFile) { return .ownFiles }
+        if let edit = edits.first(where: { $0.isOfKey && uses.keyFiles.contains($0.source.realPath) }) {
+            return .original(edit.source)
+        }
+        // A variable can select the file of an agent. An adopted site had fixed lines.
+        return uses.isDynamic && site.entry == nil ? .ownFiles : .nothing
+    }
+
+    private func readFiles(of site: Site, into seen: inout Observation) {
+        do {
+            if site.isManaged { try Deployment.checkContent(of: site.keyFile) }
+            guard !PrivateFile.isMissingOrEmpty(site.certificateFile),
+                case let chain = try chain(in: site.certificateFile),
+                !chain.isPlaceholder
+            else { return seen.defect = .missing(site.certificateFile) }
+            seen.installed = chain
+            guard site.isManaged else { return }
+            seen.needsRewrite = PrivateFile.exists(Transaction.backup(of: site.keyFile))
+            guard let reference = KeyFileKind.referenceURI(inFile: site.keyFile) else {
+                let isForeign = !site.hosts.isEmpty && !chain.names.overlap(site.hosts.map(AlternativeName.dns))
+                if site.hasCombinedFile, isForeign {
+                    throw CommandFailure(
+                        .data, "\(site.keyFile) has another site's certificate, for \(chain.names.text)")
+                }
+                return seen.defect = .missing(site.keyFile)
+            }
+            if ReferenceURI(reference).isFor(chain) == false { seen.defect = .keyMismatch }
+        } catch {
+            var failure = CommandFailure(error)
+            if site.isManaged, site.hasCombinedFile {
+                failure.remedy = "Move it away. `kmsctl nginx sync` then writes it again."
+            }
+            seen.defect = .unusable(failure)
+        }
+    }
+
+    // MARK: NGINX
+
+    private func askNginx(about site: Site, _ depth: Depth, into seen: inout Observation) {
+        guard site.usesKMS, case .ownFiles = seen.use else { return }
+        guard depth == .full, let chain = try? chain(in: site.certificateFile) else {
+            if !isRunning { seen.served = .stopped }
+            if isRunning, inventory.uses.awaitsReload(site.certificateFile) { seen.served = .notLoaded }
+            return
+        }
+        let check = ServedCheck(
+            file: site.certificateFile, chain: chain, server: host.nginx.server, uses: inventory.uses, maxProbes: 1)
+        seen.probe = check.probes.first
+        seen.served = check.now()
+        let blocks = inventory.uses.sites(using: site.certificateFile)
+        guard !blocks.isEmpty else { return }
+        seen.flaw = Replacement(of: nil, by: chain, rules: host.rules).flaw
+        // A block without a domain name, as with `localhost`, can have any certificate.
+        let covered = chain.names
+        let domains = blocks.map { $0.names.filter { $0.text.contains(".") } }
+        seen.foreignName = domains.first { !$0.isEmpty && $0.notCovered(by: covered) == $0 }?.first?.text
+    }
+
+    // MARK: Renewal
+
+    private func readRenewalState(of site: Site, into seen: inout Observation) {
+        guard let state = try? site.renewalState else { return }
+        let known = [seen.installed, seen.servedChain, seen.storedChain].compactMap(\.self) + seen.history
+        seen.revoked = Set(known.filter(state.isRevoked).map(\.fingerprint))
+        guard site.timer != nil, let chain = seen.storedChain ?? seen.installed else { return }
+        seen.renewalTime =
+            seen.isRevoked(chain) ? seen.now : state.read().renewalTime(of: chain, at: site.renewal?.server)
+    }
+
+    private func schedule(of site: Site, _ timers: Timers) -> Observation.Schedule {
+        if case .container = site.origin { return .running }
+        guard site.hasCombinedFile else { return .running }
+        if case .unit = site.renewer, Timers.hasSystemd, let timer = site.timer, !timers.isRunning(timer) {
+            return .doubtful(Timers.remedy(for: timer))
+        }
+        if site.hasOwnTimer {
+            let timer = Timers.deployment(of: site.name)
+            return timers.isRunning(timer) ? .running : .doubtful(Timers.remedy(for: timer))
+        }
+        let hasRunLately = record.lastRun ?? .min > host.rules.now - 2 * 3_600
+        guard Timers.hasSystemd, host.nginx.isDefault,
+            site.renewal?.usesTimer != false || timers.isRunning(SyncTimer.name)
+        else {
+            return hasRunLately
+                ? .running : .doubtful("Run `\(SyncTimer.command(for: host.nginx))` from cron every five minutes.")
+        }
+        // Unless the adoption has recorded the timer, cron may run sync instead.
+        if timers.isRunning(SyncTimer.name) || (hasRunLately && site.renewal?.usesTimer == nil) { return .running }
+        return site.isRenewedBySync ? .stopped(timer: SyncTimer.name) : .doubtful(Timers.remedy(for: SyncTimer.name))
+    }
+}
+
+extension SiteStatus {
+    /// Whether the quick check, or the last sync, gives a reason for a full one.
+    var isSuspect: Bool {
+        let last = observation.attempts
+        let isReplaced = last.certificate != nil && last.certificate != observation.installed?.fingerprint
+        return !steps.isEmpty || severity == .failure || last.hasDeploymentFailed || last.hasRenewalFailed || isReplaced
+    }
+}

@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// The state of a site. The raw values appear in `nginx status`, in doctor and in the metrics.
+package enum SiteState: String, Codable, CaseIterable {
+    case ok
+    case keyFile = "key-file"
+    /// A variable or inline data supplies the certificate.
+    case dynamic
+
+    case outdated
+    case renewalDue = "renewal-due"
+    case keyRotated = "key-rotated"
+    case wrongName = "wrong-name"
+    case caUnreachable = "ca-unreachable"
+    case unscheduled
+
+    case unused
+    case reverted
+    case fileMissing = "file-missing"
+    case fileUnusable = "file-unusable"
+    case keyMismatch = "key-mismatch"
+    case expired
+    case revoked
+    case invalid
+    case kmsUnavailable = "kms-unavailable"
+    case keyMissing = "key-missing"
+    case keyDisabled = "key-disabled"
+    case notServed = "not-served"
+    case handshakeFails = "handshake-fails"
+    case interrupted
+    case unrecorded
+    case chainUnusable = "chain-unusable"
+    case fallbackBehind = "fallback-behind"
+    case timerStopped = "timer-stopped"
+    case nginxStopped = "nginx-stopped"
+
+    package enum Severity: String, Encodable { case ok, warning, failure }
+
+    package var severity: Severity {
+        switch self {
+        case .ok, .keyFile, .dynamic: .ok
+        case .outdated, .renewalDue, .keyRotated, .wrongName, .caUnreachable, .unscheduled: .warning
+        default: .failure
+        }
+    }
+
+    /// Whether clients get no valid handshake from the KMS, now or after NGINX's next start.
+    package var affectsClients: Bool {
+        switch self {
+        case .reverted, .fileMissing, .fileUnusable, .keyMismatch, .expired, .revoked, .invalid, .wrongName, .notServed,
+            .handshakeFails, .nginxStopped:
+            true
+        default: false
+        }
+    }
+
+    /// Whether the next renewal cannot succeed.
+    var preventsRenewal: Bool {
+        switch self {
+        case .unused, .reverted, .fileUnusable, .keyMissing, .keyDisabled, .interrupted, .chainUnusable, .caUnreachable:
+            true
+        default: false
+        }
+    }
+}

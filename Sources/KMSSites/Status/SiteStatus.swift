@@ -1,0 +1,235 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import KMSAdmin
+import KMSChains
+import KMSModel
+import KMSNginx
+
+/// The one judgement of a site. Sync acts on it, and status, check, doctor and the metrics report it.
+package struct SiteStatus {
+    package let site: Site
+    package let observation: Observation
+    package let state: SiteState
+    package let steps: [SiteStep]
+    /// The cause and its remedy; nil if all is well.
+    package let problem: CommandFailure?
+    package let severity: SiteState.Severity
+
+    /// This is a pure function of its arguments.
+    init(_ site: Site, _ observation: Observation) {
+        self.site = site
+        self.observation = observation
+        let steps = observation.steps(for: site)
+        self.steps = steps
+        let finding = Findings(site: site, seen: observation, steps: steps).first
+        state = finding?.state ?? (!site.hasCertificateFile ? .dynamic : site.usesKMS ? .ok : .keyFile)
+        guard let attempt = observation.attempts.failure, steps.contains(attempt.step) else {
+            problem = finding?.problem
+            severity = state.severity
+            return
+        }
+        // The next step has failed before, so its cause is what the operator must fix.
+        let context = state.severity == .failure ? finding?.problem.message : nil
+        let message = context.map { "\($0); sync could not repair that: \(attempt.message)" } ?? attempt.message
+        problem = CommandFailure(attempt.code, message, remedy: attempt.remedy)
+        severity = .failure
+    }
+}
+
+/// The differences between a site and what it should be. A cause precedes its effects, and a failure precedes a warning.
+private struct Findings {
+    typealias Finding = (state: SiteState, problem: CommandFailure)
+
+    let site: Site
+    let seen: Observation
+    let steps: [SiteStep]
+
+    var first: Finding? {
+        let checks = [configuration, files, certificate, key, handshake, records, store, operation, upcoming]
+        return checks.lazy.compactMap { $0() }.first
+    }
+
+    /// - Parameter remedy: what the operator does if sync has no step.
+    private func finding(_ state: SiteState, _ code: CommandFailure.Code, _ cause: String, _ remedy: String?) -> Finding
+    {
+        (state, CommandFailure(code, cause, remedy: steps.isEmpty ? remedy : syncRemedy))
+    }
+
+    private var syncRemedy: String { "Run `kmsctl nginx sync --site \(site.name.shellWord)`." }
+    private var adoption: String { "`kmsctl nginx adopt --site \(site.title.shellWord)`" }
+    private var keyName: String { site.key ?? site.name }
+
+    private var newCertificateRemedy: String {
+        switch site.renewer {
+        case .sync: "`kmsctl nginx sync --site \(site.name.shellWord) --force` renews it, or says why it cannot."
+        case .unit: "Run `kmsctl cert renew --site \(site.name.shellWord)`."
+        case .elsewhere: "Run `kmsctl cert renew` on the machine that renews it, or `kmsctl cert import --replace`."
+        case .unknown where site.isManaged: "See \"Renew a certificate\" in nginx.md."
+        case .unknown: "Install a new certificate, and reload NGINX."
+        }
+    }
+
+    private func configuration() -> Finding? {
+        switch seen.use {
+        case .ownFiles: return nil
+        case .original(let file):
+            let kind = site.hasCombinedFile ? "certificate" : "key"
+            return finding(
+                .reverted, .input, "NGINX's configuration names the original \(kind) file \(file) again",
+                "Run \(adoption) again, or with --undo. If a template writes that line, change the template.")
+        case .nothing:
+            let removal =
+                switch site.origin {
+                case .adopted(let entry): "run `kmsctl nginx remove \(entry.name.shellWord)`"
+                case .container: "remove it from KMS_NGINX_SITES"
+                default: "delete that file"
+                }
+            return finding(
+                .unused, .input, "no server block uses \(site.keyFile)",
+                "Name it in the site's server block. If the site is gone, \(removal).")
+        }
+    }
+
+    private func files() -> Finding? {
+        switch seen.defect {
+        case nil: nil
+        case .unusable(let failure)?: (.fileUnusable, failure)
+        case .missing(let file)?:
+            // The KMS or the store can explain why nothing writes the file.
+            (steps.isEmpty ? key() ?? store() : nil)
+                ?? finding(
+                    .fileMissing, .input, "\(file) is missing, or only a placeholder",
+                    site.hasCombinedFile && site.isManaged ? syncRemedy : "Restore it from a backup.")
+        case .keyMismatch?:
+            finding(
+                .keyMismatch, .input, "the key \(site.keyFile) does not match the certificate \(site.certificateFile)",
+                "Use the certificate that was issued for this key, or a reference to the certificate's key.")
+        }
+    }
+
+    private func certificate() -> Finding? {
+        for case let chain? in [seen.installed, seen.servedChain] {
+            if chain.expiry < seen.now {
+                let remedy = chain.der == seen.installed?.der ? newCertificateRemedy : "Reload NGINX."
+                return finding(.expired, .data, "the certificate has expired (\(chain.summary))", remedy)
+            }
+            if seen.isRevoked(chain) {
+                return finding(
+                    .revoked, .data, "the certificate is revoked (serial \(chain.serial))", newCertificateRemedy)
+            }
+        }
+        return nil
+    }
+
+    private func key() -> Finding? {
+        if case .unavailable(let failure) = seen.kms { return (.kmsUnavailable, failure) }
+        guard let keys = seen.keys else { return nil }
+        let served = (seen.installed ?? seen.storedChain)?.publicKeyInfo ?? keys.newest
+        // A renewal needs the newest version too.
+        for version in site.isRenewedBySync ? [served, keys.newest] : [served] {
+            let subject =
+                version == keys.newest || keys.newest == nil ? "the key" : "the certificate's version of the key"
+            switch version.flatMap({ keys.canSign[$0] }) {
+            case true?: continue
+            case false?:
+                return finding(
+                    .keyDisabled, .refused, "\(subject) \"\(keyName)\" is disabled or not active",
+                    "Enable it with `kmsctl key enable`. If it is revoked, rotate it, and obtain a new certificate.")
+            case nil:
+                let reimport =
+                    " If its key file still exists, `kmsctl nginx adopt` with a new server file imports it again."
+                return finding(
+                    .keyMissing, .notFound, "the KMS does not show \(subject) \"\(keyName)\"",
+                    "Check its name and this server's access, or restore it." + (site.entry == nil ? "" : reimport))
+            }
+        }
+        return nil
+    }
+
+    private func handshake() -> Finding? {
+        let cause = seen.served.cause ?? ""
+        switch seen.served {
+        case .other, .notLoaded, .reloadRejected:
+            return finding(.notServed, .unreachable, cause, "Reload NGINX, and see its error log.")
+        case .handshakeFailed:
+            return (
+                .handshakeFails,
+                CommandFailure(
+                    .unreachable, cause, remedy: "See NGINX's error log, and the other steps of `kmsctl doctor`.")
+            )
+        case .served, .unknown, .stopped, .unused:
+            return seen.flaw.map { finding(.invalid, .data, "clients reject the chain: \($0.message)", $0.remedy) }
+        }
+    }
+
+    private func records() -> Finding? {
+        if site.entry?.isPending == true {
+            return finding(.interrupted, .input, "its adoption was interrupted", "Run `kmsctl nginx adopt` again.")
+        }
+        guard case .unrecorded = site.origin else { return nil }
+        return finding(
+            .unrecorded, .input, "the file sites.json lacks it, so it is not renewed",
+            "Restore that file, or run \(adoption). A site that kmsctl renewed needs --acme-email and its other renewal options again."
+        )
+    }
+
+    private func store() -> Finding? {
+        guard site.hasCombinedFile else { return nil }
+        let place = site.store?.chainFile ?? "the KMS"
+        switch seen.stored {
+        case .unusable(let failure): return (.chainUnusable, failure)
+        case .nothing:
+            return finding(
+                .chainUnusable, .notFound, "the key \"\(keyName)\" has no active certificate in \(place)",
+                newCertificateRemedy)
+        case .chain(let chain) where seen.isRevoked(chain):
+            return finding(.chainUnusable, .data, "the certificate in \(place) is revoked", newCertificateRemedy)
+        case .chain, .unknown: return nil
+        }
+    }
+
+    private func operation() -> Finding? {
+        if case .stopped(let timer) = seen.schedule {
+            let remedy = "Run `systemctl enable --now \(timer)`."
+            return (
+                .timerStopped,
+                CommandFailure(.input, "nothing renews it, because \(timer) is not running", remedy: remedy)
+            )
+        }
+        if case .stopped = seen.served {
+            return (.nginxStopped, CommandFailure(.unreachable, "NGINX is not running", remedy: "Start it."))
+        }
+        return seen.fallbackGap.map { (.fallbackBehind, $0) }
+    }
+
+    private func upcoming() -> Finding? {
+        if let name = seen.foreignName {
+            let remedy = "Correct ssl_certificate or server_name in that server block."
+            return (
+                .wrongName,
+                CommandFailure(.data, "\(site.certificateFile) is not a certificate for \(name)", remedy: remedy)
+            )
+        }
+        if steps.contains(where: { $0 != .renew }) {
+            let chain = seen.storedChain.map { " (\($0.summary))" } ?? ""
+            return finding(.outdated, .input, "the stored chain\(chain) waits for its deployment", nil)
+        }
+        if seen.hasUncertifiedKey {
+            return finding(
+                .keyRotated, .input, "the new version of the key \"\(keyName)\" has no certificate yet",
+                newCertificateRemedy)
+        }
+        if seen.renewalTime ?? .max <= seen.now {
+            return finding(.renewalDue, .input, "the certificate is due for renewal", newCertificateRemedy)
+        }
+        if let since = seen.attempts.caOutageStart, since < seen.now - Self.caOutageGrace {
+            let cause = "the CA has been unreachable since \(Timestamp(seconds: since).rfc3339)"
+            return finding(.caUnreachable, .unreachable, cause, "`kmsctl doctor` shows the cause.")
+        }
+        guard case .doubtful(let remedy) = seen.schedule else { return nil }
+        return finding(.unscheduled, .input, "nothing appears to keep its certificate current", remedy)
+    }
+
+    /// A CA's maintenance can take some hours.
+    private static var caOutageGrace: Int64 { 6 * 3_600 }
+}

@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+import KMSChains
+import KMSNginx
+import OpenSSLCrypto
+
+/// What sync does about a site.
+package enum SiteStep: String, Codable {
+    /// Makes an earlier or the installed chain current in the store again.
+    case restore
+    case renew
+    /// Writes key reference and chain, and reloads NGINX.
+    case deploy
+    /// Points both certificate lines at a file with the stored chain.
+    case follow
+    /// Writes the key reference for the operator's certificate, and reloads NGINX.
+    case writeReference = "write-reference"
+
+    /// What it does, for a plan.
+    package var action: String {
+        switch self {
+        case .restore: "restore a valid certificate to the chain file"
+        case .renew: "renew the certificate"
+        case .deploy: "deploy the stored chain"
+        case .follow: "point both certificate lines at a file with the stored chain"
+        case .writeReference: "write and load the key reference"
+        }
+    }
+
+    var changesStore: Bool { self == .restore || self == .renew }
+}
+
+extension Observation {
+    /// The steps in their order. The second one is worth taking even if the first fails.
+    func steps(for site: Site) -> [SiteStep] {
+        guard site.isManaged, site.entry?.isPending != true, case .ownFiles = use else { return [] }
+        if case .unrecorded = site.origin { return [] }
+        if case .unusable? = defect { return [] }
+        if case .unavailable = kms { return [] }
+        let first = site.isRenewedBySync ? storeStep : nil
+        let second = site.hasCombinedFile ? deploymentStep : referenceStep
+        return [first, second].compactMap(\.self)
+    }
+
+    private var storeStep: SiteStep? {
+        if case .unusable = stored { return nil }
+        let canRenew = keys?.newestCanSign ?? true
+        guard let chain = storedChain, canSign(for: chain) else {
+            return restorableChain != nil ? .restore : canRenew ? .renew : nil
+        }
+        let isDue = renewalTime ?? .max <= now || isRevoked(chain) || hasUncertifiedKey
+        return isDue && canRenew ? .renew : nil
+    }
+
+    /// A chain that saves an order after the KMS was restored, or the chain file was lost.
+    var restorableChain: CertificateChain? {
+        let needed = (storedChain ?? installed)?.names ?? []
+        return ([installed].compactMap(\.self) + history).first { chain in
+            let hasNewestKey = keys.map { $0.newest == chain.publicKeyInfo } ?? true
+            // An older key may be the one that a rotation was meant to end, unless it is served anyway.
+            return isUsable(chain) && (hasNewestKey || chain.der == installed?.der)
+                && needed.notCovered(by: chain.names).isEmpty && !downgrades.contains(chain.fingerprint)
+        }
+    }
+
+    private func isUsable(_ chain: CertificateChain) -> Bool {
+        chain.validity.contains(now) && !isRevoked(chain) && canSign(for: chain)
+    }
+
+    private var deploymentStep: SiteStep? {
+        guard let chain = storedChain else { return nil }
+        if defect != nil { return .deploy }
+        guard chain.der == installed?.der else { return isRevoked(chain) ? nil : .deploy }
+        guard isUsable(chain) else { return nil }
+        if case .stopped = served { return nil }
+        return needsRewrite || served.cause != nil ? .deploy : nil
+    }
+
+    /// The step for a site that still has the operator's certificate file.
+    private var referenceStep: SiteStep? {
+        guard let installed else { return nil }
+        if let chain = storedChain, !isRevoked(chain), chain.supersedes(installed) { return .follow }
+        guard canSign(for: installed) else { return nil }
+        // Only the KMS knows whether it has the certificate's key.
+        if case .keyMismatch? = defect, keys == nil { return nil }
+        if case .notLoaded = served { return .writeReference }
+        return defect == nil ? nil : .writeReference
+    }
+}
+
+extension CertificateChain {
+    /// An older stored chain must not replace a certificate that the operator has installed by hand since.
+    fileprivate func supersedes(_ installed: CertificateChain) -> Bool {
+        guard leaf.der != installed.leaf.der else { return false }
+        let isNewer = (validity.lowerBound, expiry) >= (installed.validity.lowerBound, installed.expiry)
+        return isNewer && names.overlap(installed.names)
+    }
+}

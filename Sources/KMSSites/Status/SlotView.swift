@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import FortanixAPI
+import FoundationEssentials
+import KMSAdmin
+import KMSChains
+
+/// One slot's keys and chains during one run. It logs in once, and lists once if the KMS lists whole pages.
+final class SlotView {
+    private struct Listing {
+        var byName: [String: Sobject] = [:]
+        var byPublicKey: [[UInt8]: Sobject] = [:]
+    }
+
+    private let session: SharedSession
+    let fallback: FallbackSlot?
+    /// After an outage, the slot's other sites do not wait for their own timeouts.
+    private var outage: CommandFailure?
+    private lazy var listing: Result<Listing?, any Error> = Result { try list() }
+
+    init(_ session: SharedSession, fallback: FallbackSlot?) {
+        self.session = session
+        self.fallback = fallback
+    }
+
+    func kms() throws -> any KeyManager {
+        if let outage { throw outage }
+        do {
+            return try session.get()
+        } catch {
+            outage = CommandFailure(error)
+            throw error
+        }
+    }
+
+    func notice(_ failure: CommandFailure) {
+        if failure.endsRun { outage = outage ?? failure }
+    }
+
+    /// Whether a site costs no request of its own.
+    func isListed() throws -> Bool {
+        if let outage { throw outage }
+        return try listing.get() != nil
+    }
+
+    private func list() throws -> Listing? {
+        guard try kms().hasPagedInventory else { return nil }
+        var listing = Listing()
+        for object in try kms().inventory() {
+            for case let name? in [object.kid, object.name] { listing.byName[name] = object }
+            guard object.isPrivateKey, let publicKey = object.pubKey.map(Array.init) else { continue }
+            if listing.byPublicKey[publicKey]?.canSign != true { listing.byPublicKey[publicKey] = object }
+        }
+        return listing
+    }
+
+    func object(_ name: String) throws -> Sobject? {
+        guard let listing = try listing.get() else { return try kms().existing(name) }
+        return listing.byName[name]
+    }
+
+    /// The key with which NGINX signs for this chain.
+    func version(of name: String, for chain: CertificateChain) throws -> Sobject? {
+        let newest = try object(name)
+        if newest?.pubKey.map(Array.init) == chain.publicKeyInfo, try isListed() { return newest }
+        if let listed = try listing.get()?.byPublicKey[chain.publicKeyInfo] { return listed }
+        guard let newest else { return nil }
+        return try isListed() && chain.isFor(newest) ? newest : kms().version(ofKey: name, for: chain)
+    }
+
+    /// - Parameter installed: saves parsing the same chain again.
+    func chain(of name: String, installed: CertificateChain?) throws -> CertificateChain? {
+        guard let certificateName = try kms().certificateName(ofKey: name) else { return nil }
+        guard try isListed() else { return try kms().chain(ofKey: name) }
+        guard let object = try object(certificateName), object.isUsable else { return nil }
+        // Some versions of DSM list no values.
+        guard let value = object.value else { return try kms().chain(ofKey: name) }
+        let certificates = [Array(value)] + (ChainMetadata.issuers(in: object.customMetadata) ?? [])
+        return try certificates == installed?.der
+            ? installed : CertificateChain(value: value, metadata: object.customMetadata)
+    }
+}

@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import KMSChains
+import KMSModel
+import KMSNginx
+
+/// A site's status as `kmsctl nginx status` prints it.
+package struct StatusRow: Encodable {
+    package let site: String
+    package let names: [String]
+    package let file: String
+    package let slot: String?
+    package let key: String?
+    package let serial: String?
+    package let not_after: String?
+    package let renewed_by: String
+    package let renews_at: String?
+    package let state: SiteState
+    package let severity: SiteState.Severity
+    package let next_step: SiteStep?
+    /// The target of the handshake, if there was one.
+    package let handshake: String?
+    package let cause: String?
+    package let remedy: String?
+
+    package static func all(_ statuses: [SiteStatus]) -> [StatusRow] {
+        let foreign = statuses.map(\.site).filter { !$0.usesKMS }.map(\.certificateFile)
+        let clients = foreign.isEmpty ? [:] : OtherACMEClient.find(near: foreign)
+        return statuses.map { StatusRow($0, client: clients[$0.observation.installed?.publicKeyInfo ?? []]?.first) }
+    }
+
+    private init(_ status: SiteStatus, client: OtherACMEClient?) {
+        let seen = status.observation
+        site = status.site.name
+        names = status.site.hosts
+        file = status.site.certificateFile
+        slot = status.site.slot
+        key = status.site.key
+        serial = seen.servedChain?.serial
+        not_after = seen.servedChain.map { Timestamp(seconds: $0.expiry).rfc3339 }
+        renewed_by =
+            switch status.site.renewer {
+            case .sync: "sync"
+            case .unit: "kms-renew@"
+            case .elsewhere: "elsewhere"
+            case .unknown: client?.name ?? "unknown"
+            }
+        renews_at = seen.renewalTime.map { Timestamp(seconds: $0).rfc3339 }
+        state = status.state
+        severity = status.severity
+        next_step = status.steps.first
+        handshake = seen.probe?.text
+        cause = status.problem?.message
+        remedy = status.problem?.remedy
+    }
+}

@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import KMSAdmin
+import KMSChains
+import KMSNginx
+
+/// Takes the steps of several sites that change what NGINX loads, with one test and one reload.
+final class NginxUpdate {
+    private typealias Job = (site: Site, slot: SlotView, deployment: Deployment)
+
+    private let observer: Observer
+    private let allowsDowngrade: Bool
+    private var nginx: LocalNginx { observer.host.nginx }
+    private var results: [String: Result<Deployment.Outcome, CommandFailure>] = [:]
+
+    init(_ observer: Observer, allowsDowngrade: Bool) {
+        self.observer = observer
+        self.allowsDowngrade = allowsDowngrade
+    }
+
+    /// Returns the result of each site by its name.
+    func run(_ statuses: [SiteStatus]) throws -> [String: Result<Deployment.Outcome, CommandFailure>] {
+        let byStep = Dictionary(grouping: statuses, by: \.nginxStep)
+        // No test passes while a reference is missing, so these come first and are never rolled back.
+        let referenced = (byStep[.writeReference] ?? []).filter { status in
+            attempt([status.site]) { try writeReference(status) }
+        }
+        try nginx.excludingAgents {
+            deploy((byStep[.deploy] ?? []).compactMap { job(for: $0.site, file: $0.site.keyFile) })
+        }
+        if let following = byStep[.follow] { try follow(following) }
+        if !referenced.isEmpty {
+            attempt(referenced.map(\.site)) {
+                try nginx.excludingAgents { try Transaction(nginx.server).testAndReload(nginx) }
+            }
+        }
+        return results
+    }
+
+    /// Records the result of `body` for these sites, and returns whether it succeeded.
+    @discardableResult
+    private func attempt(_ sites: [Site], _ body: () throws -> Void) -> Bool {
+        let result = Result(catching: body).map { Deployment.Outcome.deployed }.mapError { CommandFailure($0) }
+        for site in sites { results[site.name] = result }
+        return (try? result.get()) != nil
+    }
+
+    private func job(for site: Site, file: String) -> Job? {
+        guard let slot = observer.slot(of: site), let key = site.key, let store = site.store else { return nil }
+        let deployment = Deployment(
+            key: key, store: store, output: file, server: nginx.server, rules: observer.host.rules, connect: slot.kms)
+        deployment.allowsDowngrade = allowsDowngrade
+        deployment.fillsGapWithExpired = true
+        return (site, slot, deployment)
+    }
+
+    private func deploy(_ jobs: [Job]) {
+        let transaction = Transaction(nginx.server)
+        let changed = jobs.filter { job in
+            do {
+                return try job.deployment.prepare(observer.inventory.uses, in: transaction)
+            } catch {
+                job.slot.notice(CommandFailure(error))
+                results[job.site.name] = .failure(CommandFailure(error))
+                return false
+            }
+        }
+        guard !changed.isEmpty else { return }
+        var hasPassed = false
+        guard
+            attempt(
+                changed.map(\.site), { hasPassed = try Deployment.activate(changed.map(\.deployment), in: transaction) }
+            )
+        else { return }
+        for job in changed { results[job.site.name] = job.deployment.result }
+        // One file that NGINX rejects must not hold back the others.
+        guard !hasPassed, changed.count > 1, (try? transaction.test()) != nil else { return }
+        deploy(Array(changed.prefix(changed.count / 2)))
+        deploy(Array(changed.dropFirst(changed.count / 2)))
+    }
+
+    private func writeReference(_ status: SiteStatus) throws {
+        let site = status.site
+        // Otherwise NGINX only has to load it.
+        guard status.observation.defect != nil else { return }
+        guard let slot = observer.slot(of: site), let chain = status.observation.installed, let name = site.key,
+            let key = try slot.version(of: name, for: chain), let reference = try slot.kms().view(key).reference()
+        else { throw CommandFailure.keyMismatch }
+        // Only a lone certificate decides on the version. Another one may still need the old reference.
+        guard site.store != nil || PrivateFile.isMissingOrEmpty(site.keyFile) else { throw CommandFailure.keyMismatch }
+        try Transaction(nginx.server).write(Array(reference.utf8), to: site.keyFile)
+    }
+
+    /// The operator's certificate file stays as it is, and `--undo` returns to it.
+    private func follow(_ statuses: [SiteStatus]) throws {
+        var list = try SiteList(nginx)
+        var files = SiteFiles(nginx, list)
+        let positions = Dictionary(zip(list.sites.map(\.name), 0...)) { first, _ in first }
+        let ordinals = nginx.configuration.serverOrdinals
+        var servers: Set<Int> = []
+        let ready = statuses.filter { status in
+            attempt([status.site]) {
+                guard let index = positions[status.site.name],
+                    let job = job(for: status.site, file: nginx.file(list.sites[index].combinedFile))
+                else { return }
+                let content = try job.deployment.newContent(job.slot.kms(), replacing: status.observation.installed)
+                let blocks = observer.inventory.uses.sites(using: status.site.certificateFile)
+                try files.combine(status.site, &list.sites[index], in: blocks, content: content)
+                servers.formUnion(blocks.compactMap { ordinals[$0.block] })
+            }
+        }
+        guard !ready.isEmpty else { return }
+        list.editedFiles = (list.editedFiles + files.editor.files.map(\.realPath)).unique
+        attempt(ready.map(\.site)) {
+            var handshakes = SiteHandshakes(nginx, blocks: servers)
+            try Transaction.run(nginx) { transaction in
+                try list.save(nginx, in: transaction)
+                for (path, content) in files.contents { try transaction.write(content, to: path) }
+                try files.editor.apply(in: transaction)
+                try transaction.testAndReload(nginx)
+                try handshakes.verify(nginx)
+            }
+        }
+    }
+}
+
+extension SiteStatus {
+    var nginxStep: SiteStep? { steps.first { !$0.changesStore } }
+}

@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import KMSChains
+import KMSModel
+import KMSSites
+
+/// The output of a sync.
+enum SyncReport {
+    /// Prints what has changed, and fails if a site has failed.
+    static func show(_ outcomes: [SiteSync.Outcome], asJSON: Bool) throws {
+        for outcome in outcomes where outcome.completed != nil {
+            let site = outcome.site
+            let expiry = Timestamp(seconds: outcome.status.observation.servedChain?.expiry ?? 0).rfc3339
+            if asJSON {
+                try Output.line([
+                    "site": site.name, "event": "deployed", "file": site.certificateFile, "not_after": expiry,
+                ])
+            } else {
+                Output.print(Output.printable("\(site.name): certificate deployed, valid until \(expiry)"))
+            }
+            if outcome.completed == .follow {
+                Output.note(
+                    "\(site.name) now follows its stored chain. Both certificate lines name \(site.certificateFile), so update any template"
+                )
+            }
+        }
+        try fail(outcomes, asJSON: asJSON)
+    }
+
+    static func fail(_ outcomes: [SiteSync.Outcome], asJSON: Bool) throws {
+        try SiteProblem.all(outcomes.map { ($0.status, $0.failure) }).fail(asJSON: asJSON)
+    }
+
+    /// Prints the steps, and fails for the sites that no step would repair.
+    static func show(plan: [(status: SiteStatus, steps: [SiteStep])], asJSON: Bool) throws {
+        for (status, steps) in plan {
+            for step in steps {
+                if asJSON {
+                    try Output.line([
+                        "site": status.site.name, "event": "planned", "state": status.state.rawValue,
+                        "step": step.rawValue,
+                    ])
+                } else {
+                    Output.print(
+                        Output.printable("\(status.site.name): would \(step.action) [\(status.state.rawValue)]"))
+                }
+            }
+        }
+        if !asJSON { Output.print("This was a dry run, so nothing was changed.") }
+        let stuck = plan.filter { $0.steps.isEmpty && $0.status.severity == .failure }
+        try SiteProblem.all(in: stuck.map(\.status)).fail(asJSON: asJSON)
+    }
+}

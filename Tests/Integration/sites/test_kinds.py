@@ -1,0 +1,244 @@
+"""Every kind of site with every command, on a machine with systemd. The tests of one kind build on each other.
+
+The container's site runs the image's entry point on that machine. delivery/container tests the real image.
+"""
+
+import json
+from contextlib import ExitStack
+from types import SimpleNamespace
+
+import pytest
+from cryptography import x509
+from cryptography.hazmat.primitives.serialization import Encoding
+from managed import pem
+
+from clients.tls_client import both_versions, connect
+from isolated_host import IsolatedHost
+from pages import ROOT, code_block
+from processes import output_of, wait_until
+from reader import ENVIRONMENT, reader_of_the_pages
+from services.pebble import Pebble
+from tls_material import DAY, NOW, key_der, make_ca, make_key, written
+
+pytestmark = pytest.mark.slow
+
+NAME = "www.example.com"
+KEY = "www-example-com"
+SITE = f"--site {NAME}"
+CA = make_ca()
+RENEWED_BY = {"adopted with renewal": "sync", "adopted": "unknown", "units": "kms-renew@", "container": "elsewhere"}
+TIMERS = {"adopted with renewal": "kms-nginx-sync.timer", "units": f"kms-renew@{KEY}.timer"}
+
+
+class Server:
+    """The web server's commands have no login. `admin` stands for the administrator's machine."""
+
+    def __init__(self, kind, reader, pebble, trusted):
+        self.kind = kind
+        self.machine = reader.machine
+        self.admin = reader.shell
+        self.pebble = pebble
+        self.client = both_versions(trusted)[1]
+        self.env = ENVIRONMENT | {"KMSCTL_SESSION": "/root/no-session"}
+        self.renews = kind in TIMERS
+
+    def __call__(self, script: str, code: int = 0) -> str:
+        result = self.machine("bash", "-ec", f"cd /root\n{script}", env=self.env, check=False)
+        assert result.returncode == code, output_of(result)
+        return output_of(result)
+
+    def use(self, certificate: str, key: str):
+        lines = f"server_name {NAME}; ssl_certificate {certificate}; ssl_certificate_key {key};"
+        self.machine.write("/etc/nginx/conf.d/www.conf", f"server {{ listen 443 ssl; {lines} }}")
+
+    def served(self) -> x509.Certificate:
+        with IsolatedHost(self.machine)._network(), connect(443, self.client, NAME) as connection:
+            return x509.load_der_x509_certificate(connection.getpeercert(binary_form=True))
+
+    def status(self, code: int = 0) -> dict:
+        (row,) = json.loads(self(f"kmsctl nginx status --json {SITE}", code))
+        return row
+
+    def buy(self, days: int) -> x509.Certificate:
+        """A CA without ACME answers the site's CSR with new.crt."""
+        request = x509.load_pem_x509_csr(self(f"kmsctl cert request {SITE}").encode())
+        names = request.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+        assert names.get_values_for_type(x509.DNSName) == [NAME]
+        certificate = CA.issue(NAME, SimpleNamespace(public_key=request.public_key), end=NOW + days * DAY)
+        self.machine.write("/root/new.crt", pem(certificate))
+        return certificate
+
+    def adopt(self):
+        options = f"--acme-email a@example.com --acme-server https://127.0.0.1:{self.pebble.port}/dir" * self.renews
+        self.admin("kmsctl server add web1")
+        self(f"LEGO_CA_CERTIFICATES=/etc/pebble.pem kmsctl nginx adopt web1.kms --yes {options}")
+
+    def store_by_hand(self):
+        self.admin(f"""kmsctl group create web1
+            kmsctl key import {KEY} --file /etc/nginx/www.key --group web1
+            kmsctl cert import {KEY}-cert --file /etc/nginx/www.crt --group web1 --manageable
+            kmsctl app create web1 --group web1=SIGN
+            kmsctl app show-key web1 --output /etc/kms-pkcs11/api-key
+            cp /var/lib/kmsd/data/ca.pem /etc/kms-pkcs11""")
+        self.machine.write("/etc/kms-pkcs11/kms-pkcs11.conf", code_block("nginx.md", "api_endpoint ="))
+
+    def set_up_units(self):
+        self.store_by_hand()
+        self.admin("""kmsctl app create renewal --group web1=SIGN,CREATE_SOBJECTS,ROTATE_SOBJECTS,REVOKE_SOBJECTS
+            kmsctl app show-key renewal --output /etc/kms-pkcs11/renewal-key""")
+        options = [
+            "KMSCTL_OPTIONS=--api-key-file /etc/kms-pkcs11/renewal-key",
+            "LEGO_OPTIONS=--email a@example.com --accept-tos --http --http.webroot /var/www/html",
+            f"LEGO_SERVER=https://127.0.0.1:{self.pebble.port}/dir",
+            "LEGO_CA_CERTIFICATES=/etc/pebble.pem\n",
+        ]
+        self.machine.write(f"/etc/kms-pkcs11/renew/{KEY}.conf", "\n".join(options))
+        self(f"systemctl start kms-deploy@{KEY}")
+        self.use(*[f"/etc/nginx/kms-{KEY}.pem"] * 2)
+        self(f"systemctl start kms-deploy@{KEY}; systemctl enable --now kms-{{renew,deploy}}@{KEY}.timer")
+
+    def start_as_container(self):
+        self.store_by_hand()
+        self.machine.write("/usr/local/bin/run.sh", (ROOT / "pkcs11-conf/container/nginx/run.sh").read_bytes(), "755")
+        self.use(*[f"/run/tls/kms-{KEY}.pem"] * 2)
+        self.env |= {"KMS_NGINX_SITES": KEY}
+        # The tests run each sync themselves.
+        self("systemctl stop nginx; run.sh sh -c 'exec /usr/sbin/nginx' >run.log 2>&1; pkill -x run.sh")
+        wait_until(lambda: IsolatedHost(self.machine).workers(), "NGINX's start")
+
+
+@pytest.fixture(scope="module", params=RENEWED_BY)
+def server(request, binaries, tmp_path_factory):
+    folder = tmp_path_factory.mktemp("kind")
+    with reader_of_the_pages(binaries, folder) as reader, ExitStack() as stack:
+        with IsolatedHost(reader.machine)._network():
+            pebble = stack.enter_context(Pebble(folder / "pebble", challenge_port=80))
+        trusted = written(folder / "trusted.pem", CA.pem + pebble.root.read_bytes())
+        server = Server(request.param, reader, pebble, trusted)
+        reader.install_for_nginx()
+        reader.follow("kmsd")
+        key = make_key()
+        for path, content in {
+            "/etc/pebble.pem": pebble.ca_file.read_bytes(),
+            "/etc/ssl/certs/ca-certificates.crt": trusted.read_bytes(),
+            "/etc/nginx/www.key": key_der(key, Encoding.PEM),
+            "/etc/nginx/www.crt": pem(CA.issue(NAME, key)),
+            # No timer elapses during the tests.
+            "/etc/systemd/system/kms-.timer.d/test.conf": "[Timer]\nOnActiveSec=\nOnActiveSec=1d\n",
+        }.items():
+            reader.machine.write(path, content)
+        server.use("www.crt", "www.key")
+        server("systemctl daemon-reload; systemctl start nginx")
+        assert server.status()["state"] == "key-file"
+        {"units": server.set_up_units, "container": server.start_as_container}.get(server.kind, server.adopt)()
+        yield server
+
+
+def test_status(server):
+    row, served = server.status(), server.served()
+    assert (row["state"], row["key"], row["renewed_by"]) == ("ok", KEY, RENEWED_BY[server.kind])
+    assert int(row["serial"], 16) == served.serial_number and ("renews_at" in row) == server.renews
+    header, line = server("kmsctl nginx status").splitlines()
+    assert header.split() == code_block("status.md", "RENEWED BY").splitlines()[0].split()
+    assert line.split()[:3] == [NAME, KEY, f"{served.not_valid_after_utc:%F}"]
+
+
+def test_check(server):
+    assert server("kmsctl nginx check") == f"127.0.0.1:443 for {NAME}: signed\n"
+
+
+def test_sync(server):
+    assert server("kmsctl nginx sync") == server(f"kmsctl nginx sync {SITE}") == ""
+    assert "Typo" in server("kmsctl nginx sync --slot Typo", code=5)
+    if server.kind != "adopted with renewal":
+        assert "sync does not renew" in server(f"kmsctl nginx sync {SITE} --force", code=2)
+
+
+def test_doctor(server):
+    output = server("kmsctl doctor")
+    assert "All steps pass." in output
+    if not server.renews:
+        assert "this machine does not renew it" in output
+        return
+    timer = TIMERS[server.kind]
+    assert f"responds, in the environment of {timer}" in output
+    code, state = (0, "unscheduled") if server.kind == "units" else (2, "timer-stopped")
+    assert f"[{state}]" in server(f"systemctl stop {timer}; kmsctl doctor", code)
+    server(server.status(code)["remedy"].split("`")[1])
+    # Only the shell would find lego, or reach the CA.
+    assert "lego cannot be started" in server("mv /usr/bin/lego /opt; PATH=$PATH:/opt kmsctl doctor", code=2)
+    server("mv /opt/lego /usr/bin; mv /etc/pebble.pem /opt")
+    assert "cannot reach its CA" in server("LEGO_CA_CERTIFICATES=/opt/pebble.pem kmsctl doctor", code=2)
+    assert "All steps pass." in server("mv /opt/pebble.pem /etc; kmsctl doctor")
+
+
+def test_import(server):
+    for days in (40, 50):
+        new = server.buy(days)
+        if server.renews:
+            server(f"kmsctl cert import {SITE} --file new.crt")
+        else:
+            assert "administrator's machine" in server(f"kmsctl cert import {SITE} --file new.crt", code=1)
+            server.admin(f"kmsctl cert import {KEY}-cert --file new.crt --replace --group web1 --manageable")
+            assert "[outdated]" in server("kmsctl nginx sync --dry-run") and server.served() != new
+            assert "certificate deployed" in server("kmsctl nginx sync")
+        assert server.served() == new == x509.load_pem_x509_certificate(server(f"kmsctl cert export {SITE}").encode())
+
+
+def test_renew(server):
+    old = server.served()
+    if not server.renews:
+        assert "does not renew" in server(f"kmsctl cert renew {SITE} --force", code=2)
+        return
+    for subject in (SITE, KEY):
+        assert "nothing was stored" in server(f"kmsctl cert renew {subject} --dry-run") and server.served() == old
+    assert "certificate deployed" in server(f"kmsctl cert renew {SITE} --force")
+    assert "Pebble" in server.served().issuer.rfc4514_string()
+
+
+def test_roll_back(server):
+    current, previous, *_ = json.loads(server(f"kmsctl cert list {SITE} --json"))
+    assert int(current["serial"], 16) == server.served().serial_number
+    steps = code_block("renewal.md", "cert rollback --site")
+    if server.renews:
+        server(steps)
+    else:
+        assert "administrator's machine" in server(steps, code=1)
+        server.admin(code_block("renewal.md", f"cert rollback {KEY}"))
+        server("kmsctl nginx sync")
+    assert server.served().serial_number == int(previous["serial"], 16)
+    assert server(f"kmsctl nginx sync {SITE}") == ""
+
+
+def test_revoke(server):
+    wrong = json.loads(server(f"kmsctl cert list {SITE} --json"))[0]["serial"]
+    command = code_block("renewal.md", "cert revoke --site").strip().replace("HEX", wrong) + " --yes"
+    if not server.renews:
+        assert "no ACME account" in server(command, code=2)
+        return
+    server(command)
+    with IsolatedHost(server.machine)._network():
+        assert server.pebble.status(int(wrong, 16))["Status"] == "Revoked"
+    assert "it is revoked" in server(f"kmsctl cert rollback {SITE} --serial {wrong}", code=1)
+    server(f"kmsctl cert renew {SITE} --force; kmsctl cert revoke {SITE} --yes")
+    for command in ("nginx status", "nginx check", "doctor"):
+        assert "[revoked]" in server(f"kmsctl {command}", code=2)
+    server(server.status(code=2)["remedy"].split("`")[1])
+    assert server.status()["state"] == "ok"
+
+
+def test_doctor_reports_an_ending_api_key_and_replaced_libraries(server):
+    server.admin("kmsctl app reset-key web1 --keep-old 1h --output web1.api-key")
+    module = "/usr/lib/kms-pkcs11/kms_pkcs11.so"
+    output = server(f"cp {module} {module}.new; mv {module}.new {module}; kmsctl doctor")
+    assert "the API key has been replaced, and expires at" in output and f"have been replaced: {module}" in output
+
+
+def test_an_outage(server):
+    serial = server.status()["serial"]
+    server("systemctl stop kmsd")
+    row = server.status(code=3)
+    assert (row["state"], row["serial"]) == ("kms-unavailable", serial)
+    for command in (f"nginx sync {SITE}", "doctor"):
+        assert "[kms-unavailable]" in server(f"kmsctl {command}", code=3)
+    assert "[handshake-fails]" in server("kmsctl nginx check", code=3)
