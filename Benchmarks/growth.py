@@ -5,6 +5,7 @@ import argparse
 import importlib.util
 import sys
 import tempfile
+from contextlib import ExitStack
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -15,6 +16,7 @@ from table import machine
 
 KEYS = [1_000, 10_000, 100_000]
 EXPORTABLE_KEYS = [250, 1_000]
+SITES = [100, 1_000]
 RECORDS = [100_000, 1_000_000]
 # For the console, which shows all at once: an app and a group for every ten objects, and a hundred records for each.
 OBJECTS = [1_000, 10_000]
@@ -54,6 +56,8 @@ def fill(stage: Stage, of: str, size: int) -> None:
         make_keys(stage.kms, size)
     elif of == "exportable keys":
         make_exportable_keys(stage.kms, size)
+    elif of == "sites":
+        stage.adopt_sites(size)
     elif of == "records":
         stage.log.fill(size)
     else:
@@ -71,16 +75,16 @@ def grow(
         return values
     directory.mkdir()
     kms = Kmsd(options.kmsd.resolve(), directory)
-    try:
+    with ExitStack() as stack:
+        stack.callback(kms.stop)
         stage = Stage(kms, options.kmsctl.resolve(), options.module.resolve(), directory)
+        stack.enter_context(stage.servers)
         for size in sizes:
             say(f"Filling the KMS to {size:,} {of}")
             fill(stage, of, size)
             for one in wanted:
                 say(f"{one.what}, {size:,} {of}")
                 values[one.what].append(one.work(stage))
-    finally:
-        kms.stop()
     return values
 
 
@@ -92,6 +96,7 @@ def main() -> int:
         for of, all_sizes, most in [
             ("keys", KEYS, options.keys),
             ("exportable keys", EXPORTABLE_KEYS, min(options.keys, EXPORTABLE_KEYS[-1])),
+            ("sites", SITES, min(options.keys, SITES[-1])),
             ("records", RECORDS, options.records),
             ("objects", OBJECTS, min(options.keys, options.records // 100)),
         ]:

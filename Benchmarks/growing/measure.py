@@ -7,9 +7,11 @@ import statistics
 import subprocess
 import time
 from collections.abc import Callable
+from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
 
+from adopted_server import AdoptedServer
 from filling import Log
 from resource_usage import cpu_seconds
 from servers import HTTPS, PASSWORD, Failure, Kmsd
@@ -24,6 +26,7 @@ class Stage:
         self.admin: HTTPS = kms.administrator()
         self._log: Log | None = None
         self.kmsctl_program = kmsctl
+        self.servers = ExitStack()
         self._environment = os.environ | {
             "KMSCTL_ENDPOINT": f"https://127.0.0.1:{kms.port}",
             "KMSCTL_CA_FILE": str(kms.ca_file),
@@ -44,6 +47,15 @@ class Stage:
         if result.returncode != 0:
             raise Failure(f"{' '.join(command)} failed:\n{result.stderr}")
         return result.stdout
+
+    def adopt_sites(self, count: int) -> None:
+        """Replaces `web` with a web server of that size."""
+        self.servers.close()
+        name = f"web{count}"
+        file = self.directory / f"{name}.kms"
+        self.kmsctl("server", "add", name, "--output", file)
+        self.web = self.servers.enter_context(AdoptedServer(self.kmsctl_program, self.module, self.directory / name))
+        self.web.adopt(count, file)
 
     def server_cpu(self, work: Callable[[], object]) -> float:
         """Seconds of CPU time that kmsd takes for something. What it did before is over by then."""
@@ -69,7 +81,7 @@ def elapsed(work: Callable[[], object]) -> float:
 class Measure:
     what: str
     of: str
-    """`keys`, `exportable keys`, `records` or `objects`: what there are more and more of."""
+    """`keys`, `exportable keys`, `records`, `sites` or `objects`: what there are more and more of."""
     work: Callable[[Stage], float]
     unit: str = " s"
     most: float | None = None

@@ -1,0 +1,30 @@
+"""kmsctl on a web server with many adopted sites."""
+
+import statistics
+from collections.abc import Callable
+
+from growing.measure import Measure, Stage, elapsed
+from kmsd_api import sum_metric
+
+
+def duration(verb: str) -> Callable[[Stage], float]:
+    return lambda stage: statistics.median(elapsed(lambda: stage.web.kmsctl(verb)) for _ in range(3))
+
+
+def sync_requests(stage: Stage) -> float:
+    """They include the routine checks of 16 sites, and the signatures of their handshakes."""
+
+    def total() -> int:
+        return sum_metric(stage.admin.send("GET", "/metrics").decode(), "kmsd_requests_total{")
+
+    before = total()
+    stage.web.kmsctl("sync")
+    # The first reading is a request too.
+    return total() - before - 1
+
+
+MEASURES = [
+    Measure("`nginx sync`, unchanged: requests to the KMS", "sites", sync_requests, unit=""),
+    Measure("`nginx sync`, unchanged", "sites", duration("sync")),
+    Measure("`nginx status`", "sites", duration("status"), most=5),
+]
