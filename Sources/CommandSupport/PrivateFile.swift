@@ -56,7 +56,10 @@ package enum PrivateFile {
         guard exists(path), case .file(let file) = try place(of: path) else { return }
         var old = try InputFile.read(file, what: "the existing file")
         let isReplaceable = Secret(copying: &old.bytes).withBytes { bytes -> Bool in
-            let known = labels.map { bytes.ranges(of: "-----BEGIN \($0)-----".utf8).count }.reduce(0, +)
+            let borders = labels.map { Array("-----BEGIN \($0)-----".utf8) }
+            let known = bytes.indices.count { start in
+                bytes[start] == UInt8(ascii: "-") && borders.contains { bytes[start...].starts(with: $0) }
+            }
             // The two border lines of each block have all the dashes.
             return bytes.isEmpty
                 || (bytes.starts(with: "-----BEGIN ".utf8) && bytes.count { $0 == UInt8(ascii: "-") } == 20 * known)

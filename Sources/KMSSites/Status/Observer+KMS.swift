@@ -77,7 +77,9 @@ extension Observer {
         }
         if newest != nil, seen.storedChain != nil, current?.publicKeyInfo != keys.newest {
             seen.history = try site.store?.history(name, slot.kms()) ?? []
-            let worse = seen.history.filter { Replacement(of: seen.installed, by: $0, rules: host.rules).downgrade != nil }
+            let worse = seen.history.filter {
+                Replacement(of: seen.installed, by: $0, rules: host.rules).downgrade != nil
+            }
             seen.downgrades = Set(worse.map(\.fingerprint))
         }
         // A key that a standby lacks is not lost, so nothing may return to an older one.

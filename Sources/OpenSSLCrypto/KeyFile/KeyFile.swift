@@ -59,6 +59,9 @@ package struct KeyFile: Sendable {
         if let form = ForeignForm(label: block.label) {
             guard form == .openSSH, let key = OpenSSHKey.read(content.bytes, in: context) else { throw form.error }
             privateKeys.append(key)
+        } else if block.label == "PKCS#11 PROVIDER URI" {
+            // Trying each decoder on a key reference takes two milliseconds.
+            others.append(block.label)
         } else if content.isEncrypted {
             locked.append(.traditionalKey(block.text))
         } else if !add(content.bytes, label: block.label, in: context) {
