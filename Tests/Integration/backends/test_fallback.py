@@ -46,6 +46,7 @@ def two(request, binaries, nginx_module, running, tmp_path):
 
 @each_pair
 @pytest.mark.parametrize("rounds", [1, pytest.param(20, marks=[pytest.mark.slow, pytest.mark.soak])])
+@pytest.mark.slow
 def test_outages_under_constant_handshakes(two, rounds, bound):
     two.add_key("rsa", copy="-copy")
     two.start()

@@ -38,6 +38,7 @@ def deploy(kmsctl, key: str, file, *options, code: int = 0) -> str:
     return kmsctl("agent", "deploy", key, "--output", file, *commands, *options, code=code)
 
 
+@pytest.mark.slow
 def test_generate_request_and_delete(kmsctl, backend, name):
     for kind in supported(backend, "rsa", "ec", "ec --curve P-384", "ec --curve P-521", "ed25519"):
         kmsctl.generate(name, "--type", *kind.split())

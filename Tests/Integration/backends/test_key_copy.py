@@ -100,6 +100,7 @@ def test_a_group_moves_only_after_allow_export(move, kms, backend, tmp_path):
     assert "EXPORT" not in kms.json("key", "show", move.name("www"))["key_ops"]
 
 
+@pytest.mark.slow
 def test_another_key_with_the_name_stays(move, backend):
     types = supported(backend, "ec", "hmac", "aes")
     for name in types:

@@ -211,6 +211,7 @@ def test_a_key_that_may_not_sign_is_named(serve, kms, way, is_named, has_signed)
     assert code != 0 and kms.CAUSES["key"] in report, report
 
 
+@pytest.mark.soak
 def test_a_year(serve, kms):
     """The clock stands still, and each month moves the service's dates 30 days closer."""
     site = serve("reference", False)

@@ -109,7 +109,7 @@ def test_each_signature_is_made_and_recorded_once(server, backend):
 
 
 @each_backend
-def test_each_caller_gets_its_own_result(server, backend):
+def test_each_caller_gets_its_own_result(server, backend, size):
     server.serve()
     # Vault cannot disable a key.
     server.admin("key", "disable" if kind(backend) != "vault" else "delete", server.name + "denied", "--yes")
@@ -129,7 +129,7 @@ def test_each_caller_gets_its_own_result(server, backend):
             del results[chance.randrange(len(results)) :]
 
     server.change = disturb
-    for seed in range(ROUNDS):
+    for seed in range(size(short=15, whole=ROUNDS)):
         own = random.Random(seed)
         names = own.choices(list(KEYS), k=own.randint(4, 24))
         leaving = own.sample(range(len(names)), own.randint(0, 3))

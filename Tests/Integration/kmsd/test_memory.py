@@ -148,7 +148,7 @@ def send_all(connections, bodies: list[bytes]):
                 del rest[number]
 
 
-def test_bodies_of_strangers(new_kms, bound):
+def test_bodies_of_strangers(new_kms, bound, size):
     """Nearly all of a long body on many connections, and the end never: refused, and nothing of it is kept."""
     kms = new_kms()
     # They send when all are connected, which takes a busy machine long.
@@ -157,7 +157,7 @@ def test_bodies_of_strangers(new_kms, bound):
     context = client_context(kms.ca_file)
     before = kms.resident_bytes()
     kms.forget_peak()
-    connections = [connect(kms, context) for _ in range(STRANGERS)]
+    connections = [connect(kms, context) for _ in range(size(short=150, whole=STRANGERS))]
     try:
         body, length = b"x" * (MIB - 1), f"Content-Length: {MIB}"
         send_all(connections, [request("POST", path, None, body, length) for path in PATHS_OF_STRANGERS])

@@ -105,7 +105,9 @@ def by_another_tool(site, chain):
 
 
 @stores
-@pytest.mark.parametrize("way", [by_import, by_renewal, by_rollback, by_another_tool])
+@pytest.mark.parametrize(
+    "way", [by_import, by_renewal, pytest.param(by_rollback, marks=slow), pytest.param(by_another_tool, marks=slow)]
+)
 def test_a_worse_chain_reaches_no_client(site, nginx, way):
     """The console's rows are in kmsd/console/test_chains.py."""
     with site.traffic():

@@ -192,6 +192,7 @@ def test_rotation_killed_at_every_call(new_kms, tmp_path, layout):
 
 
 @pytest.mark.slow
+@pytest.mark.soak
 def test_rotation_to_a_variable_killed_at_every_call(new_kms, tmp_path):
     site, codes = Site(new_kms(), "behind links"), set()
     for _ in kills(site, tmp_path, "rotate-master-key", "--new-master-key", "environment", KMSD_NEW_MASTER_KEY=NEW_KEY):

@@ -110,6 +110,7 @@ def test_incomplete_sources(project, missing):
 
 
 @pytest.mark.slow
+@pytest.mark.soak
 def test_the_layout_of_a_git_checkout(root, tmp_path):
     checkout = shutil.copytree(nginx_source(), tmp_path / "checkout")
     (checkout / "configure").rename(checkout / "auto/configure")

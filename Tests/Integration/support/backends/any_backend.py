@@ -9,8 +9,8 @@ from kms import toml
 from processes import clean_environment
 
 NAMES = sorted(file.stem.removeprefix("backend_") for file in Path(__file__).parent.glob("backend_*.py"))
-# For `params=` and `parametrize`. Only `make test-all` installs Vault.
-PARAMS = [pytest.param(name, marks=[pytest.mark.slow] if name == "vault" else []) for name in NAMES]
+# For `params=` and `parametrize`. `make test` lacks Vault, and tests each cloud only in that cloud's own files.
+PARAMS = [pytest.param(name, marks=[] if name in ("fortanix", "openbao") else [pytest.mark.slow]) for name in NAMES]
 TRANSIT_PARAMS = [param for param in PARAMS if param.values[0] in ("openbao", "vault")]
 
 
