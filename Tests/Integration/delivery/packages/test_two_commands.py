@@ -109,6 +109,8 @@ def test_adoption_renewal_and_undo(server, pebble):
         assert server.shell(journal) == lines
         assert "also removes the API key" in server.shell("kmsctl nginx adopt --undo --yes")
     assert sorted(server.shell(TREE).splitlines()) == sorted(before.splitlines()) and served(server, pebble) == first
+    kept = "/var/lib/kms-renew/kmsctl-renew/shop-*.crt"
+    assert new["serialNumber"] in server.shell(f"openssl x509 -noout -serial -in {kept}; rm {kept}")
 
 
 def test_removal(server):
