@@ -302,7 +302,8 @@ def one_of_each_group(table: list) -> list:
     chosen = {case.values[0].split()[0]: case for case in table if case.values[1] == "fortanix"}
     chosen |= {case.values[1]: case for case in table}
     soak = [pytest.mark.slow, pytest.mark.soak]
-    return [case if case in chosen.values() else pytest.param(*case.values, marks=soak) for case in table]
+    kept = [case for case in table if case in chosen.values() or case.values in QUICK]
+    return [case if case in kept else pytest.param(*case.values, marks=soak) for case in table]
 
 
 @pytest.mark.parametrize(
