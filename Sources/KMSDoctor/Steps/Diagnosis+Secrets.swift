@@ -16,9 +16,7 @@ extension Diagnosis {
         // The step nginx reports a configuration that cannot be read.
         if let nginx {
             for path in nginx.paths { search.add(path, .other) }
-            for directive in ["ssl_certificate_key"] + NginxConfiguration.upstreamKeyDirectives {
-                for value in nginx.values(of: directive) { search.add(nginx.resolve(value), .keyReference) }
-            }
+            for value in nginx.keys { search.add(nginx.resolve(value), .keyReference) }
         }
         for finding in search.findings {
             let remedy =

@@ -13,13 +13,13 @@ package enum KeySource {
     case inline(isPrivateKey: Bool)
     case privateKey
     case encrypted
-    case unreadable(CommandFailure)
+    case unreadable
 
     /// - Parameter read: lets a caller read each file only once.
     package init(
         _ value: String, in nginx: NginxConfiguration, read: (String) throws -> KeyFileKind = KeyFileKind.init(path:)
     ) {
-        self = KeySource(withoutFile: value) ?? KeySource(Result { try read(nginx.resolve(value)) })
+        self = KeySource(withoutFile: value) ?? KeySource(try? read(nginx.resolve(value)))
     }
 
     /// Returns nil if the argument is a fixed path.
@@ -34,13 +34,13 @@ package enum KeySource {
         }
     }
 
-    private init(_ file: Result<KeyFileKind, any Error>) {
+    private init(_ file: KeyFileKind?) {
         switch file {
-        case .success(.reference(let uri, _)): self = .reference(ReferenceURI(uri))
-        case .success(.hsmReference): self = .hsmReference
-        case .success(.privateKey): self = .privateKey
-        case .success(.encrypted): self = .encrypted
-        case .failure(let error): self = .unreadable(CommandFailure(error))
+        case .reference(let uri, _)?: self = .reference(ReferenceURI(uri))
+        case .hsmReference?: self = .hsmReference
+        case .privateKey?: self = .privateKey
+        case .encrypted?: self = .encrypted
+        case nil: self = .unreadable
         }
     }
 

@@ -26,7 +26,9 @@ package struct ServerAccess {
         var own = options
         own.apiKeyFile = nil
         let target = try own.target(for: .module)
-        (slot, endpoint, file) = (target.slot, target.endpoint.text, nil)
+        slot = target.slot
+        endpoint = target.endpoint.text
+        file = nil
         signing = SharedSession { try target.connect(options) }
         importing = options.apiKeyFile == nil ? signing : SharedSession { try options.connect(for: .module) }
     }
@@ -34,7 +36,9 @@ package struct ServerAccess {
     package init(_ file: ServerFile, _ options: ConnectionOptions) throws {
         let (slot, change) = try ModuleSettings.compare(file, options)
         settings = change
-        (self.slot, self.file, endpoint) = (slot, file, file.endpoints[0])
+        self.slot = slot
+        self.file = file
+        endpoint = file.endpoints[0]
         func session(_ key: Secret, _ rejection: String) -> SharedSession {
             SharedSession {
                 do {
@@ -42,7 +46,8 @@ package struct ServerAccess {
                 } catch var failure as CommandFailure {
                     let command = "`kmsctl server add \(file.name.shellWord)`"
                     if failure.code == .unauthenticated {
-                        (failure.message, failure.remedy) = (rejection, "Create a new file with \(command).")
+                        failure.message = rejection
+                        failure.remedy = "Create a new file with \(command)."
                     }
                     if failure.code == .unreachable {
                         failure.remedy =

@@ -4,7 +4,7 @@ import KMSAdmin
 
 extension Inventory {
     /// The entries `KEY` and `KEY=CHAIN_FILE` of the image's variable.
-    func containerSites() throws -> [Site] {
+    static func containerSites() throws -> [Site] {
         var seen: Set<String> = []
         let entries = Environment.value("KMS_NGINX_SITES")?.split { $0 == "," || $0.isWhitespace } ?? []
         return try entries.map { entry in

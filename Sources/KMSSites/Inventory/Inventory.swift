@@ -22,7 +22,7 @@ package struct Inventory {
         uses = CertificateUses(nginx.configuration)
         let units = SiteUnits()
         add(adoptedSites(list))
-        add(try containerSites())
+        add(try Self.containerSites())
         add(deployedSites(units))
         add(configuredSites())
         renewedOnly = units.sites(except: Set(sites.filter { (try? $0.unitOptions == nil) != true }.compactMap(\.key)))

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// The state of a site. The raw values appear in `nginx status`, in doctor and in the metrics.
-package enum SiteState: String, Codable, CaseIterable {
+package enum SiteState: String, Codable {
     case ok
     case keyFile = "key-file"
     /// A variable or inline data supplies the certificate.

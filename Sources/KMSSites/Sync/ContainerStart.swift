@@ -12,7 +12,7 @@ import OpenSSLCrypto
 package enum ContainerStart {
     /// Fails only for what concerns all sites. A site without a usable chain gets a placeholder.
     package static func writeFiles(_ connection: ConnectionOptions) throws {
-        let sites = try Inventory(.absent).containerSites()
+        let sites = try Inventory.containerSites()
         guard !sites.isEmpty else {
             throw CommandFailure(.input, "KMS_NGINX_SITES names no key", remedy: "--before-start is for the image.")
         }
