@@ -123,7 +123,7 @@ package final class Transaction {
         onFailure { rmdir(path) }
     }
 
-    /// - Parameter mode: for a new file. An existing one keeps its owner and mode.
+    /// - Parameter mode: for a new file. An existing one keeps its owner, mode, ACL and extended attributes.
     package func write(_ bytes: [UInt8], to path: String, mode: mode_t = 0o644) throws {
         let file = Path.target(of: path)
         let old = PrivateFile.exists(file) ? try InputFile.read(file, what: "the file", limit: 256 << 20).bytes : nil
@@ -132,26 +132,81 @@ package final class Transaction {
         onFailure { if let old { try Self.replace(file, with: old, mode: mode) } else { unlink(file) } }
     }
 
-    /// Does nothing if an earlier run has moved the file.
+    /// Does nothing if an earlier run has moved the file. It replaces only an empty file, as a failed certbot leaves one.
     package func move(_ old: String, to new: String) throws {
         guard Path.isTaken(old) else { return }
-        guard !Path.isTaken(new) else {
+        var status: stat = stat()
+        let isTaken: Bool = lstat(new, &status) == 0
+        guard !isTaken || (status.st_mode & S_IFMT == S_IFREG && status.st_size == 0) else {
             throw CommandFailure(
                 .input, "both \(old) and \(new) exist",
-                remedy: "Move \(new) away, unless it has settings that \(old) lacks.")
+                remedy: "Keep \(old). Move \(new) away, after copying any settings that only it has.")
         }
+        let empty: FileAttributes? = isTaken ? FileAttributes(of: new) : nil
         guard rename(old, new) == 0 else { throw PrivateFile.failure(new) }
-        onFailure { rename(new, old) }
+        onFailure {
+            guard rename(new, old) == 0 else { throw PrivateFile.failure(old) }
+            if let empty { try Self.create(new, with: []) { empty.apply(to: $0) } }
+        }
     }
 
     private static func replace(_ file: String, with bytes: [UInt8], mode: mode_t) throws {
-        var old = stat()
-        let exists = stat(file, &old) == 0
+        guard PrivateFile.exists(file) else { return try create(file, with: bytes) { fchmod($0, mode) == 0 } }
+        guard let attributes = FileAttributes(of: file) else { throw PrivateFile.failure(file) }
+        try create(file, with: bytes) { attributes.apply(to: $0) }
+    }
+
+    private static func create(_ file: String, with bytes: [UInt8], setAttributes: (CInt) -> Bool) throws {
         // `include DIR/*` ignores this name, so NGINX starts even if kmsctl is killed.
         guard var new = AtomicFile(file, temporaryPath: Path.parent(of: file) + "/.kmsctl-unfinished", mode: 0o600),
-            !exists || fchown(new.descriptor, old.st_uid, old.st_gid) == 0,
-            fchmod(new.descriptor, exists ? old.st_mode & 0o7777 : mode) == 0, writeAll(bytes, to: new.descriptor),
-            new.commit()
+            writeAll(bytes, to: new.descriptor), setAttributes(new.descriptor), new.commit()
         else { throw PrivateFile.failure(file) }
+    }
+
+    // MARK: Deleting files
+
+    /// Where `remove` keeps a file during the test. NGINX and HAProxy skip such a name when they read a directory.
+    package static func aside(_ path: String) -> String { "\(Path.parent(of: path))/.\(path.fileName).kmsctl-removed" }
+
+    /// Deletes the files if `nginx -t` passes without them, and otherwise keeps all. It does not follow symbolic links.
+    ///
+    /// Missing files are ignored. After a kill, a call with the same paths finishes or restores. It takes the lock of
+    /// `run`, so it must not be called inside that.
+    package static func remove(_ paths: [String], from nginx: LocalNginx) throws {
+        let files: [String] = paths.unique.filter { Path.isTaken($0) || Path.isTaken(aside($0)) }
+        guard !files.isEmpty else { return }
+        try run(nginx) { transaction in
+            transaction.onFailure { try putBack(files) }
+            for file in files {
+                var status: stat = stat()
+                guard lstat(file, &status) == 0 else { continue }
+                guard status.st_mode & S_IFMT != S_IFDIR else {
+                    throw CommandFailure(.input, "\(file) is a directory, not a file", remedy: "Move it away.")
+                }
+                guard rename(file, aside(file)) == 0 else { throw removalFailure(file) }
+            }
+            do {
+                try transaction.test()
+            } catch {
+                throw CommandFailure(
+                    .input, "`nginx -t` fails without \(Output.firstFew(files))",
+                    remedy: "Fix the error above. If it names such a file, change the line that still uses it.")
+            }
+        }
+        for file in files.map(aside) where unlink(file) != 0 && errno != ENOENT { throw removalFailure(file) }
+    }
+
+    /// Restores the files that `remove` has moved aside, unless their names are taken again.
+    package static func putBack(_ paths: [String]) throws {
+        for path in paths.reversed() where Path.isTaken(aside(path)) && !Path.isTaken(path) {
+            guard rename(aside(path), path) == 0 else { throw PrivateFile.failure(path) }
+        }
+    }
+
+    private static func removalFailure(_ path: String) -> CommandFailure {
+        let reason: String = String(cString: strerror(errno))
+        return CommandFailure(
+            .input, "cannot remove \(path): \(reason)",
+            remedy: "Make the file and its directory writable, and run the command again.")
     }
 }
