@@ -23,6 +23,7 @@ extension Diagnosis {
         case .failure(let error): unreadableNginx(error, isRequested: nginxConfiguration != nil)
         }
         sites(setup, options)
+        adoptedKeyFiles(setup)
         secrets(keyFiles: keyFiles, nginx: setup?.configuration)
         seLinux()
     }

@@ -256,7 +256,11 @@ package struct TargetResolver {
         do {
             current = try Self.load(secrets).slots
         } catch {
-            throw CommandFailure(.input, error.description)
+            let remedy: String =
+                "Restore the credential. For adopted sites, run `kmsctl nginx adopt FILE` with a new file from"
+                + " `kmsctl server add`."
+            let mayBeAdopted: Bool = (isModule || isDiagnosis) && choice.slot.hasFortanixAPI
+            throw CommandFailure(.input, error.description, remedy: mayBeAdopted ? remedy : nil)
         }
         // The file is read a second time, and must still pair these secrets with these endpoints.
         guard var slot = current.dropFirst(choice.index).first, slot.endpoints == slots[choice.index].endpoints else {

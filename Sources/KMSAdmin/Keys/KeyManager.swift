@@ -34,6 +34,9 @@ package protocol KeyManager: AnyObject {
     /// Whether a key reference names one version, so that it survives a rotation.
     var hasVersionIDs: Bool { get }
 
+    /// When the KMS's last successful backup began; nil if it reports none.
+    func lastBackup() throws -> Timestamp?
+
     // MARK: Keys
 
     /// Completes the request for a new object, and rejects options that this KMS does not support.
@@ -111,6 +114,8 @@ package protocol KeyManager: AnyObject {
 }
 
 extension KeyManager {
+    package func lastBackup() throws -> Timestamp? { nil }
+
     /// Runs `body`, and then ends the session.
     package func closing<Result>(_ body: (any KeyManager) throws -> Result) throws -> Result {
         defer { if !isShared { close() } }

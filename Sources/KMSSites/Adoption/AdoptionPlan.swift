@@ -89,7 +89,10 @@ struct AdoptionPlan {
         }
         let directives = Set(members.flatMap { [$0.use.directive, $0.pair.certificate] })
         let clients = OtherACMEClient.find(near: directives.map { configuration.resolve($0.value) })
-        let users = clients.isEmpty ? nil : FileUsers(configuration, except: directives)
+        let renewed = clients.values.joined()
+        let users = FileUsers(
+            configuration, of: renewed.flatMap(\.paths), except: directives,
+            ignoring: renewed.map { Path.parent(of: Path.parent(of: $0.file)) })
         let (lines, groups) = (
             Set(chosen.map(\.directive)), Dictionary(grouping: members, by: \.pair.chain.fingerprint)
         )

@@ -1,47 +1,214 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
-import KMSAdmin
+import Glibc
 import KMSNginx
 import KMSSupport
 
-/// The configuration files that name a key or certificate file: NGINX's, and those of common other servers.
+/// The configuration files that appear to use a key or certificate file: NGINX's, and any under `/etc`.
+///
+/// It knows no program's syntax, so it errs on the side of a use.
 struct FileUsers {
-    private var users: [String: String] = [:]
+    /// A word of a configuration file, with its context.
+    private struct Mention {
+        let file: String
+        /// The word before it, which is usually the setting's name.
+        let setting: String
+        /// The directories at which a relative path may start.
+        let bases: [String]
 
-    private static let programs: [String] = [
-        "apache2", "httpd", "haproxy", "postfix", "dovecot", "exim4", "postgresql", "mysql", "mosquitto", "prosody",
-        "proftpd", "vsftpd.conf", "turnserver.conf", "stunnel",
-    ]
+        /// Whether the setting is known to take a key, so that even a vague path is a use.
+        var takesKey: Bool { ["crt", "key", "keyfile", "key_file"].contains(where: setting.lowercased().hasSuffix) }
+    }
 
-    /// - Parameter edited: directives that are about to name another file.
-    init(_ nginx: NginxConfiguration, except edited: Set<NginxDirective> = []) {
-        // NGINX finds a certificate's issuer in the chain, so an outdated copy of that does no harm.
-        for directive in nginx.directives
-        where directive.name.contains("ssl_") && !edited.contains(directive)
-            && (edited.isEmpty || directive.name != "ssl_trusted_certificate")
-        {
-            // A variable can stand for any name, or for a value of a `map`.
-            let pattern = directive.value.split(separator: "/", omittingEmptySubsequences: false).map {
-                $0.contains("$") ? $0.prefix { $0 != "$" } + "*" : $0
-            }.joined(separator: "/")
-            for path in NginxConfiguration.expand(nginx.resolve(pattern)) { users[path.realPath] = directive.file }
-        }
-        if nginx.values(of: "ssl_certificate_key").contains(where: { $0.hasPrefix("$") }) {
-            for directive in nginx.directives where !directive.name.contains("ssl_") {
-                users[nginx.resolve(directive.words.last ?? "").realPath] = directive.file
+    /// The files and directories that could not be searched completely.
+    private(set) var gaps: [String] = []
+
+    /// The paths of each file, by its real path: itself, and the symbolic links that the caller reaches it through.
+    private var aliases: [String: Set<String>] = [:]
+    private var aliasesBelow: [String: [String]] = [:]
+    private var names: Set<String> = []
+    private var directoryNames: Set<String> = []
+    private let topDirectories: Set<String> = Set((try? GivenFile.names(inFolder: "/")) ?? [])
+    /// Programs name these directories for many other reasons.
+    private let commonDirectories: Set<String>
+
+    /// The first user of each file or directory, and of each end of a path.
+    private var usersByPath: [String: String] = [:]
+    private var usersBySuffix: [String: String] = [:]
+    private var seenPatterns: Set<String> = []
+
+    /// - Parameters:
+    ///   - files: the files that `user(of:)` answers for.
+    ///   - edited: directives that are about to name another file.
+    ///   - paths: files and directories that are not searched.
+    init(
+        _ nginx: NginxConfiguration, of files: [String], except edited: Set<NginxDirective> = [],
+        ignoring paths: [String] = []
+    ) {
+        let home: String = Path.parent(of: nginx.paths.first ?? NginxConfiguration.defaultPath).realPath
+        commonDirectories = Set(
+            ["/", "/etc", "/etc/ssl", "/etc/ssl/certs", "/etc/pki/tls/certs", home].map(\.realPath))
+        guard !files.isEmpty else { return }
+        for file in files { add(file) }
+        readNginx(nginx, home: home, except: edited)
+        var search: ConfigurationSearch = ConfigurationSearch(ignoring: paths + nginx.paths + [home + "/kms"])
+        // An NGINX with its own prefix has its neighbors there.
+        search.run(in: ["/etc", "/usr/local/etc", Path.parent(of: home) + "/etc", home]) { file, finding in
+            switch finding {
+            case .text(let bytes): read(bytes, of: file, bases: Array(file.ancestry.dropFirst().prefix(2)))
+            case .link: readLink(file)
             }
         }
-        let patterns = Self.programs.flatMap { name in ["", "/*", "/*/*", "/*/*/*"].map { "/etc/\(name)\($0)" } }
-        for file in patterns.flatMap(NginxConfiguration.expand) where !file.contains("-available/") {
-            if file.realPath != file { users[file.realPath] = file }
-            for line in ((try? GivenFile(path: file).bytes) ?? []).split(whereSeparator: { $0 == UInt8(ascii: "\n") }) {
-                let words = line.prefix { $0 != UInt8(ascii: "#") }.split(whereSeparator: " \t\r\"'=<,;".utf8.contains)
-                for word in words where word.first == UInt8(ascii: "/") {
-                    users[String(decoding: word, as: UTF8.self).realPath] = file
-                }
+        gaps = search.gaps
+    }
+
+    /// A configuration file or symbolic link that appears to use the file.
+    func user(of path: String) -> String? {
+        for alias in (aliases[path.realPath] ?? []).sorted() {
+            if let user = usersByPath[alias] ?? usersByPath[Path.parent(of: alias)] { return user }
+            let parts: [Substring] = Self.lastWord(of: alias).split(separator: "/")
+            for start in parts.indices {
+                if let user = usersBySuffix[parts[start...].joined(separator: "/")] { return user }
+            }
+        }
+        return nil
+    }
+
+    // MARK: The files in question
+
+    private mutating func add(_ file: String) {
+        let links = sequence(first: file) { path in
+            Path.link(at: path).map { $0.hasPrefix("/") ? $0 : "\(Path.parent(of: path))/\($0)" }
+        }
+        let real: String = file.realPath
+        // Linux follows at most 40 links.
+        for alias in links.prefix(40).map({ "\(Path.parent(of: $0).realPath)/\($0.fileName)" }) + [real]
+        where aliases[real, default: []].insert(alias).inserted {
+            names.formUnion([alias.fileName, Self.lastWord(of: alias).fileName])
+            directoryNames.insert(Path.parent(of: alias).fileName)
+            for directory in alias.ancestry.dropFirst() { aliasesBelow[directory, default: []].append(alias) }
+        }
+    }
+
+    /// A path with a space or other punctuation is recognized by the part after it.
+    private static func lastWord(of path: String) -> String {
+        var words: PathWords = PathWords(Array(path.utf8))
+        var last: String = path
+        while let word = words.next() { last = word }
+        return last
+    }
+
+    // MARK: Reading
+
+    /// Reads the text instead of the directives, because Lua code and the values of a `map` can name files too.
+    private mutating func readNginx(_ nginx: NginxConfiguration, home: String, except edited: Set<NginxDirective>) {
+        // NGINX finds a certificate's issuer in the chain, so an outdated copy of that does no harm.
+        let trusted: [NginxDirective] =
+            edited.isEmpty ? [] : nginx.directives.filter { $0.name == "ssl_trusted_certificate" }
+        let omitted: [String: [NginxDirective]] = Dictionary(grouping: trusted + edited, by: \.file)
+        for file in nginx.paths {
+            var bytes: [UInt8] = nginx.contents[file] ?? []
+            for index in (omitted[file] ?? []).flatMap(\.ranges).joined() where index < bytes.count {
+                bytes[index] = UInt8(ascii: " ")
+            }
+            read(bytes, of: file, bases: [home])
+        }
+    }
+
+    private mutating func readLink(_ link: String) {
+        let real: String = link.realPath
+        // `openssl rehash` links every certificate of a directory.
+        let isHash: Bool = link.hasSuffix(".0") && link.fileName.dropLast(2).allSatisfy(\.isHexDigit)
+        if !isHash, aliases[real]?.contains(link) == false { note(real, usedBy: link) }
+    }
+
+    private mutating func read(_ bytes: [UInt8], of file: String, bases: [String]) {
+        var words: PathWords = PathWords(bytes)
+        var setting: String = ""
+        var bases: [String] = bases
+        while let word = words.next() {
+            defer { setting = word }
+            switch setting {
+            // HAProxy reads only the files that other lines name. Debian's default is /etc/ssl/private.
+            case "crt-base", "key-base": bases = bases.prefix(3) + [word]
+            // OpenSSL's default configuration names privkey.pem as an output.
+            case "default_keyfile": break
+            default:
+                // Large lists of addresses have no letter.
+                guard setting == "crt" || word.utf8.contains(where: { $0 > UInt8(ascii: "9") }) || names.contains(word)
+                else { continue }
+                let mention: Mention = Mention(file: file, setting: setting, bases: bases)
+                for path in [word] + Self.impliedKeys(of: word, mention) { match(path, mention) }
             }
         }
     }
 
-    func user(of path: String) -> String? { users[path.realPath] }
+    /// HAProxy looks for a key beside the certificate.
+    private static func impliedKeys(of word: String, _ mention: Mention) -> [String] {
+        let isCertificate: Bool = mention.setting == "crt" || [".crt", ".pem", ".cer"].contains(where: word.hasSuffix)
+        guard isCertificate, !mention.setting.hasSuffix("_certificate") else { return [] }
+        return [word + ".key"] + (word.hasSuffix(".crt") ? [word.dropLast("crt".count) + "key"] : [])
+    }
+
+    // MARK: Matching
+
+    private mutating func match(_ word: String, _ mention: Mention) {
+        let parts: [String] = word.utf8.split(separator: UInt8(ascii: "/")).map { String(Substring($0)) }
+        // Any other path with a leading slash continues a quoted variable, or is inside a container.
+        if word.hasPrefix("/"), topDirectories.contains(parts.first ?? "") { return matchAbsolute(word, mention) }
+        guard let name = parts.last else { return }
+        let isPattern: Bool = Self.isPattern(word)
+        let mayBeDirectory: Bool = mention.setting == "crt" || word.hasSuffix("/")
+        if !word.hasPrefix("/"), isPattern ? Self.hasText(name) : names.contains(name) || mayBeDirectory {
+            for base in mention.bases { matchAbsolute("\(base)/\(word)", mention, isGuess: true) }
+        }
+        let hasKnownDirectory: Bool = parts.dropLast().last.map(directoryNames.contains) ?? false
+        guard names.contains(name) || (Self.isPattern(name) && Self.hasText(name) && hasKnownDirectory) else { return }
+        // The word names another file, which is beside the configuration.
+        if let base = mention.bases.first, Path.isTaken("\(base)/\(word)") { return }
+        // Exim's macros are in capitals.
+        let known: ArraySlice<String> = parts.dropLast().drop { $0 == $0.uppercased() }
+        let suffix: String = (known + [name]).joined(separator: "/")
+        if Self.isPattern(suffix) {
+            matchPattern("*/" + suffix, below: "/", flags: 0, mention)
+        } else if usersBySuffix[suffix] == nil {
+            usersBySuffix[suffix] = mention.file
+        }
+    }
+
+    /// - Parameter isGuess: the path is a relative one with an assumed start.
+    private mutating func matchAbsolute(_ path: String, _ mention: Mention, isGuess: Bool = false) {
+        let parts: [String] = path.split(separator: "/").map(String.init)
+        guard let wildcard = parts.firstIndex(where: Self.isPattern) else {
+            let real: String = path.realPath
+            let isDirectory: Bool = aliasesBelow[real] != nil && (mention.takesKey || !commonDirectories.contains(real))
+            if isDirectory || aliases[real] != nil { return note(real, usedBy: mention.file) }
+            // A path that does not exist here may be one inside a chroot.
+            guard !isGuess, names.contains(path.fileName), !Path.isTaken(path) else { return }
+            let suffix: String = parts.suffix(2).joined(separator: "/")
+            usersBySuffix[suffix] = usersBySuffix[suffix] ?? mention.file
+            return
+        }
+        let start: String = ("/" + parts[..<wildcard].joined(separator: "/")).realPath
+        let isSpecific: Bool = mention.takesKey || !commonDirectories.contains(start)
+        guard aliasesBelow[start] != nil, isSpecific || Self.hasText(path.fileName) else { return }
+        let pattern: String = ([start == "/" ? "" : start] + parts[wildcard...]).joined(separator: "/")
+        // Before a complete name, a variable can stand for several directories.
+        let flags: CInt = Self.isPattern(path.fileName) || isGuess ? FNM_PATHNAME : 0
+        matchPattern(pattern, below: start, flags: flags, mention)
+        if isSpecific, !isGuess { matchPattern(pattern + "/*", below: start, flags: FNM_PATHNAME, mention) }
+    }
+
+    private mutating func matchPattern(_ pattern: String, below directory: String, flags: CInt, _ mention: Mention) {
+        guard seenPatterns.insert("\(flags) \(pattern)").inserted else { return }
+        for alias in aliasesBelow[directory] ?? [] where fnmatch(pattern, alias, flags) == 0 {
+            note(alias, usedBy: mention.file)
+        }
+    }
+
+    private mutating func note(_ path: String, usedBy user: String) { usersByPath[path] = usersByPath[path] ?? user }
+
+    private static func isPattern(_ word: String) -> Bool { word.utf8.contains(UInt8(ascii: "*")) }
+
+    private static func hasText(_ name: String) -> Bool { name.contains { $0.isLetter || $0.isNumber } }
 }

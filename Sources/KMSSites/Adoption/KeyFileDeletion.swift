@@ -1,46 +1,63 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import FortanixAPI
-import Glibc
 import KMSAdmin
 import KMSChains
+import KMSModel
 import KMSNginx
 import KMSSupport
 import OpenSSLCrypto
 
 /// One run of `kmsctl nginx delete-key-files`.
 package final class KeyFileDeletion: SiteChange {
-    package private(set) var report: SiteReport = SiteReport()
-    package var isEmpty: Bool { files.isEmpty }
-    private var files: [String] = []
+    /// The reasons for keeping a file that the operator has set aside.
+    package struct Overrides {
+        let used: Bool
+        let changed: Bool
+        let noBackup: Bool
 
-    package init(_ nginx: LocalNginx, sites names: [String], _ connection: ConnectionOptions) throws {
-        let users = FileUsers(nginx.configuration)
-        var sessions: [String: SharedSession] = [:]
-        var seen: Set<String> = []
-        let sites = try SiteList(nginx).sites(named: names)
-        try Progress.each(sites.reversed(), "testing keys") { site in
-            let edits = site.edits.reversed().filter {
-                $0.digest != nil && PrivateFile.exists($0.source) && seen.insert($0.source).inserted
-            }
-            guard !edits.isEmpty else { return }
-            let session = sessions[site.slot] ?? SharedSession(slot: site.slot, connection)
-            sessions[site.slot] = session
-            try Self.checkKey(of: site, in: nginx, users, session.get())
-            for edit in edits {
-                let obstacle = try users.user(of: edit.source).map { "\($0) uses it." } ?? Self.obstacle(edit)
-                report.sites.append(
-                    .init(
-                        site: edit.source, state: obstacle == nil ? .planned : .skipped, key: site.key,
-                        details: [obstacle ?? "Delete this file."]))
-                if obstacle == nil { files.append(edit.source) }
-            }
+        package init(used: Bool, changed: Bool, noBackup: Bool) {
+            self.used = used
+            self.changed = changed
+            self.noBackup = noBackup
         }
-        report.notes = [
+    }
+
+    private struct Item {
+        let file: AdoptedKeyFile
+        let key: String
+        /// Why the file is kept.
+        var obstacles: [String] = []
+        /// The obstacles that an option overrides.
+        var warnings: [String] = []
+
+        mutating func add(_ reason: String, remedy: String, isOverridden: Bool) {
+            if isOverridden { warnings.append(reason) } else { obstacles.append("\(reason) \(remedy)") }
+        }
+    }
+
+    package private(set) var report: SiteReport = SiteReport()
+    package var isEmpty: Bool { items.allSatisfy { !$0.obstacles.isEmpty } }
+    private let nginx: LocalNginx
+    private let overrides: Overrides
+    private var items: [Item] = []
+    /// What could not be checked.
+    private var caveats: [String] = []
+
+    package init(_ nginx: LocalNginx, sites names: [String], _ overrides: Overrides, _ connection: ConnectionOptions)
+        throws
+    {
+        self.nginx = nginx
+        self.overrides = overrides
+        let sites: [SiteList.Entry] = try SiteList(nginx).sites(named: names)
+        try plan(sites, connection)
+        report.sites = items.map { entry($0, state: .planned) }
+        report.notes =
             isEmpty
-                ? "There is no key file to delete."
-                : "Afterwards `adopt --undo` no longer works, and neither does any other program that reads these files."
-        ]
+            ? ["There is no key file to delete."]
+            : caveats + [
+                "Afterwards `adopt --undo` no longer works, and neither does any other program that reads these files."
+            ]
         let unrecorded = try Inventory(nginx).sites.filter { if case .unrecorded = $0.origin { true } else { false } }
         let unknown = sites.filter { !$0.edits.contains { $0.digest != nil } }.map(\.name) + unrecorded.map(\.name)
         guard !unknown.isEmpty else { return }
@@ -49,16 +66,62 @@ package final class KeyFileDeletion: SiteChange {
             "sites.json names no key file for \(Output.firstFew(unknown)). If one exists, delete it yourself.")
     }
 
+    private func plan(_ sites: [SiteList.Entry], _ connection: ConnectionOptions) throws {
+        var seen: Set<String> = []
+        let candidates: [(site: SiteList.Entry, files: [AdoptedKeyFile])] = sites.reversed().map { site in
+            (site, site.edits.reversed().compactMap(AdoptedKeyFile.init).filter { seen.insert($0.source).inserted })
+        }.filter { !$0.files.isEmpty }
+        let paths: [String] = candidates.flatMap { [nginx.file($0.site.keyFile)] + $0.files.flatMap(\.paths) }
+        let users: FileUsers = FileUsers(nginx.configuration, of: paths)
+        if !users.gaps.isEmpty {
+            caveats.append("The search for other users of the files could not cover \(Output.firstFew(users.gaps)).")
+        }
+        var slots: [String: (session: SharedSession, backup: Timestamp?)] = [:]
+        try Progress.each(candidates, "testing keys") { site, files in
+            let slot = try slots[site.slot] ?? connect(to: site.slot, connection)
+            slots[site.slot] = slot
+            let key: Sobject = try checkedKey(of: site, users, slot.session.get())
+            for file in files {
+                var item: Item = Item(file: file, key: site.key)
+                try checkContent(&item)
+                if let user = users.user(of: file.target) {
+                    item.add(
+                        "\(user) appears to use it.", remedy: "If it does not, add --allow-used.",
+                        isOverridden: overrides.used)
+                }
+                // Both times are whole seconds, so a key of the same second may be missing.
+                if let backup = slot.backup, key.createdAt ?? backup >= backup {
+                    item.add(
+                        "The key \"\(site.key)\" is newer than the KMS's last backup, of \(backup.rfc3339).",
+                        remedy: "Run `kmsd backup` on the KMS, or add --allow-no-backup.",
+                        isOverridden: overrides.noBackup)
+                }
+                items.append(item)
+            }
+        }
+    }
+
+    private func connect(to slot: String, _ connection: ConnectionOptions) throws -> (
+        session: SharedSession, backup: Timestamp?
+    ) {
+        let session: SharedSession = SharedSession(slot: slot, connection)
+        let backup: Timestamp? = try session.get().lastBackup()
+        if backup == nil {
+            caveats.append(
+                "kmsctl knows of no backup of the KMS in slot \"\(slot)\". Without one, it has the only copy of these keys."
+            )
+        }
+        return (session, backup)
+    }
+
     /// The file must not be the last working copy.
-    private static func checkKey(
-        of site: SiteList.Entry, in nginx: LocalNginx, _ users: FileUsers, _ kms: any KeyManager
-    ) throws {
+    private func checkedKey(of site: SiteList.Entry, _ users: FileUsers, _ kms: any KeyManager) throws -> Sobject {
         guard !site.isPending else {
             throw CommandFailure(
                 .refused, "the adoption of \(site.name) was interrupted", remedy: "Run `kmsctl nginx adopt` again.")
         }
         let key = try kms.signingKey(site.key)
-        let file = "\(nginx.directory)/\(site.keyFile)"
+        let file = nginx.file(site.keyFile)
         if users.user(of: file) != nil, case .reference(let uri, _) = try KeyFileKind(path: file),
             ReferenceURI(uri).publicKey != key.pubKey.map(Array.init)
         {
@@ -67,26 +130,52 @@ package final class KeyFileDeletion: SiteChange {
                 remedy: "Finish the key's rotation first.")
         }
         try kms.testSignature(with: key)
+        return key
     }
 
-    private static func obstacle(_ edit: SiteList.Edit) throws -> String? {
-        guard try SiteFiles.digest(ofKeyFile: edit.source) == edit.digest else {
-            return "It has changed since the adoption."
+    private func checkContent(_ item: inout Item) throws {
+        if try item.file.hasChanged() {
+            item.add(
+                "It has changed since the adoption.", remedy: "If nothing needs its content, add --allow-changed.",
+                isOverridden: overrides.changed)
+        } else if let path = item.file.location,
+            try KeyFileInput.read(path, what: "the key", remedy: "").privateKeys.count > 1
+        {
+            item.obstacles.append("It has another key too. If nothing needs that key, delete the file yourself.")
         }
-        return try KeyFileInput.read(edit.source, what: "the key", remedy: "").privateKeys.count > 1
-            ? "It has another key too." : nil
+    }
+
+    private func entry(_ item: Item, state: SiteReport.Entry.State) -> SiteReport.Entry {
+        guard item.obstacles.isEmpty else {
+            let leftovers: [String] = item.file.leftovers.map { "An interrupted run has left \($0)." }
+            return .init(site: item.file.source, state: .skipped, key: item.key, details: item.obstacles + leftovers)
+        }
+        let isLink: Bool = item.file.paths.count > 1
+        let action: String = isLink ? "Delete this link, and \(item.file.target)." : "Delete this file."
+        let details: [String] = state == .planned ? [action] + item.warnings : []
+        return .init(site: item.file.source, state: state, key: item.key, details: details)
     }
 
     package func apply() throws {
-        guard !isEmpty else { return }
-        for path in files.flatMap({ [$0.realPath, $0] }) where unlink(path) != 0 && errno != ENOENT {
-            throw PrivateFile.failure(path)
+        // The question may have waited for a long time.
+        for index in items.indices where items[index].obstacles.isEmpty { try checkContent(&items[index]) }
+        let kept: [String] = items.filter { !$0.obstacles.isEmpty }.flatMap(\.file.paths)
+        try Transaction.putBack(kept)
+        // Several links can lead to one file.
+        let needed: Set<String> = Set(kept)
+        for index in items.indices where items[index].obstacles.isEmpty && needed.contains(items[index].file.target) {
+            items[index].obstacles.append("It is kept under another name too.")
+            try Transaction.putBack(items[index].file.paths)
         }
-        report.sites = report.sites.map {
-            $0.state == .planned ? .init(site: $0.site, state: .deleted, key: $0.key) : $0
-        }
-        report.notes = [
-            "Backups and ACME clients can have copies, as in certbot's directories keys and archive. Only a new key makes them worthless."
-        ]
+        try Transaction.remove(items.filter(\.obstacles.isEmpty).flatMap(\.file.paths), from: nginx)
+        let wasPlanned: Bool = report.sites.contains { $0.state == .planned }
+        report.sites = items.map { entry($0, state: .deleted) }
+        guard wasPlanned else { return }
+        report.notes =
+            isEmpty
+            ? ["No key file was deleted."]
+            : caveats + [
+                "Backups and ACME clients can have copies, as in certbot's directories keys and archive. Only a new key makes them worthless."
+            ]
     }
 }

@@ -22,9 +22,16 @@ struct NginxCommand: ParsableCommand {
         @OptionGroup var options: ConnectionOptions
         @OptionGroup var sites: SiteOption
         @OptionGroup var change: SiteChangeOptions
+        @Flag(help: "Also delete a file that NGINX's configuration or a file under /etc appears to use.")
+        var allowUsed: Bool = false
+        @Flag(help: "Also delete a file that has changed since the adoption. Its key may not be in the KMS.")
+        var allowChanged: Bool = false
+        @Flag(help: "Also delete a file whose key is newer than kmsd's last backup.")
+        var allowNoBackup: Bool = false
 
         func run() throws {
-            try change.run(asJSON: options.json) { try KeyFileDeletion($0, sites: sites.names, options) }
+            let overrides = KeyFileDeletion.Overrides(used: allowUsed, changed: allowChanged, noBackup: allowNoBackup)
+            try change.run(asJSON: options.json) { try KeyFileDeletion($0, sites: sites.names, overrides, options) }
         }
     }
 
