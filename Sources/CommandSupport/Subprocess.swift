@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import CProcess
 import FoundationEssentials
 import Glibc
 import KMSSupport
@@ -38,9 +39,13 @@ package enum Subprocess {
         return (String(decoding: (try? GivenFile(path: file).bytes) ?? [], as: UTF8.self), failure)
     }
 
-    /// - Parameter arguments: the first is looked up in PATH.
+    /// - Parameters:
+    ///   - arguments: the first is looked up in PATH.
+    ///   - directory: the program's working directory.
+    ///   - shouldKill: is polled while the program runs.
     package static func run(
-        _ arguments: [String], environment: ChildEnvironment, seconds: Int, outputFile: String? = nil
+        _ arguments: [String], environment: ChildEnvironment, seconds: Int, outputFile: String? = nil,
+        directory: String? = nil, shouldKill: () -> Bool = { false }
     ) throws(Failure) {
         var actions = posix_spawn_file_actions_t()
         posix_spawn_file_actions_init(&actions)
@@ -50,6 +55,7 @@ package enum Subprocess {
             posix_spawn_file_actions_addopen(&actions, STDERR_FILENO, outputFile, O_WRONLY | O_CREAT | O_APPEND, 0o600)
         }
         posix_spawn_file_actions_adddup2(&actions, STDERR_FILENO, STDOUT_FILENO)
+        if let directory { posix_spawn_file_actions_addchdir_np(&actions, directory) }
         let words: [UnsafeMutablePointer<CChar>?] = arguments.map { strdup($0) }
         let variables: [UnsafeMutablePointer<CChar>?] = environment.entries.map { strdup($0) }
         defer { for word in words + variables { free(word) } }
@@ -64,7 +70,7 @@ package enum Subprocess {
         let deadline = Deadline(milliseconds: seconds * 1_000)
         var status: CInt = -1
         while waitpid(child, &status, WNOHANG) == 0 {
-            if deadline.isOver { kill(child, SIGKILL) }
+            if deadline.isOver || shouldKill() { kill(child, SIGKILL) }
             Gate.pause(milliseconds: 10)
         }
         guard status != 0 else { return }

@@ -12,13 +12,17 @@ package struct ChainStore {
     package init(file: String?) { chainFile = file }
 
     package func read(_ key: String, _ kms: any KeyManager) throws -> CertificateChain? {
-        if let chainFile {
-            return PrivateFile.isMissingOrEmpty(chainFile) ? nil : try CertificateChain(file: chainFile)
-        }
+        if chainFile != nil { return try readFile() }
         guard kms.certificateName(ofKey: key) != nil else {
             throw CommandFailure(.input, "kmsctl stores no certificates in this KMS", remedy: "Specify --chain-file.")
         }
         return try kms.chain(ofKey: key)
+    }
+
+    /// The chain of the chain file, if there is one. This needs no KMS.
+    package func readFile() throws -> CertificateChain? {
+        guard let chainFile, !PrivateFile.isMissingOrEmpty(chainFile) else { return nil }
+        return try CertificateChain(file: chainFile)
     }
 
     /// Like `read`, but a missing chain is an error.
@@ -35,8 +39,12 @@ package struct ChainStore {
     /// The current and the earlier chains, the newest first. A rollback does not change the order.
     package func history(_ key: String, _ kms: any KeyManager) throws -> [CertificateChain] {
         let current = try read(key, kms)
+        return try Self.distinct(chainFile == nil ? kms.chains(ofKey: key) : current?.history ?? [])
+    }
+
+    /// Keeps the oldest place of each chain in a history.
+    package static func distinct(_ all: [CertificateChain]) -> [CertificateChain] {
         var seen: Set<[[UInt8]]> = []
-        let all = try chainFile == nil ? kms.chains(ofKey: key) : current?.history ?? []
         return all.reversed().filter { seen.insert($0.der).inserted }.reversed()
     }
 

@@ -20,7 +20,7 @@ package enum Base64URL {
     }
 
     /// Also accepts standard Base64.
-    static func decode(_ text: some Collection<UInt8>) -> [UInt8]? {
+    package static func decode(_ text: some Collection<UInt8>) -> [UInt8]? {
         var standard = [UInt8](repeating: UInt8(ascii: "="), count: (text.count + 3) / 4 * 4)
         defer { standard.withUnsafeMutableBytes { Secret.wipe($0) } }
         for (index, byte) in text.enumerated() {

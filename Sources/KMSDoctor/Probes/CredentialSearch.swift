@@ -12,7 +12,7 @@ import KMSSupport
 /// It reads lines of `name = value` instead of parsing each format, because a file exposes its secrets even if it has a
 /// syntax error or is not in use.
 struct CredentialSearch {
-    enum Format { case openSSL, module, unit, credential, keyReference, other }
+    enum Format { case openSSL, module, unit, lego, credential, keyReference, other }
 
     /// The place of a secret. It contains no part of the secret.
     struct Finding {
@@ -52,6 +52,7 @@ struct CredentialSearch {
             switch format {
             case .openSSL: ["PIN", "pkcs11-module-token-pin"]
             case .module, .credential: ["api_key", "client_secret", "client_certificate_password"]
+            case .lego: ["--hmac", "--eab.hmac"]
             case .unit, .keyReference, .other: []
             }
         return own + secretVariables + ["pin-value"]
@@ -115,13 +116,20 @@ struct CredentialSearch {
         }
         let names = Self.secretNames(in: format)
         for (name, value) in line.settings {
-            let isSecret = names.contains(name)
+            let isSecret = names.contains(name) || (format == .lego && Self.isSecretOfProvider(name))
             // Other settings use file: for files that are no credentials.
             if isSecret || name == "pin-source" || !value.hasPrefix("file:") { follow(name, value) }
             if isSecret, !CredentialSource.isReference(value), !value.hasPrefix("$") { found = "the value of \(name)" }
         }
         // An API key is recognizable anywhere: in a comment, a command line, or a variable with any name.
         return found ?? (line.words.contains { Self.isAPIKey($0.text) } ? "an API key" : nil)
+    }
+
+    /// Each of lego's DNS providers has its own variables, so their endings must tell.
+    private static func isSecretOfProvider(_ name: String) -> Bool {
+        ["TOKEN", "SECRET", "KEY", "PASSWORD", "PASS", "PASSPHRASE", "HMAC", "CREDENTIALS"].contains(
+            where: name.hasSuffix)
+            && name != "GOOGLE_APPLICATION_CREDENTIALS"
     }
 
     /// Whether the word is the Base64 of a UUID, a colon and more.

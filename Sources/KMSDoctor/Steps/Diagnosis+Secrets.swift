@@ -3,6 +3,7 @@ import CommandSupport
 import KMSAdmin
 import KMSClient
 import KMSNginx
+import KMSSites
 import KMSSupport
 import OpenSSLCrypto
 
@@ -11,6 +12,8 @@ extension Diagnosis {
     mutating func secrets(keyFiles: [String], nginx: NginxConfiguration?) {
         for path in keyFiles { keyFile(path) }
         var search = CredentialSearch()
+        let legoFiles = SiteVariables.patterns.flatMap(NginxConfiguration.expand)
+        for path in legoFiles { search.add(path, .lego) }
         search.addMachine()
         for path in keyFiles { search.add(path, .keyReference) }
         // The step nginx reports a configuration that cannot be read.
@@ -19,15 +22,21 @@ extension Diagnosis {
             for value in nginx.keys { search.add(nginx.resolve(value), .keyReference) }
         }
         for finding in search.findings {
+            let reset = " Then replace the credential: `kmsctl app reset-key NAME` for an API key."
             let remedy =
-                finding.isInUnitEnvironment
-                ? "Put the credential into a file with mode 0600, and set the variable to file:/path."
-                : "Run `chmod o-rwx \(finding.path)`, or move the credential into a file with mode 0600 (file:/path)."
+                if finding.isInUnitEnvironment {
+                    "Put the credential into a file with mode 0600, and set the variable to file:/path." + reset
+                } else if legoFiles.contains(finding.path) {
+                    "Run `chmod 0600 \(finding.path.shellWord)`. Then replace the credential where it was issued."
+                } else {
+                    "Run `chmod o-rwx \(finding.path)`, or move the credential into a file with mode 0600 (file:/path)."
+                        + reset
+                }
             warn(
                 .configuration, slot: nil, subject: finding.path,
                 "\(finding.place): every user of this machine can read \(finding.what)"
                     + (finding.isInUnitEnvironment ? " with `systemctl show`" : ""),
-                remedy: remedy + " Then replace the credential: `kmsctl app reset-key NAME` for an API key.")
+                remedy: remedy)
         }
     }
 

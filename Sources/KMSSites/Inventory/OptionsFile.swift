@@ -8,13 +8,16 @@ import KMSSupport
 package struct OptionsFile {
     package private(set) var variables: [String: String] = [:]
 
+    private static var remedy: String {
+        "systemd reads this file. Write NAME=value in UTF-8, and put each comment on a line of its own."
+    }
+    private static var comment: String { "ends with a comment, which becomes part of the value" }
+
     /// Refuses the forms of an option line that a shell would read, but that systemd ignores or misreads.
+    /// For another variable, they are a warning, because sites that do not need it must keep working.
     package init(path: String) throws {
         func failure(_ problem: String) -> CommandFailure {
-            CommandFailure(
-                .input, "\(path): \(problem)",
-                remedy: "systemd reads this file. Write NAME=value in UTF-8, and put each comment on a line of its own."
-            )
+            CommandFailure(.input, "\(path): \(problem)", remedy: Self.remedy)
         }
         let bytes = try InputFile.read(path, what: "the options").bytes
         guard !bytes.contains(0) else { throw failure("it is not UTF-8") }
@@ -31,6 +34,7 @@ package struct OptionsFile {
             {
                 value = (value.hasSuffix("\\") ? String(value.dropLast()) : value + "\n") + next
             }
+            let hasComment = Self.endsWithComment(value, isQuoted: isQuoted)
             if isQuoted, let words = value.shellWords { value = words.joined(separator: " ") }
             if let known = ["KMSCTL_OPTIONS", "LEGO_OPTIONS"].first(where: name.hasSuffix) {
                 if name == "\u{FEFF}" + known { throw failure("line \(number) starts with a byte order mark") }
@@ -42,6 +46,8 @@ package struct OptionsFile {
                         remedy: "Remove it, and add it to a single kmsctl command instead.")
                 }
                 if words.contains(where: { $0.hasPrefix("#") }) { throw failure("line \(number) ends with a comment") }
+            } else if let mistake = Self.mistake(inName: name) ?? (hasComment ? Self.comment : nil) {
+                Output.noteOnce("warning: \(path): line \(number) \(mistake). \(Self.remedy)")
             }
             variables[name] = value
         }
@@ -58,6 +64,17 @@ package struct OptionsFile {
             if words[index] == option { return words.dropFirst(index + 1).first }
             return words[index].hasPrefix(option + "=") ? String(words[index].dropFirst(option.count + 1)) : nil
         }
+    }
+
+    private static func mistake(inName name: String) -> String? {
+        if name.hasPrefix("\u{FEFF}") { return "starts with a byte order mark, so it is ignored" }
+        let words = name.split(whereSeparator: \.isWhitespace)
+        return words.count > 1 && words.first == "export" ? "starts with \"export\", so it is ignored" : nil
+    }
+
+    private static func endsWithComment(_ value: String, isQuoted: Bool) -> Bool {
+        let unquoted = isQuoted ? value.dropFirst().drop { $0 != value.first } : value[...]
+        return zip(unquoted, unquoted.dropFirst()).contains { $0.isWhitespace && $1 == "#" }
     }
 
     private static func trimmed(_ text: Substring) -> String {

@@ -3,24 +3,32 @@ import CommandSupport
 import Glibc
 import KMSAdmin
 import KMSChains
+import KMSModel
 import KMSSupport
 import KMSTransport
 import OpenSSLCrypto
 
 /// The ACME client lego, version 4 or 5. It sees only the CSR.
 ///
-/// Each call gets an empty directory with a link to the shared accounts. So lego never finds an old certificate, and
-/// never overwrites one of the operator's.
+/// Each call runs in an empty directory with a link to the accounts. So lego never finds an old certificate or a
+/// configuration file, and never overwrites a certificate of the operator's.
 package final class Lego: ACMEClient {
+    private struct Outcome {
+        let log: LegoLog
+        let failure: Subprocess.Failure?
+    }
+
     private let state: String
     private let options: LegoOptions
     private var version: Int = 4
     /// Whether lego's messages appear only after a failure.
     var isQuiet: Bool = false
-    private var accounts: String { Target.absolute(state) + "/accounts" }
+    private var accounts: LegoAccounts { LegoAccounts(state: state) }
 
     /// DNS changes can take many minutes to propagate.
     private static var timeoutSeconds: Int { 3_600 }
+    /// How long the CA may take to issue. lego's default is 30 s, and it polls 60 times in this period.
+    private static var issuanceSeconds: Int { 300 }
 
     package init(state: String, options: LegoOptions) { (self.state, self.options) = (state, options) }
 
@@ -39,9 +47,9 @@ package final class Lego: ACMEClient {
     }
 
     package func checkReady() throws {
-        for account in Self.paths(in: accounts).flatMap(Self.paths) {
+        for account in accounts.folders {
             // lego writes these in place. If it is killed or the disk is full, they stay empty and every run fails.
-            for path in Self.keys(in: account) + Self.keys(in: account + "/keys") + [account + "/account.json"] {
+            for path in [account, account + "/keys"].flatMap(LegoAccounts.keys) + [account + "/account.json"] {
                 var status = stat()
                 if lstat(path, &status) == 0, status.st_size == 0 { rename(path, path + ".empty") }
             }
@@ -52,9 +60,9 @@ package final class Lego: ACMEClient {
     /// Whether lego runs, and can read its accounts. This changes nothing.
     package func checkInstallation() throws {
         version = try installedVersion()
-        for account in Self.paths(in: accounts).flatMap(Self.paths) {
+        for account in accounts.folders {
             // lego 5 would replace the registration, and the old account could no longer revoke its certificates.
-            if version == 5, Self.keys(in: account).isEmpty, !Self.keys(in: account + "/keys").isEmpty {
+            if version == 5, LegoAccounts.keys(in: account).isEmpty, !LegoAccounts.keys(in: account + "/keys").isEmpty {
                 throw CommandFailure(
                     .issuance, "lego 5 is installed, but \(account) has the format of lego 4",
                     remedy: "Run: lego migrate --account-only --path \(state.shellWord)")
@@ -62,47 +70,137 @@ package final class Lego: ACMEClient {
         }
     }
 
+    /// Whether the installed lego has `--profile`, which 4.9 lacks.
+    func supportsProfiles() -> Bool {
+        let help = try? Subprocess.capture(environment: options.environment) { _ in ["lego", "run", "--help"] }
+        return help?.output.split(whereSeparator: \.isWhitespace).contains("--profile") == true
+    }
+
     /// Registers an account if there is none.
     package func order(_ request: String, for names: [AlternativeName], in directory: String) throws {
+        let directory = Target.absolute(directory)
         let file = directory + "/request.csr"
         try PrivateFile.write(Array(request.utf8), to: file)
+        let outcome = try run(in: directory) { options in
+            var options = options
+            if options.variable("LEGO_CERT_TIMEOUT") == nil {
+                options.setDefault("cert.timeout", String(Self.issuanceSeconds))
+            }
+            return options.run(version: version, own: ["--path", directory, "--csr", file])
+        }
+        guard outcome.failure != nil else { return }
         let hasAddress = names.contains { if case .address = $0 { true } else { false } }
-        try run(
-            options.run(version: version, own: ["--path", directory, "--csr", file]), in: directory,
-            result: "the stored certificate is unchanged",
+        let failure = try failure(
+            of: outcome, result: "the stored certificate is unchanged",
             hint: hasAddress && version < 5 ? " lego 4.9 cannot order IP addresses: use 4.35 or later." : "")
+        throw Self.deferral(in: outcome.log) ?? failure
     }
 
     /// - Parameter reason: the reason code of RFC 5280.
     package func revoke(_ chain: CertificateChain, reason: Int, in directory: String) throws {
+        let directory = Target.absolute(directory)
         let file = "\(directory)/certificates/\(chain.serial.lowercased()).crt"
         try PrivateFile.makeFolder(of: file)
         try PrivateFile.write(chain.pem(), to: file)
-        let common =
-            ["--path", directory, version < 5 ? "--domains" : "--cert.name", chain.serial.lowercased()]
-            + options.account(version: version)
-        let command = version < 5 ? common + ["revoke"] : ["certificates", "revoke"] + common
-        try run(
-            command + ["--keep", "--reason", "\(reason)"], in: directory,
-            result: "the CA did not confirm the revocation",
+        let outcome = try run(in: directory) { options in
+            let common =
+                ["--path", directory, version < 5 ? "--domains" : "--cert.name", chain.serial.lowercased()]
+                + options.account(version: version)
+            let command = version < 5 ? common + ["revoke"] : ["certificates", "revoke"] + common
+            return command + ["--keep", "--reason", "\(reason)"]
+        }
+        // lego 5 can exit with 0 although it has revoked nothing.
+        if outcome.log.confirmsRevocation || outcome.log.problem?.type == "alreadyRevoked" { return }
+        let failure = try failure(
+            of: outcome, result: "the CA did not confirm the revocation",
             hint: " Use the --state, --server and --email with which the certificate was ordered.")
+        guard let deferral = Self.deferral(in: outcome.log) else { throw failure }
+        throw CommandFailure(
+            .issuance, "the CA did not confirm the revocation: \(deferral.reason)",
+            remedy: "Try again in \(Output.duration(seconds: deferral.seconds)).")
     }
 
-    private func run(_ arguments: [String], in directory: String, result: String, hint: String) throws {
-        try PrivateFile.makeFolder(of: accounts + "/.")
-        guard symlink(accounts, directory + "/accounts") == 0 else { throw PrivateFile.failure(directory) }
-        defer { unlink(directory + "/accounts") }
-        let log = isQuiet ? directory + "/lego.log" : nil
+    /// Runs lego with the imported account. If that is lost, lego's own account keeps the site renewed.
+    private func run(in directory: String, arguments: (LegoOptions) -> [String]) throws -> Outcome {
+        let options = try options.relocated(to: directory)
+        if let key = options.importedAccount.map(accounts.importedKey) {
+            var cause = "\(key) is missing"
+            if Path.isTaken(key) {
+                var bound = options
+                // lego only checks that the option is present, at a CA that requires external account binding.
+                bound.setDefault("eab", "false")
+                let outcome = try accounts.withImported(
+                    ACMEAccount(keyFile: key), for: options, version: version, in: directory
+                ) { try spawn(arguments(bound), options, in: directory) }
+                guard outcome.failure != nil, let problem = outcome.log.problem, problem.isLostAccount else {
+                    return outcome
+                }
+                cause = problem.text
+            }
+            Output.note("warning: lego uses its own ACME account, because the imported one is lost (\(cause))")
+        }
+        return try accounts.withStore(for: options, in: directory) {
+            try spawn(arguments(options), options, in: directory)
+        }
+    }
+
+    private func spawn(_ arguments: [String], _ options: LegoOptions, in directory: String) throws -> Outcome {
+        let isDebugged =
+            options.variable("LEGO_DEBUG_ACME_HTTP_CLIENT") != nil || options.variable("LEGO_LOG_LEVEL") == "debug"
+        let log = try LegoLog(path: directory + "/lego.log", isQuiet: isQuiet, showsDebugLines: isDebugged)
+        defer { log.finish() }
+        // lego sleeps for as long as the CA asks, and announces that only in its debug log.
+        var options = options
+        options.variables?["LEGO_DEBUG_ACME_HTTP_CLIENT"] = "true"
+        options.variables?["LEGO_LOG_LEVEL"] = "debug"
+        options.variables?["LEGO_LOG_FORMAT"] = "text"
         do {
             try Subprocess.run(
-                ["lego"] + arguments, environment: options.environment, seconds: Self.timeoutSeconds, outputFile: log)
-        } catch {
-            if let bytes = try? log.map({ try GivenFile(path: $0).bytes }) {
-                Output.write(String(decoding: bytes, as: UTF8.self))
+                ["lego"] + arguments, environment: options.environment, seconds: Self.timeoutSeconds,
+                outputFile: log.path, directory: directory
+            ) {
+                log.poll()
+                return log.refusedWait != nil
             }
-            throw CommandFailure(
-                .issuance, "lego \(error.reason); \(result)", remedy: "See lego's messages above." + hint)
+            return Outcome(log: log, failure: nil)
+        } catch {
+            return Outcome(log: log, failure: error)
         }
+    }
+
+    private static func deferral(in log: LegoLog) -> OrderDeferral? {
+        let limit = log.problem?.type == "rateLimited" ? log.problem : nil
+        guard limit != nil || log.refusedWait != nil else { return nil }
+        let stated = limit?.retryTime.map { $0 - Timestamp.now.seconds }
+        let seconds = [log.refusedWait, stated].compactMap(\.self).max() ?? 3_600
+        let reason = limit.map { "the CA's rate limit is reached (\($0.text))" } ?? "the CA asks lego to retry later"
+        return OrderDeferral(reason: reason, seconds: seconds)
+    }
+
+    /// Shows lego's messages, and returns their summary.
+    private func failure(of outcome: Outcome, result: String, hint: String) throws -> CommandFailure {
+        outcome.log.showWithheld()
+        if outcome.log.lacksProvider {
+            return CommandFailure(
+                .issuance, "the installed lego has no DNS provider \"\(options.provider ?? "")\"; \(result)",
+                remedy:
+                    "Debian's build omits cloudflare, azure, acme-dns and others, although `lego dnshelp` lists them. Check the name, or install lego's own release in /usr/local/bin."
+            )
+        }
+        let remedy = "See lego's messages above." + hint
+        guard let problem = outcome.log.problem else {
+            let reason = outcome.failure?.reason ?? "exited with status 0"
+            return CommandFailure(.issuance, "lego \(reason); \(result)", remedy: remedy)
+        }
+        let message = "the CA reports \(problem.text); \(result)"
+        guard problem.isLostAccount, let folder = try accounts.folder(for: options) else {
+            return CommandFailure(.issuance, message, remedy: remedy)
+        }
+        return CommandFailure(
+            .issuance, message, cause: .invalidRequest,
+            remedy:
+                "The CA no longer accepts the account. The next order registers a new one after you run: mv -T --backup=numbered \(folder.shellWord) \((Target.absolute(state) + "/lost-account").shellWord)"
+        )
     }
 
     private func installedVersion() throws -> Int {
@@ -121,11 +219,5 @@ package final class Lego: ACMEClient {
                 .issuance, "lego \(name) is not supported", remedy: "Install lego 4 or 5, or upgrade kmsctl.")
         }
         return major
-    }
-
-    private static func keys(in folder: String) -> [String] { paths(in: folder).filter { $0.hasSuffix(".key") } }
-
-    private static func paths(in folder: String) -> [String] {
-        ((try? GivenFile.names(inFolder: folder)) ?? []).map { "\(folder)/\($0)" }
     }
 }

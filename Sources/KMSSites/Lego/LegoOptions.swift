@@ -13,7 +13,9 @@ package struct LegoOptions {
 
     private var options: [Option] = []
     /// The environment of the renewal; nil for this process's.
-    private let variables: [String: String]?
+    var variables: [String: String]?
+    /// The `id` of the `ACMEAccount` to use at this server.
+    var importedAccount: String?
 
     static var letsEncrypt: String { "https://acme-v02.api.letsencrypt.org/directory" }
     private static var letsEncryptStaging: String { "https://acme-staging-v02.api.letsencrypt.org/directory" }
@@ -76,12 +78,49 @@ package struct LegoOptions {
 
     package var server: String { value(of: "server") ?? Self.letsEncrypt }
 
-    var choosesChallenge: Bool { options.contains { ["dns", "http", "tls"].contains($0.name) } }
+    var choosesChallenge: Bool { has("dns", "dns-persist", "http", "tls") }
+
+    var hasHook: Bool { options.contains { $0.name.hasSuffix("-hook") } }
+
+    var provider: String? { value(of: "dns") }
+
+    var email: String? { value(of: "email", "m") ?? variable("LEGO_EMAIL") }
+
+    /// The name of lego's folder and key file for the account.
+    var accountName: String { value(of: "account-id") ?? variable("LEGO_ACCOUNT_ID") ?? email ?? "noemail@example.com" }
+
+    /// Where lego stores the account, below `accounts`; nil for lego 5's short name of a CA.
+    var accountFolder: String? {
+        guard server.contains("://"), let host = server.split(separator: "/").dropFirst().first else { return nil }
+        return String(host.map { $0 == ":" ? "_" : $0 }) + "/" + accountName
+    }
+
+    func has(_ names: String...) -> Bool { options.contains { names.contains($0.name) } }
+
+    /// Adds `--name=value`, unless the operator has set that option.
+    mutating func setDefault(_ name: String, _ value: String?) {
+        guard let value, !has(name) else { return }
+        // After an explicit `run`, lego 4 would refuse a global option.
+        let run = options.firstIndex { $0.words == ["run"] } ?? options.endIndex
+        let isRunFirst = options[..<run].allSatisfy { $0.name == "server" }
+        options.insert(
+            Option(name: name, value: value, words: ["--\(name)=\(value)"]), at: isRunFirst ? options.endIndex : run)
+    }
+
+    func mappingValues(_ transform: (_ name: String, _ value: String) -> String) -> LegoOptions {
+        var copy = self
+        copy.options = options.map { option in
+            guard let old = option.value, !old.isEmpty, case let new = transform(option.name, old), new != old else {
+                return option
+            }
+            return Option(name: option.name, value: new, words: ["--\(option.name)=\(new)"])
+        }
+        return copy
+    }
 
     var environment: ChildEnvironment {
-        let provider = value(of: "dns") ?? value(of: "http.s3-bucket").map { _ in "s3" }
-        let all = ChildEnvironment.lego(
-            provider: provider, runsScript: provider == "exec" || options.contains { $0.name.hasSuffix("-hook") })
+        let provider = provider ?? value(of: "http.s3-bucket").map { _ in "s3" }
+        let all = ChildEnvironment.lego(provider: provider, runsScript: provider == "exec" || hasHook)
         return all.selecting(from: variables)
     }
 
@@ -95,7 +134,10 @@ package struct LegoOptions {
     package var forDryRun: LegoOptions {
         var copy = self
         copy.options.removeAll { ["run-hook", "deploy-hook"].contains($0.name) }
-        if server == Self.letsEncrypt { copy.set(server: Self.letsEncryptStaging) }
+        if server == Self.letsEncrypt {
+            copy.set(server: Self.letsEncryptStaging)
+            copy.importedAccount = nil
+        }
         return copy
     }
 

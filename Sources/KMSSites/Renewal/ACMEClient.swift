@@ -17,5 +17,7 @@ package protocol ACMEClient {
     func checkReady() throws
 
     /// Orders a certificate for a CSR, and saves it as `certificates/*.crt` in an empty directory.
+    ///
+    /// - Throws: `OrderDeferral` if the CA asks for a later attempt.
     func order(_ request: String, for names: [AlternativeName], in directory: String) throws
 }

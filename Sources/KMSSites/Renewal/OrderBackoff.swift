@@ -1,9 +1,30 @@
 // SPDX-License-Identifier: Apache-2.0
 
+/// The error of an order that the CA wants to get later, as at a rate limit.
+struct OrderDeferral: Error {
+    let reason: String
+    let seconds: Int64
+
+    /// Let's Encrypt's longest limit lasts a week.
+    static var maxSeconds: Int64 { 7 * 86_400 }
+
+    init(reason: String, seconds: Int64) {
+        self.reason = reason
+        self.seconds = min(max(seconds, 1), Self.maxSeconds)
+    }
+}
+
 /// Limits failed and refused orders to five a day, because CAs count them.
 struct OrderBackoff: Codable, Equatable {
+    struct Pause: Codable, Equatable {
+        let reason: String
+        let end: Int64
+    }
+
     /// The times of the latest such orders.
     private var orders: [Int64] = []
+    /// The wait that the CA has asked for.
+    var pause: Pause?
 
     private static var maxPerDay: Int { 5 }
 
@@ -11,6 +32,11 @@ struct OrderBackoff: Codable, Equatable {
     private static var delays: [Int64] { [0, 0, 1_800, 4 * 3_600, 5 * 3_600] }
 
     mutating func count(at now: Int64) { orders = (plausible(at: now) + [now]).suffix(Self.maxPerDay) }
+
+    /// The CA's wait, unless it is over or stems from a fast clock.
+    func activePause(at now: Int64) -> Pause? {
+        pause.flatMap { (now + 1...now + OrderDeferral.maxSeconds + 3_600).contains($0.end) ? $0 : nil }
+    }
 
     /// The earliest time for the next order.
     func nextOrder(at now: Int64) -> Int64 {

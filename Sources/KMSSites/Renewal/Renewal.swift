@@ -87,8 +87,14 @@ package final class Renewal {
             let key = try begin().key
             if let failure = droppedNames { throw failure }
             try acme.checkReady()
-            let chain = try state.withScratchDirectory { try order(for: key, in: $0) }
-            return (chain, try checked(chain).downgrade)
+            do {
+                let chain = try state.withScratchDirectory { try order(for: key, in: $0) }
+                return (chain, try checked(chain).downgrade)
+            } catch let deferral as OrderDeferral {
+                let time = Timestamp(seconds: rules.now + deferral.seconds).rfc3339
+                throw CommandFailure(
+                    .issuance, deferral.reason, cause: .invalidRequest, remedy: "Try again at \(time).")
+            }
         }
     }
 
@@ -204,6 +210,7 @@ package final class Renewal {
     private func obtain(for key: inout Sobject) throws -> CertificateChain {
         try acme.checkReady()
         if !options.isForced {
+            if let pause = record.backoff.activePause(at: rules.now) { throw waiting(for: pause) }
             let next = record.backoff.nextOrder(at: rules.now)
             guard next <= rules.now else {
                 try state.write(record)
@@ -217,11 +224,26 @@ package final class Renewal {
             key = try withKMS { try $0.rotate(key: keyName) }
             onRotation()
         }
-        return try order(for: key, in: state.emptied(state.orderDirectory)) {
-            if !options.isForced { record.backoff.count(at: rules.now) }
-            record.lastOrder = rules.now
+        do {
+            return try order(for: key, in: state.emptied(state.orderDirectory)) {
+                if !options.isForced { record.backoff.count(at: rules.now) }
+                record.backoff.pause = nil
+                record.lastOrder = rules.now
+                try state.write(record)
+            }
+        } catch let deferral as OrderDeferral {
+            let pause = OrderBackoff.Pause(reason: deferral.reason, end: rules.now + deferral.seconds)
+            record.backoff.pause = pause
             try state.write(record)
+            throw waiting(for: pause)
         }
+    }
+
+    private func waiting(for pause: OrderBackoff.Pause) -> CommandFailure {
+        let time = Timestamp(seconds: max(pause.end, record.backoff.nextOrder(at: rules.now))).rfc3339
+        return CommandFailure(
+            .issuance, "\(pause.reason), so the next order waits until \(time)", cause: .invalidRequest,
+            remedy: "The first run after that time orders again. To order now, add --force.")
     }
 
     private func order(for key: Sobject, in directory: String, before: () throws -> Void = {}) throws

@@ -35,9 +35,7 @@ package struct RenewalAdvice {
         do {
             response = try Self.get(url, tls, proxy)
         } catch {
-            outage =
-                (error as? TransportError)?.message.replacing("the KMS", with: "the CA")
-                ?? CommandFailure(error).message
+            outage = (error as? TransportError)?.message ?? CommandFailure(error).message
             return
         }
         clockOffset = response.serverTime.map { Int64($0) - Timestamp.now.seconds }
@@ -73,6 +71,7 @@ package struct RenewalAdvice {
         var options = TransportOptions(endpoint: String(url[..<slash]))
         (options.tls, options.maximumResponseBytes) = (tls, 64 << 10)
         options.proxy = proxy
+        options.server = "the CA"
         var request = HTTPRequest(.get, "/" + url[slash...].dropFirst(), isRepeatable: false)
         request.isProbe = true
         let response = try CurlTransport(options).perform(request, deadline: Deadline(milliseconds: 10_000))

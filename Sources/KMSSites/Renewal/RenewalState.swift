@@ -109,9 +109,16 @@ package struct RenewalState {
     // MARK: Revocations
 
     /// Whether `cert revoke` has revoked it on this machine.
-    package func isRevoked(_ chain: CertificateChain) -> Bool { Path.isTaken("\(own)/\(chain.fingerprint).revoked") }
+    package func isRevoked(_ chain: CertificateChain) -> Bool { Path.isTaken(revocationFile(of: chain)) }
+
+    /// An earlier release left an empty file, even if lego had revoked nothing.
+    package func isConfirmedRevoked(_ chain: CertificateChain) -> Bool {
+        !PrivateFile.isMissingOrEmpty(revocationFile(of: chain))
+    }
 
     package func markRevoked(_ chain: CertificateChain) throws {
-        try PrivateFile.replace("\(own)/\(chain.fingerprint).revoked", with: [], mode: 0o600)
+        try PrivateFile.replace(revocationFile(of: chain), with: Array("confirmed\n".utf8), mode: 0o600)
     }
+
+    private func revocationFile(of chain: CertificateChain) -> String { "\(own)/\(chain.fingerprint).revoked" }
 }

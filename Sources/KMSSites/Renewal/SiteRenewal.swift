@@ -3,6 +3,15 @@ import CommandSupport
 
 /// How an adopted site gets its certificates. The chain is in a local file, because the server's credential only signs.
 struct SiteRenewal: Codable, Equatable {
+    /// The settings of the ACME client that renewed the site before.
+    struct Inherited: Codable, Equatable {
+        /// The `id` of an installed `ACMEAccount`.
+        var account: String?
+        var preferredChain: String?
+        var profile: String?
+        var webroot: String?
+    }
+
     let server: String
     let email: String
     /// The port of the HTTP challenge; nil if `legoOptions` choose a challenge.
@@ -13,6 +22,7 @@ struct SiteRenewal: Codable, Equatable {
     let stateDirectory: String
     /// False with `--no-timer`; nil if the release that adopted the site did not record it.
     var usesTimer: Bool?
+    var inherited: Inherited? = nil
 
     /// The timer lacks the shell's trust settings and proxy.
     static func isSaved(variable name: String) -> Bool {

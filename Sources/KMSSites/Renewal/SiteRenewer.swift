@@ -22,13 +22,11 @@ package struct ACMESettings {
 package struct SiteRenewer {
     private let host: SiteHost
     private let challenge: HTTPChallenge
-    private let syncOptions: Result<OptionsFile?, any Error>
+    private let siteVariables: SiteVariables = SiteVariables()
 
     package init(_ host: SiteHost) {
         self.host = host
         challenge = HTTPChallenge(host.nginx)
-        let path = Environment.value("KMSCTL_OPTIONS_FILE") ?? SyncTimer.optionsFile
-        syncOptions = Result { PrivateFile.exists(path) ? try OptionsFile(path: path) : nil }
     }
 
     /// - Parameter inherited: the variables of the process that runs the renewal.
@@ -45,10 +43,18 @@ package struct SiteRenewer {
         // A DNS provider's variable from a shell would be missing under the timer.
         var variables = inherited.filter { ChildEnvironment.isBasic($0.key) || SiteRenewal.isSaved(variable: $0.key) }
         variables.merge(renewal.variables) { _, own in own }
-        variables.merge(try syncOptions.get()?.variables ?? [:]) { _, own in own }
+        variables.merge(try siteVariables.variables(of: site)) { _, own in own }
         let account = ["--server", renewal.server, "--email", renewal.email, "--accept-tos"]
-        let words = account + (renewal.httpPort.map(challenge.legoOptions) ?? []) + renewal.legoOptions
-        return ACMESettings(options: try LegoOptions(words, variables: variables), stateDirectory: site.stateDirectory)
+        var challengeWords = renewal.httpPort.map(challenge.legoOptions) ?? []
+        if let webroot = renewal.inherited?.webroot, try !LegoOptions(renewal.legoOptions).choosesChallenge {
+            challengeWords = ["--http", "--http.webroot", webroot]
+        }
+        var options = try LegoOptions(account + challengeWords + renewal.legoOptions, variables: variables)
+        options.setDefault("preferred-chain", renewal.inherited?.preferredChain)
+        options.setDefault("profile", renewal.inherited?.profile)
+        // lego's options can select another CA.
+        if try options.server == LegoOptions(account).server { options.importedAccount = renewal.inherited?.account }
+        return ACMESettings(options: options, stateDirectory: site.stateDirectory)
     }
 
     package func withRenewal<Value>(

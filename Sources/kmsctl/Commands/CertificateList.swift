@@ -25,10 +25,13 @@ struct CertificateList: ParsableCommand {
         let key = subject.key
         let store = subject.source
         let state = try subject.revocations
-        let (all, current) = try subject.withKMS(.read) { kms in
-            let all = try store.history(key, kms)
-            return (all, try all.isEmpty ? store.current(key, kms) : store.read(key, kms))
-        }
+        let local = try store.readFile().map { (ChainStore.distinct($0.history), Optional($0)) }
+        let (all, current) =
+            try local
+            ?? subject.withKMS(.read) { kms in
+                let all = try store.history(key, kms)
+                return (all, try all.isEmpty ? store.current(key, kms) : store.read(key, kms))
+            }
         var table = Table("SERIAL", "STATE", "EXPIRES", "NAMES", "ISSUER")
         let views = all.map { chain in
             var view = CertificateView(chain, key: key)

@@ -68,8 +68,8 @@ struct CertificateRevoke: ParsableCommand {
         }
         let isCurrent = chain.leaf.der == current?.leaf.der
         let state = try subject.revocations
-        if !state.isRevoked(chain) {
-            if !yes {
+        if !state.isConfirmedRevoked(chain) {
+            if !yes, !state.isRevoked(chain) {
                 let confirmation = Confirmation(verb: "revoke")
                 try confirmation.requireTerminal()
                 try confirmation.ask(

@@ -44,10 +44,10 @@ struct CertificateChoice: ParsableArguments {
         let matches = ([current].compactMap(\.self) + all).filter { $0.serial.drop { $0 == "0" } == wanted }
         if let found = (serial == nil ? earlier : matches).first { return found }
         if all.isEmpty { _ = try store.current(key, kms) }
+        let restoration = defaultsToPrevious ? " To restore a file, use `kmsctl cert import --replace`." : ""
         throw CommandFailure(
             .notFound,
             "\"\(key)\" has no " + (serial == nil ? "earlier certificate" : "certificate with that serial number"),
-            remedy: "See `kmsctl cert list \(subject.selector)`. To restore a file, use `kmsctl cert import --replace`."
-        )
+            remedy: "See `kmsctl cert list \(subject.selector)`." + restoration)
     }
 }

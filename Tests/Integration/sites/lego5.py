@@ -4,6 +4,7 @@ The rules follow lego's migration guide and its source in cmd/. Usage: lego5.py 
 """
 
 import argparse
+import os
 import shutil
 import subprocess
 import sys
@@ -12,6 +13,7 @@ from pathlib import Path
 
 LEGO4, VERSION, *ARGUMENTS = sys.argv[1:]
 ACCOUNT = ["--path", "--server", "--email", "--key-type", "--eab.kid", "--eab.hmac"]
+ORDER = ["--http.address", "--http.webroot", "--cert.timeout", "--preferred-chain"]
 
 
 def parse() -> dict:
@@ -23,15 +25,15 @@ def parse() -> dict:
     root = argparse.ArgumentParser(allow_abbrev=False)
     root.add_argument("--version", action="version", version=f"lego version {VERSION} linux/amd64")
     commands = root.add_subparsers(dest="command", required=True)
-    command(commands, "run", [*ACCOUNT, "--csr", "--http.address"], ["--accept-tos", "--http", "--eab"])
+    command(commands, "run", [*ACCOUNT, "--csr", *ORDER], ["--accept-tos", "--http", "--eab"])
     command(commands, "migrate", ["--path"], ["--account-only"])
     certificates = commands.add_parser("certificates").add_subparsers(required=True)
     command(certificates, "revoke", [*ACCOUNT, "--cert.name", "--reason"], ["--keep", "--eab"])
-    return vars(root.parse_args(ARGUMENTS))
+    return vars(root.parse_args([word for word in ARGUMENTS if word != "--eab=false"]))
 
 
 def migrate(path: Path):
-    for key in list(path.glob("accounts/*/*/keys/*.key")):
+    for key in list(path.glob("accounts/**/keys/*.key")):
         key.rename(key.parent.parent / key.name)
         key.parent.rmdir()
 
@@ -45,7 +47,11 @@ def main():
     if given["command"] == "run":
         assert not list(path.glob("certificates/*.json")), "lego 5 would take its renewal path"
         assert given["accept_tos"] and given["http"]
-        words = ["--accept-tos", "--csr", given["csr"], "--http", "--http.port", given["http.address"], "run"]
+        place = ["--http.port", given["http.address"] or ":80", "--http.webroot", given["http.webroot"]]
+        words = ["--accept-tos", "--csr", given["csr"], "--http", *place[: 4 if given["http.webroot"] else 2], "run"]
+    elif Path(os.environ.get("LEGO_CONFIG", ".lego.yml")).exists():
+        # It revokes only certificates of its configuration file, and succeeds if that has none.
+        return 0
     else:
         words = ["--domains", given["cert.name"], "revoke", "--keep", "--reason", given["reason"]]
     with tempfile.TemporaryDirectory() as folder:
@@ -54,7 +60,7 @@ def main():
             (key.parent / "keys").mkdir()
             key.rename(key.parent / "keys" / key.name)
         code = subprocess.call(
-            [LEGO4, "--path", folder, "--server", given["server"], "--email", given["email"], *words]
+            [LEGO4, "--path", folder, "--server", given["server"], "--email", given["email"], "--eab=false", *words]
         )
         migrate(Path(folder))
         shutil.copytree(folder, path, dirs_exist_ok=True)

@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import FoundationEssentials
+import Glibc
+import KMSAdmin
+import KMSClient
+import KMSModel
+import KMSNginx
+import KMSSupport
+import OpenSSLCrypto
+
+/// The account of another ACME client. Its key is enough, because the CA finds the account by it.
+struct ACMEAccount {
+    /// The members of a private key in RFC 7518, section 6. OpenSSL derives the others.
+    private struct JWK: Decodable {
+        let kty: String
+        let crv: String?, n: String?, e: String?, d: String?, p: String?, q: String?
+    }
+
+    /// The key's thumbprint (RFC 7638), in base64url.
+    let id: String
+    private let key: PrivateKey
+
+    /// The curves with which lego can sign.
+    private static let curves: [String: EllipticCurve] = ["P-256": .nistP256, "P-384": .nistP384]
+
+    /// - Parameter path: a JWK, as certbot writes it, or PEM, as acme.sh does.
+    init(keyFile path: String) throws {
+        let context = try ToolContext.get()
+        var bytes = try InputFile.read(path, what: "the ACME account key").bytes
+        let text = PlainText.utf8(Secret(copying: &bytes))
+        guard let key = try? Self.key(in: text, context), let members = try Self.publicMembers(of: key) else {
+            throw CommandFailure(
+                .input, "\(path) is not an unencrypted RSA, P-256 or P-384 key in JWK or PEM format",
+                remedy: "Restore the ACME account key from a backup.")
+        }
+        self.key = key
+        id = Base64URL.text(try Digest.hash(Array(members.utf8), .sha256, in: context))
+    }
+
+    /// Saves the key in the state directory. A renewal uses it if `inherited.account` is this `id`.
+    func install(for renewal: SiteRenewal, in transaction: Transaction) throws {
+        let file = LegoAccounts(state: renewal.stateDirectory).importedKey(id)
+        var missing = [Path.parent(of: file)]
+        while let last = missing.last, !Path.isTaken(last) { missing.append(Path.parent(of: last)) }
+        for folder in missing.dropLast().reversed() { transaction.onFailure { rmdir(folder) } }
+        try PrivateFile.makeFolder(of: file)
+        var bytes = try key.pem().withBytes { Array($0) }
+        defer { bytes.withUnsafeMutableBytes { Secret.wipe($0) } }
+        try transaction.write(bytes, to: file, mode: 0o600)
+    }
+
+    /// Writes the key in a form that every lego reads.
+    func writeKey(to path: String) throws { try PrivateFile.create(path, with: key.pem()) }
+
+    /// lego 5's name for the type of key.
+    var keyType: String { (key.kind.curve == nil ? "RSA" : "EC") + String(key.kind.bits) }
+
+    private static func key(in text: Secret, _ context: LibraryContext) throws -> PrivateKey? {
+        var data = text.withBytes { Data($0) }
+        defer { data.withUnsafeMutableBytes { Secret.wipe($0) } }
+        guard let jwk = try? JSONDecoder().decode(JWK.self, from: data) else {
+            return try KeyFile(text, in: context).privateKeys.first?.privateKey(in: context)
+        }
+        guard let secret = number(jwk.d) else { return nil }
+        if jwk.kty == "EC", let curve = curves[jwk.crv ?? ""] {
+            return try PrivateKey(.ec(curve: curve, scalar: secret), in: context)
+        }
+        guard jwk.kty == "RSA", let modulus = number(jwk.n), let exponent = number(jwk.e), let prime = number(jwk.p)
+        else { return nil }
+        let numbers = PrivateKey.RSA(
+            modulus: modulus.withBytes { Array($0) }, publicExponent: exponent.withBytes { Array($0) },
+            privateExponent: secret, prime1: prime, prime2: number(jwk.q))
+        return try PrivateKey(.rsa(numbers), in: context)
+    }
+
+    private static func number(_ text: String?) -> Secret? {
+        guard var bytes = text.flatMap({ Base64URL.decode($0.utf8) }) else { return nil }
+        return Secret(copying: &bytes)
+    }
+
+    /// The JSON that the thumbprint hashes; nil for a key that lego cannot use.
+    private static func publicMembers(of key: PrivateKey) throws -> String? {
+        switch try PublicKey(subjectPublicKeyInfo: key.subjectPublicKeyInfo(), in: key.context).components() {
+        case .rsa(let modulus, let exponent):
+            return #"{"e":"\#(Base64URL.text(exponent))","kty":"RSA","n":"\#(Base64URL.text(modulus))"}"#
+        case .ec(_, let point):
+            guard let name = curves.first(where: { $0.value == key.kind.curve })?.key else { return nil }
+            let x = Base64URL.text(Array(point.dropFirst().prefix(point.count / 2)))
+            let y = Base64URL.text(Array(point.suffix(point.count / 2)))
+            return #"{"crv":"\#(name)","kty":"EC","x":"\#(x)","y":"\#(y)"}"#
+        case .seeded: return nil
+        }
+    }
+}
