@@ -8,6 +8,16 @@ package enum KeyFileInput {
         try open(path, what: what, remedy: remedy) { try KeyFile($0, in: $1) }
     }
 
+    /// A file that must have certificates, and that has no passphrase.
+    ///
+    /// - Returns: its content, and its certificates with the server's own first.
+    package static func chain(_ path: String, remedy: String) throws -> (file: KeyFile, chain: [Certificate]) {
+        try open(path, what: "the certificate chain", remedy: remedy) { bytes, context in
+            let file: KeyFile = try KeyFile.withCertificates(bytes, in: context)
+            return (file, try file.ownChain(in: context))
+        }
+    }
+
     /// Certificates to trust, as PEM.
     package static func authorities(_ path: String) throws -> [UInt8] {
         try open(path, what: "the CA file", limit: 16 << 20, remedy: "Specify a CA certificate file.") {
@@ -45,11 +55,11 @@ package enum KeyFileInput {
             }
             passphrases = try SecretInput.readings(passphraseFile, what: "the passphrase") + passphrases
         } else {
-            try? file.unlock(passphrases, allowsOldCiphers: true, in: context)
+            try? file.unlock(passphrases, in: context)
             if file.isLocked { passphrases = [try askPassphrase(of: path)] }
         }
         do throws(KeyFileError) {
-            try file.unlock(passphrases, allowsOldCiphers: true, in: context)
+            try file.unlock(passphrases, in: context)
         } catch {
             throw failure(error, path)
         }

@@ -1,6 +1,7 @@
 import ArgumentParser
 import Glibc
 import KMSSupport
+import OpenSSLCrypto
 
 /// A secret goes to a file for its owner only (0600), complete or not there at all: written beside its place and
 /// renamed. Into what is there and no regular file, a device or a pipe, it is written as it is.
@@ -51,24 +52,38 @@ package enum PrivateFile {
         throw ValidationError("\(option) must be the path of a regular file.")
     }
 
-    /// Protects a file from a mistyped path, unless it is empty or has only PEM blocks with these labels.
+    /// Protects a file from a mistyped path, unless it is empty or has only objects with these PEM labels, in any form.
     package static func checkContent(of path: String, isOnly what: String, labels: [String]) throws {
-        guard exists(path), case .file(let file) = try place(of: path) else { return }
+        guard exists(path), case .file(let file) = try place(of: path), !isMissingOrEmpty(file) else { return }
         var old = try InputFile.read(file, what: "the existing file")
-        let isReplaceable = Secret(copying: &old.bytes).withBytes { bytes -> Bool in
-            let borders = labels.map { Array("-----BEGIN \($0)-----".utf8) }
-            let known = bytes.indices.count { start in
-                bytes[start] == UInt8(ascii: "-") && borders.contains { bytes[start...].starts(with: $0) }
-            }
-            // The two border lines of each block have all the dashes.
-            return bytes.isEmpty
-                || (bytes.starts(with: "-----BEGIN ".utf8) && bytes.count { $0 == UInt8(ascii: "-") } == 20 * known)
-        }
+        let content: Secret = Secret(copying: &old.bytes)
+        let isReplaceable: Bool = hasOnlyBlocks(labels, content) || hasOnlyObjects(labels, content)
         guard !isReplaceable else { return }
         throw CommandFailure(
             .input, "\(path) is not \(what), and may contain a private key",
             remedy: "Specify another file. Move or delete it only if nothing uses it."
         )
+    }
+
+    /// Looks only at the boundary lines, so that a file with a damaged block can be repaired.
+    private static func hasOnlyBlocks(_ labels: [String], _ content: Secret) -> Bool {
+        content.withBytes { bytes -> Bool in
+            let borders = labels.map { Array("-----BEGIN \($0)-----".utf8) }
+            let known = bytes.indices.count { start in
+                bytes[start] == UInt8(ascii: "-") && borders.contains { bytes[start...].starts(with: $0) }
+            }
+            // The two border lines of each block have all the dashes.
+            return bytes.starts(with: "-----BEGIN ".utf8) && bytes.count { $0 == UInt8(ascii: "-") } == 20 * known
+        }
+    }
+
+    private static func hasOnlyObjects(_ labels: [String], _ content: Secret) -> Bool {
+        guard let file = try? KeyFile(content, in: ToolContext.get()) else { return false }
+        let hasKey: Bool = file.isLocked || !file.privateKeys.isEmpty || !file.publicKeys.isEmpty
+        var found: [String] = file.others
+        if !file.certificates.isEmpty { found.append("CERTIFICATE") }
+        if !file.requests.isEmpty { found.append("CERTIFICATE REQUEST") }
+        return !hasKey && !file.hasOtherText && !found.isEmpty && found.allSatisfy(labels.contains)
     }
 
     /// Creates or replaces a regular file in one step.
@@ -122,8 +137,11 @@ package enum PrivateFile {
         return stat(path, &status) == 0 || errno != ENOENT
     }
 
+    /// A file is also empty with only a byte order mark or white space, as editors and `echo` leave it.
     package static func isMissingOrEmpty(_ path: String) -> Bool {
-        !exists(path) || (try? GivenFile(path: path, limit: 1))?.bytes == []
+        guard exists(path) else { return true }
+        guard var file = try? GivenFile(path: path, limit: 64) else { return false }
+        return PlainText.utf8(Secret(copying: &file.bytes)).withBytes { $0.allSatisfy(" \t\r\n".utf8.contains) }
     }
 
     /// Makes the missing folders on the way, each for its owner only.

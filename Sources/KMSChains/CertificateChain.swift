@@ -8,7 +8,10 @@ import OpenSSLCrypto
 /// A leaf certificate and its intermediates, as a server sends them.
 package struct CertificateChain {
     package let leaf: Certificate
+    /// The intermediates of all paths, each once. Those of the first path come first.
     package private(set) var issuers: [Certificate] = []
+    /// The intermediates of each path to a trust anchor. A cross-signed intermediate adds a path.
+    private var issuersByPath: [[Certificate]] = [[]]
     /// The leaf's notBefore and notAfter, in seconds since 1970.
     package let validity: ClosedRange<Int64>
     package var expiry: Int64 { validity.upperBound }
@@ -25,51 +28,48 @@ package struct CertificateChain {
         (self.leaf, self.candidates, self.context) = (leaf, candidates, context)
         validity = (try? leaf.validity(in: context)) ?? 0...0
         publicKeyInfo = PublicKey.normalized(leaf.subjectPublicKeyInfo, in: context)
-        // A bundle can have an intermediate twice: expired and renewed.
-        func isValid(_ issuer: Certificate) -> Bool {
-            (try? issuer.validity(in: context).contains(Timestamp.now.seconds)) == true
-        }
-        var rest = candidates.filter { $0.subject != $0.issuer && $0.der != leaf.der }
-        rest = rest.filter(isValid) + rest.filter { !isValid($0) }
-        var last = leaf
-        while issuers.count < Self.maxIssuers,
-            let next = try rest.firstIndex(where: {
-                guard $0.subject == last.issuer else { return false }
-                if try last.isIssued(by: $0, in: context) { return true }
-                // If OpenSSL lacks the signature's algorithm, the issuer's name must do. Clients verify the chain.
-                return try last.securityBits(in: context).signature == 0
-                    && (try? PublicKey(subjectPublicKeyInfo: $0.subjectPublicKeyInfo, in: context))?.obstacle != nil
-            })
-        {
-            last = rest.remove(at: next)
-            issuers.append(last)
-        }
+        var search: PathSearch = PathSearch(candidates.filter { $0.der != leaf.der }, in: context)
+        use(paths: try search.paths(from: leaf))
     }
 
-    /// Says why the chain ends early; nil if it does not, or if OpenSSL lacks the signature's algorithm.
+    /// Says why the chain ends early; nil if a path does not, or if OpenSSL lacks the signature's algorithm.
     package func brokenLink() throws -> String? {
-        let last = top
-        guard !namesakes.isEmpty, try last.securityBits(in: context).signature != 0,
-            try !namesakes.contains(where: { try last.isIssued(by: $0, in: context) })
-        else { return nil }
+        guard try paths.allSatisfy({ try $0.endsEarly() }) else { return nil }
+        let position: Int = (issuersByPath.first?.count ?? 0) + 1
         return
-            "the chain is broken: certificate \(certificates.count) is damaged, or was not issued by the CA certificate that comes with it"
+            "the chain is broken: certificate \(position) is damaged, or was not issued by the CA certificate that comes with it"
     }
 
-    private static var maxIssuers: Int { 8 }
+    private func endsEarly() throws -> Bool {
+        guard !namesakes.isEmpty, try top.securityBits(in: context).signature != 0 else { return false }
+        return try !namesakes.contains { try top.isIssued(by: $0, in: context) }
+    }
 
-    /// The last certificate. Its issuer is the trust anchor that clients need.
-    var top: Certificate { issuers.last ?? leaf }
+    /// Each path as a chain of its own; never empty.
+    var paths: [CertificateChain] { issuersByPath.map { keeping(paths: [$0]) } }
+
+    /// The last certificate of the first path. Its issuer is the trust anchor that clients need.
+    var top: Certificate { issuersByPath.first?.last ?? leaf }
+
+    /// The certificates as they were read. They differ from `der` once one of several paths has expired.
+    var givenDER: [[UInt8]] { [leaf.der] + candidates.map(\.der).filter { $0 != leaf.der } }
 
     /// The trust anchor, if it was among the candidates.
     var root: Certificate? {
         namesakes.first { $0.subject == $0.issuer && (try? top.isIssued(by: $0, in: context)) == true }
     }
 
-    func keeping(issuers count: Int) -> CertificateChain {
+    /// - Parameter paths: the intermediates of each path.
+    func keeping(paths: [[Certificate]]) -> CertificateChain {
         var chain = self
-        chain.issuers = Array(issuers.prefix(count))
+        chain.use(paths: paths)
         return chain
+    }
+
+    private mutating func use(paths: [[Certificate]]) {
+        var seen: Set<[UInt8]> = []
+        issuersByPath = paths
+        issuers = paths.joined().filter { seen.insert($0.der).inserted }
     }
 
     package var certificates: [Certificate] { [leaf] + issuers }

@@ -35,7 +35,7 @@ extension CertificateChain {
     package mutating func readNotes(_ text: String?) {
         guard let data = text.flatMap({ Data(base64Encoded: $0) }),
             let found = try? JSONDecoder().decode(ChainNotes.self, from: data),
-            found.chain == digest(of: Array(der.joined()))
+            [der, givenDER].contains(where: { found.chain == digest(of: Array($0.joined())) })
         else { return }
         notes = found
         notes.chain = nil

@@ -8,6 +8,8 @@ package struct ChainProblem: Error {
         case unsupported
         /// Unlike the current chain, it lacks a name or a trust anchor.
         case droppedName, lostAnchor
+        /// Unlike the current chain, it is about to expire.
+        case expiresSoon
     }
 
     package let cause: Cause

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
+import KMSModel
 import OpenSSLCrypto
 
 /// The one judgement of a new chain: whether it serves all clients of the current one.
 package struct Replacement {
     /// The new chain as it is stored and served.
     package private(set) var chain: CertificateChain
-    /// Says what was left out of it.
-    package private(set) var notice: String?
+    private let omissions: [String]
+    /// Whether a rollback selected the new chain.
+    private let isRestored: Bool
     /// The names that a server uses, if they are known. Dropping other names then costs no client.
     package var usedNames: [AlternativeName] = []
     private let current: CertificateChain?
@@ -14,11 +16,14 @@ package struct Replacement {
 
     /// A public certificate lasts at most 398 days, so no server needs an older decision.
     private static var decisionLifetime: Int64 { 400 * 86_400 }
+    /// A certificate with less time left can expire before the next renewal run.
+    private static var minRemainingTime: Int64 { 6 * 3_600 }
 
     package init(of current: CertificateChain?, by new: CertificateChain, rules: CertificateRules) {
         self.rules = rules
-        self.current = current.map { Self.trimmed($0, rules).chain }
-        (chain, notice) = Self.trimmed(new, rules)
+        self.current = current.map { rules.trimmed($0).chain }
+        (chain, omissions) = rules.trimmed(new)
+        isRestored = new.notes.isRestored == true
         chain.notes = ChainNotes()
         if current?.notes.isRestored == true { chain.notes.predecessor = current?.fingerprint }
         if let time = current?.notes.downgradeAllowedAt, time > rules.now - Self.decisionLifetime {
@@ -29,9 +34,15 @@ package struct Replacement {
     /// Records the operator's decision for the agents.
     package mutating func allowDowngrade() { chain.notes.downgradeAllowedAt = rules.now }
 
+    /// Says what was left out of the new chain, and what it loses without being refused.
+    package var notice: String? {
+        let all: [String] = omissions + [changedFirstPath, lostClientUse].compactMap(\.self)
+        return all.isEmpty ? nil : all.joined(separator: "; ")
+    }
+
     /// Why no client would accept the new chain now.
     package var flaw: ChainProblem? {
-        if let flaw = flaw(of: chain) { return flaw }
+        if let flaw = rules.flaw(of: chain) { return flaw }
         return (try? chain.brokenLink()).map {
             ChainProblem(.unusable, $0, remedy: "Get the complete chain from the CA again.")
         }
@@ -45,10 +56,11 @@ package struct Replacement {
         case let flaw? where flaw.cause == .expired || flaw.cause == .notYetValid:
             if current.validity.contains(rules.now) { return flaw }
         case let flaw? where flaw.cause == .unusable:
-            if isServers, self.flaw(of: current) == nil { return flaw }
+            if isServers, rules.flaw(of: current) == nil { return flaw }
         default: break
         }
         guard isServers else { return nil }
+        if let problem = earlyExpiry(comparedWith: current) { return problem }
         let names = current.alternativeNames.isEmpty ? chain.names : chain.alternativeNames
         let unserved = Set(usedNames.notCovered(by: current.names))
         let needed = usedNames.isEmpty ? current.names : usedNames.filter { !unserved.contains($0) }
@@ -59,34 +71,60 @@ package struct Replacement {
                 .droppedName, "the new certificate lacks \(dropped.text), which the current one has",
                 remedy: "Use a certificate with all of the site's names.")
         }
-        return keepsAnchor(of: current) ? nil : lostAnchor(of: current)
+        return lostPath(of: current).map(lostAnchor)
     }
 
-    private func flaw(of chain: CertificateChain) -> ChainProblem? {
-        do {
-            try ServerCertificate(chain.certificates, rules: rules).check(host: nil)
-            return nil
-        } catch {
-            return error as? ChainProblem ?? ChainProblem(.unusable, "\(error)", remedy: "Use another certificate.")
-        }
+    /// A CA whose certificates always last only hours is accepted, because the current one then expires soon too.
+    private func earlyExpiry(comparedWith current: CertificateChain) -> ChainProblem? {
+        let expiresSoon: Bool = chain.expiry < rules.now + Self.minRemainingTime
+        guard expiresSoon, !isRestored, current.expiry > rules.now + 86_400 else { return nil }
+        return ChainProblem(
+            .expiresSoon,
+            "the new certificate expires on \(Timestamp(seconds: chain.expiry).rfc3339), and the current one only on "
+                + Timestamp(seconds: current.expiry).rfc3339,
+            remedy: "Use a certificate that is valid for longer.")
     }
 
-    private func keepsAnchor(of current: CertificateChain) -> Bool {
-        guard chain.der != current.der else { return true }
-        let (old, new) = (
-            rules.anchors.reach(of: current, at: rules.now), rules.anchors.reach(of: chain, at: rules.now)
-        )
-        guard new >= old else { return false }
-        if new != .unknown || current.leaf.subject == current.leaf.issuer { return true }
-        // Clients of a private CA trust the issuer of the last certificate.
+    /// A refusal would let the site expire, because public CAs no longer issue this usage.
+    private var lostClientUse: String? {
+        guard let current, (try? current.leaf.isForClients(in: rules.context)) == true,
+            (try? chain.leaf.isForClients(in: rules.context)) == false
+        else { return nil }
+        return "warning: unlike the current certificate, the new one lacks clientAuth. If it is also a client"
+            + " certificate, as in proxy_ssl_certificate, use another one there"
+    }
+
+    private var changedFirstPath: String? {
+        guard let old = current?.paths.first, let index = chain.paths.firstIndex(where: { leads($0, toAnchorOf: old) }),
+            index > 0
+        else { return nil }
+        return "warning: the path to \"\(old.top.issuerText(in: rules.context))\" is no longer the first."
+            + " Some clients, such as OpenSSL, try only the first path"
+    }
+
+    /// A path of the current chain whose clients would reject the new one.
+    private func lostPath(of current: CertificateChain) -> CertificateChain? {
+        guard chain.der != current.der else { return nil }
+        let paths: [CertificateChain] = current.paths
+        let lost: [CertificateChain] = paths.filter { old in !chain.paths.contains { leads($0, toAnchorOf: old) } }
+        // The site stays with its CA. A second path exists for clients whose trust store is not this machine's.
+        if !lost.isEmpty, lost.count < paths.count { return lost.first }
+        let old: TrustAnchors.Reach = rules.anchors.reach(of: current, at: rules.now)
+        let new: TrustAnchors.Reach = rules.anchors.reach(of: chain, at: rules.now)
+        guard new >= old else { return paths.first }
+        if new != .unknown || current.leaf.subject == current.leaf.issuer { return nil }
+        return lost.first
+    }
+
+    /// Clients of a private CA trust the issuer of a path's last certificate.
+    private func leads(_ path: CertificateChain, toAnchorOf old: CertificateChain) -> Bool {
         let context = rules.context
-        if let root = chain.root, root.subject == current.top.issuer {
-            return (try? current.top.isIssued(by: root, in: context)) == true
+        if let root = path.root, root.subject == old.top.issuer {
+            return (try? old.top.isIssued(by: root, in: context)) == true
         }
-        let key = try? current.top.authorityKeyIdentifier(in: context)
-        return chain.certificates.contains {
-            $0.issuer == current.top.issuer
-                && (key == nil || (try? $0.authorityKeyIdentifier(in: context)) ?? key == key)
+        let key = try? old.top.authorityKeyIdentifier(in: context)
+        return path.certificates.contains {
+            $0.issuer == old.top.issuer && (key == nil || (try? $0.authorityKeyIdentifier(in: context)) ?? key == key)
         }
     }
 
@@ -98,29 +136,6 @@ package struct Replacement {
             "the new chain has no path to the current trust anchor \"\(old)\": it "
                 + (lacksIssuers
                     ? "has no intermediates" : old == new ? "ends at another CA of that name" : "ends at \"\(new)\""),
-            remedy: "Use the full chain from the site's CA, not one from a staging CA.")
-    }
-
-    /// Leaves out an expired or weak cross-certificate at the end. Clients stop at a root before they reach it.
-    private static func trimmed(_ chain: CertificateChain, _ rules: CertificateRules) -> (
-        chain: CertificateChain, notice: String?
-    ) {
-        for (index, issuer) in chain.issuers.enumerated() {
-            do {
-                let name = "certificate \(index + 2) of the chain"
-                try rules.checkDates(issuer, name)
-                try rules.checkStrength(issuer, name)
-            } catch {
-                guard let problem = error as? ChainProblem, problem.cause != .unsupported else { break }
-                let rest = chain.keeping(issuers: index)
-                // Without the root, only the leaf's own issuer is known to be necessary.
-                guard
-                    rest.root != nil || rules.anchors.reach(of: rest, at: rules.now) != .unknown
-                        || (index > 0 && chain.root == nil && rules.anchors.reach(of: chain, at: rules.now) == .unknown)
-                else { break }
-                return (rest, "\(problem.message), so it is left out")
-            }
-        }
-        return (chain, nil)
+            remedy: "Use the full chain from the site's CA with its cross-certificates, not one from a staging CA.")
     }
 }

@@ -57,22 +57,43 @@ package struct ServerCertificate {
                 .unusable, "the certificate is not for TLS servers: its (extended) key usage forbids it",
                 remedy: "Use a certificate for server authentication.")
         }
-        for (index, pair) in zip(chain, chain.dropFirst()).enumerated() {
-            guard try pair.0.isIssued(by: pair.1, in: rules.context) else {
-                throw ChainProblem(
-                    .unusable,
-                    "the chain is not in order: certificate \(index + 2) did not issue certificate \(index + 1)",
-                    remedy: "List the server's certificate first, then the one that issued it, and so on.")
-            }
+        guard try chain[0].allowsSignatures(in: rules.context) else {
+            throw ChainProblem(
+                .unusable, "the certificate's key usage lacks digitalSignature, which TLS 1.3 and ECDHE need",
+                remedy: "Have the CA issue a certificate with the key usage digitalSignature.")
         }
-        if let top = chain.dropFirst().last,
-            try chain[0].objection(trusting: top, through: chain, in: rules.context) != nil
-        {
+        for path in try paths() {
+            guard let top = path.dropFirst().last,
+                try chain[0].objection(trusting: top, through: path, in: rules.context) != nil
+            else { continue }
             throw ChainProblem(
                 .unusable, "the constraints of an intermediate do not permit the certificate",
                 remedy: "Use a CA that can issue server certificates for these names. `openssl verify` has the details."
             )
         }
+    }
+
+    /// The paths from the leaf. A certificate that did not issue the one before it branches off at an earlier one.
+    private func paths() throws -> [[Certificate]] {
+        var paths: [[Certificate]] = [[chain[0]]]
+        for (index, issuer) in chain.enumerated().dropFirst() {
+            if try chain[index - 1].isIssued(by: issuer, in: rules.context) {
+                paths[paths.count - 1].append(issuer)
+                continue
+            }
+            guard let start = try paths.compactMap({ try part(of: $0, below: issuer) }).last else {
+                throw ChainProblem(
+                    .unusable, "the chain is not in order: certificate \(index + 1) did not issue certificate \(index)",
+                    remedy: "List the server's certificate first, then the one that issued it, and so on.")
+            }
+            paths.append(start + [issuer])
+        }
+        return paths
+    }
+
+    /// The path up to the certificate that `issuer` issued; nil if it issued none of them.
+    private func part(of path: [Certificate], below issuer: Certificate) throws -> [Certificate]? {
+        try path.firstIndex { try $0.isIssued(by: issuer, in: rules.context) }.map { Array(path[...$0]) }
     }
 
     private static func name(_ index: Int) -> String {

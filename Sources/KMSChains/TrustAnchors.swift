@@ -25,8 +25,13 @@ package final class TrustAnchors {
         (all, self.added) = (anchors + added, added)
     }
 
-    /// Only the dates of the anchors are checked.
+    /// The reach of the best path. Only the dates of the anchors are checked.
     func reach(of chain: CertificateChain, at time: Int64) -> Reach {
+        // OpenSSL tries only the first path that it finds.
+        chain.paths.map { reach(ofPath: $0, at: time) }.max() ?? .unknown
+    }
+
+    private func reach(ofPath chain: CertificateChain, at time: Int64) -> Reach {
         let issuers = Set(chain.certificates.map(\.issuer))
         let found = all.filter { anchor in
             issuers.contains(anchor.subject) && (try? anchor.validity(in: context).contains(time)) == true

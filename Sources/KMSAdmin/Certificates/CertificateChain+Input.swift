@@ -18,12 +18,13 @@ extension CertificateChain {
 
     package init(file path: String) throws {
         let remedy = "Provide the certificate chain as PEM."
-        let content = try KeyFileInput.read(path, what: "the certificate chain", remedy: remedy)
-        guard let all = try? content.chain(in: ToolContext.get()), let leaf = all.first else {
+        let (content, all) = try KeyFileInput.chain(path, remedy: remedy)
+        guard let leaf = all.first else {
             throw KeyFileInput.failure(content.lacks("certificate"), path, remedy: remedy)
         }
         try self.init(leaf, candidates: all)
-        guard content.privateKeys.isEmpty, let bytes = try? GivenFile(path: path).bytes else { return }
+        guard content.privateKeys.isEmpty, let file = try? GivenFile(path: path) else { return }
+        let bytes: [UInt8] = PlainText.utf8(Secret(file.bytes)).withBytes { Array($0) }
         let line = bytes.split { $0 < 0x20 }.last { $0.starts(with: Self.notesPrefix.utf8) }
         readNotes(
             line.map { String(decoding: $0.dropFirst(Self.notesPrefix.count).filter { $0 > 0x20 }, as: UTF8.self) })

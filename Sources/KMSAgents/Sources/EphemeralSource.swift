@@ -89,9 +89,13 @@ package final class EphemeralSource: EntrySource {
                     .data, "the certificate that the plugin issued is not signed by \"\(order.issuerCertificate)\"",
                     remedy: "Specify the certificate that matches the issuer's key.")
             }
+            // A second path can follow the first one's root.
+            let found: [Certificate] = try CertificateChain(certificate, candidates: issuers).issuers
+            let sent: [Certificate] =
+                others.isEmpty ? [] : others + found.filter { one in !others.contains { $0.der == one.der } }
             var entry = try TLSEntry(
-                host: host, key: made.key, certificate: try ServerCertificate([certificate] + others, rules: rules))
-            entry.advice = Self.advice(spare: issuers.count - max(1, others.count))
+                host: host, key: made.key, certificate: try ServerCertificate([certificate] + sent, rules: rules))
+            entry.advice = Self.advice(spare: issuers.count - max(1, sent.count))
             return entry
         }
     }

@@ -103,9 +103,9 @@ struct AzureCredentials {
         } catch {
             throw CredentialError(error.reason)
         }
-        if file.isLocked, (try? file.unlock([password, Secret("")], in: context)) == nil {
+        if file.privateKeys.isEmpty, (try? file.unlock([password] + KeyFile.noPassphrase, in: context)) == nil {
             throw CredentialError(
-                "cannot be decrypted; check client_certificate_password, and that its cipher is not RC2")
+                "cannot be decrypted; check client_certificate_password. Ciphers such as RC2 need OpenSSL's legacy.so")
         }
         guard let identity = try? file.identity(with: file.privateKeys, in: context), let leaf = identity.chain.first,
             let thumbprint = try? Digest.hash(leaf.der, .sha1, in: context)

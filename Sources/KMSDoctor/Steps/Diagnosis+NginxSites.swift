@@ -11,6 +11,8 @@ extension Diagnosis {
     /// Whether each block's keys and server names match its certificates.
     mutating func nginxSites(_ setup: NginxSetup) {
         guard let rules = try? CertificateRules() else { return }
+        upstreamCertificates(setup, rules.context)
+        staplingFiles(setup)
         let nginx = setup.configuration
         let kmsKeys = Set(setup.keys.filter { $0.kind.needsKMS }.map(\.value))
         let files = Dictionary(references.map { ($0.path, $0) }) { first, _ in first }

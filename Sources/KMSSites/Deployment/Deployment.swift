@@ -73,6 +73,7 @@ package final class Deployment {
         before = initial.map { observe($0.now(), by: $0) }
         if let content = try connect().closing({ try newContent($0, replacing: installed) }) {
             try writing { try transaction.stage(content, in: file) }
+            warnOfStaplingFiles()
         }
         if hasValidPredecessor { transaction.restoreOnFailure(file) }
         if !PrivateFile.exists(previous), let before, let initial {
@@ -86,6 +87,18 @@ package final class Deployment {
             }
         }
         return true
+    }
+
+    /// A refusal would let the site expire, and only clients that check the response fail.
+    private func warnOfStaplingFiles() {
+        guard let uses else { return }
+        let all: [StaplingFile] = uses.sites(using: file).compactMap { StaplingFile(of: $0, in: uses.configuration) }
+        guard !all.isEmpty, let chain = try? CertificateChain(file: file) else { return }
+        for path in all.filter({ $0.isFor(chain) != true }).map(\.path).unique {
+            Output.note(
+                "warning: the ssl_stapling_file \(path) is not for the new certificate in \(file), so clients that"
+                    + " check it fail. \(StaplingFile.remedy)")
+        }
     }
 
     /// Fails if the file has anything that a deployment must not overwrite.

@@ -16,6 +16,8 @@ package final class LibraryContext: @unchecked Sendable {
     private let digests = Locked<[HashAlgorithm: OpaquePointer]>([:])
     /// To make one takes longer than to compute a point with it. Never freed either.
     private let groups = Locked<[String: OpaquePointer]>([:])
+    /// A process can have only some hundred contexts, so `withOldCiphers` creates one.
+    private let oldCiphers: Locked<LibraryContext?> = Locked(nil)
 
     let parsedCertificates: ParsedCertificates?
 
@@ -28,8 +30,9 @@ package final class LibraryContext: @unchecked Sendable {
 
     /// A context that also has the ciphers of old files, such as RC2 and DES; nil: OpenSSL's legacy provider is not
     /// installed.
-    static func withOldCiphers() -> LibraryContext? {
-        guard let context = try? LibraryContext() else { return nil }
+    func withOldCiphers() -> LibraryContext? {
+        guard let context = oldCiphers.withLock({ $0 }) ?? (try? LibraryContext()) else { return nil }
+        oldCiphers.withLock { $0 = context }
         return ErrorQueue.untouched {
             // One that is named takes the place of the default provider, unless that is named, too.
             let isLoaded = ["default", "legacy"].allSatisfy { (name: String) in

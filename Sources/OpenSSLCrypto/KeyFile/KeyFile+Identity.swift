@@ -34,6 +34,12 @@ extension KeyFile {
         return file
     }
 
+    /// The certificates in the order of `chain(of:in:)`. A key in the file says which certificate is the server's.
+    package func ownChain(in context: LibraryContext) throws(CryptoError) -> [Certificate] {
+        if let identity = try identity(with: privateKeys, in: context) { return identity.chain }
+        return try chain(in: context)
+    }
+
     /// The first of these keys that one of this file's certificates is for; nil: there is none.
     package func identity(with keys: [FoundKey], in context: LibraryContext) throws(CryptoError) -> Identity? {
         for key in keys {

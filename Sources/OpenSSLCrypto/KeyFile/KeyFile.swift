@@ -14,6 +14,8 @@ package struct KeyFile: Sendable {
     package internal(set) var requests: [String] = []
     /// Labels of what else there is, for example `EC PARAMETERS`.
     package internal(set) var others: [String] = []
+    /// Whether the PEM blocks are part of another document, such as a configuration file.
+    package internal(set) var hasOtherText: Bool = false
     /// The whole file is base64 of another file, so openssl(1) cannot read it.
     var isBase64 = false
     package internal(set) var isPKCS12 = false
@@ -29,7 +31,8 @@ package struct KeyFile: Sendable {
         let text = PlainText.utf8(bytes)
         guard text.withBytes({ $0.contains { !PEMText.isSpace($0) } }) else { throw .empty }
         if let form = ForeignForm(text) { throw form.error }
-        let blocks = try PEMText.blocks(in: text)
+        let (blocks, hasOtherText) = try PEMText.blocks(in: text)
+        self.hasOtherText = hasOtherText
         for (index, block) in blocks.enumerated() { try add(block, number: index + 1, in: context) }
         guard blocks.isEmpty, !add(text, in: context) else { return }
         guard let decoded = PEMText.block(ofBase64: text)?.content(in: context)?.bytes else { throw .unknown }

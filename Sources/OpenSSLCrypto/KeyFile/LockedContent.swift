@@ -72,11 +72,10 @@ extension KeyFile {
     ///
     /// - Parameters:
     ///   - passphrases: one of them opens all; the likeliest first.
-    ///   - allowsOldCiphers: also those that anybody can break, such as RC2 and DES. They need a library context of their
-    ///     own, of which a process can have some hundred.
+    ///   - allowsOldCiphers: also those that anybody can break, such as RC2 and DES.
     /// - Throws: `KeyFileError` when something stays locked.
     package mutating func unlock(
-        _ passphrases: [Secret?], allowsOldCiphers: Bool = false, in context: LibraryContext
+        _ passphrases: [Secret?], allowsOldCiphers: Bool = true, in context: LibraryContext
     ) throws(KeyFileError) {
         var closed: [LockedContent] = []
         var old: LibraryContext?
@@ -84,7 +83,7 @@ extension KeyFile {
             let candidates = content.candidates(passphrases, in: context)
             var found = candidates.lazy.compactMap { content.open($0, in: context) }.first
             if found == nil, allowsOldCiphers, !candidates.isEmpty {
-                old = old ?? LibraryContext.withOldCiphers()
+                old = old ?? context.withOldCiphers()
                 found = old.flatMap { old in candidates.lazy.compactMap { content.open($0, in: old) }.first }
                 if found != nil { hadWeakEncryption = true }
             }

@@ -23,10 +23,11 @@ enum PEMText {
     }
 
     /// - Throws: `KeyFileError` when one of them lacks a border, or what stands between.
-    static func blocks(in text: Secret) throws(KeyFileError) -> [Block] {
+    static func blocks(in text: Secret) throws(KeyFileError) -> (blocks: [Block], hasOtherText: Bool) {
         try withHyphens(withLineEnds(text)).withBytes { (bytes) throws(KeyFileError) in
             var blocks: [Block] = []
             var position = 0
+            var hasOtherText: Bool = false
             while let begin = border(in: bytes, from: position) {
                 let number = blocks.count + 1
                 guard begin.isBegin else {
@@ -39,10 +40,25 @@ enum PEMText {
                     throw .damaged("PEM block \(number) is empty")
                 }
                 blocks.append(Block(label: begin.label, text: text))
+                hasOtherText = hasOtherText || !isAnnotation(bytes[position..<begin.start])
                 position = end.end
             }
-            return blocks
+            return (blocks, hasOtherText || (!blocks.isEmpty && !isAnnotation(bytes[position...])))
         }
+    }
+
+    /// Whether the text around a block is only punctuation, comments, or what openssl(1) prints about the block.
+    private static func isAnnotation(_ text: Slice<UnsafeRawBufferPointer>) -> Bool {
+        let headings: [String] = ["Certificate:", "Certificate Request:", "Bag Attributes", "subject=", "issuer="]
+        var isInDescription: Bool = false
+        for line in text.split(whereSeparator: { $0 == UInt8(ascii: "\n") || $0 == UInt8(ascii: "\r") }) {
+            let hasWord: Bool = line.contains { (0x30...0x39).contains($0) || (0x41...0x5A).contains(capital($0)) }
+            let isContinuation: Bool = isInDescription && line.first.map(isSpace) == true
+            guard hasWord, !isContinuation, line.first != UInt8(ascii: "#") else { continue }
+            guard headings.contains(where: { line.starts(with: $0.utf8) }) else { return false }
+            isInDescription = true
+        }
+        return true
     }
 
     /// Base64 without boundary lines, as a block; nil for other text.

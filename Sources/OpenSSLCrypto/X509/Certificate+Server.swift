@@ -33,6 +33,20 @@ extension Certificate {
         }
     }
 
+    /// Whether key usage and extended key usage allow a TLS client to have it.
+    package func isForClients(in context: LibraryContext) throws(CryptoError) -> Bool {
+        try Certificate.withParsed(der, in: context) { (certificate) throws(CryptoError) in
+            context.asDefault { X509_check_purpose(certificate, X509_PURPOSE_SSL_CLIENT, 0) == 1 }
+        }
+    }
+
+    /// Whether its key usage has digitalSignature, or it has no key usage.
+    package func allowsSignatures(in context: LibraryContext) throws(CryptoError) -> Bool {
+        try Certificate.withParsed(der, in: context) { (certificate) throws(CryptoError) in
+            context.asDefault { X509_get_key_usage(certificate) & UInt32(KU_DIGITAL_SIGNATURE) != 0 }
+        }
+    }
+
     /// Whether `issuer` is named as this certificate's issuer and has signed it.
     package func isIssued(by issuer: Certificate, in context: LibraryContext) throws(CryptoError) -> Bool {
         try Certificate.withParsed(issuer.der, in: context) { (issuer) throws(CryptoError) in

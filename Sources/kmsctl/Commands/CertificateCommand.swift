@@ -89,7 +89,7 @@ struct CertificateCommand: ParsableCommand {
         /// Stores the chain of a site or of a chain file.
         private func store(_ new: CertificateChain, for subject: CertificateSubject) throws {
             let path = subject.store.chainFile
-            if let path, !replace, site.site == nil, PrivateFile.exists(path) {
+            if let path, !replace, site.site == nil, !PrivateFile.isMissingOrEmpty(path) {
                 throw CommandFailure(.refused, "\(path) exists", remedy: "Use --replace.")
             }
             try subject.withKMS(.write) { kms in
@@ -169,12 +169,7 @@ struct CertificateCommand: ParsableCommand {
                 try KeyFileInput.unlock(&content, file, passphraseFile: passphraseFile)
             }
             do throws(CryptoError) {
-                let context = try ToolContext.get()
-                // A key in the file says which certificate is its own.
-                if let identity = try content.identity(with: content.privateKeys, in: context) {
-                    return (content, identity.chain)
-                }
-                let chain = try content.chain(in: context)
+                let chain = try content.ownChain(in: ToolContext.get())
                 if !chain.isEmpty { return (content, chain) }
             } catch {
                 throw CommandFailure(.input, "\(file): \(error)", remedy: remedy)

@@ -44,9 +44,10 @@ struct CertificateRollback: ParsableCommand {
                     "its key is not an active version of \"\(name)\"",
                     or: "serve it with its own key; `kmsctl cert export` prints it")
             }
-            var chain: CertificateChain
+            var chain: CertificateChain = old
+            chain.notes.isRestored = true
             do {
-                chain = try rules.admit(old, replacing: current, allowsDowngrade: downgrade.allowDowngrade)
+                chain = try rules.admit(chain, replacing: current, allowsDowngrade: downgrade.allowDowngrade)
             } catch let failure as CommandFailure {
                 throw refusal(failure.message, or: "add --allow-downgrade")
             }

@@ -56,6 +56,8 @@ def worse_chains(site) -> list[tuple[str, bytes]]:
         ("expired on", site.issue(CA, NAMES, begin=NOW - 3 * DAY, end=NOW - DAY)),
         ("not valid before", site.issue(CA, NAMES, begin=NOW + 2 * DAY)),
         ('ends at "CN = Staging"', site.issue(make_ca("Staging").intermediate("Issuer"), NAMES)),
+        ("lacks digitalSignature", site.issue(CA, NAMES, extensions=[x509.KeyUsage(*[False] * 4, True, *[False] * 4)])),
+        ("expires on", site.issue(CA, NAMES, begin=NOW - DAY / 144, end=NOW + DAY / 5)),
         ("no intermediates", pem(leaf(site.issue(CA, NAMES)))),
     ]
 
@@ -112,6 +114,8 @@ def test_a_worse_chain_reaches_no_client(site, nginx, way):
     """The console's rows are in kmsd/console/test_chains.py."""
     with site.traffic():
         for cause, chain in worse_chains(site):
+            if way is by_rollback and cause == "expires on":
+                continue  # A rollback may return to any valid certificate.
             *_, message, remedy = way(site, chain).splitlines()
             assert re.search(cause, message) and re.fullmatch(r" +[A-Z].*\.", remedy), (message, remedy)
             assert nginx.follow() == site.stored() != leaf(chain)

@@ -36,7 +36,8 @@ class CA:
     def pem(self) -> bytes:
         return self.certificate.public_bytes(serialization.Encoding.PEM)
 
-    def issue(self, host: str, key, begin=NOW - DAY, end=NOW + 30 * DAY, san: bool = True, authority: bool = False):
+    def issue(self, host: str, key, begin=NOW - DAY, end=NOW + 30 * DAY, san: bool = True, authority: bool = False,
+              extensions=()):  # fmt: skip
         """A certificate over the key's public half. Spaces separate several hosts."""
         builder = (
             x509.CertificateBuilder().subject_name(name(host)).issuer_name(self.certificate.subject)
@@ -46,6 +47,8 @@ class CA:
         )  # fmt: skip
         if san:
             builder = builder.add_extension(x509.SubjectAlternativeName(map(x509.DNSName, host.split())), critical=False)
+        for extension in extensions:
+            builder = builder.add_extension(extension, critical=False)
         return builder.sign(self.key, hashes.SHA256())
 
     def intermediate(self, text: str) -> "CA":

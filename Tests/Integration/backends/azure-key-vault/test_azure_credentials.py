@@ -9,7 +9,7 @@ from azure_slot import FLOWS, PASSWORD, assert_signs, client_key, refused
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import BestAvailableEncryption, Encoding, PrivateFormat, PublicFormat
 
-from processes import wait_until
+from processes import run, wait_until
 from services.azure_identity import TENANT, Principal, Response, login_error
 from services.azure_key_vault import KeyVault, generate
 from services.tls_front import ConnectProxy
@@ -103,6 +103,18 @@ def test_certificate_files(vault, slot):
     for content in (ca.pem + certificate + key, (certificate + key).decode().encode("utf-16"), certificate + encrypted):
         written(slot.credential_file, content)
         slot.kmsctl("key show www", client_certificate_password=PASSWORD)
+
+
+@slow
+@pytest.mark.parametrize("options", [(), ("-legacy",), ("-nomac",)])
+@pytest.mark.parametrize("password", [PASSWORD, ""])
+def test_pfx_files(slot, www, options, password):
+    slot.use("pem")
+    pfx = run("openssl", "pkcs12", "-export", "-in", slot.credential_file, "-passout", f"pass:{password}", *options)
+    written(slot.credential_file, pfx.stdout)
+    slot.settings |= {"client_certificate_password": password} if password else {}
+    slot.kmsctl("key show www")
+    assert_signs(slot.host(), www)
 
 
 def test_an_access_token(vault, slot, www, tmp_path):

@@ -12,6 +12,7 @@ from processes import run
 PASSPHRASE = "correct horse"
 SECRET = f"pass:{PASSPHRASE}"
 OLD_CIPHERS = ("-provider", "legacy", "-provider", "default")
+KEYLESS_PFX = ("pkcs12", "-export", "-nokeys", "-passout", "pass:")
 
 
 @dataclass(frozen=True)
@@ -75,6 +76,7 @@ PFX = [
         lambda source: pfx(source, "-legacy"),
         without_passphrase=("PKCS #12", "openssl pkcs12 -in"),
     ),
+    Form("PFX of an old program, with an empty passphrase", lambda source: pfx(source, "-legacy", passphrase="pass:")),
     Form(
         "base64 of PFX",
         lambda source: base64.encodebytes(pfx(source)),
@@ -141,6 +143,8 @@ CERTIFICATES = [
     Form("with its description", lambda source: source.openssl("x509", "-text")),
     Form("PKCS #7", lambda source: signed_data(source, "DER")),
     Form("PKCS #7 in PEM", lambda source: signed_data(source, "PEM")),
+    Form("PFX without a key", lambda source: source.openssl(*KEYLESS_PFX)),
+    Form("PFX of an old program, without a key", lambda source: source.openssl(*KEYLESS_PFX, "-legacy")),
     Form("authority first", lambda source: source.authority.read_bytes() + source.clean.read_bytes()),
     Form("joined to the CA's", lambda source: source.clean.read_bytes().strip() + source.authority.read_bytes()),
     Form("with its key", lambda source: source.key.read_bytes() + source.clean.read_bytes()),

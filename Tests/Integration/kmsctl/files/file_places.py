@@ -13,7 +13,7 @@ from pathlib import Path
 from file_forms import PASSPHRASE
 
 from clients.pkcs11_tool import PKCS11Tool
-from kms import KMS, toml
+from kms import KMS, RSA_KEY, toml
 from processes import clean_environment, output_of, run, wait_until
 from services.tls_front import TLSFront
 
@@ -129,6 +129,12 @@ def loaded(world: World, file: Path):
     return result.returncode == 0 or None, output_of(result)
 
 
+def exported(world: World, file: Path):
+    """As the chain file of a key."""
+    result = world.kms.run_kmsctl("cert", "export", RSA_KEY, "--chain-file", file, check=False)
+    return result.stdout if result.returncode == 0 else None, output_of(result)
+
+
 KEY_PLACES = [
     Place("key import", lambda world: world.key, imported("key", "pub_key"), can_ask=True),
     Place("key_file", lambda world: world.key, configured("key_file")),
@@ -140,6 +146,7 @@ INLINE_CA = Place("ca_certs", lambda world: world.authority, configured("ca_cert
 
 CERTIFICATE_PLACES = [
     Place("cert import", lambda world: world.certificate, imported("cert", "certificate"), can_ask=True),
+    Place("--chain-file", lambda world: world.certificate, exported),
     Place("--ca-file", lambda world: world.kms.ca_file, trusted_by_kmsctl),
     Place("ca_certs_file", lambda world: world.authority, configured("ca_certs_file")),
     Place("cert_file", lambda world: world.certificate, configured("cert_file")),

@@ -58,8 +58,9 @@ def test_changed_settings_need_a_restart(doctor, nginx):
     assert check(nginx) == "" and {state for state, _ in doctor()} == {"ok"}
 
 
-def test_nginx_loads_the_keys_and_the_site_is_untouched(doctor, nginx):
+def test_nginx_loads_the_keys_and_the_site_is_untouched(doctor, nginx, kms, authority):
     key, certificate = nginx.kms_key()
+    shutil.copy(authority.issue(kms.public_key_file(P256_KEY), "both", usage="serverAuth,clientAuth"), certificate)
     shutil.copy(key, nginx.directory / 'a"; b\\.key')
     upstream = rf"""proxy_ssl_certificate {certificate.name}; proxy_ssl_certificate_key 'a"; b\\.key';"""
     nginx.configure(http(f"proxy_temp_path {nginx.directory}/temp;", nginx.file_site(upstream)))
