@@ -20,7 +20,7 @@ extension Diagnosis {
         referenceAlgorithms()
         switch nginx {
         case .success(let setup): self.nginx(setup)
-        case .failure(let error): unreadableNginx(error, isRequested: nginxConfiguration != nil)
+        case .failure(let error): unreadableNginx(error, isRequested: nginxConfiguration != nil, options)
         }
         sites(setup, options)
         adoptedKeyFiles(setup)

@@ -21,7 +21,7 @@ struct NginxSetup {
     let keys: [Key]
 
     init(path: String?, options: ConnectionOptions) throws(NginxConfiguration.Failure) {
-        self.path = path ?? NginxConfiguration.defaultPath
+        self.path = path ?? Self.defaultPath
         let nginx = try NginxConfiguration(path: self.path)
         guard !nginx.directives.isEmpty else { throw .init(path: self.path, reason: "it has no NGINX directive") }
         isRequested = path != nil
@@ -33,6 +33,8 @@ struct NginxSetup {
         keys = values.compactMap { value in NginxKey(value, in: nginx, loaders: loaders).map { (value, $0) } }
         (configuration, self.loaders) = (nginx, loaders)
     }
+
+    static var defaultPath: String { NginxProgram()?.configurationPath ?? NginxConfiguration.defaultPath }
 
     static func usesModuleSettings(_ options: ConnectionOptions) -> Bool {
         [options.endpoint, options.caFile, options.apiKeyFile, Environment.value("KMS_PKCS11_CONF")].allSatisfy {

@@ -5,11 +5,13 @@ import KMSNginx
 import KMSSupport
 
 extension Diagnosis {
-    mutating func unreadableNginx(_ error: NginxConfiguration.Failure, isRequested: Bool) {
-        guard isRequested || error.path != NginxConfiguration.defaultPath else { return }
-        warn(
-            .nginx, slot: nil, subject: error.path, "cannot read \(error.path): \(error.reason)",
+    mutating func unreadableNginx(_ error: NginxConfiguration.Failure, isRequested: Bool, _ options: ConnectionOptions)
+    {
+        guard isRequested || error.isSyntax || error.path != NginxSetup.defaultPath else { return }
+        let failure = error.described(
             remedy: "Run doctor as root, and specify NGINX's main configuration file with --nginx-conf.")
+        let isStrict = isRequested || NginxSetup.usesModuleSettings(options)
+        reportProblem(.nginx, subject: error.path, failure, isError: error.isSyntax && isStrict)
     }
 
     /// Whether NGINX's keys are in the KMS, and whether it serves other clients while it waits for the KMS.

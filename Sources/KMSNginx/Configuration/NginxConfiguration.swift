@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import CommandSupport
 import Glibc
 import KMSSupport
 
@@ -9,13 +10,28 @@ package struct NginxConfiguration {
     package struct Failure: Error {
         package var path: String
         package var reason: String
+        /// Whether the file's text is at fault, and not its path or permissions.
+        package var isSyntax: Bool
 
-        package init(path: String, reason: String) { (self.path, self.reason) = (path, reason) }
+        package init(path: String, reason: String, isSyntax: Bool = false) {
+            self.path = path
+            self.reason = reason
+            self.isSyntax = isSyntax
+        }
+
+        /// - Parameter remedy: the advice for a wrong path or permission.
+        package func described(remedy: String) -> CommandFailure {
+            CommandFailure(
+                .input, "cannot read \(path): \(reason)",
+                remedy: isSyntax ? "Correct that file, and check it with `nginx -t`." : remedy)
+        }
     }
 
     /// A block, such as `http` or `server`.
     package struct Block {
         fileprivate let parent: Int?
+        /// The name of the block of the main context that it is in, or its own.
+        fileprivate let outermost: String
         package let name: String
         /// What follows the opening brace.
         package let first: NginxDirective?
@@ -25,6 +41,23 @@ package struct NginxConfiguration {
         package fileprivate(set) var directives: [String: [[String]]] = [:]
     }
 
+    /// A file, under any of its names.
+    private struct Source: Hashable {
+        let device: UInt64
+        let inode: UInt64
+        let isTable: Bool
+    }
+
+    /// A file in a kind of place. A `server` block inherits other settings in `http` than in `stream`.
+    private struct Inclusion: Hashable {
+        let source: Source
+        let outermostBlock: String?
+        let innermostBlock: String?
+    }
+
+    /// The directives of a file, including the ends of blocks.
+    private typealias Parsed = [NginxDirective]
+
     package static var defaultPath: String { "/etc/nginx/nginx.conf" }
 
     /// The main file and the files that it includes.
@@ -32,12 +65,17 @@ package struct NginxConfiguration {
     package private(set) var contents: [String: [UInt8]] = [:]
     package private(set) var directives: [NginxDirective] = []
     package private(set) var blocks: [Block] = []
+    /// The operator's command that controls this NGINX.
+    var command: NginxCommandLine?
     /// The indices of the main context's directives.
     private var main: [Int] = []
     /// Relative paths start here.
     private let folder: String
-    /// The indices of each file's top-level directives, by device and inode. Reading a file once ends an include loop.
-    private var files: [[UInt64]: [Int]] = [:]
+    private var files: [Source: Parsed] = [:]
+    /// The index of each directive, by its file and its end.
+    private var indices: [String: [Int: Int]] = [:]
+    /// The indices of each file's top-level directives. Following a file once ends an include loop.
+    private var inclusions: [Inclusion: [Int]] = [:]
 
     private static var maxFileBytes: Int { 64 << 20 }
     private static var maxIncludeDepth: Int { 64 }
@@ -113,12 +151,30 @@ package struct NginxConfiguration {
     /// Returns the indices of the directives that the file adds to the block that includes it.
     private mutating func read(_ path: String, in parent: Int?, depth: Int) throws(Failure) -> [Int] {
         var status = stat()
-        let identity = stat(path, &status) == 0 ? [UInt64(status.st_dev), UInt64(status.st_ino)] : []
-        if let known = files[identity] { return known }
-        files[identity] = []
+        guard stat(path, &status) == 0 else {
+            throw Failure(path: Redaction.path(path), reason: String(cString: strerror(errno)))
+        }
+        // A link to /dev/null masks a packaged file.
+        if depth > 0, status.st_mode & S_IFMT == S_IFCHR, path.realPath == "/dev/null" { return [] }
+        let context = parent.map { blocks[$0] }
+        let source = Source(
+            device: UInt64(status.st_dev), inode: UInt64(status.st_ino),
+            isTable: NginxFile.tables.contains(context?.name ?? ""))
+        let inclusion = Inclusion(source: source, outermostBlock: context?.outermost, innermostBlock: context?.name)
+        if let known = inclusions[inclusion] { return known }
+        inclusions[inclusion] = []
         guard depth <= Self.maxIncludeDepth else {
             throw Failure(path: path, reason: "includes are nested more than \(Self.maxIncludeDepth) deep")
         }
+        let file = try parse(path, source)
+        var seen: Set<Int> = []
+        let members = try addBlocks(of: file, in: parent, depth: depth).filter { seen.insert($0).inserted }
+        inclusions[inclusion] = members
+        return members
+    }
+
+    private mutating func parse(_ path: String, _ source: Source) throws(Failure) -> Parsed {
+        if let known = files[source] { return known }
         let bytes: [UInt8]
         do {
             bytes = try GivenFile(path: path, limit: Self.maxFileBytes).bytes
@@ -126,48 +182,73 @@ package struct NginxConfiguration {
             throw Failure(path: Redaction.path(path), reason: error.reason)
         }
         guard !bytes.contains(0) else { throw Failure(path: path, reason: "is not a text file in UTF-8") }
-        paths.append(path)
-        contents[path] = bytes
+        let file = NginxFile(bytes, path: path, isTable: source.isTable)
+        if let fault = file.fault { throw Failure(path: path, reason: fault, isSyntax: true) }
+        if contents.updateValue(bytes, forKey: path) == nil { paths.append(path) }
+        files[source] = file.directives
+        return file.directives
+    }
+
+    /// Returns the indices of the file's top-level directives.
+    private mutating func addBlocks(of file: Parsed, in parent: Int?, depth: Int) throws(Failure) -> [Int] {
         var scope: (block: Int?, members: [Int]) = (parent, [])
         var outerScopes: [(block: Int?, members: [Int])] = []
-        let parsed = NginxDirective.all(in: bytes, of: path)
-        for (index, directive) in parsed.enumerated() {
-            let (words, end) = (directive.words, directive.terminator)
-            if !words.isEmpty {
-                scope.members.append(directives.count)
-                directives.append(directive)
-            }
-            if words.count == 2, words[0] == "include" {
-                for file in Self.expand(resolve(words[1])) {
-                    scope.members += try read(file, in: scope.block, depth: depth + 1)
+        for (position, directive) in file.enumerated() {
+            if !directive.words.isEmpty { scope.members.append(index(of: directive)) }
+            switch directive.terminator {
+            case .semicolon:
+                guard directive.words.count == 2, directive.name == "include" else { continue }
+                for included in try Self.includedFiles(resolve(directive.value)) {
+                    scope.members += try read(included, in: scope.block, depth: depth + 1)
                 }
-            }
-            if end == "{" {
+            case .openingBrace:
                 outerScopes.append(scope)
                 blocks.append(
-                    Block(parent: scope.block, name: directive.name, first: parsed.dropFirst(index + 1).first))
+                    Block(
+                        parent: scope.block, outermost: scope.block.map { blocks[$0].outermost } ?? directive.name,
+                        name: directive.name, first: file.dropFirst(position + 1).first))
                 scope = (blocks.count - 1, [])
-            } else if end == "}", let outer = outerScopes.popLast(), let block = scope.block {
-                for position in scope.members {
-                    let member = directives[position].words
-                    blocks[block].members[member[0], default: []].append(position)
-                    blocks[block].directives[member[0], default: []].append(Array(member.dropFirst()))
+            case .closingBrace:
+                guard let outer = outerScopes.popLast(), let block = scope.block else { continue }
+                for index in scope.members {
+                    let member = directives[index]
+                    blocks[block].members[member.name, default: []].append(index)
+                    blocks[block].directives[member.name, default: []].append(Array(member.words.dropFirst()))
                 }
                 scope = outer
             }
         }
-        var seen: Set<Int> = []
-        let members = (outerScopes.first ?? scope).members.filter { seen.insert($0).inserted }
-        files[identity] = members
-        return members
+        return scope.members
+    }
+
+    /// Adds the directive, unless its file was included before.
+    private mutating func index(of directive: NginxDirective) -> Int {
+        if let known = indices[directive.file]?[directive.end] { return known }
+        indices[directive.file, default: [:]][directive.end] = directives.count
+        directives.append(directive)
+        return directives.count - 1
+    }
+
+    /// A directory that only root can list must not look empty to other users.
+    private static func includedFiles(_ pattern: String) throws(Failure) -> [String] {
+        guard let files = matches(of: pattern, stopsAt: { _, code in code == EACCES ? 1 : 0 }) else {
+            throw Failure(path: pattern, reason: String(cString: strerror(EACCES)))
+        }
+        return files
     }
 
     /// As in NGINX, a pattern may match nothing, but a plain path must exist.
-    package static func expand(_ pattern: String) -> [String] {
+    package static func expand(_ pattern: String) -> [String] { matches(of: pattern, stopsAt: nil) ?? [] }
+
+    /// Returns nil if `isFatal` returns 1 for a directory and its error.
+    private static func matches(
+        of pattern: String, stopsAt isFatal: (@convention(c) (UnsafePointer<CChar>?, CInt) -> CInt)?
+    ) -> [String]? {
         guard pattern.contains(where: { "*?[".contains($0) }) else { return [pattern] }
         var matches = glob_t()
         defer { globfree(&matches) }
-        guard glob(pattern, 0, nil, &matches) == 0 else { return [] }
+        let result = glob(pattern, 0, isFatal, &matches)
+        guard result == 0 else { return result == GLOB_ABORTED ? nil : [] }
         return (0..<Int(matches.gl_pathc)).compactMap { matches.gl_pathv[$0].map { String(cString: $0) } }
     }
 }

@@ -39,9 +39,13 @@ package struct NginxSite {
 
 extension NginxConfiguration {
     package var sites: [NginxSite] {
-        func listens(_ block: Block) -> [(address: String, words: [String])] {
-            (block.directives["listen"] ?? []).filter { !$0.isEmpty && !$0.contains("quic") && !$0.contains("udp") }
-                .map { (Self.address(ofListen: $0[0]), $0) }
+        let httpServers = Set(servers(in: ["http"]))
+        func isOn(_ name: String, in block: Block) -> Bool { values(of: name, in: block).first?.lowercased() == "on" }
+        func listens(_ index: Int) -> [(address: String, words: [String])] {
+            let lines = blocks[index].directives["listen"] ?? (httpServers.contains(index) ? [["80"]] : [])
+            // Before NGINX 1.25.1, `ssl on` can replace the parameter.
+            return lines.filter { !$0.isEmpty && !$0.contains("quic") && !$0.contains("udp") }
+                .map { (Self.address(ofListen: $0[0]), isOn("ssl", in: blocks[index]) ? $0 + ["ssl"] : $0) }
         }
         func names(_ block: Block) -> [AlternativeName] {
             (block.directives["server_name"] ?? []).joined().compactMap(HostName.example).map(AlternativeName.dns)
@@ -52,7 +56,7 @@ extension NginxConfiguration {
         var parameters: [String: Set<String>] = [:]
         var defaults: [String: Int] = [:]
         for (index, block) in blocks.enumerated() {
-            for (address, words) in listens(block) {
+            for (address, words) in listens(index) {
                 parameters[address, default: []].formUnion(words)
                 for name in names(block) where owners[address]?[name] == nil {
                     owners[address, default: [:]][name] = index
@@ -63,15 +67,14 @@ extension NginxConfiguration {
             }
         }
         return blocks.enumerated().compactMap { index, block in
-            guard block.directives["listen"] != nil, values(of: "ssl_reject_handshake", in: block) != ["on"] else {
-                return nil
-            }
+            let isServer = block.directives["listen"] != nil || httpServers.contains(index)
+            guard isServer, !isOn("ssl_reject_handshake", in: block) else { return nil }
             var site = NginxSite(
                 block: index,
                 certificates: values(of: "ssl_certificate", in: block).map(resolve),
                 keys: values(of: "ssl_certificate_key", in: block),
                 names: names(block))
-            for (address, _) in listens(block) where parameters[address]?.contains("ssl") == true {
+            for (address, _) in listens(index) where parameters[address]?.contains("ssl") == true {
                 // A wildcard gets only the addresses that no other block names.
                 let port = String(address.split(separator: ":").last ?? "")
                 let hosts = ["*:" + port: ["127.0.0.1:", "127.0.0.254:"], "[::]:" + port: ["[::1]:"]][address]

@@ -35,10 +35,23 @@ package struct LocalNginx {
         self.program = program
         path = Target.absolute(configuration.paths.first ?? NginxConfiguration.defaultPath)
         directory = Path.parent(of: path).realPath + "/kms"
-        control = ShellControl(testCommand: "\((program?.path ?? "nginx").shellWord) -t -q -c \(path.shellWord)") {
+        let test = "\((program?.path ?? "nginx").shellWord) -t -q -c \(path.shellWord)"
+        control = ShellControl(testCommand: test + (configuration.startCommand?.pathOptions ?? "")) {
             // A signal saves `nginx -s reload` from loading every key once more.
             guard let master = NginxProcess(configuration), !master.workers.isEmpty else { return "true" }
             return "kill -HUP \(master.pid)"
+        }
+    }
+
+    /// The default configuration, for a command that also works without NGINX. Only an unbalanced file is an error.
+    package static func ifReadable() throws -> LocalNginx? {
+        guard let program = NginxProgram() else { return nil }
+        do {
+            let configuration = try NginxConfiguration(path: program.configurationPath)
+            return configuration.isMain ? LocalNginx(configuration, program: program) : nil
+        } catch {
+            guard error.isSyntax else { return nil }
+            throw error.described(remedy: "Run this command as root.")
         }
     }
 
@@ -47,9 +60,7 @@ package struct LocalNginx {
         do {
             configuration = try NginxConfiguration(path: path)
         } catch {
-            throw CommandFailure(
-                .input, "cannot read \(error.path): \(error.reason)",
-                remedy: "Run this command as root, and check --nginx-conf.")
+            throw error.described(remedy: "Run this command as root, and check --nginx-conf.")
         }
         guard configuration.isMain else {
             throw CommandFailure(

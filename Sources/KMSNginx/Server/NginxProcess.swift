@@ -64,7 +64,3 @@ package struct NginxProcess {
 extension timespec {
     var seconds: Double { Double(tv_sec) + Double(tv_nsec) / 1e9 }
 }
-
-extension NginxConfiguration {
-    package var pidFile: String { values(of: "pid").first ?? "/run/nginx.pid" }
-}

@@ -2,10 +2,11 @@
 import CommandSupport
 import FoundationEssentials
 import Glibc
+import KMSAdmin
 import KMSSupport
 
 /// The installed NGINX: how it was built, and whether it can load keys.
-package struct NginxProgram {
+package struct NginxProgram: Sendable {
     package enum KeyTest {
         case passed
         /// The end of NGINX's output.
@@ -14,16 +15,23 @@ package struct NginxProgram {
     }
 
     package static var moduleName: String { "ngx_kms_pause_module" }
+    static var defaultPrefix: String { "/usr/local/nginx" }
+    private static let installed: NginxProgram? = NginxProgram(
+        searching: (Environment.value("PATH") ?? "") + ":/usr/local/sbin:/usr/sbin:/usr/local/nginx/sbin")
 
     package let path: String
     package let hasStaticModule: Bool
     package let supportsEngines: Bool
     /// The words of `nginx -V`.
-    private let build: [Substring]
+    private let build: [String]
 
     /// Returns nil if no `nginx` in PATH or in the usual directories can be run.
     package init?() {
-        let folders = (Environment.value("PATH") ?? "") + ":/usr/local/sbin:/usr/sbin:/usr/local/nginx/sbin"
+        guard let installed = Self.installed else { return nil }
+        self = installed
+    }
+
+    private init?(searching folders: String) {
         let candidates: [String] = folders.split(separator: ":").map { "\($0)/nginx" }
         let programs = candidates.filter { access($0, X_OK) == 0 }
         guard let path = programs.first,
@@ -31,7 +39,7 @@ package struct NginxProgram {
             result.failure == nil
         else { return nil }
         self.path = path
-        build = result.output.split(whereSeparator: \.isWhitespace)
+        build = result.output.shellWords ?? result.output.split(whereSeparator: \.isWhitespace).map(String.init)
         // `nginx -V` shows neither fact, so the binary's symbol names decide. A wrapper script can precede it in PATH.
         let binary = programs.lazy.compactMap { try? GivenFile(path: $0, limit: 256 << 20).bytes }
             .first { $0.starts(with: "\u{7F}ELF".utf8) }
@@ -41,25 +49,52 @@ package struct NginxProgram {
     }
 
     /// The configuration file that it reads without `-c`.
-    package var configurationPath: String {
-        func option(_ name: String) -> Substring? { build.last { $0.hasPrefix(name) }?.dropFirst(name.count) }
-        let path = option("--conf-path=") ?? "conf/nginx.conf"
-        return path.hasPrefix("/") ? String(path) : "\(option("--prefix=") ?? "/usr/local/nginx")/\(path)"
+    package var configurationPath: String { Self.path(option("--conf-path") ?? "conf/nginx.conf", in: prefix) }
+
+    /// Where its dynamic modules belong.
+    package var moduleDirectory: String { Self.path(option("--modules-path") ?? "modules", in: prefix) }
+
+    /// The absolute path of the NGINX module's file, if that is in a usual place.
+    package var installedModule: String? {
+        // The manual's build from source writes to the first directory, and the package installs to the second.
+        let ours = ["/usr/local/lib/nginx/" + (versionText ?? ""), "/usr/lib/nginx/modules"]
+        let folders = [moduleDirectory, Self.path("modules", in: prefix)] + ours
+        return folders.map { Self.path(Self.moduleName + ".so", in: $0) }.first { access($0, R_OK) == 0 }
+    }
+
+    var prefix: String { option("--prefix") ?? Self.defaultPrefix }
+
+    /// The PID file without a `pid` directive. It can be relative to the prefix.
+    var pidPath: String { option("--pid-path") ?? "logs/nginx.pid" }
+
+    /// An absolute path. An empty folder is the working directory.
+    static func path(_ path: String, in folder: String) -> String {
+        guard !path.hasPrefix("/") else { return path }
+        return Target.absolute(folder.isEmpty || folder.hasSuffix("/") ? folder + path : "\(folder)/\(path)")
+    }
+
+    private func option(_ name: String) -> String? {
+        build.last { $0.hasPrefix(name + "=") }.map { String($0.dropFirst(name.count + 1)) }
     }
 
     /// Whether a reload reuses the keys of unchanged files by default.
     package var inheritsKeys: Bool { version?.lexicographicallyPrecedes([1, 27, 4]) == false }
 
     /// The version, or nil for a fork with its own numbering.
-    private var version: [Int]? {
-        build.first { $0.hasPrefix("nginx/") || $0.hasPrefix("openresty/") }?
-            .split { "/.".contains($0) }.compactMap { Int($0) }
+    private var versionText: String? {
+        build.first { $0.hasPrefix("nginx/") || $0.hasPrefix("openresty/") }?.fileName
     }
+
+    private var version: [Int]? { versionText?.split(separator: ".").compactMap { Int($0) } }
 
     /// Runs `nginx -t` on a temporary configuration that loads these keys as `site` does.
     ///
     /// A test of `site` itself would bind its ports, and create its logs, PID file and cache directories.
-    package func test(_ pairs: [(key: String, certificate: String)], of site: NginxConfiguration) -> KeyTest {
+    ///
+    /// - Parameter module: the NGINX module's file, if `site` is about to load it.
+    package func test(
+        _ pairs: [(key: String, certificate: String)], of site: NginxConfiguration, loading module: String? = nil
+    ) -> KeyTest {
         guard build.contains("--with-http_ssl_module"), !build.contains("--without-http") else {
             return .notRun(reason: "\(path) has no HTTPS support")
         }
@@ -68,7 +103,7 @@ package struct NginxProgram {
         do {
             let (output, failure) = try Subprocess.capture(environment: .module) { folder in
                 file = folder + "/nginx.conf"
-                try PrivateFile.write(Array(configuration(pairs, site, in: folder).utf8), to: file)
+                try PrivateFile.write(Array(configuration(pairs, site, module: module, in: folder).utf8), to: file)
                 return [path, "-t", "-q", "-c", file] + log
             }
             guard let failure else { return .passed }
@@ -80,7 +115,7 @@ package struct NginxProgram {
     }
 
     private func configuration(
-        _ pairs: [(key: String, certificate: String)], _ site: NginxConfiguration, in folder: String
+        _ pairs: [(key: String, certificate: String)], _ site: NginxConfiguration, module: String?, in folder: String
     ) -> String {
         func line(_ name: String, _ arguments: some Sequence<String>) -> String {
             name + arguments.map { " " + NginxDirective.quoted($0) }.joined() + ";"
@@ -89,7 +124,8 @@ package struct NginxProgram {
             let path = site.resolve(value)
             return path.hasPrefix("/") ? path : "\(Path.resolved(".") ?? ".")/\(path)"
         }
-        var lines = site.kmsModules.map { line("load_module", [$0]) }
+        let modules = module.map { [$0] } ?? site.kmsModules
+        var lines = modules.map { line("load_module", [site.resolveInPrefix($0)]) }
         lines += site.arguments(of: "ssl_engine").map { line("ssl_engine", $0) }
         // NGINX gives the temporary directories of third-party modules to this user, even in a test.
         lines += site.mainArguments(of: "user").map { line("user", $0) }

@@ -24,36 +24,25 @@ package struct WebServer {
     }
 
     /// Whether it is an error if NGINX is stopped or does not use the file.
-    package var isNginx: Bool { nginxConfiguration != nil || commands.prefix(1).contains(where: Self.namesNginx) }
+    package var isNginx: Bool { nginxConfiguration != nil || commands.first.flatMap(NginxCommandLine.init) != nil }
 
     /// Returns nil if this machine has no configuration, as when NGINX runs in a container.
     package func uses() throws -> CertificateUses? {
         guard confirms else { return nil }
+        let nginxCommands = commands.compactMap(NginxCommandLine.init)
         do {
-            return CertificateUses(try NginxConfiguration(path: nginxConfiguration ?? impliedConfiguration))
+            let path = nginxConfiguration ?? nginxCommands.compactMap(\.configuration).first ?? usualConfiguration
+            var configuration = try NginxConfiguration(path: path)
+            configuration.command = nginxCommands.first { !$0.pathOptions.isEmpty }
+            return CertificateUses(configuration)
         } catch {
-            guard nginxConfiguration != nil else { return nil }
-            throw CommandFailure(.input, "cannot read \(error.path): \(error.reason)", remedy: "Check --nginx-conf.")
+            guard nginxConfiguration != nil || (isNginx && error.isSyntax) else { return nil }
+            throw error.described(remedy: "Check --nginx-conf.")
         }
     }
 
-    private var impliedConfiguration: String {
-        for command in commands {
-            let words = Self.words(command).drop { !Self.namesNginx($0) }
-            func value(_ option: String) -> String? { words.drop { $0 != option }.dropFirst().first }
-            if let file = value("-c") ?? value("-tc") {
-                return file.hasPrefix("/") ? file : "\(value("-p") ?? ".")/\(file)"
-            }
-        }
+    private var usualConfiguration: String {
         let usual = NginxConfiguration.defaultPath
         return GivenFile.exists(usual) || !isNginx ? usual : NginxProgram()?.configurationPath ?? usual
-    }
-
-    private static func words(_ command: String) -> [String] {
-        (command.shellWords ?? []).flatMap { $0.split(separator: ";").map(String.init) }
-    }
-
-    private static func namesNginx(_ command: String) -> Bool {
-        words(command).contains { ["nginx", "nginx.service"].contains($0.split(separator: "/").last) }
     }
 }

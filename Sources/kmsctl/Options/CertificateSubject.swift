@@ -52,7 +52,7 @@ struct CertificateSubject {
             site = try Inventory(local).site(named: name)
         } else {
             let isAdoptedFile = chainFile.map { PrivateFile.exists(Path.parent(of: $0) + "/sites.json") }
-            nginx = isAdoptedFile ?? needsCA ? try? LocalNginx(path: nil) : nil
+            nginx = isAdoptedFile ?? needsCA ? try LocalNginx.ifReadable() : nil
             site = nginx.flatMap { Self.adoptedSite(key: key, chainFile: chainFile, in: $0) }
         }
         self.key = key ?? site?.key ?? ""
