@@ -42,6 +42,9 @@ CONDA_PROGRAMS := vault-2.0.1 openssl-3.5.9 openssl-4.0.1
 SHARDS = $(shell sed -n 's/^\[\[\(.*\)\]\]$$/\1/p' Tests/Integration/shards.toml | uniq)
 CHOSEN_SHARDS = $(or $(SHARD),unit $(SHARDS))
 UNKNOWN_SHARDS = $(filter-out unit $(SHARDS),$(SHARD))
+# make would accept these, and then run everything.
+MISSPELLED := $(strip $(foreach name,shard shards SHARDS resume test only,$(if $(findstring command,$(origin $(name))),$(name))))
+$(if $(MISSPELLED),$(error There is no variable $(MISSPELLED). Set SHARD, RESUME, TEST or ONLY, in upper case))
 BENCH_PROGRAMS := load request sign handshakes quic_handshakes distance
 SWIFT_FILES := Sources Tests Benchmarks/shortcuts Package.swift
 MAN := docs/man

@@ -117,6 +117,12 @@ def test_an_unknown_shard_is_refused_before_the_build(root):
     assert re.search(r"no shard ngnix.* nginx ", output_of(result))
 
 
+def test_a_variable_in_lower_case_is_refused(root):
+    result = run("make", "--dry-run", "test-all", "shard=nginx", cwd=root, check=False)
+    assert result.returncode == 2 and result.stdout == b""
+    assert re.search(r"no variable shard.* SHARD", output_of(result))
+
+
 def test_the_demo_prints_a_line_for_each_stage_and_only_the_errors(project):
     project.write("output", NOISY_BUILD)
     project.write("Makefile", 'packages nginx-module products:\n\t@cat output; test "$$BROKEN" != $@\n')
