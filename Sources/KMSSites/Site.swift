@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import KMSAdmin
+import KMSChains
 import KMSNginx
 
 /// A certificate of this machine, with its key and with whatever keeps it current.
@@ -72,6 +73,21 @@ package struct Site {
 
     var entry: SiteList.Entry? {
         if case .adopted(let entry) = origin { entry } else { nil }
+    }
+
+    /// The edits that replaced the operator's certificate files by kmsctl's. Sync watches their sources.
+    var originalEdits: [SiteList.Edit] {
+        (entry?.edits ?? []).filter { !$0.isOfKey && $0.target == certificateFile.fileName }
+    }
+
+    /// Whether certificates come from its original file too, so that the stored chain can be outdated or missing.
+    var followsOnlyNewerChains: Bool { entry.map { $0.renewal == nil && !$0.needsStoredChain } ?? false }
+
+    /// Whether its certificate came from the operator's file, and not from a store.
+    package var servesOriginal: Bool {
+        guard hasCombinedFile else { return true }
+        guard let adopted = entry?.certificate, !isRenewedBySync else { return false }
+        return (try? CertificateChain(file: certificateFile))?.fingerprint == adopted
     }
 
     var renewal: SiteRenewal? {

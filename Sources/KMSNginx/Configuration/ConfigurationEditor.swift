@@ -26,7 +26,8 @@ package struct ConfigurationEditor {
         let before = (contents[next.file] ?? [])[..<next.start].reversed()
         let indentation = before.prefix(while: " \t".utf8.contains)
         let ending = ["\r\n", "\n"].first { before.dropFirst(indentation.count).starts(with: $0.utf8.reversed()) }
-        let separator: [UInt8] = ending.map { Array($0.utf8) + indentation.reversed() } ?? Array(" ".utf8)
+        let firstLineEnding = before.count == indentation.count ? "\n" : nil
+        let separator: [UInt8] = (ending ?? firstLineEnding).map { Array($0.utf8) + indentation.reversed() } ?? [0x20]
         changes[next.file, default: [:]][next.start..<next.start] = text.utf8 + separator
     }
 

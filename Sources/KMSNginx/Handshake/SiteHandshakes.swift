@@ -30,14 +30,31 @@ package struct SiteHandshakes {
     /// Repeats them with the changed configuration, and fails at the first that no longer works.
     package mutating func verify(_ nginx: LocalNginx) throws { try run(nginx.reread(), required: passed) }
 
+    /// The blocks in which a client can select RSA key exchange, while they still have their key files.
+    package static func acceptingRSAKeyExchange(_ nginx: LocalNginx, blocks: Set<Int>) -> Set<Int> {
+        let found = sites(of: nginx, blocks).filter { _, site in
+            site.certificates.contains { path in
+                guard let chain = try? CertificateChain(file: path), chain.isRSA, var probe = site.probe(for: chain)
+                else { return false }
+                probe.isLimitedToTLS12 = true
+                probe.ciphers = "kRSA"
+                return Served(chain, at: probe, nginx.control).cause == nil
+            }
+        }
+        return Set(found.map(\.block))
+    }
+
+    private static func sites(of nginx: LocalNginx, _ blocks: Set<Int>) -> [(block: Int, site: NginxSite)] {
+        let servers = nginx.configuration.serverOrdinals
+        return nginx.configuration.sites.compactMap { site in
+            servers[site.block].flatMap { blocks.contains($0) ? ($0, site) : nil }
+        }
+    }
+
     private mutating func run(_ nginx: LocalNginx, required: Set<Attempt>) throws {
         passed = []
         failures = []
-        let servers = nginx.configuration.serverOrdinals
-        let sites = nginx.configuration.sites.compactMap { site in
-            servers[site.block].flatMap { blocks.contains($0) ? ($0, site) : nil }
-        }
-        try Progress.each(sites, "testing handshakes") { block, site in
+        try Progress.each(Self.sites(of: nginx, blocks), "testing handshakes") { block, site in
             for (position, path) in site.certificates.enumerated() {
                 guard let chain = try? CertificateChain(file: path), var probe = site.probe(for: chain) else {
                     continue

@@ -25,6 +25,8 @@ package struct TLSProbe: Hashable {
     package let serverName: String?
     var usesProxyProtocol: Bool = false
     package var isLimitedToTLS12: Bool = false
+    /// The TLS 1.2 ciphers to offer; nil for OpenSSL's default.
+    var ciphers: String?
 
     package init(_ address: SocketAddress, serverName: String?) {
         (self.address, self.serverName) = (address, serverName)
@@ -55,6 +57,7 @@ package struct TLSProbe: Hashable {
         defer { SSL_free(ssl) }
         SSL_set_fd(ssl, socket)
         if isLimitedToTLS12 { SSL_ctrl(ssl, SSL_CTRL_SET_MAX_PROTO_VERSION, Int(TLS1_2_VERSION), nil) }
+        if let ciphers, SSL_set_cipher_list(ssl, ciphers) != 1 { throw Failure(reason: "OpenSSL lacks these ciphers") }
         for case (let option, let value?) in [
             (SSL_CTRL_SET_TLSEXT_HOSTNAME, serverName), (SSL_CTRL_SET_SIGALGS_LIST, algorithms),
         ] {

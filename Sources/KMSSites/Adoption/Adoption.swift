@@ -24,20 +24,26 @@ package final class Adoption: SiteChange {
     private let repair: SiteRepair
     private var list: SiteList
     private var plan: AdoptionPlan
+    private let rules: CertificateRules
+    /// The NGINX module, if nginx.conf must load it.
+    private var module: String?
 
     /// CAs limit the number of orders.
     private static var maxTestOrders: Int { 10 }
 
     private var settings: ModuleSettings? { repair.settings == nil ? access.settings : nil }
     private var renewed: [SiteList.Entry] { plan.items.map(\.site).filter { $0.renewal != nil } }
+    private var blocks: Set<Int> { Set(plan.items.flatMap(\.members).map(\.use.server)) }
+    private var newFiles: SiteFiles { SiteFiles(nginx, list, stateDirectory: renewed.first?.renewal?.stateDirectory) }
 
     package init(_ nginx: LocalNginx, _ access: ServerAccess, options: AdoptionOptions) throws {
         (self.nginx, self.access, self.options, list) = (nginx, access, options, try SiteList(nginx))
+        rules = try CertificateRules()
         importer = try KeyImporter(access)
         plan = try AdoptionPlan(nginx, list, slot: access.slot.label, options: options)
         repair = try SiteRepair(nginx, access, importer, options, besides: plan.items)
         plan.leave(repair.hosts)
-        var files = SiteFiles(nginx, list)
+        var files = newFiles
         try eachItem("looking up keys") { item in
             let existing = try importer.existing(item)?.name
             if existing == nil { _ = try access.importing.get() }
@@ -45,12 +51,9 @@ package final class Adoption: SiteChange {
             var details = [
                 existing.map { "Use the key \"\($0)\" in the KMS." } ?? "Import the key as \"\(item.site.key)\"."
             ]
-            details += try files.add(&preview, reference: "")
-            if let renewal = item.site.renewal {
-                details.append("Renew \(item.members[0].pair.chain.names.text) at \(renewal.server).")
-            }
-            details += item.clients.map { "Take over from \($0.name): rename \($0.file)." }
-            if let reason = item.noRenewal { details.append("No renewal. \(reason)") }
+            details += try files.add(&preview, reference: "", rules: rules)
+            details += item.renewal.details
+            if let obstacle = item.renewal.obstacle { details.append("No renewal. \(obstacle.sentence)") }
             report.sites.append(
                 .init(site: item.title, state: .planned, key: existing ?? item.site.key, details: details))
         }
@@ -76,8 +79,13 @@ package final class Adoption: SiteChange {
             "The KMS is \(access.endpoint)\(access.file.map { ", and this server is \"\($0.name)\"" } ?? ""). Full handshakes will need it."
         )
         if let settings { report.notes.append(settings.description) }
-        if plan.items.contains(where: { $0.members[0].pair.chain.isRSA }) {
-            report.notes.append("Old clients that have only RSA key exchange will no longer connect.")
+        if let module { report.notes.append("\(nginx.path) gets the line `load_module \(module);`.") }
+        let withRSAKeyExchange = SiteHandshakes.acceptingRSAKeyExchange(nginx, blocks: blocks)
+        let endangered = plan.items.filter { $0.members.contains { withRSAKeyExchange.contains($0.use.server) } }
+        if !endangered.isEmpty {
+            report.notes.append(
+                "RSA key exchange fails with a key in the KMS, even for a client that also offers ECDHE. Add :!kRSA to the ssl_ciphers of \(Output.firstFew(endangered.map(\.title)))."
+            )
         }
         if !renewed.isEmpty { report.notes.append("By continuing, you accept the CA's terms of service.") }
     }
@@ -86,15 +94,16 @@ package final class Adoption: SiteChange {
         let repaired = try repair.apply(slot: access.slot.label)
         failure = repaired.failure ?? failure
         list = try SiteList(nginx)
-        var files = SiteFiles(nginx, list)
+        var files = newFiles
         try eachItem("importing keys") { item in
             let key = try importer.key(for: item)
             guard let reference = try access.signing.get().view(key).reference() else {
                 throw CommandFailure.keyMismatch
             }
             if item.site.files.isEmpty { item.site.key = key.originalName }
-            _ = try files.add(&item, reference: reference)
+            _ = try files.add(&item, reference: reference, rules: rules)
         }
+        if let module { files.load(module: module) }
         var verified: Set<Int> = []
         do {
             if !plan.items.isEmpty { try Transaction.run(nginx) { verified = try install(files, in: $0) } }
@@ -123,7 +132,7 @@ package final class Adoption: SiteChange {
             }
         }
         guard
-            (plan.items.isEmpty && plan.finished.isEmpty && !repair.hasSites)
+            (plan.items.isEmpty && plan.finished.isEmpty && plan.excepted.isEmpty && !repair.hasSites)
                 || (!options.sites.isEmpty && !plan.skipped.isEmpty)
         else { return }
         guard let last = plan.skipped.last else {
@@ -144,14 +153,7 @@ package final class Adoption: SiteChange {
                 .input, "NGINX is not running, so no handshake can verify the change",
                 remedy: "Start it. kmsctl finds it by \(configuration.pidFile).")
         }
-        guard
-            nginx.program?.hasStaticModule == true || !configuration.kmsModules.isEmpty
-                || !configuration.values(of: "ssl_engine").isEmpty || OwnProvider.configured != nil
-        else {
-            throw CommandFailure(
-                .input, "\(nginx.path) does not load the NGINX module, which reads key references",
-                remedy: "Install kms-nginx, and start nginx.conf with `include /etc/nginx/modules-enabled/*.conf;`.")
-        }
+        module = try missingModule()
         guard !nginx.directory.contains(where: "$*?[".contains) else {
             throw CommandFailure(
                 .input, "NGINX would read \(nginx.directory) as a variable or a pattern",
@@ -163,9 +165,27 @@ package final class Adoption: SiteChange {
         try Lego(state: renewal.stateDirectory, options: LegoOptions(renewal.legoOptions)).checkReady()
     }
 
+    /// Returns nil if NGINX can read key references already.
+    private func missingModule() throws -> String? {
+        let configuration = nginx.configuration
+        let readsReferences =
+            nginx.program?.hasStaticModule == true || !configuration.kmsModules.isEmpty
+            || !configuration.values(of: "ssl_engine").isEmpty || OwnProvider.configured != nil
+        guard !readsReferences else { return nil }
+        if let installed = nginx.program?.installedModule { return installed }
+        throw CommandFailure(
+            .input, "the NGINX module, which reads key references, is not installed",
+            remedy:
+                "Install kms-nginx. For an NGINX from another source, build the module as install.md says, and copy it to \(nginx.program?.moduleDirectory ?? "its modules")."
+        )
+    }
+
     /// Returns the `server` blocks that a handshake has verified.
     private func install(_ files: SiteFiles, in transaction: Transaction) throws -> Set<Int> {
-        var handshakes = SiteHandshakes(nginx, blocks: Set(plan.items.flatMap(\.members).map(\.use.server)))
+        var handshakes = SiteHandshakes(nginx, blocks: blocks)
+        let enablesTimer = options.usesTimer && SyncTimer.isAvailable(for: nginx)
+        for index in plan.items.indices { plan.items[index].site.usesTimer = enablesTimer }
+        list.addedModule = module ?? list.addedModule
         let names = Set(plan.items.map(\.site.name))
         list.sites = list.sites.filter { !names.contains($0.name) } + plan.items.map(\.site)
         list.editedFiles = (list.editedFiles + files.editor.files.map(\.realPath)).unique
@@ -176,12 +196,17 @@ package final class Adoption: SiteChange {
         try Progress.each(files.contents.sorted { $0.key < $1.key }, "writing key references") {
             try transaction.write($0.value, to: $0.key)
         }
-        if case .failed(let output)? = nginx.program?.test(files.pairs, of: nginx.configuration) {
+        if case .failed(let output)? = nginx.program?.test(files.pairs, of: nginx.configuration, loading: module) {
             throw CommandFailure(
                 .input, "NGINX cannot load the key references: \(output)", remedy: "Check that kms-nginx is installed.")
         }
-        if !renewed.isEmpty { try HTTPChallenge(nginx).directories.forEach(transaction.makeDirectory) }
-        if !renewed.isEmpty, options.usesTimer {
+        if files.contents[files.challenge.file] != nil {
+            try files.challenge.directories.forEach(transaction.makeDirectory)
+        }
+        for item in plan.items {
+            if let renewal = item.site.renewal { try item.renewal.account?.install(for: renewal, in: transaction) }
+        }
+        if enablesTimer {
             if !SyncTimer.isEnabled() { transaction.onFailure { try? SyncTimer.disable() } }
             try SyncTimer.enable()
         }
@@ -207,6 +232,7 @@ package final class Adoption: SiteChange {
         var servers: Set<String?> = []
         let byNovelty = Dictionary(grouping: renewed) { servers.insert($0.renewal?.server).inserted }
         let sites = ((byNovelty[true] ?? []) + (byNovelty[false] ?? [])).prefix(Self.maxTestOrders)
+        var failures: [(name: String, failure: CommandFailure)] = []
         try Progress.each(Array(sites), "testing renewals") { site in
             do {
                 let problem = try renewer.withRenewal(of: Site(site, nginx), isTest: true, connect: access.signing.get)
@@ -218,12 +244,21 @@ package final class Adoption: SiteChange {
                     throw CommandFailure(
                         .issuance, problem.message, remedy: "Specify the site's own CA with --acme-server.")
                 }
-            } catch var failure as CommandFailure {
-                failure.message = "the test renewal of \(site.hosts.first ?? site.name) failed: \(failure.message)"
-                failure.remedy = (failure.remedy.map { $0 + " " } ?? "") + "To adopt only other sites, use --site."
-                throw failure
+            } catch var failure as CommandFailure where !failure.endsRun {
+                let item = plan.items.first { $0.site.name == site.name }
+                let name = item?.members[0].use.title ?? site.name
+                failure.message = "the test renewal of \(name) failed: \(failure.message)"
+                failures.append((name, failure))
             }
         }
+        guard var last = failures.last?.failure else { return }
+        for (_, failure) in failures.dropLast() { Output.note(failure.message) }
+        if failures.count < plan.items.count {
+            let exceptions = failures.map { "--except " + $0.name.shellWord }.joined(separator: " ")
+            last.remedy = [last.remedy, "To adopt the other sites, add: \(exceptions)"].compactMap(\.self).joined(
+                separator: " ")
+        }
+        throw last
     }
 
     private var untouched: [SiteReport.Entry] {
@@ -231,6 +266,7 @@ package final class Adoption: SiteChange {
             .init(site: $0, state: .unchanged, details: ["It already uses a key reference or an engine."])
         }
             + plan.skipped.map { .init(site: $0.site, state: .skipped, details: [$0.failure.sentence]) }
+            + plan.excepted.map { .init(site: $0, state: .skipped, details: ["--except leaves it as it is."]) }
     }
 
     private func summarize(verified: Set<Int>, others: [SiteReport.Entry]) {
@@ -241,20 +277,21 @@ package final class Adoption: SiteChange {
                 unverified.count < item.members.count
                 ? "The KMS signed a handshake with the key \"\(item.site.key)\"."
                 : "The key \"\(item.site.key)\" signs and NGINX has loaded it, but no local handshake reaches this site. Test it with a client."
-            report.sites.append(
-                .init(
-                    site: item.title, state: .adopted, key: item.site.key,
-                    details: [proof] + (item.site.renewal == nil ? ["kmsctl does not renew its certificate."] : [])))
+            var details = [proof]
+            if item.site.renewal == nil { details.append("kmsctl does not renew its certificate.") }
+            if item.renewal.hasUnknownClient { details.append(RenewalPlanner.unknownClientAdvice) }
+            report.sites.append(.init(site: item.title, state: .adopted, key: item.site.key, details: details))
         }
         report.sites += others + untouched
-        if !renewed.isEmpty {
-            let tested =
-                "A test renewal succeeded for \(min(renewed.count, Self.maxTestOrders)) of \(renewed.count) certificates. "
+        let tested =
+            "A test renewal succeeded for \(min(renewed.count, Self.maxTestOrders)) of \(renewed.count) certificates. "
+        let cron = "Run `\(SyncTimer.command(for: nginx))` every five minutes."
+        let hasTimer = plan.items.first?.site.usesTimer == true
+        if !renewed.isEmpty { report.notes.append(tested + (hasTimer ? "\(SyncTimer.name) renews them." : cron)) }
+        if renewed.count < plan.items.count {
             report.notes.append(
-                tested
-                    + (options.usesTimer
-                        ? "\(SyncTimer.name) renews them."
-                        : "Run `\(SyncTimer.command(for: nginx))` every five minutes."))
+                "NGINX no longer reads the original certificate files. Sync deploys a new certificate from them. "
+                    + (hasTimer ? "\(SyncTimer.name) runs it." : cron))
         }
         let keyFiles = list.sites.flatMap(\.edits).filter { $0.digest != nil }.map(\.source).unique.filter(
             PrivateFile.exists)
@@ -264,11 +301,12 @@ package final class Adoption: SiteChange {
                 "  Once the KMS has a backup, run `kmsctl nginx delete-key-files`. Until then, `kmsctl nginx adopt --undo` works."
             )
         }
-        guard let site = renewed.first ?? plan.items.first?.site else { return }
+        let fromDisk = plan.items.filter { $0.members.contains { $0.pair.key.content != nil } }.map(\.site)
+        guard let site = fromDisk.first(where: { $0.renewal != nil }) ?? fromDisk.first else { return }
         report.notes.append(
             "Replace each key with a new one, because it has been on a disk. As the administrator, run: kmsctl key rotate \(site.key.shellWord)"
         )
-        let otherKeys = plan.items.map(\.site.key).unique.filter { $0 != site.key }
+        let otherKeys = fromDisk.map(\.key).unique.filter { $0 != site.key }
         if !otherKeys.isEmpty { report.notes.append("  Repeat that for \(Output.firstFew(otherKeys)).") }
         report.notes.append(
             site.renewal == nil

@@ -27,12 +27,17 @@ struct KeySurvey {
     struct Use {
         /// The position among the `server` blocks.
         let server: Int
+        let block: NginxConfiguration.Block
         let directive: NginxDirective
         let serverNames: [String]
         /// Nil if the directive names a key in a KMS by its label.
         var pair: Result<Pair, CommandFailure>?
 
         var title: String { serverNames.first ?? (try? pair?.get().chain.names.first?.text) ?? directive.file }
+        /// The names by which the operator selects it.
+        var names: [String] {
+            serverNames.isEmpty ? [title] + ((try? pair?.get().chain.names.map(\.text)) ?? []) : serverNames
+        }
     }
 
     private(set) var uses: [Use] = []
@@ -47,11 +52,8 @@ struct KeySurvey {
         var failures: [NginxDirective: CommandFailure] = [:]
         Progress.each(Array(nginx.servers().enumerated()), "reading server blocks") { server, index in
             let block = nginx.blocks[index]
-            let names = (block.directives["server_name"] ?? []).joined().filter { !["", "_"].contains($0) }
             for directive in nginx.directives("ssl_certificate_key", in: block) {
-                var use = Use(
-                    server: server, directive: directive,
-                    serverNames: names.map { String($0.lowercased().trimmingPrefix(".")) })
+                var use = Use(server: server, block: block, directive: directive, serverNames: block.serverNames)
                 do { use.pair = try pair(directive, in: block).map { .success($0) } } catch {
                     failures[directive] = CommandFailure(error)
                 }

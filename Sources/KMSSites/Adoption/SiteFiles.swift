@@ -15,47 +15,64 @@ struct SiteFiles {
     private(set) var pairs: [(key: String, certificate: String)] = []
 
     private let nginx: LocalNginx
-    private let challenge: HTTPChallenge
+    let challenge: HTTPChallenge
     private let earlier: EditIndex
     private var edited: Set<NginxDirective> = []
     private var digests: [String: String?] = [:]
 
-    init(_ nginx: LocalNginx, _ list: SiteList) {
-        (self.nginx, challenge, earlier) = (nginx, HTTPChallenge(nginx), EditIndex(list.sites, nginx))
+    init(_ nginx: LocalNginx, _ list: SiteList, stateDirectory: String? = nil) {
+        self.nginx = nginx
+        challenge = HTTPChallenge(nginx, stateDirectory: stateDirectory)
+        earlier = EditIndex(list.sites, nginx)
         editor = ConfigurationEditor(nginx.configuration.contents)
     }
 
     /// Records files and edits in the item's site, and returns a line for each edit.
-    mutating func add(_ item: inout AdoptionPlan.Item, reference: String) throws -> [String] {
-        let isCombined = item.site.hasCombinedFile
-        let keyFile = item.site.keyFile
-        let chain = isCombined ? try item.members[0].pair.chain.pem() : []
-        var new = [keyFile: Array(reference.utf8) + chain]
-        if item.site.renewal != nil { new[item.site.chainFile] = chain }
+    mutating func add(_ item: inout AdoptionPlan.Item, reference: String, rules: CertificateRules) throws -> [String] {
+        let keyFile = item.isCombined ? item.site.combinedFile : item.site.keyFile
+        // Sync would leave out an expired cross-certificate, and reload for that.
+        let chain = Replacement(of: nil, by: item.members[0].pair.chain, rules: rules).chain
+        var new = [keyFile: Array(reference.utf8) + (item.isCombined ? try chain.pem() : [])]
+        if item.site.renewal != nil { new[item.site.chainFile] = try chain.pem() }
         var lines: [String?] = []
+        var certificateFile = keyFile
         for (use, pair) in item.members {
-            lines.append(try point(use.directive, to: keyFile, &item.site))
-            let source = nginx.configuration.resolve(pair.certificate.value)
-            if isCombined {
-                lines.append(try point(pair.certificate, to: keyFile, &item.site))
-            } else if try digest(ofKeyFile: source) != nil {
-                // NGINX must stop using this file, so that the key in it can be deleted.
-                let name = "\(item.site.name).\(pair.chain.fingerprint.prefix(8)).crt"
-                new[name] = try KeyFileInput.authorities(source)
-                lines.append(try point(pair.certificate, to: name, &item.site))
+            if !item.isCombined {
+                let isCopied = nginx.owns(pair.certificate.value)
+                let copy = "\(item.site.name).\(pair.chain.fingerprint.prefix(8)).crt"
+                certificateFile = isCopied ? pair.certificate.value.fileName : copy
+                new[certificateFile] = try pair.chain.pem()
             }
+            lines.append(try point(use.directive, to: keyFile, &item.site))
+            lines.append(try point(pair.certificate, to: certificateFile, &item.site))
         }
         // An existing file may have a renewed certificate.
         for (name, content) in new where !PrivateFile.exists(path(name)) { contents[path(name)] = content }
-        item.site.files = (item.site.files + new.keys.sorted()).unique
-        pairs.append((path(keyFile), isCombined ? path(keyFile) : item.members[0].pair.certificate.value))
-        if item.site.renewal?.httpPort != nil { contents[challenge.file] = Array(challenge.snippet.utf8) }
-        for server in challenge.servers(for: item.site).sorted() where !challenge.isIncluded(in: server) {
-            guard let first = nginx.configuration.blocks[server].first else { continue }
-            editor.insert(challenge.directive, before: first)
-            lines.append("\(first.file): add \(challenge.directive)")
+        let installed = item.isCombined && item.site.renewal == nil ? try? CertificateChain(file: path(keyFile)) : nil
+        if let installed, chain.supersedes(installed) {
+            contents[path(keyFile)] = new[keyFile]
+            item.site.certificate = chain.fingerprint
         }
-        return lines.compactMap(\.self).unique
+        item.site.files = (item.site.files + new.keys.sorted()).unique
+        pairs.append((path(keyFile), path(certificateFile)))
+        return (lines.compactMap(\.self) + includeChallenges(of: item)).unique
+    }
+
+    private mutating func includeChallenges(of item: AdoptionPlan.Item) -> [String] {
+        guard item.site.renewal?.httpPort != nil else { return [] }
+        contents[challenge.file] = Array(challenge.snippet.utf8)
+        let servers = challenge.servers(for: item.site).union(challenge.tlsServers(with: item.members.map(\.use)))
+        return servers.sorted().filter { !challenge.isIncluded(in: $0) }.compactMap { server in
+            guard let first = nginx.configuration.blocks[server].first else { return nil }
+            editor.insert(challenge.directive, before: first)
+            return "\(first.file): add \(challenge.directive)"
+        }
+    }
+
+    /// NGINX takes `load_module` only before its blocks.
+    mutating func load(module path: String) {
+        guard let first = nginx.configuration.directives.first else { return }
+        editor.insert("load_module \(NginxDirective.quoted(path));", before: first)
     }
 
     /// Points the blocks of a site that has only a key reference at one file with reference and chain.
@@ -95,11 +112,14 @@ struct SiteFiles {
         guard source != path(name), edited.insert(directive).inserted else { return nil }
         // If the directive names one of kmsctl's files, an undo still restores the operator's own.
         let first = earlier.edit(of: directive)
-        site.edits.append(
-            SiteList.Edit(
-                file: directive.file.realPath, directive: directive.name, ordinal: directive.ordinal, target: name,
-                original: first?.original ?? editor.argument(of: directive), source: first?.source ?? source,
-                digest: try first?.digest ?? digest(ofKeyFile: source)))
+        var edit = SiteList.Edit(
+            file: directive.file.realPath, directive: directive.name, ordinal: directive.ordinal, target: name,
+            original: first?.original ?? editor.argument(of: directive), source: first?.source ?? source,
+            digest: try first?.digest ?? digest(ofKeyFile: source))
+        if !edit.isOfKey {
+            edit.certificateDigest = first == nil ? Self.digest(ofFile: source) : first?.certificateDigest
+        }
+        site.edits.append(edit)
         editor.setArgument(of: directive, to: NginxDirective.quoted(path(name)))
         return "\(directive.file): \(directive.name) \(directive.value) -> \(path(name))"
     }
@@ -113,9 +133,14 @@ struct SiteFiles {
 
     /// Returns nil if the file has no private key.
     static func digest(ofKeyFile path: String) throws -> String? {
-        guard KeyFileKind.isIrreplaceable(path), var file = try? GivenFile(path: path) else { return nil }
+        KeyFileKind.isIrreplaceable(path) ? digest(ofFile: path) : nil
+    }
+
+    /// Returns nil if the file cannot be read.
+    static func digest(ofFile path: String) -> String? {
+        guard var file = try? GivenFile(path: path) else { return nil }
         defer { file.bytes.withUnsafeMutableBytes { Secret.wipe($0) } }
-        return try file.bytes.sha256
+        return try? file.bytes.sha256
     }
 }
 
@@ -127,7 +152,7 @@ struct EditIndex {
     init(_ sites: [SiteList.Entry], _ nginx: LocalNginx) {
         self.nginx = nginx
         for edit in sites.flatMap(\.edits) {
-            let place = ["\(nginx.directory)/\(edit.target)", edit.directive, edit.file, "\(edit.ordinal)"]
+            let place = [nginx.file(edit.target), edit.directive, edit.file, "\(edit.ordinal)"]
             for length in 2...4 { edits[Array(place.prefix(length))] = edit }
         }
     }

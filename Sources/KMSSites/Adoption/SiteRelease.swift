@@ -30,6 +30,7 @@ package final class SiteRelease: SiteChange {
     private var servers: Set<Int> = []
 
     private var needsChallenge: Bool { rest.sites.contains { $0.renewal != nil } }
+    private var files: Set<String> { Set(sites.flatMap(\.files).map(nginx.file)) }
 
     package init(_ nginx: LocalNginx, sites names: [String], for purpose: Purpose) throws {
         let (list, configuration) = (try SiteList(nginx), nginx.configuration)
@@ -47,6 +48,7 @@ package final class SiteRelease: SiteChange {
         editor = ConfigurationEditor(contents)
         try restore(directives)
         removeChallenges(among: directives)
+        removeModuleLine()
         let warnings = purpose == .undo ? try checkCertificates(Inventory(nginx, list).sites, chosen) : []
         report.sites = sites.map { site in
             let files = ["Delete \(site.files.joined(separator: ", ")) in \(nginx.directory)."]
@@ -69,7 +71,7 @@ package final class SiteRelease: SiteChange {
 
     private func restore(_ directives: [NginxDirective]) throws {
         let (index, configuration) = (EditIndex(sites, nginx), nginx.configuration)
-        let files = Set(sites.flatMap(\.files).map { "\(nginx.directory)/\($0)" })
+        let files = self.files
         for directive in directives
         where directive.name.contains("ssl_") && files.contains(configuration.resolve(directive.value).realPath) {
             let edit = index.edit(of: directive)
@@ -110,7 +112,7 @@ package final class SiteRelease: SiteChange {
                             ? "Copy the certificates from \(site.certificateFile) into it."
                             : "Put a new key and its certificate into the site's original files.")
                 }
-                if !hasSameKey {
+                if !hasSameKey, try old.publicKeyInfo.sha256 == entry.publicKey {
                     warnings.append("Warning: \(site.title) returns to a key that a rotation has replaced.")
                 }
             }
@@ -136,7 +138,7 @@ package final class SiteRelease: SiteChange {
                 remedy: "Restore it from a backup. The KMS does not export the key.")
         }
         guard edit.directive == "ssl_certificate", let old = try? CertificateChain(file: edit.source),
-            let current = try? CertificateChain(file: "\(nginx.directory)/\(edit.target)"),
+            let current = try? CertificateChain(file: nginx.file(edit.target)),
             old.der != current.der,
             old.expiry < Timestamp.now.seconds || !current.names.notCovered(by: old.names).isEmpty
         else { return }
@@ -144,18 +146,36 @@ package final class SiteRelease: SiteChange {
             .input,
             "\(edit.source) \(old.expiry < Timestamp.now.seconds ? "has expired" : "lacks " + current.names.notCovered(by: old.names).text), so nothing was changed",
             remedy: old.publicKeyInfo == current.publicKeyInfo
-                ? "Copy the certificates from \(nginx.directory)/\(edit.target) into it."
+                ? "Copy the certificates from \(nginx.file(edit.target)) into it."
                 : "Put a valid certificate for the old key there.")
     }
 
     private func removeChallenges(among directives: [NginxDirective]) {
         let configuration = nginx.configuration
-        let unneeded = Set(sites.flatMap(challenge.servers)).subtracting(rest.sites.flatMap(challenge.servers)).filter(
-            challenge.isIncluded)
+        func servers(of sites: [SiteList.Entry]) -> Set<Int> {
+            let answered = sites.filter { $0.renewal?.httpPort != nil }
+            let files = Set(answered.map { nginx.file($0.keyFile) })
+            return Set(answered.flatMap(challenge.servers)).union(challenge.tlsServers(using: files))
+        }
+        let unneeded = servers(of: sites).subtracting(servers(of: rest.sites)).filter(challenge.isIncluded)
         let candidates =
             needsChallenge
             ? unneeded.flatMap { configuration.directives("include", in: configuration.blocks[$0]) } : directives
         for directive in candidates where directive.words == ["include", challenge.file] { editor.remove(directive) }
+    }
+
+    /// The line stays while any key needs it.
+    private func removeModuleLine() {
+        let configuration = nginx.configuration
+        guard let module = rest.addedModule, rest.sites.isEmpty else { return }
+        let files = self.files
+        let isNeeded = configuration.keys.contains {
+            !files.contains(configuration.resolve($0).realPath) && KeySource($0, in: configuration).isInKMS != false
+        }
+        guard !isNeeded else { return }
+        for directive in configuration.directives where directive.words == ["load_module", module] {
+            editor.remove(directive)
+        }
     }
 
     package func apply() throws {
@@ -170,7 +190,7 @@ package final class SiteRelease: SiteChange {
             }
         }
         let kept = purpose == .undo ? try keepChains() : []
-        try deleteFiles()
+        let remaining = try deleteFiles()
         report = SiteReport(
             sites: sites.map {
                 .init(site: Output.firstFew($0.hosts), state: purpose == .undo ? .restored : .removed, key: $0.key)
@@ -178,7 +198,6 @@ package final class SiteRelease: SiteChange {
         report.notes = kept
         if !nginx.isRunning { report.notes.append("NGINX is not running. Start it.") }
         // An outdated sites.json can lack a file that NGINX uses.
-        let remaining = try Inventory(nginx.reread()).sites
         let others = Set(rest.sites.map(\.key) + remaining.compactMap(\.key))
         for key in sites.map(\.key).unique where others.contains(key) {
             report.notes.append("NGINX still uses the key \"\(key)\". See `kmsctl nginx status`.")
@@ -196,31 +215,33 @@ package final class SiteRelease: SiteChange {
         }
     }
 
-    /// The list is last, so that an interrupted run can be repeated.
-    private func deleteFiles() throws {
+    /// Returns the remaining sites. The list is last, so that an interrupted run can be repeated.
+    private func deleteFiles() throws -> [Site] {
         let current = try nginx.reread()
-        let remaining = try Inventory(current, rest).sites.filter(\.isManaged)
+        let backups = sites.flatMap(\.files).map { Transaction.backup(of: nginx.file($0)) }
+        let own = files.sorted() + backups + (needsChallenge ? [] : [challenge.file])
+        for file in own where KeyFileKind.isIrreplaceable(file) {
+            throw CommandFailure(
+                .input, "\(file) holds a private key, and was not deleted",
+                remedy: "Move it away, and repeat the command.")
+        }
+        try Transaction.remove(own, from: current)
+        let all = try Inventory(current, rest).sites
+        let remaining = all.filter(\.isManaged)
+        let needsTimer = remaining.contains { ($0.hasCombinedFile && !$0.hasOwnTimer) || $0.entry?.usesTimer == true }
+        if !needsTimer, !needsChallenge, nginx.isDefault, SyncTimer.isEnabled() { try SyncTimer.disable() }
         var state = SyncState(current)
-        if !remaining.contains(where: { $0.hasCombinedFile && !$0.hasOwnTimer }), !needsChallenge, nginx.isDefault,
-            SyncTimer.isEnabled()
-        {
-            try SyncTimer.disable()
-        }
         try state.save(remaining, current)
-        for site in sites {
-            if site.renewal != nil { try Site(site, nginx).renewalState.forget() }
-            for name in site.files + [Transaction.backup(of: site.keyFile)] {
-                _ = try PrivateFile.remove("\(nginx.directory)/\(name)")
-            }
+        for site in sites where site.renewal != nil { try Site(site, nginx).renewalState.forget() }
+        if !needsChallenge { for directory in challenge.directories.reversed() { rmdir(directory) } }
+        guard rest.sites.isEmpty else {
+            try Transaction.run(current) { try rest.save(nginx, in: $0) }
+            return all
         }
-        if !needsChallenge {
-            unlink(challenge.file)
-            for directory in challenge.directories.reversed() { rmdir(directory) }
-        }
-        guard rest.sites.isEmpty else { return try Transaction.run(current) { try rest.save(nginx, in: $0) } }
         if purpose == .undo, let connection = rest.connection { try disconnect(connection, current) }
         unlink(SiteList.path(nginx))
         rmdir(nginx.directory)
+        return all
     }
 
     /// Reverts the module's configuration, unless the operator has changed those lines or NGINX still has a key in the KMS.

@@ -40,9 +40,11 @@ final class SiteRepair {
         let adoptedFiles = Set(
             items.flatMap(\.members).map { nginx.configuration.resolve($0.use.directive.value).realPath })
         let wanted = Set(options.sites.map { $0.lowercased() })
+        let exceptions = Set(options.exceptions.map { $0.lowercased() })
         let sites = observer.inventory.sites.filter { site in
             if case .configuration(let source) = site.origin, source.isInKMS != true { return false }
-            let isChosen = wanted.isEmpty || site.hosts.contains(where: wanted.contains)
+            let isWanted = wanted.isEmpty || site.hosts.contains(where: wanted.contains)
+            let isChosen = isWanted && !site.hosts.contains(where: exceptions.contains)
             let isAdoptedNow = adoptedNames.contains(site.name) || adoptedFiles.contains(site.keyFile)
             let isInUse = observer.inventory.uses.keyFiles.contains(site.keyFile)
             return isChosen && isInUse && !isAdoptedNow && site.slot ?? access.slot.label == access.slot.label
@@ -53,9 +55,11 @@ final class SiteRepair {
         }
         let comesFirst = items.isEmpty || sites.contains(where: \.isManaged) || access.settings?.isReplacement == true
         settings = comesFirst ? access.settings : nil
-        let wantsTimer = options.usesTimer && sites.contains { $0.isRenewedBySync && $0.renewal?.usesTimer != false }
+        let hadTimer = sites.contains {
+            $0.isRenewedBySync ? $0.renewal?.usesTimer != false : $0.entry?.usesTimer == true
+        }
         needsTimer =
-            wantsTimer && !Timers().isRunning(SyncTimer.name) && (try? SyncTimer.checkAvailable(for: nginx)) != nil
+            options.usesTimer && hadTimer && !Timers().isRunning(SyncTimer.name) && SyncTimer.isAvailable(for: nginx)
         lostKeys = statuses.compactMap(Self.lostKey)
         try refuseForeignFile(access.file)
     }
@@ -171,10 +175,12 @@ final class SiteRepair {
         let unrecorded = statuses.filter { lacksOnlyRecord($0.site) && names.insert($0.site.name).inserted }
         for status in unrecorded {
             let site = status.site
+            let installed = status.observation.installed
             list.sites.append(
                 SiteList.Entry(
                     name: site.name, slot: slot, key: site.key ?? site.name,
-                    publicKey: try (status.observation.installed?.publicKeyInfo ?? []).sha256, hosts: site.hosts,
+                    publicKey: try (installed?.publicKeyInfo ?? []).sha256,
+                    certificate: site.hasCombinedFile ? installed?.fingerprint : nil, hosts: site.hosts,
                     files: [site.keyFile.fileName], isPending: false))
         }
         if let settings { list.connection = settings.record(after: list.connection) }

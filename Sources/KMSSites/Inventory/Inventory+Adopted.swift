@@ -2,6 +2,7 @@
 import CommandSupport
 import KMSAdmin
 import KMSNginx
+import KMSSupport
 
 extension Inventory {
     /// The entries of `sites.json`, also those that NGINX no longer uses.
@@ -56,11 +57,17 @@ extension Site {
         slot = entry.slot
         key = entry.key
         store = ChainStore(file: entry.renewal == nil ? nil : nginx.file(entry.chainFile))
-        renewer = entry.renewal.map(Renewer.sync) ?? (entry.hasCombinedFile ? .elsewhere : .unknown)
+        renewer = entry.renewal.map(Renewer.sync) ?? (entry.needsStoredChain ? .elsewhere : .unknown)
     }
 }
 
 extension LocalNginx {
     /// The path of a file in kmsctl's directory.
     func file(_ name: String) -> String { "\(directory)/\(name)" }
+
+    /// Whether a directive's argument names a file in kmsctl's directory.
+    func owns(_ argument: String) -> Bool { Path.parent(of: configuration.resolve(argument).realPath) == directory }
+
+    /// What a command needs to select this NGINX, with a leading space.
+    var option: String { isDefault ? "" : " --nginx-conf \(path.shellWord)" }
 }

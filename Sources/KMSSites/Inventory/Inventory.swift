@@ -13,6 +13,8 @@ package struct Inventory {
     package private(set) var renewedOnly: [Site] = []
     package let uses: CertificateUses
     let nginx: LocalNginx
+    /// Each `ssl_certificate_key` line, with the names of the blocks that use it.
+    private(set) var keyLines: [SiteList.Edit.Line: (directive: NginxDirective, names: [String])] = [:]
     private var files: Set<String> = []
 
     package init(_ nginx: LocalNginx) throws { try self.init(nginx, SiteList(nginx)) }
@@ -20,6 +22,13 @@ package struct Inventory {
     init(_ nginx: LocalNginx, _ list: SiteList) throws {
         self.nginx = nginx
         uses = CertificateUses(nginx.configuration)
+        for block in uses.sites.map({ nginx.configuration.blocks[$0.block] }) {
+            for directive in nginx.configuration.directives("ssl_certificate_key", in: block) {
+                let line = SiteList.Edit.Line(
+                    file: directive.file.realPath, directive: directive.name, ordinal: directive.ordinal)
+                keyLines[line, default: (directive, [])].names += block.serverNames
+            }
+        }
         let units = SiteUnits()
         add(adoptedSites(list))
         add(try Self.containerSites())
@@ -32,11 +41,8 @@ package struct Inventory {
 
     private mutating func add(_ found: [Site]) {
         for var site in found {
-            let serverNames = uses.sites(using: site.certificateFile).flatMap {
-                (nginx.configuration.blocks[$0.block].directives["server_name"] ?? []).joined()
-            }
-            let hosts = serverNames.map { String($0.lowercased().trimmingPrefix(".")) }.filter {
-                !["", "_"].contains($0)
+            let hosts = uses.sites(using: site.certificateFile).flatMap {
+                nginx.configuration.blocks[$0.block].serverNames
             }
             site.hosts = (hosts + site.hosts).unique
             sites.append(site)
@@ -66,5 +72,13 @@ extension [Site] {
         return try selected(by: names, what: what, hint: hint) { site in
             [site.name] + site.hosts + ((try? CertificateChain(file: site.certificateFile))?.names.map(\.text) ?? [])
         }
+    }
+}
+
+extension NginxConfiguration.Block {
+    /// Its server names as `--site` takes them, without the placeholders of a default server.
+    var serverNames: [String] {
+        let names = (directives["server_name"] ?? []).joined().map { String($0.lowercased().trimmingPrefix(".")) }
+        return names.filter { !["", "_"].contains($0) }
     }
 }

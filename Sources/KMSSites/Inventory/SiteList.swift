@@ -19,6 +19,8 @@ struct SiteList: Codable {
         let source: String
         /// The SHA-256 of the source, if that has a private key.
         let digest: String?
+        /// The SHA-256 of a certificate's source when kmsctl last took its chain. Earlier releases did not record it.
+        var certificateDigest: String?
 
         struct Line: Hashable {
             let file: String
@@ -30,14 +32,14 @@ struct SiteList: Codable {
         var isOfKey: Bool { directive == "ssl_certificate_key" }
     }
 
-    /// A key with a reference file, or a certificate that kmsctl renews.
+    /// A certificate with its key reference in one file, or a key with a reference file of its own.
     struct Entry: Codable {
         let name: String
         let slot: String
         var key: String
         /// A digest of the adopted public key.
         let publicKey: String
-        /// The fingerprint of the adopted certificate, if kmsctl renews it.
+        /// The fingerprint of the last certificate that came from the operator's file.
         var certificate: String?
         var hosts: [String] = []
         /// The names of its files in kmsctl's directory.
@@ -48,8 +50,12 @@ struct SiteList: Codable {
         var disabledFiles: [String] = []
         /// Whether an interrupted command has left it unverified.
         var isPending: Bool = true
+        /// Whether its adoption has enabled the timer.
+        var usesTimer: Bool?
 
-        /// Whether one file has key reference and chain. Otherwise the certificate file is the operator's.
+        /// Whether it got its combined file to follow the stored chain, and has no other source of certificates.
+        var needsStoredChain: Bool { hasCombinedFile && renewal == nil && certificate == nil }
+        /// Whether one file has key reference and chain.
         var hasCombinedFile: Bool { renewal != nil || files.contains(combinedFile) }
         var combinedFile: String { name + ".pem" }
         var keyFile: String { hasCombinedFile ? combinedFile : name + ".key" }
@@ -67,8 +73,10 @@ struct SiteList: Codable {
     var sites: [Entry] = []
     var editedFiles: [String] = []
     var connection: Connection?
+    /// The path in the `load_module` line that an adoption has added.
+    var addedModule: String?
 
-    static func path(_ nginx: LocalNginx) -> String { nginx.directory + "/sites.json" }
+    static func path(_ nginx: LocalNginx) -> String { nginx.file("sites.json") }
 
     init(_ nginx: LocalNginx) throws {
         let path = Self.path(nginx)

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import Glibc
 import KMSAdmin
 import KMSNginx
+import KMSSupport
 
 /// Answers the CA's HTTP challenges, and leaves every other request as it is.
 struct HTTPChallenge {
@@ -15,8 +18,12 @@ struct HTTPChallenge {
     private let nginx: LocalNginx
     private var listeners: [UInt16: [String: Listener]] = [:]
 
-    var file: String { nginx.directory + "/acme-challenge.inc" }
-    private var webroot: String { nginx.directory + "/webroot" }
+    /// The index of each `server` block of `http` that has a TLS listener, by its position among all `server` blocks.
+    private var tlsServers: [Int: Int] = [:]
+    private let webroot: String
+
+    var file: String { nginx.file(Self.fileName) }
+    private static var fileName: String { "acme-challenge.inc" }
     var directories: [String] { ["", "/.well-known", "/.well-known/acme-challenge"].map { webroot + $0 } }
     var directive: String { "include \(NginxDirective.quoted(file));" }
 
@@ -37,10 +44,20 @@ struct HTTPChallenge {
         """
     }
 
-    init(_ nginx: LocalNginx) {
+    /// - Parameter stateDirectory: for an adoption, which writes the snippet with a webroot beside that directory.
+    init(_ nginx: LocalNginx, stateDirectory: String? = nil) {
         self.nginx = nginx
+        let current = Self.installedWebroot(nginx)
+        // Earlier releases had it in kmsctl's directory, which hardening guides close to the workers.
+        let isOutdated = current.map(nginx.owns) ?? true
+        let new = isOutdated ? stateDirectory.map { Self.webroot(beside: $0, nginx) } : nil
+        webroot = new ?? current ?? nginx.file("webroot")
+        let ordinals = nginx.configuration.serverOrdinals
         for index in nginx.configuration.servers(in: ["http"]) {
             let directives = nginx.configuration.blocks[index].directives
+            if let ordinal = ordinals[index], directives["listen"]?.contains(where: { $0.contains("ssl") }) == true {
+                tlsServers[ordinal] = index
+            }
             for words in directives["listen"] ?? [["80"]] where !words.contains("ssl") && !words.contains("quic") {
                 let address = NginxConfiguration.address(ofListen: words.first ?? "")
                 guard let port = UInt16(address.split(separator: ":").last ?? "") else { continue }
@@ -60,9 +77,43 @@ struct HTTPChallenge {
         }
     }
 
+    private static func installedWebroot(_ nginx: LocalNginx) -> String? {
+        let file = nginx.file(fileName)
+        let directives = NginxDirective.all(in: (try? GivenFile(path: file).bytes) ?? [], of: file)
+        return directives.first { $0.name == "alias" }.map { String($0.value.dropLast()) }
+    }
+
+    /// The state directory itself is private, because it has the account keys.
+    private static func webroot(beside stateDirectory: String, _ nginx: LocalNginx) -> String {
+        let path = stateDirectory.realPath + "-webroot"
+        let parent = Path.parent(of: path)
+        let isPublic = sequence(first: parent) { $0 == "/" ? nil : Path.parent(of: $0) }.allSatisfy { directory in
+            var status = stat()
+            return stat(directory, &status) == 0 && status.st_mode & S_IXOTH != 0
+        }
+        let hasRootWorkers = nginx.configuration.values(of: "user") == ["root"] && PrivateFile.exists(parent)
+        let isUsable = (isPublic || hasRootWorkers) && !path.contains("$")
+        return isUsable ? path : RenewalState.defaultDirectory + "-webroot"
+    }
+
+    func listens(on port: UInt16) -> Bool { listeners[port] != nil }
+
+    /// A CDN or load balancer can redirect the CA to HTTPS, so a site's own blocks answer too.
+    func tlsServers(with uses: [KeySurvey.Use]) -> [Int] { uses.compactMap { tlsServers[$0.server] } }
+
+    /// The TLS blocks that use one of these key files.
+    func tlsServers(using files: Set<String>) -> [Int] {
+        let configuration = nginx.configuration
+        return tlsServers.values.filter { index in
+            configuration.values(of: "ssl_certificate_key", in: configuration.blocks[index]).contains {
+                files.contains(configuration.resolve($0).realPath)
+            }
+        }
+    }
+
     /// If NGINX does not use the port, lego opens it only during a challenge.
     func legoOptions(port: UInt16) -> [String] {
-        listeners[port] == nil ? ["--http", "--http.port", ":\(port)"] : ["--http", "--http.webroot", webroot]
+        listens(on: port) ? ["--http", "--http.webroot", webroot] : ["--http", "--http.port", ":\(port)"]
     }
 
     /// The blocks that can get a request for one of these hosts.

@@ -23,6 +23,15 @@ package struct Observation {
         case keyMismatch
     }
 
+    /// The certificate file that the site had before its adoption. Other programs may still write to it.
+    enum Original {
+        /// It has nothing that the site needs.
+        case unchanged
+        case new(CertificateChain, file: String)
+        case otherKey(file: String)
+        case unusable(CommandFailure)
+    }
+
     /// The versions of the site's key, each by its public key.
     struct Keys {
         var newest: [UInt8]?
@@ -60,6 +69,13 @@ package struct Observation {
 
     // The configuration and the files.
     var use: Use = .ownFiles
+    /// A key file that has replaced the key reference in one of the site's blocks.
+    var strayKeyFile: String?
+    /// Whether NGINX reads the certificate from a file that other programs can replace.
+    var isPartlyAdopted: Bool = false
+    var original: Original = .unchanged
+    /// What a command needs to select this NGINX.
+    var nginxOption: String = ""
     var defect: Defect?
     package var installed: CertificateChain?
     /// Whether a deployment was interrupted, or the file's key reference is not the one that kmsctl would write.
@@ -76,7 +92,7 @@ package struct Observation {
     // The KMS and the store.
     var kms: KMS = .notAsked
     var stored: Stored = .unknown
-    /// The store's chains, the newest first. They are read only if the current one is not for the newest key.
+    /// The store's chains, the newest first. They are read only if a decision depends on them.
     var history: [CertificateChain] = []
     /// The fingerprints of those that some clients of the installed chain would reject.
     var downgrades: Set<String> = []
@@ -99,6 +115,10 @@ package struct Observation {
         if case .chain(let chain) = stored { chain } else { nil }
     }
 
+    var newOriginal: (chain: CertificateChain, file: String)? {
+        if case .new(let chain, let file) = original { (chain, file) } else { nil }
+    }
+
     /// The chain that clients get, as far as that is known.
     package var servedChain: CertificateChain? {
         if case .other(_, let chain) = served { chain } else { installed }
@@ -111,6 +131,9 @@ package struct Observation {
 
     package var ignoresStoredChain: Bool { storedChain.map { $0.leaf.der != installed?.leaf.der } ?? false }
 
+    /// Whether the store has had this certificate.
+    func wasStored(_ chain: CertificateChain) -> Bool { history.contains { $0.leaf.der == chain.leaf.der } }
+
     func isRevoked(_ chain: CertificateChain) -> Bool { revoked.contains(chain.fingerprint) }
 
     /// It is assumed if the KMS was not asked.
@@ -119,7 +142,7 @@ package struct Observation {
     /// Whether the key was rotated, and its new version has never had a certificate.
     var hasUncertifiedKey: Bool {
         guard let keys, keys.newestCanSign else { return false }
-        let chains = history + [storedChain, installed].compactMap(\.self)
+        let chains = history + [storedChain, installed, newOriginal?.chain].compactMap(\.self)
         return !chains.contains { $0.publicKeyInfo == keys.newest }
     }
 }

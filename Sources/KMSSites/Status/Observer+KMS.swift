@@ -75,7 +75,8 @@ extension Observer {
         for case let chain? in [seen.installed, seen.storedChain] where keys.canSign[chain.publicKeyInfo] == nil {
             keys.canSign[chain.publicKeyInfo] = try slot.version(of: name, for: chain)?.canSign
         }
-        if newest != nil, seen.storedChain != nil, current?.publicKeyInfo != keys.newest {
+        let mayBeRollback = site.followsOnlyNewerChains && seen.hasOlderStoredChain
+        if newest != nil, seen.storedChain != nil, current?.publicKeyInfo != keys.newest || mayBeRollback {
             seen.history = try site.store?.history(name, slot.kms()) ?? []
             let worse = seen.history.filter {
                 Replacement(of: seen.installed, by: $0, rules: host.rules).downgrade != nil

@@ -21,6 +21,7 @@ package final class Observer {
     /// Without them, the schedule is not checked.
     package var timers: Timers?
     private lazy var isRunning: Bool = host.nginx.isRunning
+    private lazy var nginxOption: String = host.nginx.option
     private var slots: [String?: SlotView] = [:]
     /// Parsing a certificate is the largest cost of a site.
     private var chains: [String: Result<CertificateChain, any Error>] = [:]
@@ -35,10 +36,14 @@ package final class Observer {
         var seen = Observation(now: host.rules.now)
         seen.attempts = record[site]
         seen.use = use(of: site)
+        seen.strayKeyFile = strayKeyFile(of: site)
+        seen.isPartlyAdopted = site.entry != nil && !host.nginx.owns(site.certificateFile)
+        seen.nginxOption = nginxOption
         guard site.hasCertificateFile else { return SiteStatus(site, seen) }
         readFiles(of: site, into: &seen)
         if site.isManaged {
             readStoreAndKMS(of: site, depth, into: &seen)
+            seen.original = original(of: site, seen)
             seen.schedule = timers.map { schedule(of: site, $0) } ?? .running
         }
         askNginx(about: site, depth, into: &seen)
@@ -96,9 +101,13 @@ package final class Observer {
         guard site.isManaged else { return .ownFiles }
         let uses = inventory.uses
         let edits = site.entry?.edits ?? []
-        // Any block with the old certificate file would miss the renewals.
-        if site.hasCombinedFile, let edit = edits.first(where: { !$0.isOfKey && uses.contains($0.source) }) {
-            return .original(edit.source)
+        // Any use of the old certificate file would miss the renewals. Otherwise only the site's own keys matter.
+        let keys = Set([site.keyFile] + edits.filter(\.isOfKey).map(\.source.realPath))
+        for edit in edits where site.hasCombinedFile && !edit.isOfKey && uses.contains(edit.source) {
+            let blockKeys = uses.sites(using: edit.source).flatMap(\.keys).map {
+                uses.configuration.resolve($0).realPath
+            }
+            if site.isRenewedBySync || !keys.isDisjoint(with: blockKeys) { return .original(edit.source) }
         }
         if uses.keyFiles.contains(site.keyFile), uses.files.contains(site.certificateFile) { return .ownFiles }
         if let edit = edits.first(where: { $0.isOfKey && uses.keyFiles.contains($0.source.realPath) }) {
@@ -106,6 +115,19 @@ package final class Observer {
         }
         // A variable can select the file of an agent. An adopted site had fixed lines.
         return uses.isDynamic && site.entry == nil ? .ownFiles : .nothing
+    }
+
+    /// Finds what `certbot --nginx` leaves: a line that the adoption has edited names a key file again.
+    private func strayKeyFile(of site: Site) -> String? {
+        guard let entry = site.entry else { return nil }
+        let configuration = inventory.uses.configuration
+        return entry.edits.filter(\.isOfKey).lazy.compactMap { [self] edit in
+            guard let (directive, names) = inventory.keyLines[edit.line], !host.nginx.owns(directive.value),
+                names.contains(where: entry.hosts.contains),
+                KeySource(directive.value, in: configuration).isInKMS == false
+            else { return nil }
+            return configuration.resolve(directive.value)
+        }.first
     }
 
     private func readFiles(of site: Site, into seen: inout Observation) {

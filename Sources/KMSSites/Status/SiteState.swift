@@ -13,6 +13,7 @@ package enum SiteState: String, Codable {
     case wrongName = "wrong-name"
     case caUnreachable = "ca-unreachable"
     case unscheduled
+    case partlyAdopted = "partly-adopted"
 
     case unused
     case reverted
@@ -30,6 +31,7 @@ package enum SiteState: String, Codable {
     case interrupted
     case unrecorded
     case chainUnusable = "chain-unusable"
+    case originalReplaced = "original-replaced"
     case fallbackBehind = "fallback-behind"
     case timerStopped = "timer-stopped"
     case nginxStopped = "nginx-stopped"
@@ -39,7 +41,7 @@ package enum SiteState: String, Codable {
     package var severity: Severity {
         switch self {
         case .ok, .keyFile, .dynamic: .ok
-        case .outdated, .renewalDue, .keyRotated, .wrongName, .caUnreachable, .unscheduled: .warning
+        case .outdated, .renewalDue, .keyRotated, .wrongName, .caUnreachable, .unscheduled, .partlyAdopted: .warning
         default: .failure
         }
     }

@@ -45,7 +45,9 @@ private struct Findings {
     let steps: [SiteStep]
 
     var first: Finding? {
-        let checks = [configuration, files, certificate, key, handshake, records, store, operation, upcoming]
+        let checks = [
+            configuration, files, certificate, key, handshake, records, store, leftovers, operation, upcoming,
+        ]
         return checks.lazy.compactMap { $0() }.first
     }
 
@@ -55,14 +57,15 @@ private struct Findings {
         (state, CommandFailure(code, cause, remedy: steps.isEmpty ? remedy : syncRemedy))
     }
 
-    private var syncRemedy: String { "Run `kmsctl nginx sync --site \(site.name.shellWord)`." }
-    private var adoption: String { "`kmsctl nginx adopt --site \(site.title.shellWord)`" }
+    private var syncRemedy: String { "Run `kmsctl nginx sync \(selector)`." }
+    private var selector: String { "--site \(site.name.shellWord)\(seen.nginxOption)" }
+    private var adoption: String { "`kmsctl nginx adopt --site \(site.title.shellWord)\(seen.nginxOption)`" }
     private var keyName: String { site.key ?? site.name }
 
     private var newCertificateRemedy: String {
         switch site.renewer {
-        case .sync: "`kmsctl nginx sync --site \(site.name.shellWord) --force` renews it, or says why it cannot."
-        case .unit: "Run `kmsctl cert renew --site \(site.name.shellWord)`."
+        case .sync: "`kmsctl nginx sync \(selector) --force` renews it, or says why it cannot."
+        case .unit: "Run `kmsctl cert renew \(selector)`."
         case .elsewhere: "Run `kmsctl cert renew` on the machine that renews it, or `kmsctl cert import --replace`."
         case .unknown where site.isManaged: "See \"Renew a certificate\" in nginx.md."
         case .unknown: "Install a new certificate, and reload NGINX."
@@ -80,10 +83,16 @@ private struct Findings {
         case .nothing:
             let removal =
                 switch site.origin {
-                case .adopted(let entry): "run `kmsctl nginx remove \(entry.name.shellWord)`"
+                case .adopted(let entry): "run `kmsctl nginx remove \(entry.name.shellWord)\(seen.nginxOption)`"
                 case .container: "remove it from KMS_NGINX_SITES"
                 default: "delete that file"
                 }
+            if let file = seen.strayKeyFile {
+                return finding(
+                    .unused, .input, "its server block names the key file \(file) now, as after certbot --nginx",
+                    "To keep that file, \(removal). To move its key into the KMS, run \(adoption) with a new server file and your renewal options."
+                )
+            }
             return finding(
                 .unused, .input, "no server block uses \(site.keyFile)",
                 "Name it in the site's server block. If the site is gone, \(removal).")
@@ -110,7 +119,8 @@ private struct Findings {
     private func certificate() -> Finding? {
         for case let chain? in [seen.installed, seen.servedChain] {
             if chain.expiry < seen.now {
-                let remedy = chain.der == seen.installed?.der ? newCertificateRemedy : "Reload NGINX."
+                let renewalRemedy = leftovers()?.problem.sentence ?? newCertificateRemedy
+                let remedy = chain.der == seen.installed?.der ? renewalRemedy : "Reload NGINX."
                 return finding(.expired, .data, "the certificate has expired (\(chain.summary))", remedy)
             }
             if seen.isRevoked(chain) {
@@ -178,6 +188,7 @@ private struct Findings {
         let place = site.store?.chainFile ?? "the KMS"
         switch seen.stored {
         case .unusable(let failure): return (.chainUnusable, failure)
+        case .nothing where site.followsOnlyNewerChains: return nil
         case .nothing:
             return finding(
                 .chainUnusable, .notFound, "the key \"\(keyName)\" has no active certificate in \(place)",
@@ -185,6 +196,27 @@ private struct Findings {
         case .chain(let chain) where seen.isRevoked(chain):
             return finding(.chainUnusable, .data, "the certificate in \(place) is revoked", newCertificateRemedy)
         case .chain, .unknown: return nil
+        }
+    }
+
+    /// What another program has done to the site's files. The site's steps do not repair it.
+    private func leftovers() -> Finding? {
+        if let file = seen.strayKeyFile {
+            let cause = "one of its server blocks names the key file \(file) now, as after certbot --nginx"
+            let remedy = "Name \(site.keyFile) in that block again, or adopt the block with a new server file."
+            return (.reverted, CommandFailure(.input, cause, remedy: remedy))
+        }
+        switch seen.original {
+        case .unchanged, .new: return nil
+        case .unusable(let failure): return (.originalReplaced, failure)
+        case .otherKey(let file):
+            let cause = "another program has written a certificate for another key to \(file), and it is not served"
+            let undo = "`kmsctl nginx adopt --undo \(selector)`"
+            let remedy =
+                site.isRenewedBySync
+                ? "kmsctl renews this site, so remove it from that program, and delete the file. To return to that program, run \(undo)."
+                : "To serve it, run \(undo), and adopt the site again; --acme-email takes over its renewal. Otherwise delete the file."
+            return (.originalReplaced, CommandFailure(.data, cause, remedy: remedy))
         }
     }
 
@@ -210,6 +242,9 @@ private struct Findings {
                 CommandFailure(.data, "\(site.certificateFile) is not a certificate for \(name)", remedy: remedy)
             )
         }
+        if let (chain, file) = seen.newOriginal, !steps.isEmpty {
+            return finding(.outdated, .input, "the chain in \(file) (\(chain.summary)) waits for its deployment", nil)
+        }
         if steps.contains(where: { $0 != .renew }) {
             let chain = seen.storedChain.map { " (\($0.summary))" } ?? ""
             return finding(.outdated, .input, "the stored chain\(chain) waits for its deployment", nil)
@@ -225,6 +260,12 @@ private struct Findings {
         if let since = seen.attempts.caOutageStart, since < seen.now - Self.caOutageGrace {
             let cause = "the CA has been unreachable since \(Timestamp(seconds: since).rfc3339)"
             return finding(.caUnreachable, .unreachable, cause, "`kmsctl doctor` shows the cause.")
+        }
+        if seen.isPartlyAdopted {
+            return finding(
+                .partlyAdopted, .input,
+                "NGINX cannot start if a program writes a certificate for another key to \(site.certificateFile)",
+                "Run \(adoption), which gives NGINX a copy. If a template writes that line, change it too.")
         }
         guard case .doubtful(let remedy) = seen.schedule else { return nil }
         return finding(.unscheduled, .input, "nothing appears to keep its certificate current", remedy)

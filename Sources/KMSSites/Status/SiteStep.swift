@@ -10,6 +10,10 @@ package enum SiteStep: String, Codable {
     case renew
     /// Writes key reference and chain, and reloads NGINX.
     case deploy
+    /// Deploys a new certificate from the file that the site had before its adoption.
+    case deployOriginal = "deploy-original"
+    /// Writes the key reference for the installed chain again, and reloads NGINX.
+    case redeploy
     /// Points both certificate lines at a file with the stored chain.
     case follow
     /// Writes the key reference for the operator's certificate, and reloads NGINX.
@@ -21,6 +25,8 @@ package enum SiteStep: String, Codable {
         case .restore: "restore a valid certificate to the chain file"
         case .renew: "renew the certificate"
         case .deploy: "deploy the stored chain"
+        case .deployOriginal: "deploy the certificate in the original file"
+        case .redeploy: "deploy the installed chain again"
         case .follow: "point both certificate lines at a file with the stored chain"
         case .writeReference: "write and load the key reference"
         }
@@ -36,13 +42,15 @@ extension Observation {
         if case .unrecorded = site.origin { return [] }
         if case .unusable? = defect { return [] }
         if case .unavailable = kms { return [] }
+        if newOriginal != nil, !site.isRenewedBySync { return [.deployOriginal] }
         let first = site.isRenewedBySync ? storeStep : nil
-        let second = site.hasCombinedFile ? deploymentStep : referenceStep
+        let second = site.hasCombinedFile ? deploymentStep(for: site) : referenceStep
         return [first, second].compactMap(\.self)
     }
 
     private var storeStep: SiteStep? {
         if case .unusable = stored { return nil }
+        if newOriginal != nil { return .restore }
         let canRenew = keys?.newestCanSign ?? true
         guard let chain = storedChain, canSign(for: chain) else {
             return restorableChain != nil ? .restore : canRenew ? .renew : nil
@@ -51,8 +59,9 @@ extension Observation {
         return isDue && canRenew ? .renew : nil
     }
 
-    /// A chain that saves an order after the KMS was restored, or the chain file was lost.
+    /// A chain that saves an order: a new original, or an earlier one after the KMS was restored or the chain file lost.
     var restorableChain: CertificateChain? {
+        if let newOriginal { return newOriginal.chain }
         let needed = (storedChain ?? installed)?.names ?? []
         return ([installed].compactMap(\.self) + history).first { chain in
             let hasNewestKey = keys.map { $0.newest == chain.publicKeyInfo } ?? true
@@ -66,8 +75,24 @@ extension Observation {
         chain.validity.contains(now) && !isRevoked(chain) && canSign(for: chain)
     }
 
-    private var deploymentStep: SiteStep? {
-        guard let chain = storedChain else { return nil }
+    /// Whether the stored chain is neither the installed one nor a newer one for its names.
+    var hasOlderStoredChain: Bool {
+        guard let storedChain, let installed else { return false }
+        return storedChain.leaf.der != installed.leaf.der && !storedChain.supersedes(installed)
+    }
+
+    /// The stored chain, unless the site has a better one from its original file, or the chain is another site's.
+    func followedChain(of site: Site) -> CertificateChain? {
+        guard site.followsOnlyNewerChains, let chain = storedChain else { return storedChain }
+        guard let installed else {
+            return site.hosts.isEmpty || chain.names.overlap(site.hosts.map(AlternativeName.dns)) ? chain : nil
+        }
+        let isNeeded = !isUsable(installed) && isUsable(chain) && chain.names.overlap(installed.names)
+        return !hasOlderStoredChain || wasStored(installed) || isNeeded ? chain : nil
+    }
+
+    private func deploymentStep(for site: Site) -> SiteStep? {
+        guard let chain = followedChain(of: site) else { return site.followsOnlyNewerChains ? referenceRepair : nil }
         if defect != nil { return .deploy }
         guard chain.der == installed?.der else { return isRevoked(chain) ? nil : .deploy }
         guard isUsable(chain) else { return nil }
@@ -75,7 +100,14 @@ extension Observation {
         return needsRewrite || served.cause != nil ? .deploy : nil
     }
 
-    /// The step for a site that still has the operator's certificate file.
+    /// The step for a combined file whose chain is in no store.
+    private var referenceRepair: SiteStep? {
+        guard let installed, isUsable(installed) else { return nil }
+        if case .stopped = served, defect == nil { return nil }
+        return defect != nil || needsRewrite || served.cause != nil ? .redeploy : nil
+    }
+
+    /// The step for a site whose key reference has a file of its own.
     private var referenceStep: SiteStep? {
         guard let installed else { return nil }
         if let chain = storedChain, !isRevoked(chain), chain.supersedes(installed) { return .follow }
@@ -89,7 +121,7 @@ extension Observation {
 
 extension CertificateChain {
     /// An older stored chain must not replace a certificate that the operator has installed by hand since.
-    fileprivate func supersedes(_ installed: CertificateChain) -> Bool {
+    func supersedes(_ installed: CertificateChain) -> Bool {
         guard leaf.der != installed.leaf.der else { return false }
         let isNewer = (validity.lowerBound, expiry) >= (installed.validity.lowerBound, installed.expiry)
         return isNewer && names.overlap(installed.names)

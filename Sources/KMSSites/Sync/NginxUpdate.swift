@@ -3,6 +3,7 @@ import CommandSupport
 import KMSAdmin
 import KMSChains
 import KMSNginx
+import OpenSSLCrypto
 
 /// Takes the steps of several sites that change what NGINX loads, with one test and one reload.
 final class NginxUpdate {
@@ -25,9 +26,8 @@ final class NginxUpdate {
         let referenced = (byStep[.writeReference] ?? []).filter { status in
             attempt([status.site]) { try writeReference(status) }
         }
-        try nginx.excludingAgents {
-            deploy((byStep[.deploy] ?? []).compactMap { job(for: $0.site, file: $0.site.keyFile) })
-        }
+        try nginx.excludingAgents { deploy(statuses.compactMap(job)) }
+        try recordOriginals(byStep[.deployOriginal] ?? [])
         if let following = byStep[.follow] { try follow(following) }
         if !referenced.isEmpty {
             attempt(referenced.map(\.site)) {
@@ -45,8 +45,41 @@ final class NginxUpdate {
         return (try? result.get()) != nil
     }
 
-    private func job(for site: Site, file: String) -> Job? {
-        guard let slot = observer.slot(of: site), let key = site.key, let store = site.store else { return nil }
+    /// Returns nil unless the site's step is a deployment.
+    private func job(for status: SiteStatus) -> Job? {
+        let site = status.site
+        return switch status.nginxStep {
+        case .deploy: job(for: site, file: site.keyFile, store: site.store)
+        case .redeploy: job(for: site, file: site.keyFile, store: ChainStore(file: site.keyFile))
+        case .deployOriginal:
+            job(for: site, file: site.certificateFile, store: ChainStore(file: status.observation.newOriginal?.file))
+        default: nil
+        }
+    }
+
+    /// Notes which content of the original files is deployed, so that only their next change is a step.
+    private func recordOriginals(_ statuses: [SiteStatus]) throws {
+        let deployed = statuses.filter { (try? results[$0.site.name]?.get()) != nil }
+        guard !deployed.isEmpty else { return }
+        var list = try SiteList(nginx)
+        let positions = Dictionary(zip(list.sites.map(\.name), 0...)) { first, _ in first }
+        for status in deployed {
+            guard let index = status.site.entry.flatMap({ positions[$0.name] }),
+                let (chain, file) = status.observation.newOriginal
+            else { continue }
+            if status.site.hasCombinedFile { list.sites[index].certificate = chain.fingerprint }
+            // A file that has changed again stays new.
+            let digest = SiteFiles.digest(ofFile: file)
+            guard (try? CertificateChain(file: file))?.leaf.der == chain.leaf.der else { continue }
+            for (position, edit) in list.sites[index].edits.enumerated() where !edit.isOfKey && edit.source == file {
+                list.sites[index].edits[position].certificateDigest = digest
+            }
+        }
+        try list.save(nginx, in: Transaction(nginx.server))
+    }
+
+    private func job(for site: Site, file: String, store: ChainStore?) -> Job? {
+        guard let slot = observer.slot(of: site), let key = site.key, let store else { return nil }
         let deployment = Deployment(
             key: key, store: store, output: file, server: nginx.server, rules: observer.host.rules, connect: slot.kms)
         deployment.allowsDowngrade = allowsDowngrade
@@ -101,7 +134,8 @@ final class NginxUpdate {
         let ready = statuses.filter { status in
             attempt([status.site]) {
                 guard let index = positions[status.site.name],
-                    let job = job(for: status.site, file: nginx.file(list.sites[index].combinedFile))
+                    let job = job(
+                        for: status.site, file: nginx.file(list.sites[index].combinedFile), store: status.site.store)
                 else { return }
                 let content = try job.deployment.newContent(job.slot.kms(), replacing: status.observation.installed)
                 let blocks = observer.inventory.uses.sites(using: status.site.certificateFile)

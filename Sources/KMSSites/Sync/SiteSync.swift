@@ -144,9 +144,11 @@ package final class SiteSync {
         guard var chain = status.observation.restorableChain, let name = status.site.key,
             let key = try slot.version(of: name, for: chain)
         else { return false }
-        chain.notes.isRestored = status.observation.storedChain == nil ? nil : true
+        let original = status.observation.newOriginal?.file
+        chain.notes.isRestored = status.observation.storedChain == nil || original != nil ? nil : true
         try status.site.store?.write(chain, name: name, key: key, slot.kms())
-        Output.note("\(status.site.name): restored \(chain.summary), to the chain file")
+        let action = original.map { "copied \(chain.summary), from \($0)" } ?? "restored \(chain.summary),"
+        Output.note("\(status.site.name): \(action) to the chain file")
         return true
     }
 

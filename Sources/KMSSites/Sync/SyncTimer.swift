@@ -11,9 +11,9 @@ enum SyncTimer {
 
     static func isEnabled() -> Bool { Timers.isEnabled(name) }
 
-    static func command(for nginx: LocalNginx) -> String {
-        "kmsctl nginx sync" + (nginx.isDefault ? "" : " --nginx-conf \(nginx.path.shellWord)")
-    }
+    static func command(for nginx: LocalNginx) -> String { "kmsctl nginx sync" + nginx.option }
+
+    static func isAvailable(for nginx: LocalNginx) -> Bool { (try? checkAvailable(for: nginx)) != nil }
 
     static func checkAvailable(for nginx: LocalNginx) throws {
         let cause: String

@@ -8,7 +8,7 @@ struct NginxAdopt: ParsableCommand {
         CommandConfiguration(
             commandName: "adopt", abstract: "Move a running NGINX's keys into the KMS.",
             discussion: """
-                kmsctl shows its plan and asks. It then imports the keys, replaces their paths with key references, \
+                kmsctl shows its plan and asks. It then imports the keys, points both certificate lines at its own files, \
                 reloads NGINX, and verifies each site by a handshake. If a step fails, it restores the configuration. \
                 The key files stay. It also verifies and repairs the sites that were adopted before. For example:
 
@@ -23,6 +23,12 @@ struct NginxAdopt: ParsableCommand {
     )
     var file: String?
     @OptionGroup var sites: SiteOption
+    @Option(help: ArgumentHelp("Leave the site with this server name as it is. Repeatable.", valueName: "name"))
+    var except: [String] = []
+    @Flag(help: "Take over from an ACME client although its hooks or settings are lost. The plan lists them.")
+    var acceptLoss: Bool = false
+    @Flag(help: "Also adopt sites that another program renews. It must keep their keys.")
+    var noRenewal: Bool = false
     @Option(
         help: ArgumentHelp(
             "Renew the certificates with this ACME account, in place of certbot or acme.sh.", valueName: "address"))
@@ -45,7 +51,7 @@ struct NginxAdopt: ParsableCommand {
         _ = try LegoOptions(legoOptions)
         let own = [
             "--server", "-s", "--email", "-m", "--site", "--undo", "--acme-email", "--acme-server", "--nginx-conf",
-            "--no-timer",
+            "--no-timer", "--except", "--accept-loss", "--no-renewal",
         ]
         if let word = legoOptions.map({ String($0.prefix { $0 != "=" }) }).first(where: own.contains) {
             throw ValidationError(
@@ -63,6 +69,7 @@ struct NginxAdopt: ParsableCommand {
         if acmeServer?.hasPrefix("https://") == false {
             throw ValidationError("--acme-server must be the https:// URL of an ACME directory.")
         }
+        if undo, !except.isEmpty { throw ValidationError("--undo does not take --except. Name the sites with --site.") }
         if httpPort == 0 { throw ValidationError("--http-port must be from 1 to 65535.") }
         if file != nil,
             [options.endpoint, options.caFile, options.apiKeyFile, options.slot].contains(where: { $0 != nil })
@@ -80,6 +87,9 @@ struct NginxAdopt: ParsableCommand {
         (settings.sites, settings.email, settings.acmeServer, settings.httpPort) = (
             sites.names, acmeEmail, acmeServer, httpPort
         )
+        settings.exceptions = except
+        settings.acceptsLoss = acceptLoss
+        settings.acceptsNoRenewal = noRenewal
         settings.legoOptions = legoOptions
         settings.stateDirectory = directory.state ?? settings.stateDirectory
         settings.usesTimer = !noTimer

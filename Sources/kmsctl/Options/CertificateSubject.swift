@@ -79,9 +79,9 @@ struct CertificateSubject {
 
     func renewer() throws -> SiteRenewer { try SiteRenewer(SiteHost(nginx ?? .absent, nil)) }
 
-    /// Where the certificates can be read. A site that follows no stored chain has only its certificate file.
+    /// Where the certificates can be read. A site that follows no stored chain yet has only its certificate file.
     var source: ChainStore {
-        guard let site, store.chainFile == nil, !site.hasCombinedFile else { return store }
+        guard let site, store.chainFile == nil, site.servesOriginal else { return store }
         return ChainStore(file: site.certificateFile)
     }
 

@@ -51,7 +51,7 @@ def test_an_expired_certificate_fails_everywhere(web):
     web.add_site(files=files)
     web.start()
     assert web.status()["state"] == "expired"
-    web.adopt(web.enroll())
+    web.adopt(web.enroll(), "--no-renewal")
     assert_all_report(web, "expired", 2)
     assert "[expired]" in web("check", code=2) and "[expired]" in web("check", "--any-site")
     assert f"{(NOW - DAY).timestamp():.0f}" in (web.folder / "sites.prom").read_text()
@@ -206,7 +206,7 @@ def test_a_bought_certificate_is_followed_and_undone(web):
         options = ("--file", written(web.folder / "new.crt", pem(new)), "--replace", "--group", web.name)
         web.kms.run_kmsctl("cert", "import", f"{web.sites()[0]['key']}-cert", *options)
         with web.traffic():
-            assert ("now follows" in web("sync")) == is_newer
+            assert ("deployed" in web("sync")) == is_newer
         assert web.served() == (new if is_newer else first)
     assert "unchanged" in web.adopt(web.file)
     web.adopt("--undo")

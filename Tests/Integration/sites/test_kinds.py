@@ -71,7 +71,7 @@ class Server:
     def adopt(self):
         options = f"--acme-email a@example.com --acme-server https://127.0.0.1:{self.pebble.port}/dir" * self.renews
         self.admin("kmsctl server add web1")
-        self(f"LEGO_CA_CERTIFICATES=/etc/pebble.pem kmsctl nginx adopt web1.kms --yes {options}")
+        self(f"LEGO_CA_CERTIFICATES=/etc/pebble.pem kmsctl nginx adopt web1.kms --yes {options or '--no-renewal'}")
 
     def store_by_hand(self):
         self.admin(f"""kmsctl group create web1

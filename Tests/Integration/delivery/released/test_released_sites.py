@@ -1,6 +1,8 @@
 """The sites that a released kmsctl adopted can be synced, renewed and undone, with the data of that release's kmsd."""
 
 import json
+import re
+import shlex
 from pathlib import Path
 
 import pytest
@@ -74,3 +76,13 @@ def test_undo_restores_the_original_files(web):
         assert not web.uses_kms(name)
     own_files = (web.root / "kms", web.folder / "etc/api-key", web.folder / "sites.prom", renewal_record(web))
     assert [path for path in own_files if path.exists()] == []
+
+
+def test_doctor_shows_the_way_to_both_certificate_lines(web):
+    (advice,) = re.findall("`kmsctl nginx (adopt --site .*?)`", output_of(web.doctor()))
+    with web.traffic():
+        web(*shlex.split(advice), "--yes")
+    assert web("sync") == "" and "partly-adopted" not in web("status")
+    web.pair(BOUGHT)
+    web.nginx.reload()
+    assert web.uses_kms(BOUGHT) and "[original-replaced]" in web("sync", code=2)

@@ -2,6 +2,7 @@
 
 import itertools
 import os
+import re
 import socket
 
 import pytest
@@ -30,7 +31,7 @@ def test_two_commands_and_the_way_back(web):
         output = web.adopt(web.file)
     assert ": signed" in web("check")
     assert "still on disk" in output and "kmsctl key rotate" in output and web.uses_kms()
-    assert site.read_text() == text.replace(f"{HOST}.key", "kms/app-aserracorp-com.key")
+    assert site.read_text() == re.sub(f"{HOST}.(key|crt)", "kms/app-aserracorp-com.pem", text)
     assert "unchanged" in web.adopt(web.file)
     assert (len(web.keys()), web.reloads()) == (1, 1)
     with web.traffic():
@@ -129,6 +130,14 @@ def test_configurations_as_people_have_them(web):
 
 
 @kmsd
+@pytest.mark.parametrize(("ciphers", "warns"), [("ECDHE-RSA-AES256-GCM-SHA384:AES128-GCM-SHA256", True), ("HIGH:!kRSA", False)])
+def test_the_plan_names_a_site_that_accepts_rsa_key_exchange(web, ciphers, warns):
+    web.add_site(files=web.pair(HOST, key=make_key("rsa")), more=f"ssl_ciphers {ciphers};")
+    web.start()
+    assert (f"Add :!kRSA to the ssl_ciphers of {HOST}" in web("adopt", web.enroll(), "--dry-run")) == warns
+
+
+@kmsd
 def test_undo_keeps_later_edits_and_restores_a_disabled_site(web):
     first, second = web.add_site(), web.add_site("b.test").rename(web.root / "available")
     (link := web.root / "sites/b").symlink_to(second)
@@ -156,6 +165,7 @@ def test_a_failure_restores_everything(web, cause):
     before = web.snapshot()
     output = web.adopt(web.enroll(), code=2 if cause == "cannot load" else 3)
     assert cause in output and "are as before" in output
+    assert ("RSA key exchange fails" in output) == (cause == "kRSA")
     assert web.snapshot() == before and not web.uses_kms()
 
 

@@ -38,7 +38,7 @@ def test_a_rebuilt_server(web):
     assert "new.test: adopted" in web.adopt(web.file)
 
 
-@pytest.mark.parametrize("lost", ["etc/api-key", "etc/ca.pem", "nginx/kms/app-aserracorp-com.key"])
+@pytest.mark.parametrize("lost", ["etc/api-key", "etc/ca.pem", "nginx/kms/app-aserracorp-com.pem"])
 def test_a_lost_file(web, lost):
     before = web.snapshot()
     (web.folder / lost).unlink()

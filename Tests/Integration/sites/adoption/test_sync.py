@@ -68,7 +68,7 @@ def test_renewal_is_added_later(web, backend, pebble):
     add_due_site(web)
     web.start()
     before, first = web.snapshot(), web.served()
-    assert "--acme-server" in web.adopt(*web.renewal(pebble)[:-1])
+    assert "--acme-server" in web.adopt(*web.renewal(pebble)[:-1], "--no-renewal")
     web.adopt(*web.renewal(pebble))
     assert "deployed" in web("sync") and web("sync") == ""
     assert web.served() != first and web.uses_kms()

@@ -1,5 +1,9 @@
 """Sites that another ACME client renews. certbot and lego are real, and the files of acme.sh are a mock."""
 
+import json
+import os
+import re
+
 import pytest
 from fleet import backends
 
@@ -30,7 +34,19 @@ def test_certbot(web, pebble):
 
     order(HOST)
     assert "--acme-email" in web.adopt(web.enroll(), code=1)
-    assert "Take over from certbot" in web.adopt(web.file, *options)
+    settings = home / f"renewal/{HOST}.conf"
+    more = "preferred_chain = Some Root\nrequired_profile = default\nmust_staple = True"
+    settings.write_text(settings.read_text().replace("[renewalparams]", f"[renewalparams]\n{more}"))
+    assert "must_staple" in web.adopt(web.file, *options, code=1)
+    text = web.nginx.configuration.read_text()
+    output = web.adopt(web.file, *options, "--accept-loss")
+    for line in ("Take over from certbot", "Keep its ACME account", f"Keep the webroot {web.folder}", '"Some Root"'):
+        assert line in output
+    assert re.search('(Keep|Lose) the profile "default"', output) and web.nginx.configuration.read_text() == text
+    inherited = web.sites()[0]["renewal"]["inherited"]
+    web.adopt(*options, "--site", HOST, "--acme-email=other@example.com")
+    assert web.sites()[0]["renewal"]["inherited"] == inherited
+    settings.touch()
     order("other.example.com")
     assert HOST not in (text := renewed()) and "other.example.com" in text
     first = web.served()
@@ -80,3 +96,51 @@ def test_lego(web, pebble):
     (home / f"certificates/{HOST}.json").unlink()
     web.adopt(web.file, *options)
     assert web.uses_kms()
+
+
+@pytest.mark.slow
+def test_acme_sh_outside_its_home_and_another_users_copy(web, pebble):
+    *options, server = web.renewal(pebble)
+    web.add_site()
+    web.start()
+    (web.folder / ".acme.sh").mkdir()
+    (web.folder / ".acme.sh/account.conf").write_text(f"CERT_HOME='{web.folder}/a/b/c'\n")
+    (home := web.folder / f"a/b/c/{HOST}").mkdir(parents=True)
+    written(home / f"{HOST}.cer", (web.root / f"{HOST}.crt").read_bytes())
+    file = written(home / f"{HOST}.conf", f"Le_Domain='{HOST}'\nLe_API='https://127.0.0.1:1/'\n".encode())
+    (home / f"{HOST}.key").symlink_to(web.root / f"{HOST}.key")
+
+    def plan() -> str:
+        return json.dumps(json.loads(web("adopt", web.enroll(), *options, server, "--dry-run", "--json")))
+
+    assert "Take over from acme.sh" in plan()
+    os.chown(file, 65_534, 65_534)
+    assert "acme.sh" not in plan() and server.split("=")[1] in plan()
+
+
+@pytest.mark.slow
+def test_a_failed_test_order_and_the_other_sites(web, pebble):
+    web.add_site()
+    web.add_site("moved.test", more="ssl_stapling_file /dev/null;")
+    web.start(f"server {{ listen 127.0.0.1:{pebble.challenge_port}; }}")
+    record = json.dumps({"host": "moved.test", "addresses": ["127.0.0.2"]})
+    run("curl", "-sf", "--noproxy", "*", "-d", record, f"http://{pebble.dns_management}/add-a")
+    before, options = web.snapshot(), web.renewal(pebble)
+    output = web.adopt(web.enroll(), *options, code=6)
+    assert "test renewal of moved.test failed" in output and "acme:error:connection" in output
+    assert "Warning: ssl_stapling_file" in output and web.snapshot() == before
+    output = web.adopt(web.file, *options, *output.split("To adopt the other sites, add: ")[1].split()[:2])
+    assert "moved.test: skipped" in output and web.uses_kms() and not web.uses_kms("moved.test")
+
+
+@pytest.mark.slow
+def test_challenges_over_https(web, pebble):
+    """A CDN can redirect the CA to HTTPS. Pebble follows redirects only to port 443, so curl takes its place."""
+    web.add_site()
+    web.start()
+    web.adopt(web.enroll(), *web.renewal(pebble))
+    webroot = web.folder / "acme-webroot"
+    written(webroot / ".well-known/acme-challenge/token", b"proof")
+    address = ("--resolve", f"{HOST}:{web.port}:127.0.0.1", f"https://{HOST}:{web.port}/.well-known/acme-challenge/token")
+    assert run("curl", "-sk", "--noproxy", "*", *address).stdout == b"proof"
+    assert str(web.root) not in (web.root / "kms/acme-challenge.inc").read_text()

@@ -15,7 +15,7 @@ from certificates import HOST
 from clients.tls_client import Traffic, both_versions, connect
 from processes import clean_environment, free_port, output_of, run, wait_until
 from services.custom_nginx import CustomNginx, http, server
-from tls_material import make_ca, make_key, written
+from tls_material import DAY, NOW, make_ca, make_key, written
 
 
 class Host(ExitStack):
@@ -41,7 +41,8 @@ class Host(ExitStack):
 
     def pair(self, name: str, hosts: str = "", key=None) -> tuple[Path, Path]:
         key = key or make_key()
-        certificate = written(self.root / f"{name}.crt", pem(self.ca.issue(hosts or name, key)))
+        # With a shorter lifetime, kmsctl assumes an ACME client.
+        certificate = written(self.root / f"{name}.crt", pem(self.ca.issue(hosts or name, key, end=NOW + 100 * DAY)))
         return written(
             self.root / f"{name}.key", key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
         ), certificate

@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import KMSAdmin
+import KMSChains
+import OpenSSLCrypto
+
+extension Observer {
+    /// Compares the certificate files that the site had before its adoption with what it has now.
+    func original(of site: Site, _ seen: Observation) -> Observation.Original {
+        var files: Set<String> = []
+        // The last edit of a file has the latest digest.
+        for edit in site.originalEdits.reversed() where files.insert(edit.source).inserted {
+            guard PrivateFile.exists(edit.source), !host.nginx.owns(edit.source) else { continue }
+            let isKnown =
+                edit.certificateDigest != nil && SiteFiles.digest(ofFile: edit.source) == edit.certificateDigest
+            let replacesLostFile = seen.installed == nil && !site.isRenewedBySync
+            guard !isKnown || replacesLostFile else { continue }
+            let found = judge(edit, of: site, seen)
+            if case .unchanged = found { continue }
+            if case .new = found { return found }
+            if !isKnown { return found }
+        }
+        return .unchanged
+    }
+
+    private func judge(_ edit: SiteList.Edit, of site: Site, _ seen: Observation) -> Observation.Original {
+        let file = edit.source
+        let chain: CertificateChain
+        do {
+            chain = Replacement(of: nil, by: try self.chain(in: file), rules: host.rules).chain
+        } catch {
+            return .unusable(CommandFailure(.data, CommandFailure(error).message, remedy: "Repair it, or delete it."))
+        }
+        let isAdoptedKey = (try? chain.publicKeyInfo.sha256) == site.entry?.publicKey
+        // A key that a rotation has replaced does not come back.
+        let newestKey = site.hasCombinedFile ? seen.keys?.newest : nil
+        let hasCurrentKey = [seen.installed?.publicKeyInfo, newestKey].contains(chain.publicKeyInfo)
+        guard hasCurrentKey || (isAdoptedKey && seen.installed == nil) else {
+            return isAdoptedKey ? .unchanged : .otherKey(file: file)
+        }
+        guard chain.der != seen.installed?.der, !isOutdated(chain, of: site, seen) else { return .unchanged }
+        if let installed = seen.installed, edit.certificateDigest == nil, !chain.supersedes(installed) {
+            return .unchanged
+        }
+        let replacement = Replacement(of: seen.installed, by: chain, rules: host.rules)
+        guard seen.installed != nil, let problem = replacement.flaw ?? replacement.downgrade else {
+            return .new(chain, file: file)
+        }
+        return .unusable(CommandFailure(.data, "\(file) was not deployed: \(problem.message)", remedy: problem.remedy))
+    }
+
+    /// The store takes precedence if it has a newer chain, or has moved on from this one.
+    private func isOutdated(_ chain: CertificateChain, of site: Site, _ seen: Observation) -> Bool {
+        guard let stored = seen.storedChain else { return false }
+        if stored.leaf.der == chain.leaf.der || stored.supersedes(chain) { return true }
+        guard let slot = slot(of: site), let key = site.key, let store = site.store else { return false }
+        let history = (try? store.history(key, slot.kms())) ?? []
+        return history.contains { $0.leaf.der == chain.leaf.der }
+    }
+}

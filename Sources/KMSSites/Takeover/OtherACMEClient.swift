@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import Glibc
+import KMSAdmin
+import KMSChains
+import KMSNginx
+import KMSSupport
+
+/// certbot, acme.sh or lego, as the client that renews one certificate.
+struct OtherACMEClient {
+    enum Challenge {
+        /// The client answers HTTP-01 by itself, or by a temporary change to NGINX.
+        case http(port: UInt16?)
+        /// It writes the challenges of all names into this directory.
+        case webroot(String)
+        case other
+    }
+
+    let name: String
+    /// Its settings for the certificate. certbot and acme.sh skip a certificate without this file.
+    let file: String
+    /// The directories that only the client uses.
+    let directories: [String]
+    /// Its own copy of the private key.
+    let keyFile: String
+    /// Its copies of key and certificate, and those that it installs.
+    let paths: [String]
+    var server: String?
+    var accountKeyFile: String?
+    var preferredChain: String?
+    var profile: String?
+    var challenge: Challenge = .http(port: nil)
+    /// Everything that runs with a renewal.
+    var hooks: [Hook] = []
+    /// Its settings that kmsctl does not have, each as a noun phrase.
+    var unsupportedSettings: [String] = []
+    /// Why kmsctl cannot take over.
+    var obstacle: CommandFailure?
+
+    static var disabledSuffix: String { ".kmsctl-disabled" }
+
+    /// The clients by the public key of their certificate, so that a copied key is recognized too.
+    ///
+    /// - Parameter files: NGINX's keys and certificates, which may be in a client's directory.
+    static func find(near files: [String]) -> [[UInt8]: [OtherACMEClient]] {
+        let jobs = ScheduledJob.all()
+        var found: [[UInt8]: [OtherACMEClient]] = [:]
+        var seen: Set<String> = []
+        let homes = homes(near: files, jobs)
+        // The home of acme.sh knows the accounts of a directory that only has its certificates, so it comes first.
+        let clients =
+            homes.flatMap { certbot(in: $0, jobs) + lego(in: $0) }
+            + (homes.filter(isAcmeShHome) + homes.filter { !isAcmeShHome($0) }).flatMap { acmeSh(in: $0, jobs) }
+        for client in clients where seen.insert(client.file.realPath).inserted {
+            let keys = client.paths.filter { owner(of: $0) != nil }.compactMap {
+                try? CertificateChain(file: $0).publicKeyInfo
+            }
+            for key in Set(keys) where client.isEntitled(to: key) { found[key, default: []].append(client) }
+        }
+        return found
+    }
+
+    private static func homes(near files: [String], _ jobs: [ScheduledJob]) -> [String] {
+        var patterns = ["/etc/letsencrypt", "/usr/local/etc/letsencrypt", "/opt/bitnami/letsencrypt"]
+        for parent in ["/etc", "/var/lib", "/opt"] { patterns += [parent + "/acme*", parent + "/lego"] }
+        for home in ["/root", "/home/*", "/opt/*", Environment.value("HOME") ?? "/root"] {
+            patterns += [home + "/.acme.sh", home + "/.lego"]
+        }
+        var homes = patterns.flatMap(NginxConfiguration.expand)
+        homes += ["LE_CONFIG_HOME", "LE_WORKING_DIR"].compactMap(Environment.value)
+        homes += jobs.flatMap { $0.values(of: ["--home", "--config-home", "--cert-home", "--config-dir"]) }
+        homes += files.flatMap { sequence(first: $0.realPath) { Path.parent(of: $0) }.prefix(4).dropFirst(2) }
+        return Set(homes.map(\.realPath)).sorted()
+    }
+
+    /// Any user can copy a certificate, or link to its key. Only the key's owner may choose the CA.
+    private func isEntitled(to publicKey: [UInt8]) -> Bool {
+        guard let owner = Self.owner(of: file) else { return false }
+        if owner == 0 || owner == geteuid() { return true }
+        let files = [keyFile, accountKeyFile].compactMap(\.self)
+        return files.allSatisfy { Self.owner(of: $0) == owner }
+            && (try? KeySurvey.key(in: keyFile, passwordFile: nil)).map {
+                $0.content != nil && $0.publicKey == publicKey
+            }
+                == true
+    }
+
+    /// Returns nil unless the path leads to a regular file.
+    static func owner(of path: String) -> uid_t? {
+        var status = stat()
+        return stat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFREG ? status.st_uid : nil
+    }
+
+    /// lego has no list of certificates to renew. The operator's own job names them.
+    private static func lego(in home: String) -> [OtherACMEClient] {
+        NginxConfiguration.expand(home + "/certificates/*.json").map { file in
+            let stem = String(file.dropLast("json".count))
+            var client = OtherACMEClient(
+                name: "lego", file: file, directories: [home], keyFile: stem + "key",
+                paths: [stem + "crt", stem + "key"])
+            client.obstacle = CommandFailure(
+                .refused, "lego renews it, and kmsctl cannot stop that",
+                remedy: "Remove the site from lego's cron job or timer, delete \(file), and adopt it with --acme-email."
+            )
+            return client
+        }
+    }
+
+    /// The lines of a client's file or script. A file that cannot be read has none.
+    static func lines(of file: String) -> [String] {
+        guard owner(of: file) != nil, let bytes = try? GivenFile(path: file).bytes else { return [] }
+        let text = String(decoding: (try? GivenText.utf8(bytes)) ?? bytes, as: UTF8.self)
+        return text.split(whereSeparator: \.isNewline).map { String($0.drop(while: \.isWhitespace)) }
+    }
+
+    /// certbot and acme.sh write `name = value` lines, with optional quotes.
+    static func settings(in file: String) -> [String: String] {
+        var values: [String: String] = [:]
+        for line in lines(of: file) where !line.hasPrefix("#") {
+            let parts = line.split(separator: "=", maxSplits: 1).map {
+                String($0).shellWords?.joined(separator: " ") ?? String($0)
+            }
+            if parts.count == 2, !parts[1].isEmpty { values[parts[0]] = parts[1] }
+        }
+        return values
+    }
+}

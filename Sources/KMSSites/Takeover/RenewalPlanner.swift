@@ -1,0 +1,235 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import FoundationEssentials
+import KMSAdmin
+import KMSChains
+import KMSNginx
+import OpenSSLCrypto
+
+/// What renews one certificate after its adoption, and what that replaces.
+struct RenewalPlan {
+    var renewal: SiteRenewal?
+    /// The clients that stop renewing it.
+    var clients: [OtherACMEClient] = []
+    var account: ACMEAccount?
+    /// Why it gets no renewal, although the operator asked for it.
+    var obstacle: CommandFailure?
+    /// Sentences for the plan.
+    var details: [String] = []
+    /// Whether a program that kmsctl does not know may go on renewing it.
+    var hasUnknownClient: Bool = false
+}
+
+/// Decides how each certificate is renewed. It refuses a site that would lose something without the operator's consent.
+struct RenewalPlanner {
+    private let options: AdoptionOptions
+    private let challenge: HTTPChallenge
+    private let clients: [[UInt8]: [OtherACMEClient]]
+    private let users: FileUsers?
+    private let configuration: NginxConfiguration
+
+    init(_ nginx: LocalNginx, _ groups: [CertificateGroup], options: AdoptionOptions) {
+        self.options = options
+        challenge = HTTPChallenge(nginx)
+        configuration = nginx.configuration
+        let directives = Set(groups.flatMap(\.members).flatMap { [$0.use.directive, $0.pair.certificate] })
+        let found = OtherACMEClient.find(near: directives.map { nginx.configuration.resolve($0.value) })
+        clients = found
+        let all = groups.flatMap { found[$0.chain.publicKeyInfo] ?? [] }
+        let needsUsers = !all.isEmpty && options.email != nil
+        users =
+            needsUsers
+            ? FileUsers(
+                configuration, of: all.flatMap(\.paths), except: directives, ignoring: all.flatMap(\.directories).unique
+            )
+            : nil
+    }
+
+    func plan(for group: CertificateGroup, current: SiteRenewal?) throws -> RenewalPlan {
+        let found = clients[group.chain.publicKeyInfo] ?? []
+        var plan = RenewalPlan(renewal: current)
+        // The options for a new site must not change those of the others.
+        if let email = options.email, current == nil || !options.sites.isEmpty {
+            do {
+                if let obstacle = found.compactMap(\.obstacle).first { throw obstacle }
+                plan.renewal = try renewal(for: group, email: email, found.first, current: current)
+            } catch {
+                plan.obstacle = CommandFailure(error)
+            }
+        }
+        guard let renewal = plan.renewal else {
+            try checkWithoutRenewal(group, found.first, &plan)
+            return plan
+        }
+        plan.details.append("Renew \(group.chain.names.text) at \(renewal.server).")
+        if usesStaplingFile(group) {
+            plan.details.append(
+                "Warning: ssl_stapling_file would send the old certificate's OCSP response with each new one. Remove it."
+            )
+        }
+        plan.hasUnknownClient = found.isEmpty && current == nil && group.chain.seemsToRenewAutomatically
+        if plan.hasUnknownClient { plan.details.append(Self.unknownClientAdvice) }
+        try takeOver(from: found, &plan)
+        return plan
+    }
+
+    static var unknownClientAdvice: String {
+        "kmsctl found no ACME client for it, but one probably renews it. Remove the site from that client, and check its hooks."
+    }
+
+    private func usesStaplingFile(_ group: CertificateGroup) -> Bool {
+        group.members.contains { !configuration.values(of: "ssl_stapling_file", in: $0.use.block).isEmpty }
+    }
+
+    /// The program that renews such a site would write a certificate for another key, which NGINX then does not serve.
+    private func checkWithoutRenewal(_ group: CertificateGroup, _ client: OtherACMEClient?, _ plan: inout RenewalPlan)
+        throws
+    {
+        guard group.hasKeyFile, client != nil || group.chain.seemsToRenewAutomatically else { return }
+        let cause =
+            client.map { "\($0.name) renews it" }
+            ?? "its certificate is short-lived or from an ACME CA, so a program probably renews it"
+        guard !options.acceptsNoRenewal else {
+            return plan.details.append("Sync deploys a renewed certificate only if it is for the same key.")
+        }
+        let alternative = "If its renewals keep the key, add --no-renewal."
+        if var obstacle = plan.obstacle ?? client?.obstacle {
+            obstacle.remedy = [obstacle.remedy, alternative].compactMap(\.self).joined(separator: " ")
+            throw obstacle
+        }
+        throw CommandFailure(
+            .refused, "\(cause), and would write a certificate for another key",
+            remedy: "Add --acme-email ADDRESS, so that kmsctl takes over the renewal. \(alternative)")
+    }
+
+    // MARK: The renewal
+
+    private func renewal(for group: CertificateGroup, email: String, _ client: OtherACMEClient?, current: SiteRenewal?)
+        throws -> SiteRenewal
+    {
+        let hasOwnChallenge = try LegoOptions(options.legoOptions).choosesChallenge
+        try checkRenewable(group, client, hasOwnChallenge: hasOwnChallenge)
+        let issuer = group.chain.issuerName
+        let isLetsEncrypt = issuer.contains("Let's Encrypt") && !issuer.contains("STAGING")
+        let own = current?.server ?? client?.server ?? (isLetsEncrypt ? LegoOptions.letsEncrypt : nil)
+        guard let server = options.sites.isEmpty ? own ?? options.acmeServer : options.acmeServer ?? own else {
+            throw CommandFailure(
+                .refused, "the ACME server of its CA \"\(issuer)\" is unknown",
+                remedy: "If there is one, specify it with --acme-server.")
+        }
+        var inherited = (server == current?.server ? current?.inherited : nil) ?? SiteRenewal.Inherited()
+        inherited.webroot = current?.inherited?.webroot
+        var port = options.httpPort
+        switch client?.challenge {
+        case .webroot(let path)?: inherited.webroot = path
+        case .http(let own?)? where port == 80 && !challenge.listens(on: port): port = own
+        default: break
+        }
+        if hasOwnChallenge { inherited.webroot = nil }
+        var variables = ProcessInfo.processInfo.environment.filter { SiteRenewal.isSaved(variable: $0.key) }
+        variables["LEGO_CA_CERTIFICATES"] = variables["LEGO_CA_CERTIFICATES"]?.split(separator: ":").map {
+            Target.absolute(String($0))
+        }.joined(separator: ":")
+        var renewal = SiteRenewal(
+            server: server, email: email, httpPort: hasOwnChallenge || inherited.webroot != nil ? nil : port,
+            legoOptions: options.legoOptions, variables: variables.merging(current?.variables ?? [:]) { new, _ in new },
+            stateDirectory: Target.absolute(options.stateDirectory), usesTimer: options.usesTimer)
+        renewal.inherited = inherited == SiteRenewal.Inherited() ? nil : inherited
+        return renewal
+    }
+
+    private func checkRenewable(_ group: CertificateGroup, _ client: OtherACMEClient?, hasOwnChallenge: Bool) throws {
+        func refusal(_ cause: String, _ remedy: String) -> CommandFailure {
+            CommandFailure(.refused, cause, remedy: remedy)
+        }
+        let names = group.chain.names
+        guard !names.isEmpty, !group.chain.isSelfSigned || names.overlap(group.serverNames.map { .dns($0) }) else {
+            throw refusal(
+                "its certificate has no name, or is self-signed and matches no server_name",
+                "Install a certificate from a CA first.")
+        }
+        guard !group.sharesKeyLine else {
+            throw refusal(
+                "it shares an ssl_certificate_key line with another certificate", "Give each server block its own line."
+            )
+        }
+        var needsOtherChallenge = names.contains { $0.text.hasPrefix("*") }
+        if case .other? = client?.challenge { needsOtherChallenge = true }
+        guard hasOwnChallenge || !needsOtherChallenge else {
+            throw refusal(
+                "its renewal needs another challenge than HTTP",
+                "Adopt it with --site NAME and lego's options, such as: -- --dns PROVIDER.")
+        }
+    }
+
+    // MARK: The takeover
+
+    private func takeOver(from clients: [OtherACMEClient], _ plan: inout RenewalPlan) throws {
+        var losses: [String] = []
+        for client in clients {
+            if let obstacle = client.obstacle { throw obstacle }
+            plan.details.append("Take over from \(client.name): rename \(client.file).")
+            if client.server == plan.renewal?.server { losses += inherit(from: client, &plan) }
+            losses += client.unsupportedSettings.map { "the setting \($0) in \(client.file)" }
+            for hook in client.hooks {
+                if hook.onlyControlsNginx {
+                    plan.details.append("Sync reloads NGINX in place of the hook \(hook.description).")
+                } else {
+                    losses.append("the hook \(hook.description)")
+                }
+            }
+            losses += client.paths.compactMap { users?.user(of: $0) }.map {
+                "new certificates for \($0), which appears to use its files"
+            }
+        }
+        if let webroot = plan.renewal?.inherited?.webroot { plan.details.append("Keep the webroot \(webroot).") }
+        plan.clients = clients
+        plan.details += losses.unique.map { "Lose \($0)." }
+        guard !losses.isEmpty, !options.acceptsLoss else { return }
+        throw CommandFailure(
+            .refused, "a takeover from \(clients[0].name) would lose \(losses.unique.joined(separator: "; "))",
+            remedy: "Give other services a certificate of their own first. If nothing needs this, add --accept-loss.")
+    }
+
+    /// Carries over what belongs to the client's CA, and returns what it could not.
+    private func inherit(from client: OtherACMEClient, _ plan: inout RenewalPlan) -> [String] {
+        var losses: [String] = []
+        var inherited = plan.renewal?.inherited ?? SiteRenewal.Inherited()
+        if let file = client.accountKeyFile {
+            do {
+                plan.account = try ACMEAccount(keyFile: file)
+                inherited.account = plan.account?.id
+                plan.details.append("Keep its ACME account.")
+            } catch {
+                losses.append("its ACME account (\(CommandFailure(error).message))")
+            }
+        }
+        if let chain = client.preferredChain {
+            inherited.preferredChain = chain
+            plan.details.append("Keep the preferred chain \"\(chain)\".")
+        }
+        if let profile = client.profile {
+            if (try? Lego(state: options.stateDirectory, options: LegoOptions([])).supportsProfiles()) == true {
+                inherited.profile = profile
+                plan.details.append("Keep the profile \"\(profile)\".")
+            } else {
+                losses.append("the profile \"\(profile)\", which needs a newer lego")
+            }
+        }
+        plan.renewal?.inherited = inherited == SiteRenewal.Inherited() ? nil : inherited
+        return losses
+    }
+}
+
+extension CertificateChain {
+    var isSelfSigned: Bool { leaf.subject == leaf.issuer }
+
+    /// Whether a program probably replaces it. ACME CAs issue for at most 90 days, and some backdate a little.
+    fileprivate var seemsToRenewAutomatically: Bool {
+        let isShortLived = validity.upperBound - validity.lowerBound <= 93 * 86_400
+        let isFromACME = ["Let's Encrypt", "ZeroSSL", "Google Trust Services", "Pebble"].contains {
+            issuerName.contains($0)
+        }
+        return !isSelfSigned && (isShortLived || isFromACME)
+    }
+}
