@@ -65,6 +65,18 @@ paths:
         '204': { description: Ready and healthy }
         '503': { $ref: '#/components/responses/Unavailable' }
         '507': { $ref: '#/components/responses/Unavailable' }
+  /sys/v1/backup:
+    get:
+      tags: [system]
+      summary: Get the time of the last successful backup (kmsd only)
+      description: Any app or user can ask. A restored KMS reports the backup that it was restored from.
+      responses:
+        '200':
+          description: When the backup began. It has the objects created before that second. The field is absent if no backup is known.
+          content: { application/json: { schema: { type: object, properties: { started_at: { $ref: '#/components/schemas/Time' } } } } }
+        '401': { $ref: '#/components/responses/Unauthenticated' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '429': { $ref: '#/components/responses/Throttled' }
   /metrics:
     get:
       tags: [system]

@@ -20,6 +20,8 @@ package struct Backup: Sendable {
     }
 
     package struct Result: Sendable {
+        /// The backup has every object that was created before this second.
+        var start: Timestamp
         /// In bytes.
         package var size: Int
         package var objects: Int
@@ -33,7 +35,7 @@ package struct Backup: Sendable {
         /// Of this format.
         var version = 1
         var kmsd: String
-        /// RFC 3339, UTC.
+        /// When it began. RFC 3339, UTC.
         var time: String
     }
 
@@ -41,10 +43,10 @@ package struct Backup: Sendable {
     ///
     /// - Parameter onPrune: called with each deleted backup.
     package func run(onPrune: (String) -> Void = { _ in }) throws -> Result {
-        var success = false
-        defer { BackupStatus.record(success: success, in: directory) }
+        var start: Timestamp?
+        defer { BackupStatus.record(start: start, in: directory) }
         let result = try create(onPrune)
-        success = true
+        start = result.start
         return result
     }
 
@@ -109,11 +111,12 @@ package struct Backup: Sendable {
         var configuration = Configuration()
         configuration.label = "kmsd backup"
         let copy = try DatabaseQueue(path: temporary, configuration: configuration)
+        let start: Timestamp = startTime(for: source)
         // Before the database, so that nothing is missing that leaves the one for the other meanwhile.
         let journal = try JournalFiles(in: directory.path).contents.flatMap { $0 }
         try copy.writeWithoutTransaction { db in try snapshot(source, to: db, within: space) }
         try source.close()
-        let manifest = Manifest(kmsd: ProductVersion.text, time: Timestamp.now.rfc3339)
+        let manifest = Manifest(kmsd: ProductVersion.text, time: start.rfc3339)
         let result = try copy.writeWithoutTransaction { db in
             // One file, without a write-ahead log beside it.
             try db.execute(sql: "PRAGMA journal_mode = DELETE; PRAGMA synchronous = FULL")
@@ -123,7 +126,7 @@ package struct Backup: Sendable {
             try RetentionFile(in: directory).save(to: db)
             try checkIntegrity(db)
             return Result(
-                size: 0, objects: try Int.fetchOne(db, sql: "SELECT count(*) FROM sobject") ?? 0,
+                start: start, size: 0, objects: try Int.fetchOne(db, sql: "SELECT count(*) FROM sobject") ?? 0,
                 auditRecords: try Int.fetchOne(db, sql: "SELECT count(*) FROM audit") ?? 0)
         }
         try copy.close()
@@ -131,8 +134,17 @@ package struct Backup: Sendable {
         guard stat(temporary, &status) == 0 else { throw StartError(cannot: "access \(temporary)", errno) }
         let folder = ArchiveFolder(of: directory)
         return Result(
-            size: Int(status.st_size), objects: result.objects, auditRecords: result.auditRecords,
+            start: start, size: Int(status.st_size), objects: result.objects, auditRecords: result.auditRecords,
             archives: try folder.archives().isEmpty ? nil : folder.path)
+    }
+
+    /// Clients compare whole seconds. If the newest object is of this second, the backup begins in the next one.
+    private func startTime(for source: DatabaseQueue) -> Timestamp {
+        let query: String = "SELECT json_extract(attributes, '$.created_at') FROM sobject ORDER BY rowid DESC LIMIT 1"
+        // The integrity check reports a damaged database.
+        let newest: String? = try? source.read { db in try String.fetchOne(db, sql: query) }
+        for _ in 0..<50 where Timestamp.now.description == newest { Gate.pause(milliseconds: 25) }
+        return .now
     }
 
     private func prune(_ space: BackupSpace, for source: DatabaseQueue, _ onPrune: (String) -> Void) throws {

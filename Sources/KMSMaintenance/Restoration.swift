@@ -142,6 +142,7 @@ package struct Restoration: Sendable {
         try store.pool.writeWithoutTransaction { db in _ = try db.checkpoint(.truncate) }
         try store.pool.close()
         try FileCheck.sync(temporary.databaseFile)
+        BackupStatus.create(in: temporary, start: Timestamp(utc: manifest.time))
         // The key is written last, so that an interrupted restore rarely leaves a copy of it.
         if let keyText { try temporary.write(keyText, to: temporary.masterKeyFile, mode: 0o600) }
         return Result(

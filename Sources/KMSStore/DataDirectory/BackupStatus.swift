@@ -1,33 +1,36 @@
 // SPDX-License-Identifier: Apache-2.0
 internal import Glibc
-internal import KMSModel
+package import KMSModel
 internal import KMSSupport
 
-/// The outcome of `kmsd backup`, which the server reports as metrics.
+/// The outcome of `kmsd backup`, which the server reports as metrics and to its clients.
 ///
 /// The server creates the file, and a backup overwrites it in place. That works on a full disk, keeps the owner, and leaves
 /// the directory of an older kmsd unchanged.
 package struct BackupStatus {
-    /// The last successful backup in Unix time; 0 if there was none.
+    /// When the last successful backup began, in Unix time; 0 if there was none.
     package private(set) var lastSuccess: Int64 = 0
     package private(set) var hasFailed = false
 
     private static var length: Int { 32 }
 
-    private static func path(in directory: DataDirectory) -> String { directory.path + "/backup.status" }
+    static func path(in directory: DataDirectory) -> String { directory.path + "/backup.status" }
 
-    package static func create(in directory: DataDirectory) {
+    /// - Parameter start: that of the backup which the directory is restored from.
+    package static func create(in directory: DataDirectory, start: Timestamp? = nil) {
+        let status: BackupStatus = BackupStatus(lastSuccess: start?.seconds ?? 0)
         // If this fails, the metrics report a missing backup.
-        try? directory.write(Secret(BackupStatus().line), to: path(in: directory), mode: 0o600)
+        try? directory.write(Secret(status.line), to: path(in: directory), mode: 0o600)
     }
 
     package static func current(in directory: DataDirectory) -> BackupStatus {
         withFile(in: directory, O_RDONLY) { status, _ in status } ?? BackupStatus()
     }
 
-    package static func record(success: Bool, in directory: DataDirectory) {
+    /// - Parameter start: nil if the backup failed.
+    package static func record(start: Timestamp?, in directory: DataDirectory) {
         _ = withFile(in: directory, O_RDWR) { old, descriptor -> Bool in
-            let new = BackupStatus(lastSuccess: success ? Timestamp.now.seconds : old.lastSuccess, hasFailed: !success)
+            let new = BackupStatus(lastSuccess: start?.seconds ?? old.lastSuccess, hasFailed: start == nil)
             return writeAll(new.line.utf8, to: descriptor)
         }
     }

@@ -89,7 +89,9 @@ package struct DirectoryClaim {
     /// The files that a command writes before the master key. A key file is never removed: it may be the only copy.
     private var ownFiles: [String] {
         ["", "-wal", "-shm", "-journal"].map { directory.databaseFile + $0 } + [directory.authorityFile]
-            + AuditJournal.paths(in: directory.path) + [RetentionFile(in: directory).path]
+            + AuditJournal.paths(in: directory.path) + [
+                RetentionFile(in: directory).path, BackupStatus.path(in: directory),
+            ]
     }
 
     /// Removes what an interrupted restore wrote.

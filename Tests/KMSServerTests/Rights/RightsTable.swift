@@ -250,6 +250,7 @@ extension RightsTable {
         [
             PlainRow(route: "GET /sys/v1/version", expected: all(200, disabled: 200, anonymous: 200)),
             PlainRow(route: "GET /sys/v1/health", expected: all(204, disabled: 204, anonymous: 204)),
+            PlainRow(route: "GET /sys/v1/backup", expected: all(200)),
             PlainRow(route: "POST /sys/v1/session/auth", expected: all(200), isLogin: true),
             PlainRow(
                 route: "POST /sys/v1/session/auth/discover", expected: all(200, disabled: 200, anonymous: 200),
