@@ -25,6 +25,7 @@ struct FileUsers {
 
     /// The paths of each file, by its real path: itself, and the symbolic links that the caller reaches it through.
     private var aliases: [String: Set<String>] = [:]
+    private var allAliases: Set<String> = []
     private var aliasesBelow: [String: [String]] = [:]
     private var names: Set<String> = []
     private var directoryNames: Set<String> = []
@@ -78,12 +79,14 @@ struct FileUsers {
 
     private mutating func add(_ file: String) {
         let links = sequence(first: file) { path in
-            Path.link(at: path).map { $0.hasPrefix("/") ? $0 : "\(Path.parent(of: path))/\($0)" }
+            // An interrupted deletion may have moved the link aside.
+            let target: String? = Path.link(at: Path.isTaken(path) ? path : Transaction.aside(path))
+            return target.map { $0.hasPrefix("/") ? $0 : "\(Path.parent(of: path))/\($0)" }
         }
-        let real: String = file.realPath
         // Linux follows at most 40 links.
-        for alias in links.prefix(40).map({ "\(Path.parent(of: $0).realPath)/\($0.fileName)" }) + [real]
-        where aliases[real, default: []].insert(alias).inserted {
+        let paths: [String] = links.prefix(40).map { "\(Path.parent(of: $0).realPath)/\($0.fileName)" }
+        aliases[paths.last ?? file, default: []].formUnion(paths)
+        for alias in paths where allAliases.insert(alias).inserted {
             names.formUnion([alias.fileName, Self.lastWord(of: alias).fileName])
             directoryNames.insert(Path.parent(of: alias).fileName)
             for directory in alias.ancestry.dropFirst() { aliasesBelow[directory, default: []].append(alias) }
@@ -119,7 +122,7 @@ struct FileUsers {
         let real: String = link.realPath
         // `openssl rehash` links every certificate of a directory.
         let isHash: Bool = link.hasSuffix(".0") && link.fileName.dropLast(2).allSatisfy(\.isHexDigit)
-        if !isHash, aliases[real]?.contains(link) == false { note(real, usedBy: link) }
+        if !isHash, allAliases.contains(real), !allAliases.contains(link) { note(real, usedBy: link) }
     }
 
     private mutating func read(_ bytes: [UInt8], of file: String, bases: [String]) {
@@ -182,7 +185,7 @@ struct FileUsers {
         guard let wildcard = parts.firstIndex(where: Self.isPattern) else {
             let real: String = path.realPath
             let isDirectory: Bool = aliasesBelow[real] != nil && (mention.takesKey || !commonDirectories.contains(real))
-            if isDirectory || aliases[real] != nil { return note(real, usedBy: mention.file) }
+            if isDirectory || allAliases.contains(real) { return note(real, usedBy: mention.file) }
             // A path that does not exist here may be one inside a chroot.
             guard !isGuess, names.contains(path.fileName), !Path.isTaken(path) else { return }
             let suffix: String = parts.suffix(2).joined(separator: "/")

@@ -156,7 +156,8 @@ def test_sync(server):
 
 def test_doctor(server):
     output = server("kmsctl doctor")
-    assert "All steps pass." in output
+    summary = "but one has a warning" if server.kind.startswith("adopted") else "All steps pass."
+    assert summary in output and ("still on disk" in output) == server.kind.startswith("adopted")
     if not server.renews:
         assert "this machine does not renew it" in output
         return
@@ -169,7 +170,7 @@ def test_doctor(server):
     assert "lego cannot be started" in server("mv /usr/bin/lego /opt; PATH=$PATH:/opt kmsctl doctor", code=2)
     server("mv /opt/lego /usr/bin; mv /etc/pebble.pem /opt")
     assert "cannot reach its CA" in server("LEGO_CA_CERTIFICATES=/opt/pebble.pem kmsctl doctor", code=2)
-    assert "All steps pass." in server("mv /opt/pebble.pem /etc; kmsctl doctor")
+    assert summary in server("mv /opt/pebble.pem /etc; kmsctl doctor")
 
 
 def test_import(server):

@@ -105,7 +105,7 @@ def test_adoption_renewal_and_undo(server, pebble):
         wait_until(lambda: "certificate deployed" in server.shell(journal), "the timer's renewal", interval=0.5)
         new, lines = served(server, pebble), server.shell(journal)
         assert new != first and set(new["subjectAltName"]) == set(first["subjectAltName"])
-        assert "All steps pass." in server.shell("systemctl start kms-nginx-sync; kmsctl doctor")
+        assert "but one has a warning" in server.shell("systemctl start kms-nginx-sync; kmsctl doctor")
         assert server.shell(journal) == lines
         assert "also removes the API key" in server.shell("kmsctl nginx adopt --undo --yes")
     assert sorted(server.shell(TREE).splitlines()) == sorted(before.splitlines()) and served(server, pebble) == first

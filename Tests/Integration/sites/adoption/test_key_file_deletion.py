@@ -1,0 +1,274 @@
+"""`kmsctl nginx delete-key-files` loses nothing, and an edit keeps a file's attributes."""
+
+import itertools
+import json
+import os
+import struct
+import subprocess
+
+import pytest
+from any_backend import environment
+from fleet import backends
+from managed import full_access
+
+from certificates import HOST
+from processes import PATIENCE, output_of, run
+from tls_material import make_key, written
+
+kmsd = backends("fortanix")
+
+# Another program's file for each site. DIR has only that site's key.
+USES = {
+    "kmsd": 'tls.key = "DIR/kmsd.key"',
+    "disabled": "server { ssl_certificate_key DIR/disabled.key; }",
+    "directory": "bind :443 ssl crt DIR/",
+    "base": "crt-base DIR\nbind :443 ssl crt base.key",
+    "below-base": "crt-base DIR/..\nbind :443 ssl crt below-base",
+    "beside": "bind :443 ssl crt DIR/beside",
+    "extension": "ssl-load-extra-del-ext\nbind :443 ssl crt DIR/extension.crt",
+    "postfix": "smtpd_tls_key_file = DIR/${myhostname}.key",
+    "exim": "tls_privatekey = ${if exists{DIR/${lc:$tls_in_sni}.key}{DIR/${lc:$tls_in_sni}.key}}",
+    "macro": "tls_privatekey = CERTS/macro.key",
+    "relative": "SSLCertificateKeyFile ../relative/relative.key",
+    "define": "SSLCertificateKeyFile ${KEYS}/define.key",
+    "ldap": "olcTLSCertificateKeyFile: DIR/ldap.key",
+    "dovecot": "ssl_key = <DIR/dovecot.key",
+    "unit": "LoadCredential=tls:DIR/%i.key",
+    "script": 'cp "$keys"/script.key /srv',
+    "volume": "volumes:\n  - DIR:/certs:ro",
+    "chroot": "key = /var/absent/chroot/chroot.key",
+    "windows": '\ufeffcert_key="DIR/windows.key"\r\n',
+    "with space": 'key = "DIR/with space.key"',
+}
+# These name a file or its directory, and do not use it.
+NO_USES = {
+    "comments": "# key DIR/privkey.pem\n;cert_key = DIR/privkey.pem\n  // DIR/\nport 1 # DIR/privkey.pem",
+    "haproxy.cfg": "crt-base DIR",
+    "openssl.cnf": "default_keyfile = privkey.pem\nprivate_key = $dir/private/cakey.pem\ncerts = $dir/certs",
+    "script": 'for f in *.pem "$d"/*.pem $a/$b /etc/$NAME/*; do :; done',
+    "other.conf": "privkey = DIR/../other/privkey.pem",
+    "site.conf.kmsctl-disabled": "privkey = DIR/privkey.pem",
+    "README": "`privkey.pem`: the private key",
+    ".etckeeper": "maybe chmod 0600 'DIR/privkey.pem'",
+    ".git/index": "DIR/privkey.pem",
+}
+
+
+def add_site(web, name: str, stem: str = ""):
+    """Returns the key file, which has a directory of its own."""
+    directory, host = web.folder / "keys" / name, name.replace(" ", "-") + ".test"
+    directory.mkdir(parents=True)
+    key, certificate = web.pair(host)
+    key = key.rename(directory / (stem or f"{name}.key"))
+    web.add_site(host, (f'"{key}"', certificate))
+    return key
+
+
+def adopt(web):
+    web.start()
+    web.adopt(web.enroll())
+
+
+def plan(web, *options) -> dict:
+    result = run(*web.command("delete-key-files", "--json", *options), env=web.env)
+    return {entry["site"]: entry for entry in json.loads(result.stdout)["sites"]}
+
+
+@kmsd
+def test_a_file_that_anything_appears_to_use_is_kept(web):
+    etc = web.settings.parent
+    keys = {name: add_site(web, name) for name in (*USES, "link", "linked-directory", "map")}
+    for name, text in USES.items():
+        (etc / f"{name}.conf").write_text(text.replace("DIR", str(keys[name].parent)))
+    (etc / "link.conf").symlink_to(keys["link"])
+    (web.folder / "opt").mkdir()
+    (web.folder / "opt/settings").write_text(f"key {keys['linked-directory']}")
+    (etc / "program").symlink_to("../opt")
+    (web.root / "sites/map.conf").write_text(f"map $host $file {{ default {keys['map']}; }}")
+
+    unused = [add_site(web, name, "privkey.pem") for name in ("first", "second")]
+    (etc / ".git").mkdir()
+    for name, text in NO_USES.items():
+        (etc / name).write_text(text.replace("DIR", str(unused[0].parent)))
+    os.mkfifo(etc / "pipe")
+    for name, target in {"loop": ".", "self": "self", "device": "/dev/zero"}.items():
+        (etc / name).symlink_to(target)
+    adopt(web)
+
+    entries = plan(web, "--yes")
+    assert [name for name, key in keys.items() if not key.exists()] == []
+    assert [entries[str(key)]["details"] for key in unused if key.exists()] == []
+    for name, key in keys.items():
+        user = "opt/settings" if name == "linked-directory" else f"{name}.conf"
+        assert f"/{user} appears to use it. If it does not, add --allow-used." in entries[str(key)]["details"][0]
+    web("delete-key-files", "--yes", "--allow-used")
+    assert not any(key.exists() for key in keys.values())
+
+
+@kmsd
+@pytest.mark.slow
+def test_the_usual_places_need_no_option(web):
+    """It runs with a copy of this machine's /etc, in which the keys are."""
+    etc = web.folder / "copy"
+    run("cp", "-a", "/etc", etc)
+    places = ["ssl/private/a.key", "nginx/ssl/b.key", "nginx/c.key", "letsencrypt/live/d.test/privkey.pem"]
+    for index, place in enumerate(places):
+        key, certificate = web.pair(f"{index}.test")
+        (etc / place).parent.mkdir(parents=True, exist_ok=True)
+        key.rename(etc / place)
+        web.add_site(f"{index}.test", (f"/etc/{place}", certificate))
+    (etc / "mail.conf").write_text("key = /etc/nginx/ssl/${name}.key")
+    own_etc = ("unshare", "-m", "sh", "-c", 'mount --bind "$0" /etc && exec "$@"', etc)
+    web.nginx.wrap(*own_etc)
+    web.start()
+    run(*own_etc, *web.command("adopt", web.enroll(), "--yes"), env=web.env)
+    output = output_of(run(*own_etc, *web.command("delete-key-files", "--yes"), env=web.env))
+    assert [place for place in places if (etc / place).exists()] == ["nginx/ssl/b.key"], output
+    assert "/etc/mail.conf appears to use it" in output and "could not cover" not in output
+
+
+@kmsd
+@pytest.mark.slow
+def test_a_file_that_changes_during_the_question_is_kept(web):
+    changed, other = add_site(web, "changed"), add_site(web, "other")
+    adopt(web)
+    ours, theirs = os.openpty()
+    web.callback(os.close, ours)
+    with subprocess.Popen(
+        web.command("delete-key-files"), env=web.env, stdin=theirs, stderr=theirs, stdout=subprocess.PIPE
+    ) as process:
+        os.close(theirs)
+        seen = b""
+        while b"Continue?" not in seen:
+            seen += os.read(ours, 4096)
+        changed.write_bytes(web.pair("new")[0].read_bytes())
+        os.write(ours, b"y\n")
+        output = process.communicate(timeout=PATIENCE)[0].decode()
+    assert process.returncode == 0 and "--allow-changed" in output
+    assert changed.exists() and not other.exists()
+    assert f"still on disk: {changed}" in output_of(web.doctor())
+    web("delete-key-files", "--yes", "--allow-changed")
+    assert not changed.exists() and "still on disk" not in output_of(web.doctor())
+
+
+@kmsd
+@pytest.mark.slow
+def test_a_key_that_the_last_backup_lacks_is_kept(web):
+    status = web.kms.data / "backup.status"
+    web.callback(status.write_bytes, status.read_bytes())
+    first = add_site(web, "first")
+    adopt(web)
+    assert "knows of no backup" in web("delete-key-files", "--dry-run")
+    web.back_up_kms()
+    second, third = add_site(web, "second"), add_site(web, "third")
+    web.nginx.reload()
+    web.adopt(web.enroll())
+    run(web.binaries.kmsd, "backup", "--data", web.kms.data, web.folder / "absent/backup", check=False)
+    output = web("delete-key-files", "--yes")
+    assert "--allow-no-backup" in output and "knows of no backup" not in output
+    assert (first.exists(), second.exists()) == (False, True)
+
+    web.restore_kms()
+    assert "repaired" in web.adopt(web.enroll())
+    assert "newer than the KMS's last backup" in web("delete-key-files", "--yes")
+    web("delete-key-files", "--yes", "--allow-no-backup", "--site", "second.test")
+    assert (second.exists(), third.exists()) == (False, True)
+    run(web.binaries.kmsd, "backup", "--data", web.kms.data, web.folder / "later")
+    web("delete-key-files", "--yes")
+    assert not third.exists() and web.uses_kms("third.test")
+
+
+@backends("openbao")
+def test_another_kms_reports_no_backup(web, backend):
+    environment(backend, web.settings.parent, **full_access(backend))
+    key = add_site(web, "site")
+    web.start()
+    web.adopt()
+    assert "knows of no backup" in web("delete-key-files", "--yes") and not key.exists()
+
+
+@kmsd
+def test_nothing_is_deleted_if_nginx_needs_one_file(web):
+    keys = [add_site(web, name) for name in ("needed", "other")]
+    web.add_site(more=f"proxy_ssl_certificate needed.test.crt; proxy_ssl_certificate_key {keys[0]};")
+    site = web.root / "sites" / HOST
+    site.write_text(
+        site.read_text().replace("location /", "location /up { proxy_pass https://127.0.0.1:1; } location /")
+    )
+    adopt(web)
+    assert "`nginx -t` fails without" in web("delete-key-files", "--yes", "--allow-used", code=2)
+    assert [list(key.parent.iterdir()) for key in keys] == [[key] for key in keys]
+
+
+@kmsd
+@pytest.mark.slow
+@pytest.mark.parametrize("call", ["rename", "unlink"])
+def test_killed_at_any_step(web, call):
+    """The key is behind a link, as certbot's are."""
+    link = add_site(web, "live")
+    content, file = link.read_bytes(), link.rename(link.parent.parent / "privkey1.pem")
+    link.symlink_to("../privkey1.pem")
+    adopt(web)
+
+    def files() -> set:
+        return {path for path in file.parent.rglob("*") if not path.is_dir()}
+
+    def is_killed(step) -> bool:
+        strace = ("strace", "-o", web.folder / "trace", "-e", f"inject={call}:signal=KILL:when={step}")
+        return run(*strace, *web.command("delete-key-files", "--yes"), env=web.env, check=False).returncode != 0
+
+    leftovers = 0
+    for step in itertools.takewhile(is_killed, itertools.count(1)):
+        leftovers += not file.exists()
+        has_key = any(path.is_file() for path in files())
+        assert ("still on disk" in output_of(web.doctor())) == has_key, step
+        if has_key:
+            user = written(web.settings.parent / "user.conf", f"key {link}".encode())
+            web("delete-key-files", "--yes")
+            assert files() == {file, link} and link.read_bytes() == content
+            user.unlink()
+            assert is_killed(step)
+        web("delete-key-files", "--yes")
+        assert files() == set(), step
+        file.write_bytes(content)
+        link.symlink_to("../privkey1.pem")
+    assert leftovers and files() == set()
+
+
+def acl(user: int) -> bytes:
+    """Linux's encoding of u::rw-,u:USER:rw-,g::r--,m::rw-,o::---."""
+    entries = [(1, 6, -1), (2, 6, user), (4, 4, -1), (16, 6, -1), (32, 0, -1)]
+    return struct.pack("<I", 2) + b"".join(struct.pack("<HHi", *entry) for entry in entries)
+
+
+@kmsd
+def test_an_edit_and_its_rollback_keep_the_attributes(web):
+    def attributes() -> list:
+        extended = [{name: os.getxattr(site, name) for name in os.listxattr(site)} for site in sites]
+        return extended + [(site.stat().st_uid, site.stat().st_gid, site.stat().st_mode) for site in sites]
+
+    # The handshake with this site fails after the edit.
+    web.add_site("a.test", web.pair("a.test", key=make_key("rsa")), "ssl_ciphers AES128-GCM-SHA256;")
+    sites = [web.add_site(), web.add_site("plain.test")]
+    os.chown(sites[0], 1, 2)
+    os.setxattr(sites[0], "system.posix_acl_access", acl(3))
+    os.setxattr(sites[0], "user.note", b"mine")
+    os.setxattr(sites[0].parent, "system.posix_acl_default", acl(4))
+    web.start()
+    before = attributes()
+    assert "are as before" in web.adopt(web.enroll(), code=3) and attributes() == before
+    web.adopt(web.enroll(), "--site", HOST, "--site", "plain.test")
+    assert all("/kms/" in site.read_text() for site in sites) and attributes() == before
+    web.adopt("--undo")
+    assert attributes() == before
+
+
+@kmsd
+def test_a_lost_api_key_has_a_remedy(web):
+    web.add_site()
+    adopt(web)
+    (web.settings.parent / "api-key").unlink()
+    row = web.status()
+    assert row["state"] == "kms-unavailable" and "kmsctl nginx adopt FILE" in row["remedy"]
+    web.adopt(web.enroll())
+    assert web.status()["state"] == "ok"
