@@ -134,6 +134,8 @@ def test_credentials_in_units_and_environment_files(site):
         "web.toml": f'label = "a"\napi_key = "{PIN}"\n',
         "default/nginx": f"export FORTANIX_API_KEY='{PIN}'\n",
         "kms-pkcs11/api-key": key,
+        "kms-pkcs11/nginx-sync.conf": f"DO_AUTH_TOKEN={PIN}\nDO_TTL=30\nHETZNER_API_KEY_FILE=/etc/none\n",
+        "kms-pkcs11/nginx-sync.d/www.conf": f"RFC2136_TSIG_SECRET={PIN}\n",
         "kms-pkcs11/kms-pkcs11.conf": f'api_key = "{PIN}"\n',
     }
     for name, text in files.items():

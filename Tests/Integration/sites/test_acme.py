@@ -1,15 +1,13 @@
 """`cert renew` and `cert revoke` with each lego, a staging CA, renewal information and a wrong clock."""
 
 import shutil
-import sys
-from pathlib import Path
 
 import pytest
 from fleet import Link, backends
+from legos import lego_command, newest
 from managed import pem
 
 from certificates import HOST
-from debian_roots import root_folder
 from kmsd_checks.fake_clock import Clock
 from processes import run
 from services.pebble import Pebble
@@ -19,14 +17,8 @@ pytestmark = backends("fortanix")
 slow = pytest.mark.slow
 
 
-def newest(program: str) -> Path:
-    return root_folder("debian-testing") / "usr/bin" / program
-
-
 def use_lego(site, version: str):
-    mock = f"{sys.executable} {Path(__file__).with_name('lego5.py')} {shutil.which('lego')} {version}"
-    program = shutil.which("lego") if version == "debian" else newest("lego") if version == "newest" else mock
-    site.use_lego(f'exec {program} "$@"')
+    site.use_lego(f'exec {lego_command(version)} "$@"')
 
 
 def start_ca(site, **options) -> Pebble:

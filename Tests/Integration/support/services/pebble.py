@@ -1,8 +1,11 @@
 """Pebble, the ACME test CA, with a DNS server that resolves every name to 127.0.0.1."""
 
+import http.client
 import json
 import ssl
+import threading
 import urllib.request
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 from processes import Service, clean_environment, free_port, is_listening, run, wait_until
@@ -11,7 +14,10 @@ from processes import Service, clean_environment, free_port, is_listening, run, 
 class Pebble:
     """It validates HTTP challenges at `challenge_port`. Usable with `with`."""
 
-    def __init__(self, folder: Path, challenge_port: int | None = None, lifetime: int = 47 * 86_400, program="pebble"):
+    def __init__(
+        self, folder: Path, challenge_port: int | None = None, lifetime: int = 47 * 86_400, program="pebble", eab=None
+    ):
+        """With `eab`, a MAC key for each key identifier, it requires external account binding."""
         folder.mkdir()
         self.port, self._management, dns = free_port(), free_port(), free_port()
         self.challenge_port = challenge_port or free_port()
@@ -29,6 +35,8 @@ class Pebble:
             "tlsPort": free_port(),
             "certificateValidityPeriod": lifetime,
             "profiles": {"default": {"description": "", "validityPeriod": lifetime}},
+            "externalAccountBindingRequired": bool(eab),
+            "externalAccountMACKeys": eab or {},
         }
         (folder / "pebble.json").write_text(json.dumps({"pebble": settings}))
         env = clean_environment(PEBBLE_VA_NOSLEEP="1", PEBBLE_WFE_NONCEREJECT="0", PEBBLE_AUTHZREUSE="100")
@@ -60,3 +68,49 @@ class Pebble:
 
     def issued(self) -> int:
         return self._ca.text().count("Issued certificate serial")
+
+
+class PebbleFront(ThreadingHTTPServer):
+    """A proxy that can change Pebble's responses. Any path `…/directory` is its directory. Usable with `with`."""
+
+    def __init__(self, pebble: Pebble):
+        super().__init__(("127.0.0.1", 0), _Forwarder)
+        self.pebble, self.url = pebble, f"https://127.0.0.1:{self.server_port}"
+        # It gets the path, and returns the status, the headers and the JSON body, of which it can change any.
+        self.rewrite = lambda path, status, headers, body: (status, headers, body)
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(pebble.ca_file, pebble.ca_file.with_suffix(".key"))
+        self.socket = context.wrap_socket(self.socket, server_side=True, do_handshake_on_connect=False)
+
+    def __enter__(self):
+        threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
+        return self
+
+    def __exit__(self, *_):
+        self.shutdown()
+        self.server_close()
+
+
+class _Forwarder(BaseHTTPRequestHandler):
+    def forward(self):
+        pebble = self.server.pebble
+        context = ssl.create_default_context(cafile=pebble.ca_file)
+        connection = http.client.HTTPSConnection("127.0.0.1", pebble.port, context=context)
+        path = "/dir" if self.path.endswith("/directory") else self.path
+        request = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        connection.request(self.command, path, request or None, {"User-Agent": "test", **self.headers})
+        response = connection.getresponse()
+        status, headers, body = response.status, response.getheaders(), response.read()
+        connection.close()
+        if body.startswith(b"{"):
+            status, headers, value = self.server.rewrite(self.path, status, headers, json.loads(body))
+            body = json.dumps(value).encode()
+        self.send_response_only(status)
+        for name, value in headers:
+            if name.lower() not in ("content-length", "transfer-encoding"):
+                self.send_header(name, value)
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+    do_GET = do_HEAD = do_POST = forward
