@@ -64,7 +64,8 @@ def test_both_paths_are_served(site, uses_file, tmp_path):
 @backends("fortanix")
 def test_an_unusable_path_is_left_out(site, tmp_path):
     signer = written(tmp_path / "new.pem", NEW.pem + key_der(NEW.key, Encoding.PEM))
-    weak = run("openssl", "x509", "-CA", signer, "-sha1", input=CA.pem).stdout
+    self_signed = pem(CA.issue("Issuer", CA.key, san=False, authority=True))
+    weak = run("openssl", "x509", "-CA", signer, "-sha1", input=self_signed).stdout
     expired = pem(NEW.issue("Issuer", CA.key, NOW - 3 * DAY, NOW - DAY, san=False, authority=True))
     for issuers in (weak + CA.pem, CA.pem + weak, expired + CA.pem, CA.pem + CA.pem):
         chain = site.issue(CA)
@@ -96,27 +97,14 @@ def test_renewal_replaces_a_chain_file_in_any_form(site, tmp_path):
         assert file.read_bytes().startswith(chain)
 
 
-@pytest.fixture
-def key():
-    return make_key()
-
-
-def add_site(web, key, more: str = ""):
-    files = web.pair(HOST, key=key)
-    written(files[1], pem(CA.issue(HOST, key)) + CA.pem + CROSS)
-    web.add_site(files=files, more=more)
-    return files
-
-
 @backends("fortanix")
-def test_adoption_keeps_both_paths(web, key, tmp_path):
-    add_site(web, key)
+def test_adoption_with_renewal_keeps_both_paths(web, pebble, tmp_path):
+    files = web.pair(HOST, key=(key := make_key()))
+    written(files[1], chain := pem(CA.issue(HOST, key)) + CA.pem + CROSS)
+    web.add_site(files=files)
     web.start()
-    web.adopt(web.enroll())
-    assert trusting_roots(web.port, tmp_path) == [OLD, NEW]
-    reloads = web.reloads()
-    web("sync")
-    assert web.reloads() == reloads
+    web.adopt(web.enroll(), *web.renewal(pebble))
+    assert trusting_roots(web.port, tmp_path) == [OLD, NEW] and web.cert("export").encode() == chain
     web.cert("import", "--file", written(tmp_path / "next.pem", pem(CA.issue(HOST, key)) + CA.pem + CROSS))
     assert trusting_roots(web.port, tmp_path) == [OLD, NEW]
 
@@ -138,7 +126,9 @@ def test_a_lost_client_usage(site, protocol):
 
 
 def doctor(nginx, code: int = 0) -> str:
-    return nginx.tool("doctor", "--nginx-conf", nginx.configuration, code=code)
+    result = run(nginx.tool.program, "doctor", "--nginx-conf", nginx.configuration, env=nginx.tool.env, check=False)
+    assert result.returncode == code, output_of(result)
+    return output_of(result)
 
 
 def response_for(certificate: x509.Certificate) -> bytes:

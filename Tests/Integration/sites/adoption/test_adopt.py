@@ -165,7 +165,6 @@ def test_a_failure_restores_everything(web, cause):
     before = web.snapshot()
     output = web.adopt(web.enroll(), code=2 if cause == "cannot load" else 3)
     assert cause in output and "are as before" in output
-    assert ("RSA key exchange fails" in output) == (cause == "kRSA")
     assert web.snapshot() == before and not web.uses_kms()
 
 

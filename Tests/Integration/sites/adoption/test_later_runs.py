@@ -78,7 +78,8 @@ def server(binaries, tmp_path_factory):
             "/etc/nginx/conf.d/default.conf": "server { listen 443 ssl default_server; include snippets/snakeoil.conf; }",
         }.items():
             reader.machine.write(path, content)
-        server(f"""mkdir -p $UACME_CHALLENGE_PATH; systemctl daemon-reload; systemctl start nginx
+        server(f"""mkdir -p $UACME_CHALLENGE_PATH; make-ssl-cert generate-default-snakeoil --force-overwrite
+            systemctl daemon-reload; nginx -t; systemctl start nginx
             dehydrated --register --accept-terms; uacme -a $ACME -t EC --yes new
             {"; ".join(ORDERS.values())}; {CERTBOT} --nginx --redirect -d certbot.test""")
         for name, (directory, certificate, key) in FILES.items():

@@ -46,12 +46,13 @@ def test_certbot(web, pebble):
     inherited = web.sites()[0]["renewal"]["inherited"]
     web.adopt(*options, "--site", HOST, "--acme-email=other@example.com")
     assert web.sites()[0]["renewal"]["inherited"] == inherited
-    settings.touch()
     order("other.example.com")
     assert HOST not in (text := renewed()) and "other.example.com" in text
     first = web.served()
     web("sync", "--site", HOST, "--force")
     assert web.served() != first and web.uses_kms()
+    # A failed `certbot --nginx` leaves an empty file.
+    settings.touch()
     web.adopt("--undo")
     assert web.served() == first and HOST in renewed()
 
