@@ -17,6 +17,8 @@ from table import machine
 KEYS = [1_000, 10_000, 100_000]
 EXPORTABLE_KEYS = [250, 1_000]
 SITES = [100, 1_000]
+# The last list has 9.6 MB.
+TABLE_ENTRIES = [50_000, 500_000]
 RECORDS = [100_000, 1_000_000]
 # For the console, which shows all at once: an app and a group for every ten objects, and a hundred records for each.
 OBJECTS = [1_000, 10_000]
@@ -58,6 +60,9 @@ def fill(stage: Stage, of: str, size: int) -> None:
         make_exportable_keys(stage.kms, size)
     elif of == "sites":
         stage.adopt_sites(size)
+    elif of == "entries":
+        stage.adopt_sites(1, name=f"table{size}")
+        stage.table_entries = size
     elif of == "records":
         stage.log.fill(size)
     else:
@@ -97,6 +102,7 @@ def main() -> int:
             ("keys", KEYS, options.keys),
             ("exportable keys", EXPORTABLE_KEYS, min(options.keys, EXPORTABLE_KEYS[-1])),
             ("sites", SITES, min(options.keys, SITES[-1])),
+            ("entries", TABLE_ENTRIES, min(5 * options.keys, TABLE_ENTRIES[-1])),
             ("records", RECORDS, options.records),
             ("objects", OBJECTS, min(options.keys, options.records // 100)),
         ]:

@@ -27,6 +27,7 @@ class Stage:
         self._log: Log | None = None
         self.kmsctl_program = kmsctl
         self.servers = ExitStack()
+        self.table_entries = 0
         self._environment = os.environ | {
             "KMSCTL_ENDPOINT": f"https://127.0.0.1:{kms.port}",
             "KMSCTL_CA_FILE": str(kms.ca_file),
@@ -48,10 +49,10 @@ class Stage:
             raise Failure(f"{' '.join(command)} failed:\n{result.stderr}")
         return result.stdout
 
-    def adopt_sites(self, count: int) -> None:
+    def adopt_sites(self, count: int, name: str = "") -> None:
         """Replaces `web` with a web server of that size."""
         self.servers.close()
-        name = f"web{count}"
+        name = name or f"web{count}"
         file = self.directory / f"{name}.kms"
         self.kmsctl("server", "add", name, "--output", file)
         self.web = self.servers.enter_context(AdoptedServer(self.kmsctl_program, self.module, self.directory / name))
@@ -81,7 +82,7 @@ def elapsed(work: Callable[[], object]) -> float:
 class Measure:
     what: str
     of: str
-    """`keys`, `exportable keys`, `records`, `sites` or `objects`: what there are more and more of."""
+    """`keys`, `exportable keys`, `records`, `sites`, `entries` or `objects`: what there are more and more of."""
     work: Callable[[Stage], float]
     unit: str = " s"
     most: float | None = None
