@@ -185,10 +185,10 @@ def test_bad_files(doctor, nginx):
     assert state_of(doctor(), "has no NGINX directive") == "warning"
     nginx.configuration.write_text("events {}")
     assert state_of(doctor(), "has no ssl_certificate_key") == "skipped"
-    # The words after the first directive are random, and may leave a quotation open.
+    # The words after the first directive are random, so the file is unbalanced.
     words = ["ssl_certificate_key", "engine:", "store:", "listen", "worker_rlimit_nofile", "9" * 20, *"\"'\\${};# \n"]
     generator = random.Random(1)
     for _ in range(10):
         noise = "".join(generator.choices(words, k=3000))
         nginx.configuration.write_text(f"ssl_certificate_key store:kms:first; {noise}")
-        assert state_of(doctor(), "store:kms:first") == "ok"
+        assert state_of(doctor(code=2), f"{nginx.configuration}: line ") == "failed"
