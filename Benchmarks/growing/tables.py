@@ -47,7 +47,7 @@ def measure(block: str, is_included: bool, what: str) -> Measure:
     title = f"`nginx sync` ÷ `nginx -t`, {'included' if is_included else 'inline'} `{block}`: {what}"
 
     def work(stage: Stage) -> float:
-        return getattr(ratios(stage, stage.table_entries, block, is_included), what)
+        return float(getattr(ratios(stage, stage.table_entries, block, is_included), what))
 
     return Measure(title, "entries", work, unit="×", most=2)
 
