@@ -15,7 +15,10 @@ package struct StaplingFile {
 
     /// Returns nil unless the block has or inherits the directive, and stapling is on.
     package init?(of site: NginxSite, in nginx: NginxConfiguration) {
-        let block: NginxConfiguration.Block = nginx.blocks[site.block]
+        self.init(of: nginx.blocks[site.block], in: nginx)
+    }
+
+    package init?(of block: NginxConfiguration.Block, in nginx: NginxConfiguration) {
         guard nginx.values(of: "ssl_stapling", in: block).last?.lowercased() == "on",
             let value = nginx.values(of: "ssl_stapling_file", in: block).last, !value.isEmpty
         else { return nil }

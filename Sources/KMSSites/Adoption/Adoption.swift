@@ -48,14 +48,16 @@ package final class Adoption: SiteChange {
             let existing = try importer.existing(item)?.name
             if existing == nil { _ = try access.importing.get() }
             var preview = item
+            let isTaken = existing == nil && importer.hasOtherKey(named: item.site.key)
+            let name = isTaken ? try importer.names(for: item.site)[1] : item.site.key
             var details = [
-                existing.map { "Use the key \"\($0)\" in the KMS." } ?? "Import the key as \"\(item.site.key)\"."
+                existing.map { "Use the key \"\($0)\" in the KMS." } ?? "Import the key as \"\(name)\"."
             ]
             details += try files.add(&preview, reference: "", rules: rules)
             details += item.renewal.details
             if let obstacle = item.renewal.obstacle { details.append("No renewal. \(obstacle.sentence)") }
             report.sites.append(
-                .init(site: item.title, state: .planned, key: existing ?? item.site.key, details: details))
+                .init(site: item.title, state: .planned, key: existing ?? name, details: details))
         }
         do {
             if !plan.items.isEmpty { try checkReady() }
@@ -115,7 +117,11 @@ package final class Adoption: SiteChange {
         }
         summarize(verified: verified, others: repaired.entries)
         // The next attempt may need the permission.
-        if failure == nil, let note = try access.revokeImport() { report.notes.append(note) }
+        guard failure == nil, let note = try access.revokeImport() else { return }
+        report.notes.append(note)
+        if let file = access.file, !plan.skipped.isEmpty || !plan.excepted.isEmpty {
+            report.notes.append("  To adopt a skipped site, first repeat `kmsctl server add \(file.name.shellWord)`.")
+        }
     }
 
     /// Skips the sites for which `body` fails, unless the cause concerns all or the operator has named them.
@@ -298,7 +304,7 @@ package final class Adoption: SiteChange {
         if !keyFiles.isEmpty, failure == nil {
             report.notes.append("The key files are still on disk: \(Output.firstFew(keyFiles)).")
             report.notes.append(
-                "  Once the KMS has a backup, run `kmsctl nginx delete-key-files`. Until then, `kmsctl nginx adopt --undo` works."
+                "  Once the KMS has a backup, run `kmsctl nginx delete-key-files\(nginx.option)`. Until then, `kmsctl nginx adopt --undo\(nginx.option)` returns to them."
             )
         }
         let fromDisk = plan.items.filter { $0.members.contains { $0.pair.key.content != nil } }.map(\.site)

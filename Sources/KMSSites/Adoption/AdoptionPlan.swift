@@ -148,7 +148,7 @@ struct AdoptionPlan {
     private static func refuseCatchAll(_ groups: [CertificateGroup]) throws {
         guard groups.allSatisfy({ $0.hasKeyFile && $0.chain.isSelfSigned && $0.serverNames.isEmpty }) else { return }
         throw CommandFailure(
-            .refused, "its certificate is self-signed and its block has no server_name, so its key needs no protection",
+            .refused, "its certificate is self-signed and its block has no host name, so its key needs no protection",
             remedy: "To adopt it anyway, add --site \(groups[0].title.shellWord).")
     }
 

@@ -54,7 +54,7 @@ package final class KeyFileDeletion: SiteChange {
         report.sites = items.map { entry($0, state: .planned) }
         report.notes =
             isEmpty
-            ? ["There is no key file to delete."]
+            ? [items.isEmpty ? "There is no key file to delete." : "No key file is deleted."]
             : caveats + [
                 "Afterwards `adopt --undo` no longer works, and neither does any other program that reads these files."
             ]

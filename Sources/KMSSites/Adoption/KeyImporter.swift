@@ -14,6 +14,7 @@ import OpenSSLCrypto
 final class KeyImporter {
     private let access: ServerAccess
     private var byPublicKey: [[UInt8]: Sobject] = [:]
+    private var listedNames: Set<String?> = []
     private var isListed: Bool = false
     private(set) var importCount: Int = 0
 
@@ -22,6 +23,7 @@ final class KeyImporter {
         let kms = try access.signing.get()
         do {
             for key in try kms.inventory() where key.isPrivateKey {
+                listedNames.insert(key.name)
                 if let info = key.publicKeyInfo, byPublicKey[info]?.canSign != true { byPublicKey[info] = key }
             }
             isListed = kms.hasPagedInventory
@@ -30,8 +32,11 @@ final class KeyImporter {
         }
     }
 
+    /// Whether the listing shows that the name is taken. A key that this server cannot see may have it too.
+    func hasOtherKey(named name: String) -> Bool { listedNames.contains(name) }
+
     /// The second name is for a KMS in which another key has the first.
-    private func names(for site: SiteList.Entry) throws -> [String] {
+    func names(for site: SiteList.Entry) throws -> [String] {
         [site.key, try "\(site.key)-\(RenewalState.digest([site.publicKey, access.file?.name ?? ""]).prefix(8))"]
     }
 

@@ -36,7 +36,8 @@ struct KeySurvey {
         var title: String { serverNames.first ?? (try? pair?.get().chain.names.first?.text) ?? directive.file }
         /// The names by which the operator selects it.
         var names: [String] {
-            serverNames.isEmpty ? [title] + ((try? pair?.get().chain.names.map(\.text)) ?? []) : serverNames
+            guard serverNames.isEmpty else { return serverNames }
+            return [title] + ((try? pair?.get()).map { $0.chain.names.map(\.text) + [$0.certificate.value] } ?? [])
         }
     }
 

@@ -112,6 +112,12 @@ package final class SiteRelease: SiteChange {
                             ? "Copy the certificates from \(site.certificateFile) into it."
                             : "Put a new key and its certificate into the site's original files.")
                 }
+                let keys = entry.originalKeys
+                guard keys.isEmpty || keys.contains(nil) || keys.contains(old.publicKeyInfo) else {
+                    throw CommandFailure(
+                        .input, "\(file) is not a certificate for the original key file, so nothing was changed",
+                        remedy: "Put a matching key and certificate into the site's original files.")
+                }
                 if !hasSameKey, try old.publicKeyInfo.sha256 == entry.publicKey {
                     warnings.append("Warning: \(site.title) returns to a key that a rotation has replaced.")
                 }
@@ -135,7 +141,9 @@ package final class SiteRelease: SiteChange {
         guard PrivateFile.exists(edit.source) else {
             throw CommandFailure(
                 .input, "\(edit.source) is gone, so nothing was changed",
-                remedy: "Restore it from a backup. The KMS does not export the key.")
+                remedy: edit.isOfKey || edit.digest != nil
+                    ? "Restore it from a backup. The KMS does not export the key."
+                    : "Restore it, or copy the certificates from \(nginx.file(edit.target)) into it.")
         }
         guard edit.directive == "ssl_certificate", let old = try? CertificateChain(file: edit.source),
             let current = try? CertificateChain(file: nginx.file(edit.target)),

@@ -28,7 +28,8 @@ package struct Observation {
         /// It has nothing that the site needs.
         case unchanged
         case new(CertificateChain, file: String)
-        case otherKey(file: String)
+        /// `isComplete` says that the certificate is for this site, and that the original key file has its key.
+        case otherKey(file: String, isComplete: Bool)
         case unusable(CommandFailure)
     }
 

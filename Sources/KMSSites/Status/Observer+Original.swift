@@ -36,7 +36,11 @@ extension Observer {
         let newestKey = site.hasCombinedFile ? seen.keys?.newest : nil
         let hasCurrentKey = [seen.installed?.publicKeyInfo, newestKey].contains(chain.publicKeyInfo)
         guard hasCurrentKey || (isAdoptedKey && seen.installed == nil) else {
-            return isAdoptedKey ? .unchanged : .otherKey(file: file)
+            let isNewer = edit.certificateDigest != nil && seen.installed.map(chain.supersedes) == true
+            guard !isAdoptedKey || isNewer else { return .unchanged }
+            let hasOwnNames = seen.installed?.names.overlap(chain.names) ?? true
+            let hasKeyFile = site.entry?.originalKeys.contains(chain.publicKeyInfo) == true
+            return .otherKey(file: file, isComplete: hasOwnNames && hasKeyFile)
         }
         guard chain.der != seen.installed?.der, !isOutdated(chain, of: site, seen) else { return .unchanged }
         if let installed = seen.installed, edit.certificateDigest == nil, !chain.supersedes(installed) {
@@ -56,5 +60,12 @@ extension Observer {
         guard let slot = slot(of: site), let key = site.key, let store = site.store else { return false }
         let history = (try? store.history(key, slot.kms())) ?? []
         return history.contains { $0.leaf.der == chain.leaf.der }
+    }
+}
+
+extension SiteList.Entry {
+    /// The public key in each original key file. It is nil for a file that is missing or encrypted.
+    var originalKeys: [[UInt8]?] {
+        edits.filter(\.isOfKey).map(\.source).unique.map { try? KeySurvey.key(in: $0, passwordFile: nil)?.publicKey }
     }
 }

@@ -209,13 +209,17 @@ private struct Findings {
         switch seen.original {
         case .unchanged, .new: return nil
         case .unusable(let failure): return (.originalReplaced, failure)
-        case .otherKey(let file):
+        case .otherKey(let file, let isComplete):
             let cause = "another program has written a certificate for another key to \(file), and it is not served"
             let undo = "`kmsctl nginx adopt --undo \(selector)`"
             let remedy =
-                site.isRenewedBySync
-                ? "kmsctl renews this site, so remove it from that program, and delete the file. To return to that program, run \(undo)."
-                : "To serve it, run \(undo), and adopt the site again; --acme-email takes over its renewal. Otherwise delete the file."
+                if site.isRenewedBySync {
+                    "kmsctl renews this site, so remove it from that program, and delete the file."
+                } else if isComplete {
+                    "To serve it, run \(undo), and adopt the site again with a new server file; --acme-email takes over its renewal."
+                } else {
+                    "It is for other names, or the original key file lacks its key. Restore the previous certificate, or add the new key."
+                }
             return (.originalReplaced, CommandFailure(.data, cause, remedy: remedy))
         }
     }

@@ -64,7 +64,7 @@ struct RenewalPlanner {
         plan.details.append("Renew \(group.chain.names.text) at \(renewal.server).")
         if usesStaplingFile(group) {
             plan.details.append(
-                "Warning: ssl_stapling_file would send the old certificate's OCSP response with each new one. Remove it."
+                "Warning: ssl_stapling_file would send the old certificate's OCSP response with each new one. \(StaplingFile.remedy)"
             )
         }
         plan.hasUnknownClient = found.isEmpty && current == nil && group.chain.seemsToRenewAutomatically
@@ -78,7 +78,7 @@ struct RenewalPlanner {
     }
 
     private func usesStaplingFile(_ group: CertificateGroup) -> Bool {
-        group.members.contains { !configuration.values(of: "ssl_stapling_file", in: $0.use.block).isEmpty }
+        group.members.contains { StaplingFile(of: $0.use.block, in: configuration) != nil }
     }
 
     /// The program that renews such a site would write a certificate for another key, which NGINX then does not serve.

@@ -64,7 +64,8 @@ struct NginxAdopt: ParsableCommand {
             throw ValidationError("--acme-email must be an email address.")
         }
         if acmeEmail == nil, acmeServer != nil || !legoOptions.isEmpty || httpPort != 80 || directory.state != nil {
-            throw ValidationError("Renewal needs --acme-email.")
+            throw ValidationError(
+                "Renewal needs --acme-email. Otherwise omit --acme-server, --http-port, --state and lego's options.")
         }
         if acmeServer?.hasPrefix("https://") == false {
             throw ValidationError("--acme-server must be the https:// URL of an ACME directory.")

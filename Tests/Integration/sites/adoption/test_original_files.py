@@ -14,7 +14,7 @@ HOUR = DAY / 24
 
 
 @pytest.fixture
-def web(web):
+def web(web, backend):
     web.key = make_key()
     web.original = web.pair(HOST, key=web.key)[1]
     web.add_site(files=(web.root / f"{HOST}.key", web.original))
@@ -73,8 +73,21 @@ def test_a_certificate_for_the_rotated_key(web):
     request = x509.load_pem_x509_csr(web.cert("request").encode())
     new = replace(web, key=request)
     assert "certificate deployed" in web("sync") and web.served() == new
+    assert "not a certificate for the original key file" in web.adopt("--undo", code=2)
     replace(web, begin=NOW)
-    assert web("sync") == "" and web.served() == new
+    assert "for another key" in web("sync", code=2) and web.served() == new
+
+
+@pytest.mark.slow
+def test_the_way_to_a_new_pair(web):
+    web.adopt(web.enroll())
+    replace(web, key=make_key())
+    assert "the original key file lacks its key" in web("sync", code=2)
+    web.pair(HOST, key=(key := make_key()))
+    web(*web.status()["remedy"].split("`")[1].split()[2:], "--yes")
+    output = web.adopt(web.enroll())
+    assert web.served().public_key() == key.public_key() and web.uses_kms() and web("sync") == ""
+    assert f'Import the key as "{web.sites()[0]["key"]}"' in output
 
 
 @pytest.mark.slow

@@ -122,7 +122,9 @@ def test_acme_sh_outside_its_home_and_another_users_copy(web, pebble):
 @pytest.mark.slow
 def test_a_failed_test_order_and_the_other_sites(web, pebble):
     web.add_site()
-    web.add_site("moved.test", more="ssl_stapling_file /dev/null;")
+    # An OCSP response with the status "tryLater".
+    written(web.root / "response", bytes.fromhex("30030a0103"))
+    web.add_site("moved.test", more="ssl_stapling on; ssl_stapling_file response;")
     web.start(f"server {{ listen 127.0.0.1:{pebble.challenge_port}; }}")
     record = json.dumps({"host": "moved.test", "addresses": ["127.0.0.2"]})
     run("curl", "-sf", "--noproxy", "*", "-d", record, f"http://{pebble.dns_management}/add-a")
