@@ -130,7 +130,9 @@ def test_configurations_as_people_have_them(web):
 
 
 @kmsd
-@pytest.mark.parametrize(("ciphers", "warns"), [("ECDHE-RSA-AES256-GCM-SHA384:AES128-GCM-SHA256", True), ("HIGH:!kRSA", False)])
+@pytest.mark.parametrize(
+    ("ciphers", "warns"), [("ECDHE-RSA-AES256-GCM-SHA384:AES128-GCM-SHA256", True), ("HIGH:!kRSA", False)]
+)
 def test_the_plan_names_a_site_that_accepts_rsa_key_exchange(web, ciphers, warns):
     web.add_site(files=web.pair(HOST, key=make_key("rsa")), more=f"ssl_ciphers {ciphers};")
     web.start()

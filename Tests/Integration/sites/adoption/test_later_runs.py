@@ -75,7 +75,7 @@ def server(binaries, tmp_path_factory):
             "/etc/systemd/system/kms-.timer.d/test.conf": "[Timer]\nOnActiveSec=\nOnActiveSec=1d\n",
             "/etc/dehydrated/conf.d/test.sh": f"CA={server.env['ACME']}\nWELLKNOWN=$UACME_CHALLENGE_PATH\n",
             "/etc/nginx/conf.d/certbot.conf": "server {\n    listen 80;\n    server_name certbot.test;\n}\n",
-            "/etc/nginx/conf.d/default.conf": "server { listen 443 ssl default_server; include snippets/snakeoil.conf; }",
+            "/etc/nginx/conf.d/a.conf": "server { listen 443 ssl default_server; include snippets/snakeoil.conf; }",
         }.items():
             reader.machine.write(path, content)
         server(f"""mkdir -p $UACME_CHALLENGE_PATH; make-ssl-cert generate-default-snakeoil --force-overwrite

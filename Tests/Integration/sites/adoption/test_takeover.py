@@ -144,6 +144,10 @@ def test_challenges_over_https(web, pebble):
     web.adopt(web.enroll(), *web.renewal(pebble))
     webroot = web.folder / "acme-webroot"
     written(webroot / ".well-known/acme-challenge/token", b"proof")
-    address = ("--resolve", f"{HOST}:{web.port}:127.0.0.1", f"https://{HOST}:{web.port}/.well-known/acme-challenge/token")
+    address = (
+        "--resolve",
+        f"{HOST}:{web.port}:127.0.0.1",
+        f"https://{HOST}:{web.port}/.well-known/acme-challenge/token",
+    )
     assert run("curl", "-sk", "--noproxy", "*", *address).stdout == b"proof"
     assert str(web.root) not in (web.root / "kms/acme-challenge.inc").read_text()
