@@ -44,7 +44,7 @@ final class SimulatedServer {
         try folder.write(kms.versions[0].pem().text, to: "www.key")
         try folder.write(kind == .adopted ? reference : reference + pem, to: keyFile)
         if kind == .adoptedWithRenewal { try folder.write(pem, to: "kms/www.crt") }
-        if kind == .deployed { kms.stored = chain } else { try writeList() }
+        if kind == .deployed { kms.stored = chain } else { try writeList(adopting: chain) }
         try configure(usesKMS: true)
         loaded = chain
     }
@@ -62,7 +62,8 @@ final class SimulatedServer {
         try folder.write("pid \(path("pid")); events {} http { server { \(server) } }", to: "nginx.conf")
     }
 
-    private func writeList() throws {
+    private func writeList(adopting chain: CertificateChain) throws {
+        let digest = Hex.encode(try Digest.hash(chain.publicKeyInfo, .sha256, in: TestContext.get()))
         let lines = ["ssl_certificate_key": "www.key", "ssl_certificate": kind == .adopted ? nil : "www.crt"]
         let edits: [[String: Any]] = lines.compactMapValues(\.self).map { directive, file in
             [
@@ -71,7 +72,8 @@ final class SimulatedServer {
             ]
         }
         var site: [String: Any] = [
-            "name": "www", "slot": "kms", "key": "www", "publicKey": "", "hosts": ["www.example.com"],
+            "name": "www", "slot": "kms", "key": "www", "publicKey": String(decoding: digest, as: UTF8.self),
+            "hosts": ["www.example.com"],
             "files": [keyFile.fileName], "edits": edits, "disabledFiles": [], "isPending": false,
         ]
         if kind == .adoptedWithRenewal {
