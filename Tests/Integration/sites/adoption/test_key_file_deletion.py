@@ -271,4 +271,5 @@ def test_a_lost_api_key_has_a_remedy(web):
     row = web.status()
     assert row["state"] == "kms-unavailable" and "kmsctl nginx adopt FILE" in row["remedy"]
     web.adopt(web.enroll())
+    web("sync")
     assert web.status()["state"] == "ok"
