@@ -36,7 +36,7 @@ def checked_run(root, environment) -> str:
             assert f"Hello from app.aserracorp.com over {version}." in part
     served = (root / DIRECTORY / "nginx/nginx.conf").read_text()
     assert ("ssl_engine kms;" in served) != ("\nload_module" in served)
-    assert served.count("/nginx/kms/") == 2 * text.count("The KMS signed a handshake") == 2
+    assert served.count("/nginx/kms/") == 2 * text.count("The KMS signed a handshake") == 4
     assert not list((root / DIRECTORY / "site").glob("key*"))
     assert not is_listening(int(environment["PORT"])), "NGINX was left running"
     assert run("pgrep", "-f", f"{DIRECTORY}/kms", check=False).returncode == 1, "kmsd was left running"
