@@ -55,7 +55,8 @@ def main():
     else:
         words = ["--domains", given["cert.name"], "revoke", "--keep", "--reason", given["reason"]]
     with tempfile.TemporaryDirectory() as folder:
-        shutil.copytree(path, folder, dirs_exist_ok=True)
+        # Copying kmsctl's log back would erase what lego has printed meanwhile.
+        shutil.copytree(path, folder, dirs_exist_ok=True, ignore=shutil.ignore_patterns("lego.log"))
         for key in list(Path(folder).glob("accounts/*/*/*.key")):
             (key.parent / "keys").mkdir()
             key.rename(key.parent / "keys" / key.name)
