@@ -167,6 +167,7 @@ let package = Package(
         .target(name: "KMSConfiguration", dependencies: ["KMSSupport", "TOMLKit"], swiftSettings: strict),
         .target(name: "OpenSSLCrypto", dependencies: ["COpenSSL", "KMSModel", "KMSSupport"], swiftSettings: strict),
         .target(name: "KMSChains", dependencies: ["FortanixAPI", "OpenSSLCrypto"], swiftSettings: strict),
+        .target(name: "KMSFleet", dependencies: ["KMSChains"], swiftSettings: strict),
 
         // The module, from the network up.
         .target(
@@ -210,7 +211,7 @@ let package = Package(
         .target(
             name: "KMSServer",
             dependencies: [
-                "CConsole", "CQRCode", "KMSChains", "KMSConfiguration", "KMSStore",
+                "CConsole", "CQRCode", "KMSConfiguration", "KMSFleet", "KMSStore",
                 .product(name: "Configuration", package: "swift-configuration"),
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "HummingbirdCore", package: "hummingbird"),
@@ -239,7 +240,8 @@ let package = Package(
             ],
             swiftSettings: strict),
         .target(
-            name: "KMSAdmin", dependencies: ["CLibSSL", "CommandSupport", "KMSClient"], swiftSettings: withoutFoundation
+            name: "KMSAdmin", dependencies: ["CLibSSL", "CommandSupport", "KMSClient", "KMSFleet"],
+            swiftSettings: withoutFoundation
         ),
         .target(name: "KMSAgents", dependencies: ["KMSAdmin"], swiftSettings: withoutFoundation),
         .target(name: "KMSNginx", dependencies: ["KMSAdmin"], swiftSettings: withoutFoundation),

@@ -90,6 +90,9 @@ package struct CertificateChain {
     /// The SHA-256 of the leaf, in hexadecimal.
     package var fingerprint: String { digest(of: leaf.der) }
 
+    /// The SHA-256 of the public key, in hexadecimal.
+    package var publicKeyDigest: String { digest(of: publicKeyInfo) }
+
     package var issuerName: String { leaf.issuerText(in: context) }
 
     func digest(of bytes: [UInt8]) -> String {

@@ -16,6 +16,9 @@ package struct ChainNotes: Codable, Equatable {
     package var predecessor: String?
     /// The fingerprint of an older key version's chain that is current instead of this one.
     package var replacedBy: String?
+    package var site: SiteRecord?
+    /// The JSON that describes a group's renewer, in a KMS that has no other place for it.
+    package var renewer: String?
 }
 
 extension CertificateChain {

@@ -25,6 +25,9 @@ package struct Replacement {
         (chain, omissions) = rules.trimmed(new)
         isRestored = new.notes.isRestored == true
         chain.notes = ChainNotes()
+        chain.notes.site = current?.notes.site ?? new.notes.site
+        let wantedNames = chain.notes.site?.wantedNames ?? []
+        if Set(chain.names.map(\.text)).isSuperset(of: wantedNames) { chain.notes.site?.wantedNames = nil }
         if current?.notes.isRestored == true { chain.notes.predecessor = current?.fingerprint }
         if let time = current?.notes.downgradeAllowedAt, time > rules.now - Self.decisionLifetime {
             chain.notes.downgradeAllowedAt = time

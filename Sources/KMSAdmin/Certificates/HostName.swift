@@ -31,3 +31,11 @@ package enum HostName {
         return name
     }
 }
+
+extension HostName {
+    /// The name of a site's key and of its file, which every KMS accepts: `www-example-com`.
+    package static func keyName(for host: String) -> String {
+        let words = host.lowercased().split { !$0.isASCII || !($0.isLetter || $0.isNumber) }
+        return words.isEmpty ? "site" : String(words.joined(separator: "-").prefix(48))
+    }
+}

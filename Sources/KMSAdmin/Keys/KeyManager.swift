@@ -3,6 +3,7 @@ import CommandSupport
 import FortanixAPI
 import KMSChains
 import KMSClient
+import KMSFleet
 import KMSModel
 import KMSSupport
 
@@ -88,6 +89,20 @@ package protocol KeyManager: AnyObject {
     /// Stops replaced versions from signing once their certificates have been expired for `grace` seconds.
     func retireVersions(ofKey name: String, grace: Int64) throws
 
+    // MARK: Fleets
+
+    /// The operations of a site's key. Where the KMS restricts apps by the key, they let the renewer rotate it.
+    var siteKeyOperations: KeyOperations { get }
+
+    /// Tells the KMS what this machine serves or renews, if the KMS keeps reports.
+    func send(_ report: ServerReport) throws
+
+    /// Who serves what; nil if the KMS keeps no reports.
+    func fleet(ofGroup id: String?) throws -> FleetTable?
+
+    /// What each server has reported for a site; nil if the KMS keeps no reports.
+    func servings(ofKey name: String) throws -> [FleetTable.Serving]?
+
     // MARK: Agents
 
     /// The object of this name; of several versions the one for servers.
@@ -114,6 +129,14 @@ package protocol KeyManager: AnyObject {
 }
 
 extension KeyManager {
+    package var siteKeyOperations: KeyOperations { [.sign, .verify] }
+
+    package func send(_ report: ServerReport) throws {}
+
+    package func fleet(ofGroup id: String?) throws -> FleetTable? { nil }
+
+    package func servings(ofKey name: String) throws -> [FleetTable.Serving]? { nil }
+
     package func lastBackup() throws -> Timestamp? { nil }
 
     /// Runs `body`, and then ends the session.

@@ -215,8 +215,7 @@ struct AdoptionPlan {
         if file == nginx.file(stem + ".pem"), known[stem] == nil { return stem }
         let host =
             member.use.serverNames.first { HostName.parse($0) != nil } ?? member.pair.chain.names.first?.text ?? ""
-        let words = host.split { !$0.isASCII || !($0.isLetter || $0.isNumber) }
-        let base = words.isEmpty ? "site" : String(words.joined(separator: "-").prefix(48))
+        let base = HostName.keyName(for: host)
         while true {
             let count = (suffixes[base] ?? 0) + 1
             suffixes[base] = count

@@ -48,23 +48,11 @@ package enum ContainerStart {
     private static func placeholder(for key: Sobject?, _ kms: any KeyManager, _ rules: CertificateRules) throws
         -> [UInt8]
     {
-        let issuer = try PrivateKey.generateEC(.nistP256, in: rules.context)
-        let publicKey = try key?.publicKeyInfo ?? issuer.subjectPublicKeyInfo()
+        let publicKey =
+            try key?.publicKeyInfo ?? PrivateKey.generateEC(.nistP256, in: rules.context).subjectPublicKeyInfo()
         let unknownKey =
             "pkcs11:object=kmsctl-placeholder;type=private?x-public-key=" + Data(publicKey).base64EncodedString()
         let reference = try key.flatMap { try kms.view($0).reference() } ?? KeyReference.pem(uri: unknownKey)
-        let draft = try CertificateDraft(
-            serialNumber: CertificateDraft.serialNumber(bytes: 8, in: rules.context),
-            subject: [CertificateChain.placeholderName], notBefore: rules.now, notAfter: rules.now + 365 * 86_400,
-            publicKey: PublicKey(subjectPublicKeyInfo: publicKey, in: rules.context), extensions: [.isNoAuthority])
-        return try Array(reference.utf8) + draft.signed(by: issuer, .sha256, issuer: nil, in: rules.context).pem()
-    }
-}
-
-extension CertificateChain {
-    fileprivate static var placeholderName: NameAttribute { .commonName("kmsctl placeholder") }
-
-    var isPlaceholder: Bool {
-        leaf.subject == leaf.issuer && NameAttribute.all(of: leaf.subject) == [Self.placeholderName]
+        return try Array(reference.utf8) + CertificateChain.placeholder(for: publicKey, names: [], rules: rules).pem()
     }
 }

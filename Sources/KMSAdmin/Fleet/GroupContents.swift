@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import FortanixAPI
+import KMSChains
+import KMSFleet
+import KMSModel
+
+/// The sites and renewers that one credential sees.
+package struct GroupContents {
+    package private(set) var sites: [StoredSite] = []
+    /// The sites whose stored chain cannot be read.
+    package private(set) var damaged: [(key: String, failure: CommandFailure)] = []
+    private let renewers: [String?: RenewerRecord]
+
+    /// - Parameters:
+    ///   - objects: the KMS's inventory, if the caller has it.
+    ///   - known: the stored chains that the caller has parsed already, by key.
+    package init(_ kms: any KeyManager, objects: [Sobject]? = nil, known: [String: CertificateChain] = [:]) throws {
+        let objects = try objects ?? kms.inventory()
+        renewers = try kms.renewers(among: objects)
+        let certificates = Dictionary(objects.filter { $0.objType == .certificate }.map { ($0.name, $0) }) { a, _ in a }
+        var seen: Set<String> = []
+        for key in objects.filter(\.isPrivateKey) {
+            guard let name = key.name, name != RenewerRecord.transitKey,
+                let certificateName = kms.certificateName(ofKey: name),
+                certificateName == name ? !name.contains("/") : certificates[certificateName]?.isUsable == true,
+                seen.insert(name).inserted
+            else { continue }
+            let object = kms.hasPagedInventory ? certificates[certificateName] : nil
+            do {
+                // Some versions of DSM list no values.
+                let listed =
+                    try known[name]
+                    ?? object?.value.map { try CertificateChain(value: $0, metadata: object?.customMetadata) }
+                guard let chain = try listed ?? kms.chain(ofKey: name) else { continue }
+                sites.append(
+                    StoredSite(key: name, groupID: key.groupID, chain: chain, storedAt: object?.createdAt?.seconds))
+            } catch let failure as CommandFailure where !failure.endsRun {
+                damaged.append((name, failure))
+            }
+        }
+    }
+
+    package func renewer(ofGroup id: String?) -> RenewerRecord? { renewers[id] }
+
+    /// The renewer of a credential that has one group.
+    package var onlyRenewer: RenewerRecord? { renewers.count == 1 ? renewers.first?.value : nil }
+
+    /// The sites with this key, or else with this name in their certificate.
+    package func sites(named name: String) -> [StoredSite] {
+        let byKey = sites.filter { $0.key == name }
+        return byKey.isEmpty ? sites.filter { $0.chain.names.contains { $0.text == name.lowercased() } } : byKey
+    }
+}
+
+extension KeyManager {
+    /// The renewers by the ID of their group, which is nil if the KMS has no groups.
+    ///
+    /// - Parameter objects: the inventory, which only a KMS with a paged one needs.
+    package func renewers(among objects: [Sobject]) throws -> [String?: RenewerRecord] {
+        guard !hasPagedInventory else {
+            let found = objects.compactMap { object in RenewerRecord(object).map { (object.groupID, $0) } }
+            return Dictionary(found) { first, _ in first }
+        }
+        guard certificateName(ofKey: RenewerRecord.transitKey) != nil else { return [:] }
+        do {
+            return try RenewerRecord(text: chain(ofKey: RenewerRecord.transitKey)?.notes.renewer).map { [nil: $0] }
+                ?? [:]
+        } catch let failure as CommandFailure where !failure.endsRun {
+            // A policy can name single keys.
+            return [:]
+        }
+    }
+}

@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+import OpenSSLCrypto
+
+/// What makes a stored chain a site: who renews it, and at which CA. Each later chain inherits it.
+package struct SiteRecord: Codable, Equatable, Sendable {
+    package enum Renewal: String, Codable, Sendable {
+        /// The group's renewer stores each certificate.
+        case renewer
+        /// One web server renews it into a local file, so the stored chain becomes outdated.
+        case server
+        /// An operator or another program supplies the certificates.
+        case manual
+    }
+
+    package var renewal: Renewal
+    /// The web server whose adoption stored it.
+    package var adoptedBy: String?
+    /// The CA's directory, and what to ask it for.
+    package var acmeServer: String?
+    package var preferredChain: String?
+    package var profile: String?
+    /// The names of its next certificate, if they differ from the chain's.
+    package var wantedNames: [String]?
+    /// Whether HTTP-01 cannot validate its names.
+    package var needsDNS: Bool?
+
+    package init(_ renewal: Renewal) { self.renewal = renewal }
+
+    /// Whether the web servers answer the CA's HTTP challenges for it.
+    package var usesHTTPChallenge: Bool { renewal == .renewer && needsDNS != true }
+}
+
+extension CertificateChain {
+    private static var placeholderName: NameAttribute { .commonName("kmsctl placeholder") }
+
+    /// A certificate that NGINX loads, and that no client accepts. It stands in until a site's first real one.
+    package static func placeholder(for publicKeyInfo: [UInt8], names: [AlternativeName], rules: CertificateRules)
+        throws -> CertificateChain
+    {
+        let context = rules.context
+        let draft = try CertificateDraft(
+            serialNumber: CertificateDraft.serialNumber(bytes: 8, in: context), subject: [placeholderName],
+            notBefore: rules.now - 3_600, notAfter: rules.now + 365 * 86_400,
+            publicKey: PublicKey(subjectPublicKeyInfo: publicKeyInfo, in: context),
+            extensions: [.isNoAuthority] + (names.isEmpty ? [] : [.alternativeNames(names)]))
+        let leaf = try draft.signed(
+            by: PrivateKey.generateEC(.nistP256, in: context), .sha256, issuer: nil, in: context)
+        return try CertificateChain(leaf, candidates: [], in: context)
+    }
+
+    package var isPlaceholder: Bool {
+        leaf.subject == leaf.issuer && NameAttribute.all(of: leaf.subject) == [Self.placeholderName]
+    }
+}

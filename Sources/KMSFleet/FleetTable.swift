@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// Who serves what: the stored chains, compared with the latest reports. Times are seconds since 1970.
+///
+/// Its size grows with the sum of sites and servers. A `Serving` has the details of one pair.
+package struct FleetTable: Codable, Sendable {
+    /// How many servers of a site, or sites of a server, have each standing.
+    package struct Counts: Codable, Equatable, Sendable {
+        package var current: Int = 0
+        package var stale: Int = 0
+        package var failing: Int = 0
+        package var silent: Int = 0
+
+        package init() {}
+    }
+
+    package struct Site: Codable, Sendable {
+        package var key: String
+        package var group_id: String?
+        package var group: String?
+        package var names: [String] = []
+        /// The stored chain; nil if there is none, or only a placeholder.
+        package var serial: String?
+        package var not_after: Int64?
+        /// The earliest expiry among the certificates that servers report.
+        package var served_not_after: Int64?
+        /// A value of `SiteRecord.Renewal`; nil without a record.
+        package var renewal: String?
+        package var servers: Counts = Counts()
+        /// The first few servers that are not current.
+        package var behind: [String] = []
+        /// What needs attention apart from the servers, such as a failed renewal.
+        package var problem: String?
+
+        package init(key: String) { self.key = key }
+    }
+
+    /// One machine. Clones share an app, and have a row each.
+    package struct Server: Codable, Sendable {
+        package var name: String
+        package var app_id: String
+        package var role: ServerReport.Role
+        package var group_id: String?
+        package var group: String?
+        /// These are nil if it has never reported.
+        package var host: String?
+        package var version: String?
+        package var last_report: Int64?
+        /// Whether its reports have stopped.
+        package var is_silent: Bool = false
+        package var sites: Counts = Counts()
+        /// The earliest expiry among its certificates.
+        package var not_after: Int64?
+        package var challenges: ServerReport.Challenges?
+        package var problem: String?
+
+        package init(name: String, appID: String, role: ServerReport.Role) {
+            self.name = name
+            app_id = appID
+            self.role = role
+        }
+    }
+
+    /// What one server has reported for one site.
+    package struct Serving: Codable, Sendable {
+        package enum Standing: String, Codable, Sendable {
+            case current
+            /// It serves another certificate than the stored one.
+            case stale
+            case failing
+            /// Its reports have stopped, so the others are unknown.
+            case silent
+        }
+
+        package var server: String
+        package var host: String
+        package var last_report: Int64
+        package var standing: Standing
+        package var site: ServerReport.Site
+
+        package init(server: String, host: String, lastReport: Int64, standing: Standing, site: ServerReport.Site) {
+            self.server = server
+            self.host = host
+            last_report = lastReport
+            self.standing = standing
+            self.site = site
+        }
+    }
+
+    package var sites: [Site] = []
+    package var servers: [Server] = []
+
+    /// The route that returns the table. It takes `group_id`.
+    package static var path: String { "/sys/v1/fleet" }
+    /// The route that returns a list of `Serving`. It takes either `key` or `app_id`.
+    package static var servingsPath: String { "/sys/v1/fleet/servings" }
+
+    package init() {}
+}

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// What a web server's sync or a renewer's run tells kmsd. Every field is the sender's claim, and may be false.
+///
+/// The sender is the app that is logged in, so a report cannot describe another server.
+package struct ServerReport: Codable, Equatable, Sendable {
+    package enum Role: String, Codable, Sendable { case server, renewer }
+
+    package struct Site: Codable, Equatable, Sendable {
+        /// The name of its key in the KMS.
+        package var key: String
+        /// The first server name.
+        package var name: String
+        /// The certificate that clients get. A renewer reports the stored one.
+        package var serial: String?
+        package var notBefore: Int64?
+        package var notAfter: Int64?
+        /// The SHA-256 of that certificate's SubjectPublicKeyInfo, in hexadecimal. It identifies the key's version.
+        package var publicKey: String?
+        /// A state of `kmsctl nginx status`, or a renewer's `ok` or `failed`.
+        package var state: String
+        package var isFailure: Bool
+        package var cause: String?
+        /// Whether the server gets its certificates by itself, and not from the stored chain.
+        package var hasOwnCertificate: Bool?
+
+        package init(key: String, name: String, state: String, isFailure: Bool) {
+            self.key = key
+            self.name = name
+            self.state = state
+            self.isFailure = isFailure
+        }
+
+        /// Whether a `server` block names its file.
+        package var isInUse: Bool { state != "unused" }
+
+        private enum CodingKeys: String, CodingKey {
+            case key, name, serial, state, cause
+            case notBefore = "not_before"
+            case notAfter = "not_after"
+            case publicKey = "public_key"
+            case isFailure = "failure"
+            case hasOwnCertificate = "own_certificate"
+        }
+    }
+
+    /// What the server answers to the CA's HTTP challenges.
+    package struct Challenges: Codable, Equatable, Sendable {
+        package var thumbprint: String
+        /// The names for which it answers although it serves no certificate with them, as for a new site.
+        package var newNames: [String]
+
+        package init(thumbprint: String, newNames: [String]) {
+            self.thumbprint = thumbprint
+            self.newNames = newNames
+        }
+
+        private enum CodingKeys: String, CodingKey {
+            case thumbprint
+            case newNames = "new_names"
+        }
+    }
+
+    package var role: Role
+    /// The machine's host name. It tells apart the clones and the pods that share an app.
+    package var host: String
+    /// kmsctl's version.
+    package var version: String
+    package var sites: [Site] = []
+    package var challenges: Challenges?
+    /// A failure that concerns no single site.
+    package var problem: String?
+
+    /// The route that takes it with PUT.
+    package static var path: String { "/sys/v1/fleet/report" }
+    package static var maxSites: Int { 5_000 }
+    /// The longest text of any field, in bytes.
+    package static var maxTextBytes: Int { 256 }
+
+    package init(_ role: Role, host: String, version: String) {
+        self.role = role
+        self.host = host
+        self.version = version
+    }
+}

@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+import KMSChains
+
+/// A key with a stored chain.
+package struct StoredSite {
+    package let key: String
+    /// Nil if the KMS has no groups.
+    package let groupID: String?
+    package let chain: CertificateChain
+    /// When the chain was stored, in seconds since 1970, if the KMS says so.
+    package let storedAt: Int64?
+
+    package init(key: String, groupID: String?, chain: CertificateChain, storedAt: Int64?) {
+        self.key = key
+        self.groupID = groupID
+        self.chain = chain
+        self.storedAt = storedAt
+    }
+
+    /// Nil for a chain that was imported by hand, or renewed by `kms-renew@`.
+    package var record: SiteRecord? { chain.notes.site }
+
+    /// The name for people.
+    package var title: String { chain.names.first?.text ?? key }
+}
+
+extension CertificateChain {
+    /// The names that the site's next certificate gets.
+    package var siteNames: [String] { notes.site?.wantedNames ?? names.map(\.text) }
+}
