@@ -63,6 +63,13 @@ extension AdminClient {
         return app
     }
 
+    /// Reads an app again, with its permissions in each group.
+    package func withPermissions(_ app: App) throws -> App {
+        // DSM has the permissions only in its list.
+        let filter: [(String, String)] = [("group_permissions", "true")] + (try isKmsd() ? [("name", app.name)] : [])
+        return try all(App.self, where: filter).first { $0.appID == app.appID } ?? app
+    }
+
     package func user(_ emailOrID: String) throws -> User {
         guard let user = try find(emailOrID.lowercased(), User.self) else {
             throw CommandFailure(.notFound, "there is no user \"\(emailOrID)\"", remedy: "See `kmsctl user list`.")

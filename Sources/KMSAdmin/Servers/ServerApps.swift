@@ -11,6 +11,8 @@ package struct ServerApps {
     package private(set) var signing: App?
     package private(set) var setup: App?
     private let client: AdminClient
+    /// Every app of the account, by name.
+    private let apps: [String: App]
 
     package static func setupName(of server: String) -> String { server + "-setup" }
 
@@ -18,6 +20,7 @@ package struct ServerApps {
 
     private init(_ name: String, among apps: [String: App], _ client: AdminClient) {
         (self.name, self.client, signing) = (name, client, apps[name])
+        self.apps = apps
         setup = apps[Self.setupName(of: name)].flatMap { $0.appType == ServerAppType.setup ? $0 : nil }
     }
 
@@ -38,13 +41,52 @@ package struct ServerApps {
 
     /// When the server file stops allowing imports; nil if it allows none.
     package func importExpiry() throws -> Timestamp? {
-        try setup.flatMap { try credential(of: $0).previousCredential?.validUntil }.flatMap { $0 > .now ? $0 : nil }
+        guard let setup, setup.enabled else { return nil }
+        return try credential(of: setup).previousCredential.flatMap { $0.validUntil > .now ? $0.validUntil : nil }
     }
 
-    /// Creates what is missing. An earlier file of this server can no longer import.
-    package mutating func issueFile(group: String?, seconds: Int64) throws -> ServerFile {
-        if let signing { try reuse(signing, group: group) }
-        let groupID = try signing?.defaultGroup ?? findOrCreateGroup(group)
+    /// Disables the import credential in the file of the server with this app, because one file has both API keys.
+    ///
+    /// - Returns: the name of the disabled app; nil if there was nothing to stop.
+    package static func stopImports(of app: App, _ client: AdminClient) throws -> String? {
+        guard app.appType == ServerAppType.signing else { return nil }
+        let server: ServerApps = try ServerApps(app.name, client)
+        guard let setup = server.setup, setup.enabled else { return nil }
+        try client.send(.patch, server.path(setup), body: ["enabled": false], doing: "disabling \"\(setup.name)\"")
+        return setup.name
+    }
+
+    /// Finds or creates the server's group. It refuses to give the server anything that the operator did not choose.
+    ///
+    /// - Parameter reusesApp: whether an app that `server add` did not create may become this server.
+    package func group(named chosen: String?, reusesApp: Bool) throws -> ServerGroup {
+        if let signing { return try describe(try group(of: signing, chosen: chosen, reusesApp: reusesApp)) }
+        let found: GroupResponse
+        do {
+            found = try client.group(named: chosen ?? name)
+        } catch let failure as CommandFailure where failure.code == .notFound {
+            let body: [String: String] = ["name": chosen ?? name, "description": Self.groupDescription]
+            let created: GroupResponse = try client.send(
+                .post, "/sys/v1/groups", body: body, doing: "creating the server's group", as: GroupResponse.self)
+            return try ServerGroup(created, isNew: true, servers: [], client)
+        }
+        let group: ServerGroup = try describe(found)
+        guard chosen == nil, found.description != Self.groupDescription || !group.isUnused else { return group }
+        let keys: String = group.keys.isEmpty ? "" : ": \(Output.firstFew(group.keys))"
+        let servers: String = group.servers.isEmpty ? "" : "; its servers: \(Output.firstFew(group.servers))"
+        throw CommandFailure(
+            .refused, "the group \"\(name)\" exists, and the server could sign with all of its keys\(keys)\(servers)",
+            remedy: "Choose another name, or add --group \(name.shellWord).")
+    }
+
+    /// Creates the missing apps. An earlier file of this server can no longer import.
+    package mutating func issueFile(in group: ServerGroup, seconds: Int64) throws -> ServerFile {
+        let groupID: String = group.id
+        if let signing, signing.appType != ServerAppType.signing {
+            try client.send(
+                .patch, path(signing), body: ["app_type": ServerAppType.signing],
+                doing: "marking \"\(name)\" as a server")
+        }
         let app = try signing ?? create(name, type: ServerAppType.signing, grant: [groupID: ["SIGN"]])
         if let setup { try delete(setup) }
         let importer = try create(
@@ -65,48 +107,53 @@ package struct ServerApps {
     package func remove() throws -> [String] {
         for case let app? in [setup, signing] { try delete(app) }
         guard let id = (signing ?? setup)?.defaultGroup else { return [] }
-        let keys = try client.all(Sobject.self, where: [("group_id", id)]).compactMap(\.name)
-        if keys.isEmpty, try client.group(named: id).description == Self.groupDescription,
+        let objects: [Sobject] = try client.all(Sobject.self, where: [("group_id", id)])
+        if objects.isEmpty, try client.group(named: id).description == Self.groupDescription,
             try client.all(App.self, where: [("group_id", id)]).isEmpty
         {
             try client.send(.delete, "/sys/v1/groups/\(AdminClient.escaped(id))", doing: "deleting the server's group")
         }
-        return keys
+        return objects.filter(\.isKey).compactMap(\.name)
     }
 
-    private func reuse(_ app: App, group: String?) throws {
+    private func describe(_ group: GroupResponse) throws -> ServerGroup {
+        let others: [App] = apps.values.filter {
+            $0.appType == ServerAppType.signing && $0.name != name && $0.groups.ids.contains(group.groupID)
+        }
+        return try ServerGroup(group, servers: others.map(\.name).sorted(), client)
+    }
+
+    /// The group of an existing app whose API key may go into a server file.
+    private func group(of app: App, chosen: String?, reusesApp: Bool) throws -> GroupResponse {
+        let isServer: Bool = app.appType == ServerAppType.signing
+        let groups: [String] = app.groups.ids.map { client.names.name(of: $0, in: .groups, client) ?? $0 }
+        guard app.enabled else {
+            let group: String? = app.defaultGroup.flatMap { client.names.name(of: $0, in: .groups, client) }
+            let add: String = "kmsctl server add \(name.shellWord)" + (group.map { " --group \($0.shellWord)" } ?? "")
+            throw CommandFailure(
+                .refused, "the app \"\(name)\" is disabled, so its API key may be stolen",
+                remedy: isServer
+                    ? "To get a new API key, run `kmsctl server remove \(name.shellWord)`, and then `\(add)`."
+                    : "Choose another name.")
+        }
         guard case .permissions(let grants) = app.groups, Set(grants.values.joined()) == ["SIGN"], app.role != "admin",
-            app.enabled, app.defaultGroup != nil
+            let id = app.defaultGroup
         else {
             throw CommandFailure(
-                .refused, "the app \"\(name)\" exists, but is disabled or has other permissions than SIGN",
-                remedy: "Choose another name, or correct the app with `kmsctl app update`.")
+                .refused, "the app \"\(name)\" exists, but has other permissions than SIGN",
+                remedy: "Choose another name, or limit the app to SIGN with `kmsctl app update --group GROUP=SIGN`.")
         }
-        if let group, try client.groupID(group) != app.defaultGroup {
+        guard isServer || reusesApp else {
             throw CommandFailure(
-                .refused, "the server \"\(name)\" exists, and uses another group",
+                .refused, "the app \"\(name)\" exists, is not a web server's, and signs in: \(Output.firstFew(groups))",
+                remedy: "Choose another name. If this web server does use that app, add --reuse-app.")
+        }
+        if let chosen, try client.groupID(chosen) != id {
+            throw CommandFailure(
+                .refused, "the server \"\(name)\" exists, and uses another group: \(Output.firstFew(groups))",
                 remedy: "Omit --group, or choose another name.")
         }
-        guard app.appType != ServerAppType.signing else { return }
-        try client.send(
-            .patch, path(app), body: ["app_type": ServerAppType.signing], doing: "marking \"\(name)\" as a server")
-    }
-
-    private func findOrCreateGroup(_ chosen: String?) throws -> String {
-        do {
-            let group = try client.group(named: chosen ?? name)
-            guard chosen != nil || group.description == Self.groupDescription else {
-                throw CommandFailure(
-                    .refused, "the group \"\(name)\" exists, and the server could sign with all of its keys",
-                    remedy: "Choose another name, or add --group \(name.shellWord).")
-            }
-            return group.groupID
-        } catch let failure as CommandFailure where failure.code == .notFound {
-            let body = ["name": chosen ?? name, "description": Self.groupDescription]
-            return try client.send(
-                .post, "/sys/v1/groups", body: body, doing: "creating the server's group", as: GroupResponse.self
-            ).groupID
-        }
+        return try client.group(named: id)
     }
 
     private func create(_ name: String, type: String, grant: [String: [String]]) throws -> App {

@@ -99,7 +99,12 @@ extension AppCommand: DeletesByName {
 
     static func deletion(of name: String, _ client: AdminClient) throws -> Deletion {
         let app = try client.app(name)
-        return Deletion(kind: noun, id: app.appID, name: app.name, path: "/sys/v1/apps", idKey: "app_id")
+        var deletion = Deletion(kind: noun, id: app.appID, name: app.name, path: "/sys/v1/apps", idKey: "app_id")
+        deletion.finish = {
+            guard let setup = try ServerApps.stopImports(of: app, client) else { return }
+            Output.note("disabled \(setup). To delete it, run `kmsctl server remove \(app.name.shellWord)`")
+        }
+        return deletion
     }
 }
 

@@ -74,7 +74,10 @@ extension AppCommand {
                 body: ResetRequest(
                     secret_size: AppCommand.secretSize, credential_migration_period: keepOld?.seconds),
                 doing: "replacing the API key of \"\(app.name)\"")
-            try destination.deliver(app, client, options)
+            try destination.deliver(app, isNew: true, client, options)
+            if keepOld == nil, let setup = try ServerApps.stopImports(of: app, client) {
+                Output.note("disabled \(setup), so the server's file can no longer import keys")
+            }
         }
 
         /// The KMS keeps one old key. Programs may still use it, and whoever gives --keep-old wants none of them to fail.
@@ -94,7 +97,7 @@ extension AppCommand {
 struct KeyDestination: ParsableArguments {
     @OptionGroup var place: OutputOption
 
-    func deliver(_ app: App, _ client: AdminClient, _ options: ConnectionOptions) throws {
+    func deliver(_ app: App, isNew: Bool = false, _ client: AdminClient, _ options: ConnectionOptions) throws {
         let state = try client.credential(of: app)
         let answer = state.response
         guard let secret = answer.credential.secret else {
@@ -109,6 +112,7 @@ struct KeyDestination: ParsableArguments {
             /// Until when the key before this one works, too.
             var old_key_valid_until: String?
             var previous_key_file: String?
+            var changed: Bool?
         }
         let oldEnd = answer.previousCredential?.validUntil.rfc3339
         if let oldEnd, !options.json { Output.note("the previous API key of \(app.name) is valid until \(oldEnd)") }
@@ -118,6 +122,7 @@ struct KeyDestination: ParsableArguments {
                     + " Keep the previous key until the vote is restored: see approvals.md")
         }
         var result = Result(app_id: app.appID, name: app.name, api_key: key, old_key_valid_until: oldEnd)
+        if isNew { result.changed = true }
         if let file = try place.file() {
             if state.isVoteSuspended { result.previous_key_file = try keepPreviousKey(file, replacedBy: key) }
             try PrivateFile.write(Array((key + "\n").utf8), to: file)

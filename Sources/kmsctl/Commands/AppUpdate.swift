@@ -6,6 +6,14 @@ import KMSTransport
 
 /// What an app may do, where it is used, and whether at all.
 extension AppCommand {
+    /// An app's current settings, in a form that is equal for equal ones.
+    fileprivate static func settings(of app: App, _ client: AdminClient) throws -> String {
+        var current: App = try client.withPermissions(app)
+        current.lastusedAt = nil
+        if case .permissions(let grants) = current.groups { current.groups = .permissions(grants.mapValues { $0.sorted() }) }
+        return try Output.compact(current)
+    }
+
     struct Update: ParsableCommand {
         static var configuration: CommandConfiguration {
             CommandConfiguration(
@@ -54,6 +62,7 @@ extension AppCommand {
             let client = try AdminClient.connect(options)
             defer { client.close() }
             let app = try client.app(name)
+            let before: String = try AppCommand.settings(of: app, client)
             var request = AppRequest()
             let grants = try GroupPermissions(groups, current: app.groups.ids, client)
             request.modGroups = grants.modified
@@ -68,7 +77,12 @@ extension AppCommand {
             let changed = try client.send(
                 .patch, "/sys/v1/apps/\(AdminClient.escaped(app.appID))", body: request,
                 doing: "changing app \"\(app.name)\"", as: App.self)
-            try Output.show(changed, asJSON: options.json) { "Changed \(changed.name)." }
+            let setup: String? = login == false ? try ServerApps.stopImports(of: app, client) : nil
+            let isChanged: Bool = try setup != nil || before != AppCommand.settings(of: app, client)
+            try Output.show(changed, changed: isChanged, asJSON: options.json) {
+                (isChanged ? "Changed \(changed.name)." : "\(changed.name) is unchanged.")
+                    + (setup.map { " Disabled \($0), so the server's file can no longer import keys." } ?? "")
+            }
         }
     }
 }

@@ -4,6 +4,7 @@ import CommandSupport
 import FortanixAPI
 import Glibc
 import KMSAdmin
+import KMSFleet
 import KMSModel
 import KMSSupport
 import KMSTransport
@@ -29,7 +30,7 @@ struct ServerCommand: ParsableCommand {
         var name: String
         @Option(
             help: ArgumentHelp(
-                "Group for its keys. Servers of the same sites share one. Default: NAME.", valueName: "name"),
+                "Group for its keys. Servers of the same sites share one. Default: NAME, unless that group is in use.", valueName: "name"),
             transform: ObjectName.parse)
         var group: String?
         @Option(help: ArgumentHelp("File to write, or - for standard output. Default: NAME.kms.", valueName: "file"))
@@ -43,6 +44,21 @@ struct ServerCommand: ParsableCommand {
                 "How long the file can import keys, up to 30d. Default: 1d with kmsd, 1h with DSM.",
                 valueName: "duration"))
         var validFor: DurationOption?
+        @Flag(help: "Use an existing app of this name that this command did not create. Its API key goes into the file.")
+        var reuseApp: Bool = false
+
+        private struct Result: Encodable {
+            let name: String
+            let output: String
+            let import_until: String
+            let group: String
+            let group_created: Bool
+            let keys: [String]
+            let other_servers: [String]
+            /// The renewer's host.
+            let renewer: String?
+            let deleted_chains: [String]
+        }
 
         func validate() throws {
             guard name.count <= 200, HostName.parse(name + ".x") != nil else {
@@ -64,8 +80,11 @@ struct ServerCommand: ParsableCommand {
             defer { client.close() }
             var server = try ServerApps(name, client)
             let isNew = server.signing == nil
+            let wasServer: Bool = server.signing?.appType == ServerAppType.signing
             let seconds = try validFor?.seconds ?? (client.isKmsd() ? 86_400 : 3_600)
-            var file = try server.issueFile(group: group, seconds: seconds)
+            let group: ServerGroup = try server.group(named: self.group, reusesApp: reuseApp)
+            if group.isNew { try noteOtherGroups(than: group, client) }
+            var file = try server.issueFile(in: group, seconds: seconds)
             try file.connect(with: file.setupKey, base: client.target.slot, options).close()
             if let serverEndpoint { file.endpoints = [try EndpointURL(serverEndpoint).text] }
             if !isNew {
@@ -75,17 +94,37 @@ struct ServerCommand: ParsableCommand {
                 Output.note(
                     "\(client.target.endpoint) works only on this machine. For another one, add --server-endpoint URL")
             }
-            guard path != "-" else { return Output.print(file.content.text) }
-            _ = try PrivateFile.remove(path)
-            try PrivateFile.create(path, with: file.content)
-            let expiry = Timestamp(seconds: Timestamp.now.seconds + seconds).rfc3339
-            try Output.show(["name": name, "output": path, "import_until": expiry], asJSON: options.json) {
-                """
-                Wrote \(path). It contains credentials, and can import keys until \(expiry).
-                Move it to the web server, and run there as root:
-                  kmsctl nginx adopt \(String(path.split(separator: "/").last ?? "").shellWord) --acme-email ADDRESS
-                """
+            if path == "-" {
+                Output.print(file.content.text)
+                try Output.check()
+            } else {
+                _ = try PrivateFile.remove(path)
+                try PrivateFile.create(path, with: file.content)
             }
+            let deleted: [String] = try group.handOverSites(of: name)
+            let advice: ServerAdvice = ServerAdvice(server: name, group: group, deletedChains: deleted)
+            guard path != "-" else { return (advice.facts + advice.handover).forEach(Output.note) }
+            let expiry = Timestamp(seconds: Timestamp.now.seconds + seconds).rfc3339
+            let result: Result = Result(
+                name: name, output: path, import_until: expiry, group: group.name, group_created: group.isNew,
+                keys: group.keys, other_servers: group.servers, renewer: group.renewer?.host, deleted_chains: deleted)
+            // A new file for a known server changes nothing that lasts.
+            try Output.show(result, changed: !wasServer || !deleted.isEmpty, asJSON: options.json) {
+                let wrote: String = "Wrote \(path). It contains credentials, and can import keys until \(expiry)."
+                let steps: [String] = advice.steps(file: String(path.split(separator: "/").last ?? ""))
+                let lines: [String] = advice.facts + [wrote] + steps
+                return lines.map { Output.printable($0) }.joined(separator: "\n")
+            }
+        }
+
+        /// A mistyped or forgotten --group would import the keys again.
+        private func noteOtherGroups(than created: ServerGroup, _ client: AdminClient) throws {
+            let others: [String] = try client.allByName(GroupResponse.self).map(\.name).filter { $0 != created.name }
+            guard !others.isEmpty, try group != nil || !ServerApps.all(client).isEmpty else { return }
+            Output.note(
+                "there was no group \"\(created.name)\", so it was created. Existing groups: \(Output.firstFew(others))."
+                    + " To share the keys of one, run `kmsctl server remove \(name.shellWord)`, and add the server"
+                    + " with that --group")
         }
 
         private func checkPlace(_ path: String) throws {
@@ -164,7 +203,7 @@ struct ServerCommand: ParsableCommand {
                 [Deletion(kind: "server", id: app.appID, name: name, path: "", idKey: "", notice: notice)], when: "",
                 options)
             let keys = try server.remove()
-            try Output.show(Result(name: name, remaining_keys: keys), asJSON: options.json) {
+            try Output.show(Result(name: name, remaining_keys: keys), changed: true, asJSON: options.json) {
                 Output.printable(
                     "Removed the server \(name)."
                         + (keys.isEmpty ? "" : " These keys stay in the KMS: \(Output.firstFew(keys))."))

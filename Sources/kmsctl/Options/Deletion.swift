@@ -21,6 +21,8 @@ struct Deletion {
     var notice: String?
     /// The part of the path after the ID.
     var pathSuffix = ""
+    /// The step after the deletion.
+    var finish: () throws -> Void = {}
 
     fileprivate var label: String { "\(kind) \(name) (\(id))" }
 }
@@ -47,7 +49,8 @@ struct DeletionOptions: ParsableArguments {
             let result: [String: JSONValue] = [
                 thing.idKey: .text(thing.id), thing.nameKey: .text(thing.name), "deleted": .flag(true),
             ]
-            try Output.show(result, asJSON: options.json) { "Deleted \(thing.label)." }
+            try Output.show(result, changed: true, asJSON: options.json) { "Deleted \(thing.label)." }
+            try thing.finish()
         }
     }
 }

@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 from processes import PATIENCE, clean_environment
+from stored_sites import SiteGroup
 
 
 @dataclass(frozen=True)
@@ -95,3 +96,8 @@ def name(request, kms) -> str:
     for key in kms.ask("GET", "/crypto/v1/keys"):
         if key["name"].startswith(own):
             kms.ask("DELETE", f"/crypto/v1/keys/{key['kid']}")
+
+
+@pytest.fixture
+def group(kms, tmp_path) -> SiteGroup:
+    return SiteGroup(kms, tmp_path)

@@ -35,6 +35,7 @@ password --current-password-file {admin_password} --password-file {admin_passwor
 app create till --group shop=SIGN --description d
 app list
 server add web1 --group sites --output {folder}/web1.kms --valid-for 2h --server-endpoint https://kms.example.com
+server add till --reuse-app --output {folder}/till.kms
 server list
 server remove web1 --yes
 app update till --group other=SIGN --default-group other --address 10.0.0.0/8 --description e --disable-login
