@@ -156,6 +156,59 @@ paths:
         '401': { $ref: '#/components/responses/Unauthenticated' }
         '429': { $ref: '#/components/responses/Throttled' }
         '503': { $ref: '#/components/responses/Unavailable' }
+  /sys/v1/fleet:
+    get:
+      tags: [system]
+      summary: Show who serves what
+      description: Compares the latest reports with the stored chains of the caller's groups. An app needs MANAGE or ROTATE_SOBJECTS, or the role admin.
+      parameters:
+        - { name: group_id, in: query, schema: { type: string }, description: Only this group. An unknown group is empty. }
+      responses:
+        '200':
+          description: The sites, servers and renewers
+          content: { application/json: { schema: { $ref: '#/components/schemas/FleetTable' } } }
+        '400': { $ref: '#/components/responses/Invalid' }
+        '401': { $ref: '#/components/responses/Unauthenticated' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '429': { $ref: '#/components/responses/Throttled' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+  /sys/v1/fleet/servings:
+    get:
+      tags: [system]
+      summary: List what servers have reported for a key, or what one app has reported
+      description: Needs either `key` or `app_id`, and the permissions of /sys/v1/fleet. Entries with the state `unused` are omitted.
+      parameters:
+        - { name: key, in: query, schema: { type: string }, description: The key's name }
+        - { name: app_id, in: query, schema: { type: string } }
+        - { name: host, in: query, schema: { type: string }, description: 'With `app_id`: only this host. Required if the hosts have more than 25,000 entries.' }
+      responses:
+        '200':
+          description: One item for each host and site; empty if nothing is known
+          content: { application/json: { schema: { type: array, items: { $ref: '#/components/schemas/Serving' } } } }
+        '400': { $ref: '#/components/responses/Invalid' }
+        '401': { $ref: '#/components/responses/Unauthenticated' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '429': { $ref: '#/components/responses/Throttled' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+  /sys/v1/fleet/report:
+    put:
+      tags: [system]
+      summary: Report the sites of a web server or renewer
+      description: Replaces the last report of the calling app and the host. The role `renewer` needs MANAGE or ROTATE_SOBJECTS. The body can have 8 MiB. A report is not audited.
+      requestBody:
+        required: true
+        content: { application/json: { schema: { $ref: '#/components/schemas/ServerReport' } } }
+      responses:
+        '204': { description: Accepted }
+        '400': { $ref: '#/components/responses/Invalid' }
+        '401': { $ref: '#/components/responses/Unauthenticated' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '409':
+          description: The app has too many hosts, or the reports use too much memory
+          content: { text/plain: { schema: { $ref: '#/components/schemas/Sentence' } } }
+        '413': { $ref: '#/components/responses/TooLarge' }
+        '429': { $ref: '#/components/responses/Throttled' }
+        '503': { $ref: '#/components/responses/Unavailable' }
   /sys/v1/stats/groups:
     get:
       tags: [system]
@@ -1121,7 +1174,7 @@ paths:
         - { name: with_metadata, in: query, schema: { type: boolean } }
         - name: filter
           in: query
-          description: Conditions on attributes, with $and, $or, $not, $eq, $ne, $lt, $lte, $gt, $gte, $in, $nin, $exists, $all, $any. {"$text":{"$search":"shop"}} is a case-insensitive substring search. The `ends` attribute is the object's deactivation_date or the certificate's expiry. `lastused_at` is 0 for an unused object, and `pending_deletion` is true or false.
+          description: Conditions on attributes, with $and, $or, $not, $eq, $ne, $lt, $lte, $gt, $gte, $in, $nin, $exists, $all, $any. {"$text":{"$search":"shop"}} is a case-insensitive substring search. The `ends` attribute is the object's deactivation_date or the certificate's expiry; for a site's outdated chain, that of the served certificate. `lastused_at` is 0 for an unused object, and `pending_deletion` is true or false.
           schema: { type: string, maxLength: 8192, example: '{"$and":[{"obj_type":{"$eq":"AES"}},{"key_size":{"$gte":256}}]}' }
         - { name: sort, in: query, schema: { type: string, enum: [kid, 'kid:asc', 'kid:desc', name, 'name:asc', 'name:desc', ends, 'ends:asc', 'ends:desc', lastused_at, 'lastused_at:asc', 'lastused_at:desc'] } }
         - { name: start, in: query, schema: { type: string }, description: "The previous page's last kid or name, matching the sort order" }
@@ -2654,6 +2707,97 @@ components:
           required: [valid_until]
           properties: { valid_until: { $ref: '#/components/schemas/Time' } }
         vote_suspended: { type: boolean, description: 'Present if the app is an approver whose API key was replaced without approval' }
+    ReportText: { type: string, maxLength: 256, description: 'Untrusted text of at most 256 bytes. Control characters become spaces.' }
+    UnixTime: { type: integer, minimum: 0, maximum: 253402300799 }
+    ReportRole: { type: string, enum: [server, renewer] }
+    Standing: { type: string, enum: [current, stale, failing, silent] }
+    StandingCounts:
+      type: object
+      required: [current, stale, failing, silent]
+      additionalProperties: { $ref: '#/components/schemas/Count' }
+    ReportedChallenges:
+      type: object
+      description: The HTTP-01 challenges that the server answers
+      required: [thumbprint, new_names]
+      properties:
+        thumbprint: { $ref: '#/components/schemas/ReportText' }
+        new_names: { type: array, maxItems: 10000, items: { $ref: '#/components/schemas/ReportText' }, description: Names that have no certificate yet }
+    ReportedSite:
+      type: object
+      required: [key, name, state, failure]
+      properties:
+        key: { $ref: '#/components/schemas/ReportText' }
+        name: { $ref: '#/components/schemas/ReportText' }
+        serial: { $ref: '#/components/schemas/ReportText' }
+        not_before: { $ref: '#/components/schemas/UnixTime' }
+        not_after: { $ref: '#/components/schemas/UnixTime' }
+        public_key: { $ref: '#/components/schemas/ReportText' }
+        state: { $ref: '#/components/schemas/ReportText' }
+        failure: { type: boolean }
+        cause: { $ref: '#/components/schemas/ReportText' }
+        own_certificate: { type: boolean, description: The server does not take its certificate from the stored chain }
+    ServerReport:
+      type: object
+      required: [role, host, version, sites]
+      properties:
+        role: { $ref: '#/components/schemas/ReportRole' }
+        host: { type: string, minLength: 1, maxLength: 256 }
+        version: { $ref: '#/components/schemas/ReportText' }
+        sites: { type: array, maxItems: 5000, items: { $ref: '#/components/schemas/ReportedSite' } }
+        challenges: { $ref: '#/components/schemas/ReportedChallenges' }
+        problem: { $ref: '#/components/schemas/ReportText' }
+    Serving:
+      type: object
+      required: [server, host, last_report, standing, site]
+      properties:
+        server: { type: string, description: The app's name }
+        host: { $ref: '#/components/schemas/ReportText' }
+        last_report: { $ref: '#/components/schemas/UnixTime' }
+        standing: { $ref: '#/components/schemas/Standing' }
+        site: { $ref: '#/components/schemas/ReportedSite' }
+    FleetTable:
+      type: object
+      required: [sites, servers]
+      properties:
+        sites:
+          type: array
+          items:
+            type: object
+            required: [key, names, servers, behind]
+            properties:
+              key: { type: string }
+              group_id: { $ref: '#/components/schemas/Id' }
+              group: { type: string }
+              names: { type: array, items: { type: string } }
+              serial: { type: string, description: Of the stored chain; absent for a placeholder }
+              not_after: { type: integer, description: Of the stored chain }
+              served_not_after: { type: integer, description: The earliest expiry that a server reports }
+              effective_not_after: { type: integer, description: '`served_not_after` if the stored chain is outdated or missing, otherwise `not_after`' }
+              renewal: { type: string, enum: [renewer, server, manual] }
+              servers: { $ref: '#/components/schemas/StandingCounts' }
+              behind: { type: array, items: { type: string }, description: Up to five servers that are not current }
+              problem: { type: string }
+        servers:
+          type: array
+          description: One item for each host, and for each server or renewer that has never reported
+          items:
+            type: object
+            required: [name, app_id, role, is_silent, sites]
+            properties:
+              name: { type: string }
+              app_id: { $ref: '#/components/schemas/Id' }
+              role: { $ref: '#/components/schemas/ReportRole' }
+              group_id: { $ref: '#/components/schemas/Id' }
+              group: { type: string }
+              host: { $ref: '#/components/schemas/ReportText' }
+              version: { $ref: '#/components/schemas/ReportText' }
+              last_report: { $ref: '#/components/schemas/UnixTime' }
+              is_silent: { type: boolean }
+              sites: { $ref: '#/components/schemas/StandingCounts' }
+              not_after: { $ref: '#/components/schemas/UnixTime' }
+              challenges: { $ref: '#/components/schemas/ReportedChallenges' }
+              problem: { type: string }
+              alert: { type: string, enum: [stale, failing, silent], description: Present if it raises an alert }
     Statistics:
       type: object
       required: [time]

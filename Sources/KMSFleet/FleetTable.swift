@@ -24,6 +24,9 @@ package struct FleetTable: Codable, Sendable {
         package var not_after: Int64?
         /// The earliest expiry among the certificates that servers report.
         package var served_not_after: Int64?
+        /// When the site expires unless it is renewed: `served_not_after` if the stored chain is outdated or missing,
+        /// and else `not_after`.
+        package var effective_not_after: Int64?
         /// A value of `SiteRecord.Renewal`; nil without a record.
         package var renewal: String?
         package var servers: Counts = Counts()
@@ -53,6 +56,8 @@ package struct FleetTable: Codable, Sendable {
         package var not_after: Int64?
         package var challenges: ServerReport.Challenges?
         package var problem: String?
+        /// Why it raises an alert; nil if it does not. A stale server first has a few syncs to follow a new chain.
+        package var alert: Serving.Standing?
 
         package init(name: String, appID: String, role: ServerReport.Role) {
             self.name = name
@@ -92,7 +97,7 @@ package struct FleetTable: Codable, Sendable {
 
     /// The route that returns the table. It takes `group_id`.
     package static var path: String { "/sys/v1/fleet" }
-    /// The route that returns a list of `Serving`. It takes either `key` or `app_id`.
+    /// The route that returns a list of `Serving`. It takes either `key`, or `app_id` and optionally `host`.
     package static var servingsPath: String { "/sys/v1/fleet/servings" }
 
     package init() {}

@@ -6,7 +6,7 @@
 package struct ServerReport: Codable, Equatable, Sendable {
     package enum Role: String, Codable, Sendable { case server, renewer }
 
-    package struct Site: Codable, Equatable, Sendable {
+    package struct Site: Codable, Hashable, Sendable {
         /// The name of its key in the KMS.
         package var key: String
         /// The first server name.

@@ -32,6 +32,7 @@ package final class KMSCore: Sendable {
     package let guardedGroups: GuardedGroups
     package let transientKeys: TransientKeys
     package let multiPart: MultiPart
+    let fleet: Fleet
     /// For work that takes longer than a signature: key generation, password hashes, checks of imported keys. It must
     /// hold up neither the event loops nor Swift's own threads, of which there is one per core.
     package let blocking: NIOThreadPool
@@ -56,6 +57,7 @@ package final class KMSCore: Sendable {
             flusher: WALFlusher(database: pool.path, blocking: blocking, storage: storage), logger: logger)
         sessions = Sessions(in: engine.context)
         guardedGroups = try pool.read { db in try GuardedGroups(db) }
+        fleet = try Fleet(databaseAt: pool.path, context: engine.context)
         self.blocking = blocking
         throttle = LoginThrottle(rules: limits.login, now: throttleClock)
         var codeRules = limits.login
@@ -101,6 +103,7 @@ package final class KMSCore: Sendable {
         _ body: @escaping @Sendable (Database) throws -> (Value, [AuditEvent])
     ) async throws -> Value {
         try storage.checkRoom()
+        defer { fleet.changes.add() }
         return try await storage.observing {
             try await pool.writeWithoutTransaction { [audit] db in try audit.transaction(in: db) { try body($0) } }
         }
@@ -109,6 +112,7 @@ package final class KMSCore: Sendable {
     /// Ends all connections to the database. The last one is the one that writes, which then leaves no log behind.
     package func close() throws {
         try pulse.close()
+        try fleet.database.close()
         try logs.close()
         try pool.close()
     }

@@ -60,6 +60,7 @@ package enum Routes {
         DiscoveryController().addRoutes(to: routes)
         LogController(core: core).addRoutes(to: routes)
         StatisticsController(core: core).addRoutes(to: routes)
+        FleetController(core: core).addRoutes(to: routes)
         PluginController(core: core).addRoutes(to: routes)
         GenericBatchController(inner: inner).addRoutes(to: routes)
         ApprovalController(core: core, inner: inner).addRoutes(to: routes)

@@ -72,6 +72,7 @@ package struct Server: Sendable {
             async let _ = core.indexLog()
             async let _ = housekeeping.run()
             async let _ = deletions.run()
+            async let _ = FleetWatch(core: core).run()
             try await service.run {
                 let new = onReload()
                 await certificate.reload(new)
@@ -81,6 +82,7 @@ package struct Server: Sendable {
             }
         }
         await deletions.stop()
+        await FleetWatch(core: core).stop()
         await core.summarizeFailedLogins(logger: logger)
         if await !core.settleAll() {
             logger.warning("copy kmsd.sqlite only together with kmsd.sqlite-wal, which has its latest changes")

@@ -96,6 +96,20 @@ groups:
           severity: warning
         annotations:
           summary: A certificate stored on {{ $labels.instance }} expires soon. Renew or disable it.
+      - alert: KmsdWebServerUnhealthy
+        expr: sum without (state) (kmsd_fleet_servers{state=~"stale|failing|silent"}) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} web servers of {{ $labels.instance }} are stale, failing or silent. Run kmsctl server list."
+      - alert: KmsdRenewerUnhealthy
+        expr: sum without (state) (kmsd_fleet_renewers{state=~"failing|silent|missing"}) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: A renewer of {{ $labels.instance }} fails, has stopped or is missing. Run kmsctl site list.
 
   - name: kms-renewal
     rules:

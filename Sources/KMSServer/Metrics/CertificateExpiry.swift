@@ -18,16 +18,17 @@ final class CertificateExpiry: Sendable {
     private let cache = Locked<(expiry: Status?, validUntil: UInt64)>((nil, 0))
 
     /// Returns nil if no certificate is in use.
-    func status(in db: Database, _ context: LibraryContext) throws -> Status? {
+    ///
+    /// - Parameter servedStarts: see `FleetSummary`.
+    func status(in db: Database, _ context: LibraryContext, servedStarts: [String: Int64]) throws -> Status? {
         let cached = cache.withLock { $0 }
         guard Deadline.now >= cached.validUntil else { return cached.expiry }
         let start = Self.threadTime
         let now = Timestamp.now.seconds
         let horizon = now + 10 * 86_400
-        func isExpiring(_ der: [UInt8], _ end: Int64) -> Bool {
-            guard let begin = try? Certificate(der: der, in: context).validity(in: context).lowerBound else {
-                return true
-            }
+        func isExpiring(_ kid: String, _ der: [UInt8], _ end: Int64) -> Bool {
+            let begin = servedStarts[kid] ?? (try? Certificate(der: der, in: context).validity(in: context).lowerBound)
+            guard let begin else { return true }
             return 100 * (end - now) < 15 * (end - begin)
         }
         let expiry: Status? = try KeyStore.earliestCertificateExpiry(in: db).map {

@@ -10,7 +10,9 @@ struct MetricsReport {
     func text() async throws -> String {
         var out = Exposition()
         addServer(to: &out)
-        try await addStoredCertificates(to: &out)
+        let fleet = try await FleetWatch(core: core).summary()
+        try await addStoredCertificates(to: &out, servedStarts: fleet.servedStarts)
+        fleet.write(to: &out)
         addRequests(to: &out)
         addConnections(to: &out)
         try await addCore(to: &out)
@@ -30,9 +32,12 @@ struct MetricsReport {
             core.metrics.certificateStart.value)
     }
 
-    private func addStoredCertificates(to out: inout Exposition) async throws {
+    private func addStoredCertificates(to out: inout Exposition, servedStarts: [String: Int64]) async throws {
         let (certificates, context) = (core.metrics.storedCertificates, core.engine.context)
-        guard let expiry = try await core.pool.read({ db in try certificates.status(in: db, context) }) else { return }
+        let status = try await core.pool.read { db in
+            try certificates.status(in: db, context, servedStarts: servedStarts)
+        }
+        guard let expiry = status else { return }
         out.add(
             "kmsd_stored_certificate_expiry_timestamp_seconds", .gauge,
             "Earliest expiry of the stored certificates in use, in Unix time.", expiry.earliest)

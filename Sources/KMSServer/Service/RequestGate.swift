@@ -39,7 +39,7 @@ package struct RequestGate: HTTPResponder {
             // Before the router, whose work takes 20 KB for each of them.
             response = try await log.handle(request, context: context) { _, _ in throw KMSError.noCredential }
         } else if request.head.hasLongBody {
-            let share = bodies.share(request.head.bodyLength)
+            let share = bodies.share(of: request)
             defer { share.giveBack() }
             response = try await respondApart(to: request.awaiting(share, context), context)
         } else {

@@ -91,13 +91,13 @@ package enum KeyStore {
         try Int64.fetchOne(db, sql: "SELECT min(ends) \(certificatesInUse)")
     }
 
-    /// Whether a certificate in use that expires before `time` passes a test of its DER and its expiry.
+    /// Whether a certificate in use that expires before `time` passes a test of its ID, its DER and its expiry.
     package static func hasCertificate(
-        expiringBefore time: Int64, in db: Database, where test: ([UInt8], Int64) -> Bool
+        expiringBefore time: Int64, in db: Database, where test: (String, [UInt8], Int64) -> Bool
     ) throws -> Bool {
-        let sql = "SELECT json_extract(attributes, '$.value'), ends \(certificatesInUse) AND ends < ?"
+        let sql = "SELECT json_extract(attributes, '$.value'), ends, kid \(certificatesInUse) AND ends < ?"
         return try Row.fetchCursor(db, sql: sql, arguments: [time]).contains { row in
-            test(Array(Data(base64Encoded: row[0] as String? ?? "") ?? Data()), row[1])
+            test(row[2], Array(Data(base64Encoded: row[0] as String? ?? "") ?? Data()), row[1])
         }
     }
 

@@ -243,7 +243,20 @@ extension RightsTable {
     }
 
     static var plain: [PlainRow] {
-        sessions + accounts + users + groups + apps + objectsOfGroups + plugins + approvals + operation
+        sessions + accounts + users + groups + apps + objectsOfGroups + plugins + approvals + operation + fleet
+    }
+
+    private static var fleet: [PlainRow] {
+        let reading = [200, 200, 200, 200, 200, 200, 200, 403, 200, 401, 401]
+        return [
+            PlainRow(route: "GET /sys/v1/fleet", expected: reading, needed: ["ROTATE_SOBJECTS"]),
+            PlainRow(
+                route: "GET /sys/v1/fleet/servings", expected: reading, needed: ["ROTATE_SOBJECTS"],
+                path: "/sys/v1/fleet/servings?key=shop"),
+            PlainRow(
+                route: "PUT /sys/v1/fleet/report", expected: [403, 403, 403, 403, 403, 204, 204, 403, 204, 401, 401],
+                needed: ["ROTATE_SOBJECTS"], body: #"{"role":"renewer","host":"a","version":"1","sites":[]}"#),
+        ]
     }
 
     private static var sessions: [PlainRow] {

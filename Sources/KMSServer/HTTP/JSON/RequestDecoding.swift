@@ -49,9 +49,9 @@ extension Request {
     }
 
     private func collected() async throws -> ByteBuffer {
-        if let length = head.bodyLength, length > Request.bodyLimit { throw tooLarge }
+        if let length = head.bodyLength, length > bodyLimit { throw tooLarge }
         do {
-            return try await body.collect(upTo: Request.bodyLimit)
+            return try await body.collect(upTo: bodyLimit)
         } catch is NIOTooManyBytesError {
             throw tooLarge
         } catch let error as CancellationError {
@@ -97,7 +97,7 @@ extension Request {
     var hasBody: Bool { head.hasBody }
 
     private var tooLarge: KMSError {
-        KMSError(.contentTooLarge, "The request body is over the limit of \(Request.bodyLimit) bytes")
+        KMSError(.contentTooLarge, "The request body is over the limit of \(bodyLimit) bytes")
     }
 }
 

@@ -34,6 +34,6 @@ struct BodyBudget: Sendable {
         func giveBack() { if isTaken.withLock({ $0 }) { budget.metrics.bodyBytes.add(-size) } }
     }
 
-    /// - Parameter length: of the body; nil: it comes in chunks.
-    func share(_ length: Int?) -> Share { Share(self, min(length ?? .max, Request.bodyLimit)) }
+    /// A body that comes in chunks takes as much as it may have.
+    func share(of request: Request) -> Share { Share(self, min(request.head.bodyLength ?? .max, request.bodyLimit)) }
 }

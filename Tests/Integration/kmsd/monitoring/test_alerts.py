@@ -51,7 +51,18 @@ def bucket(bound: str) -> str:
     return f'kms_pkcs11_request_seconds_bucket{{pid="1",le="{bound}"}}'
 
 
+def fleet(alert: str, name: str, first: str, *others: str):
+    """Each state for over 10 minutes, and a change of state, which does not restart that time."""
+    harmless = {f'{name}{{state="{state}"}}': constant(3) for state in ("ok", "unreported")}
+    for state in (first, *others):
+        yield case(alert, f'{name}{{state="{state}"}}', "0x48 1x11", "0x51 1x8", harmless)
+    earlier = {f'{name}{{state="{others[0]}"}}': "0x48 1x5 0x5"}
+    yield case(alert, f'{name}{{state="{first}"}}', "0x54 1x5", constant(0), earlier)
+
+
 CASES = [
+    *fleet("KmsdWebServerUnhealthy", "kmsd_fleet_servers", "stale", "failing", "silent"),
+    *fleet("KmsdRenewerUnhealthy", "kmsd_fleet_renewers", "failing", "silent", "missing"),
     *share("KMSRenewalOverdue", "kms_renewal_certificate_expiry_timestamp_seconds", 15),
     *share("KMSDeployedCertificateExpiring", "kms_deploy_certificate_expiry_timestamp_seconds", 10),
     *share("KmsdServerCertificateExpiring", "kmsd_tls_certificate_end_timestamp_seconds", 15),

@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// Why kmsd does not take a report.
+package enum ReportRefusal: Error, Equatable {
+    case invalid(String)
+    /// The report is valid, but there is no room for it.
+    case overLimit(String)
+}
+
+extension ServerReport {
+    /// Holds `maxSites` sites with the longest texts.
+    package static var maxBodyBytes: Int { 8_388_608 }
+    package static var maxNewNames: Int { 10_000 }
+    /// From 1970 to the end of the year 9999, so that no sum of times overflows.
+    private static var validTimes: ClosedRange<Int64> { 0...253_402_300_799 }
+
+    /// The report within its limits, with a space for each character that could deceive a reader.
+    package func checked(replacing isDeceptive: (Unicode.Scalar) -> Bool) throws(ReportRefusal) -> ServerReport {
+        func clean(_ text: String, _ field: @autoclosure () -> String) throws(ReportRefusal) -> String {
+            guard text.utf8.count <= Self.maxTextBytes else {
+                throw .invalid("Field \"\(field())\" is longer than \(Self.maxTextBytes) bytes")
+            }
+            let isPlain = text.utf8.allSatisfy { (0x20..<0x7F).contains($0) }
+            if isPlain { return text }
+            return String(String.UnicodeScalarView(text.unicodeScalars.map { isDeceptive($0) ? " " : $0 }))
+        }
+        func cleanIfAny(_ text: String?, _ field: @autoclosure () -> String) throws(ReportRefusal) -> String? {
+            guard let text else { return nil }
+            return try clean(text, field())
+        }
+        try Self.check(count: sites.count, of: "sites", limit: Self.maxSites)
+        try Self.check(count: challenges?.newNames.count ?? 0, of: "challenges.new_names", limit: Self.maxNewNames)
+        guard !host.isEmpty else { throw .invalid("Field \"host\" is empty") }
+        var report = self
+        report.host = try clean(host, "host")
+        report.version = try clean(version, "version")
+        report.problem = try cleanIfAny(problem, "problem")
+        if let challenges {
+            var names: [String] = []
+            for name in challenges.newNames { names.append(try clean(name, "challenges.new_names")) }
+            report.challenges = Challenges(
+                thumbprint: try clean(challenges.thumbprint, "challenges.thumbprint"), newNames: names)
+        }
+        for (index, site) in sites.enumerated() {
+            report.sites[index].key = try clean(site.key, "sites.\(index).key")
+            report.sites[index].name = try clean(site.name, "sites.\(index).name")
+            report.sites[index].state = try clean(site.state, "sites.\(index).state")
+            report.sites[index].serial = try cleanIfAny(site.serial, "sites.\(index).serial")
+            report.sites[index].publicKey = try cleanIfAny(site.publicKey, "sites.\(index).public_key")
+            report.sites[index].cause = try cleanIfAny(site.cause, "sites.\(index).cause")
+            guard Self.validTimes.contains(site.notBefore ?? 0), Self.validTimes.contains(site.notAfter ?? 0) else {
+                throw .invalid("Field \"sites.\(index)\" has a time that is not between the years 1970 and 9999")
+            }
+        }
+        return report
+    }
+
+    private static func check(count: Int, of field: String, limit: Int) throws(ReportRefusal) {
+        guard count <= limit else { throw .invalid("Field \"\(field)\" has \(count) entries; \(limit) are allowed") }
+    }
+}

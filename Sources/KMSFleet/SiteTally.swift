@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: Apache-2.0
+import KMSChains
+import KMSModel
+
+/// What the reports say about one key, and the site's row that follows from it.
+struct SiteTally {
+    enum RenewerState { case running, silent, missing }
+
+    struct Server {
+        /// Differs for each host.
+        let number: Int
+        let name: String
+        /// With the host, if the app has several.
+        let title: String
+    }
+
+    private static var maxServersNamed: Int { 5 }
+
+    let key: FleetInventory.Key
+    var renewalFailure: String?
+    private var counts: FleetTable.Counts = FleetTable.Counts()
+    private var behind: [String] = []
+    private var latest: (server: Int, standing: FleetTable.Serving.Standing)?
+    private var reportedName: String?
+    /// The served certificate that expires first.
+    private var firstToExpire: ClosedRange<Int64>?
+    private var allHaveOwnCertificate: Bool = true
+    /// Whether a server that has not adopted the site depends on the stored chain.
+    private var hasFollower: Bool = false
+
+    init(_ key: FleetInventory.Key) { self.key = key }
+
+    /// A server's entries must be added in succession. With several for one key, it has the worst standing.
+    mutating func add(_ shared: SharedSite, _ standing: FleetTable.Serving.Standing, of server: Server) {
+        if reportedName == nil { reportedName = shared.site.name }
+        if shared.site.hasOwnCertificate != true {
+            allHaveOwnCertificate = false
+            if let adopter = key.chain?.adoptedBy, adopter != server.name { hasFollower = true }
+        }
+        if let expiry = shared.site.notAfter, expiry < firstToExpire?.upperBound ?? .max,
+            key.chain?.isPlaceholder(shared.site) != true
+        {
+            firstToExpire = min(shared.site.notBefore ?? 0, expiry)...expiry
+        }
+        let previous: FleetTable.Serving.Standing? = latest?.server == server.number ? latest?.standing : nil
+        if let previous {
+            guard standing == .failing || previous == .current else { return }
+            counts.add(previous, -1)
+        }
+        counts.add(standing)
+        latest = (server.number, standing)
+        if standing != .current, previous ?? .current == .current, behind.count < Self.maxServersNamed {
+            behind.append(server.title)
+        }
+    }
+
+    var isSite: Bool {
+        guard case .missing = key.stored else { return true }
+        return reportedName != nil || renewalFailure != nil
+    }
+
+    /// The validity of what the servers serve, if the stored chain says nothing about the site's expiry.
+    var supersedingValidity: ClosedRange<Int64>? {
+        guard let chain = key.chain, !chain.isPlaceholder, let served = firstToExpire else { return nil }
+        switch chain.renewal {
+        case .renewer: return nil
+        case .server: return served
+        case .manual, nil: return allHaveOwnCertificate && served.upperBound > chain.validity.upperBound ? served : nil
+        }
+    }
+
+    /// The validity of the certificate that must be renewed in time.
+    private var validity: ClosedRange<Int64>? {
+        guard let chain = key.chain else { return firstToExpire }
+        return chain.isPlaceholder ? nil : supersedingValidity ?? chain.validity
+    }
+
+    /// ACME clients renew when a third of the lifetime, or 30 days, are left.
+    private func isOverdue(at now: Int64) -> Bool {
+        guard let validity else { return false }
+        let remaining: Int64 = validity.upperBound - now
+        return remaining < 20 * 86_400 && 4 * remaining < validity.upperBound - validity.lowerBound
+    }
+
+    func isOverdueAtRenewer(at now: Int64) -> Bool { key.chain?.renewal == .renewer && isOverdue(at: now) }
+
+    func row(group: String?, renewer: RenewerState, at now: Int64) -> FleetTable.Site {
+        var row = FleetTable.Site(key: key.name)
+        row.group_id = key.groupID
+        row.group = group
+        row.names = key.chain?.names ?? reportedName.map { [$0] } ?? []
+        if let chain = key.chain, !chain.isPlaceholder {
+            row.serial = chain.serial
+            row.not_after = chain.validity.upperBound
+        }
+        row.served_not_after = firstToExpire?.upperBound
+        row.effective_not_after = validity?.upperBound
+        row.renewal = key.chain?.renewal?.rawValue
+        row.servers = counts
+        row.behind = behind
+        let problems: [String] = [renewalProblem(renewer), certificateProblem(at: now)].compactMap(\.self)
+        row.problem = problems.isEmpty ? nil : problems.joined(separator: "; ")
+        return row
+    }
+
+    private func renewalProblem(_ renewer: RenewerState) -> String? {
+        let serverCount: Int = counts.current + counts.stale + counts.failing + counts.silent
+        switch (key.chain?.renewal, renewer) {
+        case (.renewer, .missing): return "its group has no renewer"
+        case (.renewer, .silent): return "the renewer has stopped reporting"
+        case (.server, _) where hasFollower || serverCount > 1:
+            return "\(key.chain?.adoptedBy ?? "one server") renews it only for itself, but other servers serve it too"
+        default: return renewalFailure.map { "the renewal failed: \($0)" }
+        }
+    }
+
+    private func certificateProblem(at now: Int64) -> String? {
+        if case .damaged = key.stored { return "the stored chain cannot be read" }
+        if key.chain?.isPlaceholder == true { return "it is waiting for its first certificate" }
+        guard let expiry = validity?.upperBound, isOverdue(at: now) else { return nil }
+        let time: String = Timestamp(seconds: expiry).rfc3339
+        if expiry < now { return "the certificate expired on \(time)" }
+        let isAutomatic: Bool = key.chain?.renewal == .renewer || key.chain?.renewal == .server
+        return "the certificate \(isAutomatic ? "is overdue for renewal, and " : "")expires on \(time)"
+    }
+}
+
+extension FleetInventory.Chain {
+    /// Whether a reported certificate is this chain's placeholder.
+    func isPlaceholder(_ site: ServerReport.Site) -> Bool { isPlaceholder && site.serial == serial }
+}
+
+extension FleetTable.Counts {
+    mutating func add(_ standing: FleetTable.Serving.Standing, _ amount: Int = 1) {
+        switch standing {
+        case .current: current += amount
+        case .stale: stale += amount
+        case .failing: failing += amount
+        case .silent: silent += amount
+        }
+    }
+}
