@@ -2,11 +2,14 @@
 import KMSSupport
 
 extension String {
-    /// This path without symbolic links. The file itself need not exist.
+    /// This path without symbolic links. Neither the file nor its directory need exist.
     package var realPath: String {
         if let resolved = Path.resolved(self) { return resolved }
         let target = Path.target(of: self)
-        guard let directory = Path.resolved(Path.parent(of: target)), directory != "/" else { return self }
+        let parent = Path.parent(of: target)
+        let grandparent = Path.resolved(parent) == nil ? Path.resolved(Path.parent(of: parent)) : nil
+        let missingDirectory = grandparent.flatMap { $0 == "/" ? nil : "\($0)/\(parent.fileName)" }
+        guard let directory = missingDirectory ?? Path.resolved(parent), directory != "/" else { return self }
         return "\(directory)/\(target.fileName)"
     }
 

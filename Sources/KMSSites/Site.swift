@@ -10,7 +10,9 @@ package struct Site {
     enum Origin {
         /// An entry of `sites.json`.
         case adopted(SiteList.Entry)
-        /// A file in kmsctl's directory that `sites.json` lacks.
+        /// A file KEY.pem in kmsctl's directory that the configuration names. It follows the key's stored chain.
+        case joined
+        /// Another file in kmsctl's directory that `sites.json` lacks.
         case unrecorded
         /// A file of `kmsctl agent deploy`, with or without per-site units.
         case deployed
@@ -54,7 +56,7 @@ package struct Site {
     /// Whether kmsctl is responsible for what it serves.
     package var isManaged: Bool {
         switch origin {
-        case .adopted, .unrecorded, .deployed, .container: true
+        case .adopted, .joined, .unrecorded, .deployed, .container: true
         case .configuration, .renewalUnit: false
         }
     }
@@ -80,8 +82,13 @@ package struct Site {
         (entry?.edits ?? []).filter { !$0.isOfKey && $0.target == certificateFile.fileName }
     }
 
-    /// Whether certificates come from its original file too, so that the stored chain can be outdated or missing.
-    var followsOnlyNewerChains: Bool { entry.map { $0.renewal == nil && !$0.needsStoredChain } ?? false }
+    /// Whether the stored chain replaces the installed one only if it is newer, or if the store has had both.
+    var followsOnlyNewerChains: Bool {
+        if case .joined = origin { true } else { entry != nil && !isRenewedBySync }
+    }
+
+    /// Whether the store is its only source of certificates.
+    var needsStoredChain: Bool { entry?.needsStoredChain ?? true }
 
     /// Whether its certificate came from the operator's file, and not from a store.
     package var servesOriginal: Bool {

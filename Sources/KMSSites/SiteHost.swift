@@ -3,6 +3,7 @@ import CommandSupport
 import FoundationEssentials
 import KMSAdmin
 import KMSChains
+import KMSClient
 import KMSNginx
 
 /// The surroundings of this machine's sites: NGINX, the KMS, the CA and the clock.
@@ -11,6 +12,8 @@ package struct SiteHost {
     package let rules: CertificateRules
     /// Opens the session of a slot. Without it, the KMS is not asked.
     package var session: ((_ slot: String?) -> SharedSession)?
+    /// The label of the slot that a site without one uses.
+    var firstSlot: String?
     package var fallback: (_ slot: String?) -> FallbackSlot? = { _ in nil }
     package var acmeClient: (ACMESettings) -> any ACMEClient = { $0.lego }
 
@@ -24,6 +27,7 @@ package struct SiteHost {
         self.init(nginx, rules: try CertificateRules())
         guard let connection else { return }
         session = { SharedSession(slot: $0, connection) }
+        firstSlot = try? connection.asModule(slot: nil).target(for: .module).slot.label
         fallback = { slot in
             FallbackSlot(of: try? connection.asModule(slot: slot).target(for: .module).slot, connection)
         }

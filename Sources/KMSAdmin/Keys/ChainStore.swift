@@ -61,11 +61,24 @@ package struct ChainStore {
             let old = try? CertificateChain(file: chainFile)
             return try PrivateFile.write(try chain.overwriting(old).fileContent(), to: chainFile, mode: 0o644)
         }
+        var request = Self.request(for: chain, name: name, key: key, kms)
+        request.groupID = try kms.existing(request.name)?.groupID ?? key.groupID
+        _ = try kms.store(certificate: request, replacing: true)
+    }
+
+    /// Stores a key's first chain in the KMS. That needs only the permission to create objects.
+    package static func add(_ chain: CertificateChain, name: String, key: Sobject, _ kms: any KeyManager) throws {
+        _ = try kms.store(certificate: request(for: chain, name: name, key: key, kms), replacing: false)
+    }
+
+    private static func request(for chain: CertificateChain, name: String, key: Sobject, _ kms: any KeyManager)
+        -> SobjectRequest
+    {
         var request = chain.material()
         request.name = kms.certificateName(ofKey: name)
-        request.groupID = try kms.existing(request.name)?.groupID ?? key.groupID
+        request.groupID = key.groupID
         // The next renewal replaces it.
         request.keyOps = [.verify, .appManageable]
-        _ = try kms.store(certificate: request, replacing: true)
+        return request
     }
 }

@@ -60,6 +60,9 @@ package struct NginxConfiguration {
 
     package static var defaultPath: String { "/etc/nginx/nginx.conf" }
 
+    /// The one included file that can be missing, because sync writes it.
+    package static var challengeFileName: String { "acme-challenge.inc" }
+
     /// The main file and the files that it includes.
     package private(set) var paths: [String] = []
     package private(set) var contents: [String: [UInt8]] = [:]
@@ -199,6 +202,7 @@ package struct NginxConfiguration {
             case .semicolon:
                 guard directive.words.count == 2, directive.name == "include" else { continue }
                 for included in try Self.includedFiles(resolve(directive.value)) {
+                    guard included.fileName != Self.challengeFileName || Path.isTaken(included) else { continue }
                     scope.members += try read(included, in: scope.block, depth: depth + 1)
                 }
             case .openingBrace:

@@ -53,7 +53,8 @@ package final class LoadedState {
         }
     }
 
-    private func hasChanged(_ file: String) -> Bool {
+    /// Whether the file was written after the last reload.
+    package func hasChanged(_ file: String) -> Bool {
         var status = stat()
         guard let loadTime, stat(file, &status) == 0 else { return false }
         // A restored file can have an old modification time, but not an old change time.

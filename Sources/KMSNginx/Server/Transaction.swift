@@ -98,12 +98,16 @@ package final class Transaction {
     /// The file with the old content of a staged file. It outlasts a kill, so the next run can finish or roll back.
     package static func backup(of file: String) -> String { file + ".previous" }
 
+    /// An existing file keeps its owner, mode, ACL and extended attributes, also through a rollback.
     package func stage(_ bytes: [UInt8], in file: String) throws {
         let backup = Self.backup(of: file)
-        if !PrivateFile.exists(backup) {
-            try PrivateFile.write((try? GivenFile(path: file).bytes) ?? [], to: backup, mode: 0o644)
+        let attributes = FileAttributes(of: file)
+        func write(_ bytes: [UInt8], to path: String) throws {
+            guard let attributes else { return try PrivateFile.write(bytes, to: path, mode: 0o644) }
+            try Self.create(path, with: bytes) { attributes.apply(to: $0) }
         }
-        try PrivateFile.write(bytes, to: file, mode: 0o644)
+        if !PrivateFile.exists(backup) { try write((try? GivenFile(path: file).bytes) ?? [], to: backup) }
+        try write(bytes, to: file)
     }
 
     /// Lets a rollback restore a file that this run or an earlier one has staged.

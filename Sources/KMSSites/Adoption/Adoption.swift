@@ -5,6 +5,7 @@ import FoundationEssentials
 import KMSAdmin
 import KMSChains
 import KMSClient
+import KMSFleet
 import KMSNginx
 import KMSSupport
 
@@ -21,12 +22,17 @@ package final class Adoption: SiteChange {
     private let access: ServerAccess
     private let options: AdoptionOptions
     private let importer: KeyImporter
+    private let stored: StoredSites
     private let repair: SiteRepair
     private var list: SiteList
     private var plan: AdoptionPlan
     private let rules: CertificateRules
     /// The NGINX module, if nginx.conf must load it.
     private var module: String?
+    /// The sites that this server has renewed by itself, and gives to the renewer.
+    private var handedOver: [Site] = []
+    /// The keys whose chains the KMS has refused, with the cause.
+    private var unstored: [(key: String, failure: CommandFailure)] = []
 
     /// CAs limit the number of orders.
     private static var maxTestOrders: Int { 10 }
@@ -34,30 +40,42 @@ package final class Adoption: SiteChange {
     private var settings: ModuleSettings? { repair.settings == nil ? access.settings : nil }
     private var renewed: [SiteList.Entry] { plan.items.map(\.site).filter { $0.renewal != nil } }
     private var blocks: Set<Int> { Set(plan.items.flatMap(\.members).map(\.use.server)) }
-    private var newFiles: SiteFiles { SiteFiles(nginx, list, stateDirectory: renewed.first?.renewal?.stateDirectory) }
+    private var newFiles: SiteFiles {
+        SiteFiles(nginx, list, stateDirectory: renewed.first?.renewal?.stateDirectory, renewer: stored.renewer)
+    }
+    private var byRenewer: [AdoptionPlan.Item] { plan.items.filter(\.renewal.isByRenewer) }
 
     package init(_ nginx: LocalNginx, _ access: ServerAccess, options: AdoptionOptions) throws {
         (self.nginx, self.access, self.options, list) = (nginx, access, options, try SiteList(nginx))
         rules = try CertificateRules()
         importer = try KeyImporter(access)
-        plan = try AdoptionPlan(nginx, list, slot: access.slot.label, options: options)
-        repair = try SiteRepair(nginx, access, importer, options, besides: plan.items)
+        stored = try StoredSites(access, objects: importer.inventory)
+        importer.hasRenewer = stored.renewer != nil
+        guard options.acmeServer == nil || options.email != nil || stored.renewer != nil else {
+            throw AdoptionOptions.missingEmail
+        }
+        plan = try AdoptionPlan(nginx, list, stored, slot: access.slot.label, options: options)
+        repair = try SiteRepair(nginx, access, importer, options, besides: plan.items, joins: stored.isFleet)
         plan.leave(repair.hosts)
         var files = newFiles
         try eachItem("looking up keys") { item in
-            let existing = try importer.existing(item)?.name
+            let existing = try importer.existing(item)
             if existing == nil { _ = try access.importing.get() }
-            var preview = item
             let isTaken = existing == nil && importer.hasOtherKey(named: item.site.key)
-            let name = isTaken ? try importer.names(for: item.site)[1] : item.site.key
+            let newName = isTaken ? try importer.names(for: item.site)[1] : item.site.key
             var details = [
-                existing.map { "Use the key \"\($0)\" in the KMS." } ?? "Import the key as \"\(name)\"."
+                existing?.name.map { "Use the key \"\($0)\" in the KMS." } ?? "Import the key as \"\(newName)\"."
             ]
+            if let site = item.followed {
+                details = ["Use the group's key \"\(site.key)\" and its certificate (\(site.chain.summary))."]
+            }
+            name(&item, after: existing?.originalName ?? newName)
+            var preview = item
             details += try files.add(&preview, reference: "", rules: rules)
             details += item.renewal.details
             if let obstacle = item.renewal.obstacle { details.append("No renewal. \(obstacle.sentence)") }
             report.sites.append(
-                .init(site: item.title, state: .planned, key: existing ?? name, details: details))
+                .init(site: item.title, state: .planned, key: existing?.name ?? newName, details: details))
         }
         do {
             if !plan.items.isEmpty { try checkReady() }
@@ -75,6 +93,10 @@ package final class Adoption: SiteChange {
         }
         report.sites += repair.entries + untouched
         report.notes = repair.notes
+        if let renewer = stored.renewer, options.email != nil {
+            report.notes.append(
+                "The renewer on \(renewer.host) renews this group, so --acme-email and its options are ignored.")
+        }
         if isEmpty, let idle = plan.idleRenewalOption { throw idle }
         guard !plan.items.isEmpty else { return }
         report.notes.append(
@@ -103,6 +125,8 @@ package final class Adoption: SiteChange {
                 throw CommandFailure.keyMismatch
             }
             if item.site.files.isEmpty { item.site.key = key.originalName }
+            name(&item, after: key.originalName)
+            item.key = key
             _ = try files.add(&item, reference: reference, rules: rules)
         }
         if let module { files.load(module: module) }
@@ -115,6 +139,7 @@ package final class Adoption: SiteChange {
                 + "The imported keys stay in the KMS, and the next run uses them."
             throw failure
         }
+        if !plan.items.isEmpty { try finish() }
         summarize(verified: verified, others: repaired.entries)
         // The next attempt may need the permission.
         guard failure == nil, let note = try access.revokeImport() else { return }
@@ -122,6 +147,23 @@ package final class Adoption: SiteChange {
         if let file = access.file, !plan.skipped.isEmpty || !plan.excepted.isEmpty {
             report.notes.append("  To adopt a skipped site, first repeat `kmsctl server add \(file.name.shellWord)`.")
         }
+    }
+
+    private func name(_ item: inout AdoptionPlan.Item, after key: String) {
+        guard item.site.files.isEmpty, item.site.name != key, !PrivateFile.exists(nginx.file(key + ".pem")) else {
+            return
+        }
+        item.site.name = plan.claim(key) ?? item.site.name
+    }
+
+    /// Ends this server's own renewal of the sites that it has handed over, and does sync's part for the group.
+    private func finish() throws {
+        for site in handedOver {
+            try site.renewalState.forget()
+            if let file = site.store?.chainFile { _ = try PrivateFile.remove(file) }
+        }
+        let groupFailure = try repair.sync(files: []).failure
+        failure = failure ?? groupFailure
     }
 
     /// Skips the sites for which `body` fails, unless the cause concerns all or the operator has named them.
@@ -138,7 +180,8 @@ package final class Adoption: SiteChange {
             }
         }
         guard
-            (plan.items.isEmpty && plan.finished.isEmpty && plan.excepted.isEmpty && !repair.hasSites)
+            (plan.items.isEmpty && plan.finished.isEmpty && plan.excepted.isEmpty && !repair.hasSites
+                && !(repair.joins && plan.skipped.isEmpty))
                 || (!options.sites.isEmpty && !plan.skipped.isEmpty)
         else { return }
         guard let last = plan.skipped.last else {
@@ -159,31 +202,16 @@ package final class Adoption: SiteChange {
                 .input, "NGINX is not running, so no handshake can verify the change",
                 remedy: "Start it. kmsctl finds it by \(configuration.pidFile).")
         }
-        module = try missingModule()
+        module = try nginx.missingModule()
         guard !nginx.directory.contains(where: "$*?[".contains) else {
             throw CommandFailure(
                 .input, "NGINX would read \(nginx.directory) as a variable or a pattern",
                 remedy: "Move the configuration to another directory.")
         }
         try Transaction(nginx.server).test()
+        if options.usesTimer, !renewed.isEmpty || !byRenewer.isEmpty { try SyncTimer.checkAvailable(for: nginx) }
         guard let renewal = renewed.first?.renewal else { return }
-        if options.usesTimer { try SyncTimer.checkAvailable(for: nginx) }
         try Lego(state: renewal.stateDirectory, options: LegoOptions(renewal.legoOptions)).checkReady()
-    }
-
-    /// Returns nil if NGINX can read key references already.
-    private func missingModule() throws -> String? {
-        let configuration = nginx.configuration
-        let readsReferences =
-            nginx.program?.hasStaticModule == true || !configuration.kmsModules.isEmpty
-            || !configuration.values(of: "ssl_engine").isEmpty || OwnProvider.configured != nil
-        guard !readsReferences else { return nil }
-        if let installed = nginx.program?.installedModule { return installed }
-        throw CommandFailure(
-            .input, "the NGINX module, which reads key references, is not installed",
-            remedy:
-                "Install kms-nginx. For an NGINX from another source, build the module as install.md says, and copy it to \(nginx.program?.moduleDirectory ?? "its modules")."
-        )
     }
 
     /// Returns the `server` blocks that a handshake has verified.
@@ -193,6 +221,8 @@ package final class Adoption: SiteChange {
         for index in plan.items.indices { plan.items[index].site.usesTimer = enablesTimer }
         list.addedModule = module ?? list.addedModule
         let names = Set(plan.items.map(\.site.name))
+        let groupNames = Set(byRenewer.map(\.site.name))
+        handedOver = list.sites.filter { $0.renewal != nil && groupNames.contains($0.name) }.map { Site($0, nginx) }
         list.sites = list.sites.filter { !names.contains($0.name) } + plan.items.map(\.site)
         list.editedFiles = (list.editedFiles + files.editor.files.map(\.realPath)).unique
         if let settings { list.connection = settings.record(after: list.connection) }
@@ -206,9 +236,7 @@ package final class Adoption: SiteChange {
             throw CommandFailure(
                 .input, "NGINX cannot load the key references: \(output)", remedy: "Check that kms-nginx is installed.")
         }
-        if files.contents[files.challenge.file] != nil {
-            try files.challenge.directories.forEach(transaction.makeDirectory)
-        }
+        if let snippet = files.snippet { try files.challenge.write(snippet, in: transaction) }
         for item in plan.items {
             if let renewal = item.site.renewal { try item.renewal.account?.install(for: renewal, in: transaction) }
         }
@@ -221,7 +249,8 @@ package final class Adoption: SiteChange {
         try ModuleSettings.checkLoaded(by: nginx)
         try handshakes.verify(nginx)
         try testRenewals()
-        for file in renewed.flatMap(\.disabledFiles) {
+        try storeChains()
+        for file in (renewed + byRenewer.map(\.site)).flatMap(\.disabledFiles) {
             try transaction.move(file, to: file + OtherACMEClient.disabledSuffix)
         }
         for index in list.sites.indices where names.contains(list.sites[index].name) {
@@ -229,6 +258,18 @@ package final class Adoption: SiteChange {
         }
         try list.save(nginx, in: transaction)
         return handshakes.verified
+    }
+
+    /// A site that is left to the renewer needs its stored chain. The others work without one.
+    private func storeChains() throws {
+        try Progress.each(plan.items.filter(\.hasOneCertificate), "storing chains") { item in
+            guard let record = item.renewal.record, let key = item.key else { return }
+            do {
+                try stored.add(Replacement(of: nil, by: item.chain, rules: rules).chain, record: record, to: key)
+            } catch let failure as CommandFailure where !item.renewal.isByRenewer {
+                unstored.append((item.site.key, failure))
+            }
+        }
     }
 
     private func testRenewals() throws {
@@ -259,6 +300,10 @@ package final class Adoption: SiteChange {
         }
         guard var last = failures.last?.failure else { return }
         for (_, failure) in failures.dropLast() { Output.note(failure.message) }
+        if renewed.contains(where: { $0.renewal?.httpPort != nil }), last.code == .issuance {
+            last.remedy = [last.remedy, "Servers behind a load balancer need `kmsctl renewer setup`: see fleet.md."]
+                .compactMap(\.self).joined(separator: " ")
+        }
         if failures.count < plan.items.count {
             let exceptions = failures.map { "--except " + $0.name.shellWord }.joined(separator: " ")
             last.remedy = [last.remedy, "To adopt the other sites, add: \(exceptions)"].compactMap(\.self).joined(
@@ -284,7 +329,9 @@ package final class Adoption: SiteChange {
                 ? "The KMS signed a handshake with the key \"\(item.site.key)\"."
                 : "The key \"\(item.site.key)\" signs and NGINX has loaded it, but no local handshake reaches this site. Test it with a client."
             var details = [proof]
-            if item.site.renewal == nil { details.append("kmsctl does not renew its certificate.") }
+            if item.site.renewal == nil, !item.renewal.isByRenewer {
+                details.append("kmsctl does not renew its certificate.")
+            }
             if item.renewal.hasUnknownClient { details.append(RenewalPlanner.unknownClientAdvice) }
             report.sites.append(.init(site: item.title, state: .adopted, key: item.site.key, details: details))
         }
@@ -294,7 +341,17 @@ package final class Adoption: SiteChange {
         let cron = "Run `\(SyncTimer.command(for: nginx))` every five minutes."
         let hasTimer = plan.items.first?.site.usesTimer == true
         if !renewed.isEmpty { report.notes.append(tested + (hasTimer ? "\(SyncTimer.name) renews them." : cron)) }
-        if renewed.count < plan.items.count {
+        if let renewer = stored.renewer, !byRenewer.isEmpty {
+            report.notes.append(
+                "The renewer on \(renewer.host) renews \(byRenewer.count) of \(plan.items.count) certificates. "
+                    + (hasTimer ? "\(SyncTimer.name) deploys them." : cron))
+        }
+        if let failure = unstored.first?.failure {
+            report.notes.append(
+                "Other servers cannot follow \(Output.firstFew(unstored.map(\.key))), because no chain was stored: \(failure.message)."
+            )
+        }
+        if renewed.count + byRenewer.count < plan.items.count {
             report.notes.append(
                 "NGINX no longer reads the original certificate files. Sync deploys a new certificate from them. "
                     + (hasTimer ? "\(SyncTimer.name) runs it." : cron))
@@ -307,7 +364,13 @@ package final class Adoption: SiteChange {
                 "  Once the KMS has a backup, run `kmsctl nginx delete-key-files\(nginx.option)`. Until then, `kmsctl nginx adopt --undo\(nginx.option)` returns to them."
             )
         }
-        let fromDisk = plan.items.filter { $0.members.contains { $0.pair.key.content != nil } }.map(\.site)
+        let fromDisk = plan.items.filter { $0.followed == nil && $0.members.contains { $0.pair.key.content != nil } }
+            .map(\.site)
+        if let site = fromDisk.first(where: { $0.isRenewedByGroup == true }) {
+            return report.notes.append(
+                "The keys have been on a disk. When all servers are adopted, replace each on the renewer's machine: kmsctl site rotate \(site.key.shellWord)"
+            )
+        }
         guard let site = fromDisk.first(where: { $0.renewal != nil }) ?? fromDisk.first else { return }
         report.notes.append(
             "Replace each key with a new one, because it has been on a disk. As the administrator, run: kmsctl key rotate \(site.key.shellWord)"

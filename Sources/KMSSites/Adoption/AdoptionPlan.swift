@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
+import ArgumentParser
 import CommandSupport
+import FortanixAPI
 import KMSAdmin
 import KMSChains
+import KMSFleet
 import KMSModel
 import KMSNginx
 import KMSSupport
@@ -21,6 +24,11 @@ package struct AdoptionOptions {
     package var usesTimer: Bool = true
 
     package init() {}
+
+    package static var missingEmail: any Error {
+        ValidationError(
+            "Renewal needs --acme-email. Otherwise omit --acme-server, --http-port, --state and lego's options.")
+    }
 }
 
 /// Decides from local files which sites are adopted, and how they renew. It changes nothing.
@@ -32,7 +40,14 @@ struct AdoptionPlan {
         var renewal: RenewalPlan
         /// The blocks that have its key. There is at least one.
         var members: [CertificateGroup.Member] = []
+        /// The stored site whose key and chain replace the local ones.
+        var followed: StoredSite?
+        /// The key in the KMS, once it has signed.
+        var key: Sobject?
 
+        var chain: CertificateChain { followed?.chain ?? members[0].pair.chain }
+        /// Whether the KMS can store its chain under the key's name.
+        var hasOneCertificate: Bool { members.allSatisfy { $0.pair.chain.leaf.der == members[0].pair.chain.leaf.der } }
         var title: String { Output.firstFew(members.map(\.use.title).unique) }
     }
 
@@ -50,9 +65,12 @@ struct AdoptionPlan {
     private let options: AdoptionOptions
     private let slot: String
     private let challenge: HTTPChallenge
+    private let stored: StoredSites
+    private let rules: CertificateRules
     private let known: [String: SiteList.Entry]
     /// The names of sites and files that exist.
     private var takenNames: Set<String>
+    private var newNames: Set<String> = []
     private var suffixes: [String: Int] = [:]
     /// The sites with a combined file by their certificates, and those without renewal by their adopted key.
     private var byCertificate: [String: SiteList.Entry] = [:]
@@ -61,7 +79,9 @@ struct AdoptionPlan {
     private var keyNames: [String: String] = [:]
     private var referenceItems: [String: Int] = [:]
 
-    init(_ nginx: LocalNginx, _ list: SiteList, slot: String, options: AdoptionOptions) throws {
+    init(_ nginx: LocalNginx, _ list: SiteList, _ stored: StoredSites, slot: String, options: AdoptionOptions) throws {
+        self.stored = stored
+        rules = try CertificateRules()
         (self.nginx, self.options, self.slot, challenge) = (nginx, options, slot, HTTPChallenge(nginx))
         known = Dictionary(list.sites.map { ($0.name, $0) }) { first, _ in first }
         takenNames = Set(known.keys).union(
@@ -82,7 +102,7 @@ struct AdoptionPlan {
         }
         if options.sites.isEmpty { skipUpstreamKeys() }
         let sets = CertificateGroup.sets(of: uses)
-        let planner = RenewalPlanner(nginx, Array(sets.joined()), options: options)
+        let planner = RenewalPlanner(nginx, Array(sets.joined()), stored, options: options)
         let chosenLines = Set(chosen.map(\.directive))
         for groups in sets {
             let lines = groups.flatMap(\.members).map(\.use.directive)
@@ -122,7 +142,8 @@ struct AdoptionPlan {
 
     /// The error for a run that changes nothing, although no site has the renewal that it asks for.
     var idleRenewalOption: CommandFailure? {
-        guard let email = options.email, !finishedRenewals.contains(where: { $0.email == email }) else { return nil }
+        guard stored.renewer == nil, let email = options.email, !finishedRenewals.contains(where: { $0.email == email })
+        else { return nil }
         return CommandFailure(
             .input, "--acme-email has no effect, because no site gets that renewal",
             remedy: finishedRenewals.isEmpty
@@ -180,31 +201,62 @@ struct AdoptionPlan {
             old != nil && !options.sites.isEmpty && group.members.contains { !nginx.owns($0.pair.certificate.value) }
         let isComplete =
             old.map { !$0.isPending && challenge.servers(for: $0).allSatisfy(challenge.isIncluded) } ?? true
-        if isComplete, !needsCertificateLine, !group.hasKeyFile, plan.renewal == old?.renewal, plan.clients.isEmpty {
+        let storedSite = stored.site(for: group)
+        // A site without an entry needs none to follow its stored chain.
+        let changesRenewer = old != nil && plan.isByRenewer && old?.isRenewedByGroup != true
+        let lacksChain = plan.record != nil && !group.sharesKey && old.map { stored.awaitsChain($0.key) } == true
+        let keepsRenewal = plan.renewal == old?.renewal && plan.clients.isEmpty && !changesRenewer
+        if isComplete, !needsCertificateLine, !group.hasKeyFile, keepsRenewal, !lacksChain {
             if let renewal = plan.renewal { finishedRenewals.append(renewal) }
             if let obstacle = plan.obstacle { Output.note("\(group.title) gets no renewal. \(obstacle.sentence)") }
             return finished += group.members.map(\.use.title)
         }
         let canCombine = old == nil ? !group.sharesKeyLine : needsCertificateLine && !group.sharesKey
-        let isCombined = plan.renewal != nil || old?.hasCombinedFile == true || canCombine
+        let isCombined = plan.renewal != nil || plan.isByRenewer || old?.hasCombinedFile == true || canCombine
+        let followed = try isCombined && plan.renewal == nil ? storedSite.flatMap { try successor($0, of: group) } : nil
         let index = (isCombined ? nil : referenceItems[publicKey]) ?? items.count
         if index == items.count {
-            let name = old?.name ?? newName(for: group.members[0])
+            let name = old?.name ?? storedSite.flatMap { claim($0.key) } ?? newName(for: group.members[0])
+            newNames.insert(name)
             let site =
                 old ?? SiteList.Entry(name: name, slot: slot, key: keyNames[publicKey] ?? name, publicKey: publicKey)
             keyNames[publicKey] = site.key
             if !isCombined { referenceItems[publicKey] = index }
-            items.append(Item(site: site, isCombined: isCombined, renewal: plan))
+            items.append(Item(site: site, isCombined: isCombined, renewal: plan, followed: followed))
         }
         var site = items[index].site
+        if let followed { site.key = followed.key }
+        site.isRenewedByGroup = plan.isByRenewer ? true : nil
         if isCombined, old?.hasCombinedFile != true { site.certificate = group.chain.fingerprint }
-        if plan.renewal != nil { site.hosts += group.chain.names.map(\.text) }
+        if plan.renewal != nil || plan.isByRenewer { site.hosts += group.chain.names.map(\.text) }
         site.hosts += group.members.flatMap { $0.use.serverNames.isEmpty ? [$0.use.title] : $0.use.serverNames }
         site.disabledFiles = (site.disabledFiles + plan.clients.map(\.file)).unique
         site.renewal = plan.renewal
         site.isPending = true
         items[index].site = site
         items[index].members += group.members
+    }
+
+    /// Returns nil if the local certificate is for the stored key, and is not the older one.
+    private func successor(_ site: StoredSite, of group: CertificateGroup) throws -> StoredSite? {
+        let local = group.chain
+        let hasSameKey = site.chain.publicKeyInfo == local.publicKeyInfo
+        guard site.chain.isNewer(than: local) || (!hasSameKey && stored.renewer != nil) else { return nil }
+        let replacement = Replacement(of: local, by: site.chain, rules: rules)
+        let flaw = site.chain.isPlaceholder ? "it has no certificate yet" : nil
+        guard let problem = flaw ?? (replacement.flaw ?? replacement.downgrade)?.message else { return site }
+        guard !hasSameKey, stored.renewer != nil else { return nil }
+        throw CommandFailure(
+            .refused, "the KMS has the site \"\(site.key)\" for its names, which cannot replace it: \(problem)",
+            remedy: "Give that site a valid certificate first, or remove it with `kmsctl site remove`.")
+    }
+
+    /// Takes a key's name for a new site's file, because other servers find the key by the name of that file.
+    mutating func claim(_ key: String) -> String? {
+        let isFileName = key.utf8.count <= 200 && !key.contains(".") && HostName.parse(key + ".x") != nil
+        guard isFileName, known[key] == nil, newNames.insert(key).inserted else { return nil }
+        takenNames.insert(key)
+        return key
     }
 
     /// A name that every KMS accepts for a key.
@@ -215,7 +267,7 @@ struct AdoptionPlan {
         if file == nginx.file(stem + ".pem"), known[stem] == nil { return stem }
         let host =
             member.use.serverNames.first { HostName.parse($0) != nil } ?? member.pair.chain.names.first?.text ?? ""
-        let base = HostName.keyName(for: host)
+        let base = HostName.keyName(for: host.isEmpty ? member.use.directive.file.fileName : host)
         while true {
             let count = (suffixes[base] ?? 0) + 1
             suffixes[base] = count

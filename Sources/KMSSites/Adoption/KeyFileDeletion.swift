@@ -120,14 +120,20 @@ package final class KeyFileDeletion: SiteChange {
             throw CommandFailure(
                 .refused, "the adoption of \(site.name) was interrupted", remedy: "Run `kmsctl nginx adopt` again.")
         }
-        let key = try kms.signingKey(site.key)
+        let newest = try kms.signingKey(site.key)
         let file = nginx.file(site.keyFile)
+        var key = newest
         if users.user(of: file) != nil, case .reference(let uri, _) = try KeyFileKind(path: file),
-            ReferenceURI(uri).publicKey != key.pubKey.map(Array.init)
+            ReferenceURI(uri).publicKey != newest.pubKey.map(Array.init)
         {
-            throw CommandFailure(
-                .refused, "\(site.keyFile) does not refer to the current key \"\(site.key)\"",
-                remedy: "Finish the key's rotation first.")
+            // After a rotation, the old version serves until the new one has a certificate.
+            let chain = site.hasCombinedFile ? try? CertificateChain(file: file) : nil
+            guard let served = try chain.flatMap({ try kms.version(ofKey: site.key, for: $0) }), served.canSign else {
+                throw CommandFailure(
+                    .refused, "\(site.keyFile) does not refer to the current key \"\(site.key)\"",
+                    remedy: "Finish the key's rotation first.")
+            }
+            key = served
         }
         try kms.testSignature(with: key)
         return key

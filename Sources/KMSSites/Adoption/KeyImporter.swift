@@ -5,6 +5,7 @@ import FoundationEssentials
 import KMSAdmin
 import KMSChains
 import KMSClient
+import KMSFleet
 import KMSModel
 import KMSNginx
 import KMSSupport
@@ -17,12 +18,16 @@ final class KeyImporter {
     private var listedNames: Set<String?> = []
     private var isListed: Bool = false
     private(set) var importCount: Int = 0
+    private(set) var inventory: [Sobject] = []
+    /// Whether the group must have only one key for the same names.
+    var hasRenewer: Bool = false
 
     init(_ access: ServerAccess) throws {
         self.access = access
         let kms = try access.signing.get()
         do {
-            for key in try kms.inventory() where key.isPrivateKey {
+            inventory = try kms.inventory()
+            for key in inventory where key.isPrivateKey {
                 listedNames.insert(key.name)
                 if let info = key.publicKeyInfo, byPublicKey[info]?.canSign != true { byPublicKey[info] = key }
             }
@@ -42,6 +47,7 @@ final class KeyImporter {
 
     /// Returns nil if the key must be imported.
     func existing(_ item: AdoptionPlan.Item) throws -> Sobject? {
+        if let site = item.followed { return try key(of: site) }
         let pair = item.members[0].pair
         for name in try names(for: item.site) + [pair.key.reference?.name].compactMap(\.self)
         where !isListed && byPublicKey[pair.key.publicKey] == nil {
@@ -65,10 +71,20 @@ final class KeyImporter {
         return key
     }
 
+    private func key(of site: StoredSite) throws -> Sobject {
+        guard let key = byPublicKey[site.chain.publicKeyInfo], key.canSign else {
+            throw CommandFailure(
+                .refused,
+                "the KMS has the site \"\(site.key)\" for its names, but that site's key is disabled or revoked",
+                remedy: "Enable that key, or run `kmsctl site rotate \(site.key.shellWord)`.")
+        }
+        return key
+    }
+
     /// Returns the key after a test signature with the credential of NGINX.
     func key(for item: AdoptionPlan.Item) throws -> Sobject {
-        let key = try byPublicKey[item.members[0].pair.key.publicKey] ?? create(item)
-        byPublicKey[item.members[0].pair.key.publicKey] = key
+        let key = try byPublicKey[item.chain.publicKeyInfo] ?? create(item)
+        byPublicKey[item.chain.publicKeyInfo] = key
         try access.signing.get().testSignature(with: key)
         return key
     }
@@ -90,7 +106,7 @@ final class KeyImporter {
                 .refused, "this KMS limits an RSA key to one padding, which some clients lack",
                 remedy: "Use an EC key, or follow the manual steps in nginx.md.")
         }
-        material.keyOps = [.sign, .verify]
+        material.keyOps = kms.siteKeyOperations
         func create(as name: String) throws -> Sobject {
             material.name = name
             let key = try kms.create(kms.request(material, group: nil))
@@ -100,6 +116,13 @@ final class KeyImporter {
         do {
             return try create(as: names[0])
         } catch let failure as CommandFailure where failure.cause == .refusal(.nameTaken) && names.count > 1 {
+            let isNew =
+                try hasRenewer && !listedNames.contains(names[0]) && access.signing.get().existing(names[0]) != nil
+            guard !isNew else {
+                throw CommandFailure(
+                    .temporary, "another server has just imported the key \"\(names[0])\"",
+                    remedy: "Run this command again when that server's adoption has finished.")
+            }
             return try create(as: names[1])
         } catch var failure as CommandFailure
             where failure.cause == .denied && access.file == nil

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
+import FortanixAPI
 import Glibc
 import KMSAdmin
 import KMSClient
+import KMSFleet
 import KMSNginx
 import KMSSupport
 import KMSTransport
@@ -29,12 +31,14 @@ struct ModuleSettings {
 
     var description: String {
         "The connection to \(file.endpoints[0]) \(isReplacement ? "replaces the one in" : "is added to") \(Self.path)."
+            + (isReplacement ? " This server is \"\(file.name)\"." : "")
     }
 
     /// The record for `--undo`.
     func record(after earlier: SiteList.Connection?) -> SiteList.Connection {
         SiteList.Connection(
-            file: Self.path, text: Self.text(lines), createdFiles: ((earlier?.createdFiles ?? []) + writtenFiles).unique
+            file: Self.path, text: Self.text(lines),
+            createdFiles: ((earlier?.createdFiles ?? []) + writtenFiles).unique, host: ServerReport.hostName
         )
     }
 
@@ -52,8 +56,9 @@ struct ModuleSettings {
 
     /// Compares the file with the installed settings.
     ///
+    /// - Parameter mayBeClone: whether the installed credential was not installed under this machine's name.
     /// - Returns: the slot that the file concerns, and the change, if one is needed.
-    static func compare(_ file: ServerFile, _ options: ConnectionOptions) throws -> (
+    static func compare(_ file: ServerFile, _ options: ConnectionOptions, mayBeClone: Bool) throws -> (
         slot: Configuration.Slot, change: ModuleSettings?
     ) {
         var change = ModuleSettings(file: file, oldLines: installedLines())
@@ -77,8 +82,11 @@ struct ModuleSettings {
         let canReplace =
             change.isReplacement && configuration.slots.count == 1 && (hasEndpoints || change.ownsEndpoints)
             && (hasCA || ownsCA)
-        // A credential that works is not given up for another server's file.
-        if canReplace, file.isForSameApp(as: slot.apiKey) || loginFailure() != nil {
+        // A credential that works is given up only by a clone, for an unused file that sees all of its keys.
+        if canReplace,
+            file.isForSameApp(as: slot.apiKey) || loginFailure() != nil
+                || (mayBeClone && canSucceed(file, slot, options))
+        {
             change.replace(endpoints: !hasEndpoints, ca: !hasCA)
             return (slot, change)
         }
@@ -95,6 +103,15 @@ struct ModuleSettings {
             remedy:
                 "kmsctl did not write those settings. Copy endpoint and CA from the server file, and restart NGINX. Or repeat `kmsctl server add` with --server-endpoint."
         )
+    }
+
+    private static func canSucceed(_ file: ServerFile, _ slot: Configuration.Slot, _ options: ConnectionOptions) -> Bool
+    {
+        guard (try? file.connect(with: file.setupKey, base: slot, options).close()) != nil,
+            let old = try? options.asModule(slot: slot.label).connect(for: .module).closing({ try $0.inventory() }),
+            let new = try? file.connect(with: file.apiKey, base: slot, options).closing({ try $0.inventory() })
+        else { return false }
+        return !new.isEmpty && Set(new.map(\.kid)).isSuperset(of: old.map(\.kid))
     }
 
     private init(file: ServerFile, oldLines: [String]) {
@@ -139,7 +156,7 @@ struct ModuleSettings {
                 .input,
                 "this machine has another KMS or API key than the file for \"\(file.name)\" (see \(configuration.source))",
                 remedy:
-                    "Use this server's own file, or omit the file. To switch to this one, put its api_key into \(Self.keyFile), and reload NGINX."
+                    "Use this server's own file, or omit the file. A clone needs its own host name, and a new file for the same group. To switch to this one, put its api_key into \(Self.keyFile), and reload NGINX."
             )
         }
         if slot.endpoints.isEmpty { lines += file.settings }

@@ -2,6 +2,8 @@
 import CommandSupport
 import KMSAdmin
 import KMSClient
+import KMSFleet
+import KMSNginx
 import KMSSupport
 import KMSTransport
 
@@ -13,8 +15,13 @@ package struct ServerAccess {
     let signing: SharedSession
     let importing: SharedSession
     let file: ServerFile?
+    /// The options for the other slots.
+    let options: ConnectionOptions
     /// Nil if the module has this connection already.
     private(set) var settings: ModuleSettings?
+
+    /// Whether the operator has given a second credential that still works.
+    var hasImportCredential: Bool { importing !== signing && (try? importing.get()) != nil }
 
     /// `--api-key-file` applies only to the imports.
     package init(_ options: ConnectionOptions) throws {
@@ -26,6 +33,7 @@ package struct ServerAccess {
         var own = options
         own.apiKeyFile = nil
         let target = try own.target(for: .module)
+        self.options = own
         slot = target.slot
         endpoint = target.endpoint.text
         file = nil
@@ -33,9 +41,11 @@ package struct ServerAccess {
         importing = options.apiKeyFile == nil ? signing : SharedSession { try options.connect(for: .module) }
     }
 
-    package init(_ file: ServerFile, _ options: ConnectionOptions) throws {
-        let (slot, change) = try ModuleSettings.compare(file, options)
+    package init(_ file: ServerFile, for nginx: LocalNginx, _ options: ConnectionOptions) throws {
+        let mayBeClone = try SiteList(nginx).connection.map { $0.host != ServerReport.hostName } ?? false
+        let (slot, change) = try ModuleSettings.compare(file, options, mayBeClone: mayBeClone)
         settings = change
+        self.options = options
         self.slot = slot
         self.file = file
         endpoint = file.endpoints[0]

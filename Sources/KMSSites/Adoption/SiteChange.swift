@@ -29,6 +29,8 @@ package struct SiteReport: Encodable {
 
     var sites: [Entry] = []
     var notes: [String] = []
+    /// Whether the command has changed anything.
+    package var changed: Bool = false
 
     package var text: String {
         var lines: [String] = []

@@ -2,6 +2,7 @@
 import CommandSupport
 import KMSAdmin
 import KMSChains
+import KMSFleet
 import KMSNginx
 import KMSSupport
 import OpenSSLCrypto
@@ -14,13 +15,18 @@ struct SiteFiles {
     /// A key file and a certificate of each site, for a test before any edit.
     private(set) var pairs: [(key: String, certificate: String)] = []
 
+    /// Nil if no site needs it.
+    private(set) var snippet: ChallengeSnippet?
+
     private let nginx: LocalNginx
     let challenge: HTTPChallenge
+    private let renewer: RenewerRecord?
     private let earlier: EditIndex
     private var edited: Set<NginxDirective> = []
     private var digests: [String: String?] = [:]
 
-    init(_ nginx: LocalNginx, _ list: SiteList, stateDirectory: String? = nil) {
+    init(_ nginx: LocalNginx, _ list: SiteList, stateDirectory: String? = nil, renewer: RenewerRecord? = nil) {
+        self.renewer = renewer
         self.nginx = nginx
         challenge = HTTPChallenge(nginx, stateDirectory: stateDirectory)
         earlier = EditIndex(list.sites, nginx)
@@ -31,7 +37,7 @@ struct SiteFiles {
     mutating func add(_ item: inout AdoptionPlan.Item, reference: String, rules: CertificateRules) throws -> [String] {
         let keyFile = item.isCombined ? item.site.combinedFile : item.site.keyFile
         // Sync would leave out an expired cross-certificate, and reload for that.
-        let chain = Replacement(of: nil, by: item.members[0].pair.chain, rules: rules).chain
+        let chain = Replacement(of: nil, by: item.chain, rules: rules).chain
         var new = [keyFile: Array(reference.utf8) + (item.isCombined ? try chain.pem() : [])]
         if item.site.renewal != nil { new[item.site.chainFile] = try chain.pem() }
         var lines: [String?] = []
@@ -49,7 +55,9 @@ struct SiteFiles {
         // An existing file may have a renewed certificate.
         for (name, content) in new where !PrivateFile.exists(path(name)) { contents[path(name)] = content }
         let installed = item.isCombined && item.site.renewal == nil ? try? CertificateChain(file: path(keyFile)) : nil
-        if let installed, chain.supersedes(installed) {
+        if item.followed != nil {
+            contents[path(keyFile)] = new[keyFile]
+        } else if let installed, chain.supersedes(installed) {
             contents[path(keyFile)] = new[keyFile]
             item.site.certificate = chain.fingerprint
         }
@@ -59,14 +67,15 @@ struct SiteFiles {
     }
 
     private mutating func includeChallenges(of item: AdoptionPlan.Item) -> [String] {
-        guard item.site.renewal?.httpPort != nil else { return [] }
-        contents[challenge.file] = Array(challenge.snippet.utf8)
-        let servers = challenge.servers(for: item.site).union(challenge.tlsServers(with: item.members.map(\.use)))
-        return servers.sorted().filter { !challenge.isIncluded(in: $0) }.compactMap { server in
-            guard let first = nginx.configuration.blocks[server].first else { return nil }
-            editor.insert(challenge.directive, before: first)
-            return "\(first.file): add \(challenge.directive)"
+        let ownPort = item.site.renewal?.httpPort
+        let renewerPort = item.renewal.record?.usesHTTPChallenge == true ? renewer?.httpPort : nil
+        guard let port = ownPort ?? renewerPort else { return [] }
+        let hasWebroot = ownPort != nil || (snippet ?? challenge.installed).webroot != nil
+        if snippet == nil || hasWebroot != (snippet?.webroot != nil) {
+            snippet = challenge.snippet(withWebroot: hasWebroot, renewers: renewer.map { [$0] })
         }
+        let servers = challenge.servers(for: item.site.hosts, port: port)
+        return challenge.addIncludes(to: servers.union(challenge.tlsServers(with: item.members.map(\.use))), &editor)
     }
 
     /// NGINX takes `load_module` only before its blocks.

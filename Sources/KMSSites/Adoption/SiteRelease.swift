@@ -29,7 +29,10 @@ package final class SiteRelease: SiteChange {
     private var editor: ConfigurationEditor
     private var servers: Set<Int> = []
 
-    private var needsChallenge: Bool { rest.sites.contains { $0.renewal != nil } }
+    /// Whether a remaining site may be one of the group's renewer.
+    private var answersRenewer: Bool = false
+
+    private var needsChallenge: Bool { answersRenewer || rest.sites.contains { $0.renewal != nil } }
     private var files: Set<String> { Set(sites.flatMap(\.files).map(nginx.file)) }
 
     package init(_ nginx: LocalNginx, sites names: [String], for purpose: Purpose) throws {
@@ -46,10 +49,13 @@ package final class SiteRelease: SiteChange {
             directives += NginxDirective.all(in: contents[file] ?? [], of: file)
         }
         editor = ConfigurationEditor(contents)
+        let all = try Inventory(nginx, list).sites
+        let hasOthers = all.contains { $0.isManaged && !chosen.contains($0.entry?.name ?? "") }
+        answersRenewer = hasOthers && !challenge.installed.nameDirectories.isEmpty
         try restore(directives)
         removeChallenges(among: directives)
         removeModuleLine()
-        let warnings = purpose == .undo ? try checkCertificates(Inventory(nginx, list).sites, chosen) : []
+        let warnings = purpose == .undo ? try checkCertificates(all, chosen) : []
         report.sites = sites.map { site in
             let files = ["Delete \(site.files.joined(separator: ", ")) in \(nginx.directory)."]
             let restored = (site.edits.map(\.source).unique + site.disabledFiles).map { "Use \($0) again." }
@@ -159,6 +165,7 @@ package final class SiteRelease: SiteChange {
     }
 
     private func removeChallenges(among directives: [NginxDirective]) {
+        guard !answersRenewer else { return }
         let configuration = nginx.configuration
         func servers(of sites: [SiteList.Entry]) -> Set<Int> {
             let answered = sites.filter { $0.renewal?.httpPort != nil }
@@ -169,7 +176,7 @@ package final class SiteRelease: SiteChange {
         let candidates =
             needsChallenge
             ? unneeded.flatMap { configuration.directives("include", in: configuration.blocks[$0]) } : directives
-        for directive in candidates where directive.words == ["include", challenge.file] { editor.remove(directive) }
+        for directive in candidates where challenge.isInclude(directive) { editor.remove(directive) }
     }
 
     /// The line stays while any key needs it.
@@ -197,6 +204,7 @@ package final class SiteRelease: SiteChange {
                 try transaction.move(file + OtherACMEClient.disabledSuffix, to: file)
             }
         }
+        try challenge.removeNames(answersRenewer ? sites.flatMap(\.hosts) : nil)
         let kept = purpose == .undo ? try keepChains() : []
         let remaining = try deleteFiles()
         report = SiteReport(
@@ -242,7 +250,8 @@ package final class SiteRelease: SiteChange {
         try state.save(remaining, current)
         for site in sites where site.renewal != nil { try Site(site, nginx).renewalState.forget() }
         if !needsChallenge { for directory in challenge.directories.reversed() { rmdir(directory) } }
-        guard rest.sites.isEmpty else {
+        let hasJoinedSites = remaining.contains { if case .joined = $0.origin { true } else { false } }
+        guard rest.sites.isEmpty, !hasJoinedSites else {
             try Transaction.run(current) { try rest.save(nginx, in: $0) }
             return all
         }

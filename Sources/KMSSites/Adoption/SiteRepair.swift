@@ -18,6 +18,12 @@ final class SiteRepair {
     private var lostKeys: [(site: Site, path: String, key: KeyFile)] = []
     /// Nil if nothing is missing, or if the new sites install it.
     let settings: ModuleSettings?
+    /// Whether a server file connects this machine to a group that has sites or a renewer.
+    let joins: Bool
+    /// The NGINX module, if nginx.conf must load it for the missing files.
+    private let module: String?
+    private let lacksSnippet: Bool
+    private let hasNewSites: Bool
 
     private var nginx: LocalNginx { host.nginx }
     var hasSites: Bool { !statuses.isEmpty }
@@ -30,12 +36,16 @@ final class SiteRepair {
 
     init(
         _ nginx: LocalNginx, _ access: ServerAccess, _ importer: KeyImporter, _ options: AdoptionOptions,
-        besides items: [AdoptionPlan.Item]
+        besides items: [AdoptionPlan.Item], joins isFleet: Bool
     ) throws {
+        hasNewSites = !items.isEmpty
+        joins = isFleet && access.file != nil
         self.importer = importer
         host = try SiteHost(nginx, nil)
-        host.session = { _ in access.signing }
+        host.session = { $0 == access.slot.label ? access.signing : SharedSession(slot: $0, access.options) }
+        host.firstSlot = access.slot.label
         let observer = try Observer(host)
+        lacksSnippet = observer.challenge.isSnippetMissing
         let adoptedNames = Set(items.map(\.site.name))
         let adoptedFiles = Set(
             items.flatMap(\.members).map { nginx.configuration.resolve($0.use.directive.value).realPath })
@@ -55,11 +65,14 @@ final class SiteRepair {
         }
         let comesFirst = items.isEmpty || sites.contains(where: \.isManaged) || access.settings?.isReplacement == true
         settings = comesFirst ? access.settings : nil
-        let hadTimer = sites.contains {
-            $0.isRenewedBySync ? $0.renewal?.usesTimer != false : $0.entry?.usesTimer == true
+        let usesSync = sites.contains {
+            $0.isManaged && !$0.hasOwnTimer && $0.renewal?.usesTimer != false && $0.entry?.usesTimer != false
         }
         needsTimer =
-            options.usesTimer && hadTimer && !Timers().isRunning(SyncTimer.name) && SyncTimer.isAvailable(for: nginx)
+            options.usesTimer && (usesSync || (joins && sites.isEmpty && items.isEmpty))
+            && !Timers().isRunning(SyncTimer.name) && SyncTimer.isAvailable(for: nginx)
+        let lacksReferences = sites.contains { $0.isManaged && PrivateFile.isMissingOrEmpty($0.keyFile) }
+        module = try lacksReferences ? nginx.missingModule() : nil
         lostKeys = statuses.compactMap(Self.lostKey)
         try refuseForeignFile(access.file)
     }
@@ -94,8 +107,9 @@ final class SiteRepair {
     }
 
     /// A site with a chain file was renewed here, and needs --acme-email instead.
-    private func lacksOnlyRecord(_ site: Site) -> Bool {
-        guard case .unrecorded = site.origin else { return false }
+    private func lacksOnlyRecord(_ status: SiteStatus) -> Bool {
+        guard status.observation.lacksRecord(of: status.site) else { return false }
+        let site = status.site
         let hasOwnName = site.keyFile == nginx.file(site.name + (site.hasCombinedFile ? ".pem" : ".key"))
         return hasOwnName && !(site.hasCombinedFile && PrivateFile.exists(nginx.file(site.name + ".crt")))
     }
@@ -103,7 +117,10 @@ final class SiteRepair {
     // MARK: The plan
 
     var notes: [String] {
-        [settings?.description, needsTimer ? "\(SyncTimer.name) is enabled." : nil].compactMap(\.self)
+        let moduleLine = module.map { "\(nginx.path) gets the line `load_module \($0);`." }
+        let snippet = lacksSnippet ? "\(nginx.file(NginxConfiguration.challengeFileName)) is written." : nil
+        let timer = needsTimer ? "\(SyncTimer.name) is enabled." : nil
+        return [settings?.description, moduleLine, snippet, timer].compactMap(\.self)
     }
 
     var entries: [SiteReport.Entry] {
@@ -122,12 +139,18 @@ final class SiteRepair {
         var lines = lostKeys.filter { $0.site.name == status.site.name }.map {
             "The KMS lacks its key. Import \($0.path) again."
         }
-        if lacksOnlyRecord(status.site) { lines.append("Add it to \(SiteList.path(nginx)) again.") }
+        if lacksOnlyRecord(status) { lines.append("Add it to \(SiteList.path(nginx)) again.") }
+        if status.observation.challengeGap != nil { lines.append("Sync will answer the renewer's challenges.") }
         return lines + status.steps.filter { $0 != .renew }.map { "Sync will \($0.action)." }
     }
 
     private static func entry(_ status: SiteStatus, failure: CommandFailure?, isRepaired: Bool) -> SiteReport.Entry {
-        let proof = status.observation.probe == nil ? "" : " The KMS signs its handshakes."
+        let proof =
+            if status.state == .nginxStopped {
+                " NGINX is not running. Start it."
+            } else {
+                status.observation.probe == nil ? "" : " The KMS signs its handshakes."
+            }
         return SiteReport.Entry(
             site: status.site.title, state: failure != nil ? .failed : isRepaired ? .repaired : .unchanged,
             key: status.site.key,
@@ -151,28 +174,36 @@ final class SiteRepair {
             }
         }
         try install(slot: slot)
-        guard hasSites else { return ([], nil) }
+        guard hasSites || (joins && !hasNewSites) else { return ([], nil) }
         try ModuleSettings.checkLoaded(by: nginx)
         // NGINX reads a new credential, and looks for an imported key, when it loads the keys.
-        let lacksFiles = statuses.contains { $0.observation.defect != nil }
-        if settings != nil || !lostKeys.isEmpty, !lacksFiles { try Transaction(nginx.server).testAndReload(nginx) }
-        let outcomes = try sync()
+        let lacksFiles = lacksSnippet || statuses.contains { $0.observation.defect != nil }
+        if hasSites, settings != nil || !lostKeys.isEmpty, !lacksFiles {
+            try Transaction(nginx.server).testAndReload(nginx)
+        }
+        let (outcomes, groupFailure) = try sync(files: Set(statuses.map(\.site.keyFile)))
         let entries = outcomes.map {
             Self.entry(
-                $0.status, failure: $0.failure, isRepaired: repaired.contains($0.site.name) || $0.completed != nil)
+                $0.status, failure: Self.failure(of: $0),
+                isRepaired: repaired.contains($0.site.name) || $0.completed != nil)
         }
-        guard let failed = outcomes.first(where: { $0.failure != nil }), let cause = failed.failure else {
-            return (entries, nil)
+        guard let failed = outcomes.first(where: { Self.failure(of: $0) != nil }), let cause = failed.failure else {
+            return (entries, groupFailure)
         }
         let remedy = [cause.remedy, "Then run this command again."].compactMap(\.self).joined(separator: " ")
         return (entries, CommandFailure(cause.code, "\(failed.site.title): \(cause.message)", remedy: remedy))
+    }
+
+    /// A server can join before NGINX starts.
+    private static func failure(of outcome: SiteSync.Outcome) -> CommandFailure? {
+        if case .joined = outcome.site.origin, outcome.status.state == .nginxStopped { nil } else { outcome.failure }
     }
 
     /// These changes stay even if NGINX cannot use them yet, because its next start needs them.
     private func install(slot: String) throws {
         var list = try SiteList(nginx)
         var names = Set(list.sites.map(\.name))
-        let unrecorded = statuses.filter { lacksOnlyRecord($0.site) && names.insert($0.site.name).inserted }
+        let unrecorded = statuses.filter { lacksOnlyRecord($0) && names.insert($0.site.name).inserted }
         for status in unrecorded {
             let site = status.site
             let installed = status.observation.installed
@@ -184,20 +215,28 @@ final class SiteRepair {
                     files: [site.keyFile.fileName], isPending: false))
         }
         if let settings { list.connection = settings.record(after: list.connection) }
+        list.addedModule = module ?? list.addedModule
+        var files = SiteFiles(nginx, list)
+        if let module { files.load(module: module) }
         try Transaction.run(nginx) { transaction in
-            if !list.sites.isEmpty, settings != nil || !unrecorded.isEmpty { try list.save(nginx, in: transaction) }
+            if !list.sites.isEmpty || joins, settings != nil || module != nil || !unrecorded.isEmpty {
+                try transaction.makeDirectory(nginx.directory)
+                try list.save(nginx, in: transaction)
+            }
             try settings?.install(in: transaction)
+            try files.editor.apply(in: transaction)
             if needsTimer { try SyncTimer.enable() }
         }
     }
 
-    private func sync() throws -> [SiteSync.Outcome] {
+    /// Syncs the sites with these key files, follows the renewer, and sends the report.
+    func sync(files: Set<String>) throws -> (outcomes: [SiteSync.Outcome], failure: CommandFailure?) {
+        host.nginx = try nginx.reread()
         let observer = try Observer(host)
-        let files = Set(statuses.map(\.site.keyFile))
         var options = SiteSync.Options()
         options.checksAll = true
         options.ordersCertificates = false
-        return try SiteSync(observer, options: options).run(
-            observer.inventory.sites.filter { files.contains($0.keyFile) })
+        let sync = SiteSync(observer, options: options)
+        return (try sync.run(observer.inventory.sites.filter { files.contains($0.keyFile) }), sync.failure)
     }
 }

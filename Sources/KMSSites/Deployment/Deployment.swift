@@ -196,9 +196,14 @@ package final class Deployment {
                 .data, "the certificate's key \"\(key.name ?? name)\" is disabled or not active",
                 remedy: "Enable it, or obtain a certificate for an active key.")
         }
+        guard !chain.isPlaceholder || (installed == nil && fillsGapWithExpired) else {
+            throw CommandFailure(
+                .data, "the key \"\(name)\" has only a placeholder certificate yet",
+                remedy: "Repeat `kmsctl site add`, which says what it waits for.")
+        }
         let replacement = Replacement(of: installed, by: chain, rules: rules)
         let fillsGap = fillsGapWithExpired && installed == nil && chain.expiry < rules.now
-        if !fillsGap, let flaw = replacement.flaw { throw CommandFailure(flaw) }
+        if !fillsGap, !chain.isPlaceholder, let flaw = replacement.flaw { throw CommandFailure(flaw) }
         let content = Array(reference.utf8) + (try replacement.chain.pem())
         guard (try? GivenFile(path: file).bytes) != content else { return nil }
         if let installed, !allowsDowngrade, let problem = replacement.downgrade {

@@ -15,12 +15,30 @@ extension Inventory {
             let keyFile = nginx.configuration.resolve(key).realPath
             guard seen.insert([certificate, keyFile]).inserted else { return nil }
             let source = KeySource(key, in: nginx.configuration)
-            let isOwn = source.reference != nil && Path.parent(of: keyFile) == nginx.directory && !has(keyFile)
-            return Site(
-                name: isOwn ? String(keyFile.fileName.prefix { $0 != "." }) : certificate,
-                origin: isOwn ? .unrecorded : .configuration(source), certificateFile: certificate, keyFile: keyFile,
-                slot: source.reference?.token, key: source.reference?.keyName(expected: nil))
+            var site =
+                ownSite(certificate: certificate, keyFile: keyFile, source)
+                ?? Site(
+                    name: certificate, origin: .configuration(source), certificateFile: certificate, keyFile: keyFile)
+            site.slot = source.reference?.token
+            site.key = source.reference?.keyName(expected: site.isManaged ? site.name : nil) ?? site.key
+            return site
         }
+    }
+
+    /// The site of a file in kmsctl's directory. The file's name is that of its key, so sync can write a missing one.
+    private func ownSite(certificate: String, keyFile: String, _ source: KeySource) -> Site? {
+        guard Path.parent(of: keyFile) == nginx.directory, !has(keyFile) else { return nil }
+        let stem = String(keyFile.fileName.prefix { $0 != "." })
+        let hasOwnName = keyFile.fileName == stem + (certificate == keyFile ? ".pem" : ".key") && !stem.contains("$")
+        guard source.reference != nil || (hasOwnName && source.isInKMS == nil) else { return nil }
+        // A chain file shows that this server has renewed the site by itself.
+        let isJoined = hasOwnName && certificate == keyFile && !PrivateFile.exists(nginx.file(stem + ".crt"))
+        var site = Site(
+            name: stem, origin: isJoined ? .joined : .unrecorded, certificateFile: certificate, keyFile: keyFile,
+            key: stem)
+        site.store = isJoined ? ChainStore(file: nil) : nil
+        site.renewer = isJoined ? .elsewhere : .unknown
+        return site
     }
 
     /// Each certificate's real path, with its key as it is written. The lines can be in any order.

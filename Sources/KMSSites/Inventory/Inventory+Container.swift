@@ -10,7 +10,7 @@ extension Inventory {
         return try entries.map { entry in
             let key = String(entry.prefix { $0 != "=" })
             let chainFile = entry.contains("=") ? String(entry.dropFirst(key.count + 1)) : nil
-            let file = "/run/tls/kms-\(key.fileName).pem"
+            let file = "\(ContainerStart.directory)/kms-\(key.fileName).pem"
             guard !key.fileName.isEmpty, chainFile != "" else {
                 throw CommandFailure(
                     .input, "KMS_NGINX_SITES has an incomplete entry", remedy: "Write KEY or KEY=CHAIN_FILE.")

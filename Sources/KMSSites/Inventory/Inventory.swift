@@ -13,6 +13,8 @@ package struct Inventory {
     package private(set) var renewedOnly: [Site] = []
     package let uses: CertificateUses
     let nginx: LocalNginx
+    /// Whether an adoption has connected this machine, so that it belongs to a group even without a site.
+    private(set) var hasServerFile: Bool = false
     /// Each `ssl_certificate_key` line, with the names of the blocks that use it.
     private(set) var keyLines: [SiteList.Edit.Line: (directive: NginxDirective, names: [String])] = [:]
     private var files: Set<String> = []
@@ -30,6 +32,7 @@ package struct Inventory {
             }
         }
         let units = SiteUnits()
+        hasServerFile = list.connection != nil
         add(adoptedSites(list))
         add(try Self.containerSites())
         add(deployedSites(units))

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import FoundationEssentials
+import KMSAdmin
 import KMSNginx
 import KMSSupport
 
@@ -34,7 +35,7 @@ struct SiteList: Codable {
 
     /// A certificate with its key reference in one file, or a key with a reference file of its own.
     struct Entry: Codable {
-        let name: String
+        var name: String
         let slot: String
         var key: String
         /// A digest of the adopted public key.
@@ -52,9 +53,13 @@ struct SiteList: Codable {
         var isPending: Bool = true
         /// Whether its adoption has enabled the timer.
         var usesTimer: Bool?
+        /// Whether its adoption has given its renewal to the group's renewer.
+        var isRenewedByGroup: Bool?
 
-        /// Whether it got its combined file to follow the stored chain, and has no other source of certificates.
-        var needsStoredChain: Bool { hasCombinedFile && renewal == nil && certificate == nil }
+        /// Whether it has no other source of certificates than the stored chain.
+        var needsStoredChain: Bool {
+            hasCombinedFile && renewal == nil && (certificate == nil || isRenewedByGroup == true)
+        }
         /// Whether one file has key reference and chain.
         var hasCombinedFile: Bool { renewal != nil || files.contains(combinedFile) }
         var combinedFile: String { name + ".pem" }
@@ -67,6 +72,8 @@ struct SiteList: Codable {
         let file: String
         let text: String
         let createdFiles: [String]
+        /// The machine's name at that time. A clone has another one.
+        var host: String?
     }
 
     private var format: Int = 1
@@ -109,11 +116,13 @@ extension Array {
         guard !wanted.isEmpty else { return self }
         let (known, wanted) = (Set(flatMap(names).map { $0.lowercased() }), Set(wanted.map { $0.lowercased() }))
         if let unknown = wanted.subtracting(known).min() {
+            // A site's own name repeats its first server name in another spelling.
+            let listed = known.subtracting(known.filter { $0.contains(".") }.map(HostName.keyName))
             throw CommandFailure(
                 .notFound, "no \(what) has the name \"\(unknown)\"",
                 remedy: known.isEmpty
                     ? "This NGINX has none. Check --nginx-conf.\(hint)"
-                    : "Known names: \(Output.firstFew(known.sorted())).\(hint)")
+                    : "Known names: \(Output.firstFew(listed.sorted())).\(hint)")
         }
         return filter { names($0).contains { wanted.contains($0.lowercased()) } }
     }

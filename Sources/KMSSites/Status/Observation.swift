@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import KMSChains
+import KMSFleet
 import KMSNginx
 import OpenSSLCrypto
 
@@ -79,6 +80,7 @@ package struct Observation {
     var nginxOption: String = ""
     var defect: Defect?
     package var installed: CertificateChain?
+    var hasPlaceholder: Bool = false
     /// Whether a deployment was interrupted, or the file's key reference is not the one that kmsctl would write.
     var needsRewrite: Bool = false
     /// Why clients reject the installed chain, and a server name that it is not for.
@@ -104,6 +106,10 @@ package struct Observation {
     var revoked: Set<String> = []
     /// When this machine renews the stored chain.
     package var renewalTime: Int64?
+    /// The group's renewer, if the stored chain is left to it.
+    var renewer: RenewerRecord?
+    /// Why NGINX would not answer that renewer's challenges.
+    var challengeGap: CommandFailure?
     var schedule: Schedule = .running
     /// What only an attempt shows, as sync has recorded it.
     var attempts: SyncState.Entry = SyncState.Entry()
@@ -115,6 +121,8 @@ package struct Observation {
     var storedChain: CertificateChain? {
         if case .chain(let chain) = stored { chain } else { nil }
     }
+
+    var record: SiteRecord? { storedChain?.notes.site }
 
     var newOriginal: (chain: CertificateChain, file: String)? {
         if case .new(let chain, let file) = original { (chain, file) } else { nil }

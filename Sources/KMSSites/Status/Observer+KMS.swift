@@ -4,6 +4,7 @@ import FortanixAPI
 import FoundationEssentials
 import KMSAdmin
 import KMSChains
+import KMSFleet
 import KMSSupport
 import OpenSSLCrypto
 
@@ -18,11 +19,19 @@ extension Observer {
                 seen.stored = try newest == nil ? .nothing : storedChain(of: key, in: slot, installed: seen.installed)
             }
             try readKeys(of: site, key, newest: newest, in: slot, into: &seen)
+            try readRenewer(ofGroup: newest?.groupID, in: slot, into: &seen)
             if depth == .full { try compareReference(of: site, key, in: slot, into: &seen) }
         } catch {
             slot.notice(CommandFailure(error))
             seen.kms = .unavailable(CommandFailure(error))
         }
+    }
+
+    private func readRenewer(ofGroup id: String?, in slot: SlotView, into seen: inout Observation) throws {
+        guard let chain = seen.storedChain, let record = seen.record, record.renewal == .renewer else { return }
+        seen.renewer = try slot.renewers()[id]
+        guard let renewer = seen.renewer, record.usesHTTPChallenge else { return }
+        seen.challengeGap = challenge.gap(for: chain.siteNames, of: renewer)
     }
 
     private func storedChain(in file: String, of site: Site, installed: CertificateChain?) -> Observation.Stored {

@@ -13,7 +13,7 @@ extension Observer {
             guard PrivateFile.exists(edit.source), !host.nginx.owns(edit.source) else { continue }
             let isKnown =
                 edit.certificateDigest != nil && SiteFiles.digest(ofFile: edit.source) == edit.certificateDigest
-            let replacesLostFile = seen.installed == nil && !site.isRenewedBySync
+            let replacesLostFile = seen.installed == nil && !site.isRenewedBySync && !site.needsStoredChain
             guard !isKnown || replacesLostFile else { continue }
             let found = judge(edit, of: site, seen)
             if case .unchanged = found { continue }
@@ -56,7 +56,8 @@ extension Observer {
     /// The store takes precedence if it has a newer chain, or has moved on from this one.
     private func isOutdated(_ chain: CertificateChain, of site: Site, _ seen: Observation) -> Bool {
         guard let stored = seen.storedChain else { return false }
-        if stored.leaf.der == chain.leaf.der || stored.supersedes(chain) { return true }
+        if stored.leaf.der == chain.leaf.der { return site.isRenewedBySync }
+        if stored.isNewer(than: chain) { return true }
         guard let slot = slot(of: site), let key = site.key, let store = site.store else { return false }
         let history = (try? store.history(key, slot.kms())) ?? []
         return history.contains { $0.leaf.der == chain.leaf.der }

@@ -17,6 +17,7 @@ package final class Observer {
 
     let host: SiteHost
     package private(set) var inventory: Inventory
+    private(set) lazy var challenge: HTTPChallenge = HTTPChallenge(inventory.nginx)
     var record: SyncState
     /// Without them, the schedule is not checked.
     package var timers: Timers?
@@ -79,14 +80,24 @@ package final class Observer {
     }
 
     /// Call it after a reload or an edit of the configuration.
-    func refresh() throws { inventory = try Inventory(host.nginx.reread()) }
+    func refresh() throws {
+        inventory = try Inventory(host.nginx.reread())
+        challenge = HTTPChallenge(inventory.nginx)
+    }
 
-    func slot(of site: Site) -> SlotView? {
+    func slot(of site: Site) -> SlotView? { slot(labeled: site.slot) }
+
+    /// The slots of the managed sites. A server that has joined without a site has the first one.
+    var groupSlots: [SlotView] {
+        let labels = inventory.sites.filter(\.isManaged).map { $0.slot ?? host.firstSlot }.unique
+        return (labels.isEmpty && inventory.hasServerFile ? [nil] : labels).compactMap(slot(labeled:))
+    }
+
+    private func slot(labeled given: String?) -> SlotView? {
         guard let session = host.session else { return nil }
-        if slots[site.slot] == nil {
-            slots[site.slot] = SlotView(session(site.slot), fallback: host.fallback(site.slot))
-        }
-        return slots[site.slot]
+        let label = given ?? host.firstSlot
+        if slots[label] == nil { slots[label] = SlotView(session(label), fallback: host.fallback(label)) }
+        return slots[label]
     }
 
     func chain(in file: String) throws -> CertificateChain {
@@ -133,10 +144,9 @@ package final class Observer {
     private func readFiles(of site: Site, into seen: inout Observation) {
         do {
             if site.isManaged { try Deployment.checkContent(of: site.keyFile) }
-            guard !PrivateFile.isMissingOrEmpty(site.certificateFile),
-                case let chain = try chain(in: site.certificateFile),
-                !chain.isPlaceholder
-            else { return seen.defect = .missing(site.certificateFile) }
+            let found = try PrivateFile.isMissingOrEmpty(site.certificateFile) ? nil : chain(in: site.certificateFile)
+            seen.hasPlaceholder = found?.isPlaceholder == true
+            guard let chain = found, !seen.hasPlaceholder else { return seen.defect = .missing(site.certificateFile) }
             seen.installed = chain
             guard site.isManaged else { return }
             seen.needsRewrite = PrivateFile.exists(Transaction.backup(of: site.keyFile))
@@ -172,7 +182,7 @@ package final class Observer {
         seen.probe = check.probes.first
         seen.served = check.now()
         let blocks = inventory.uses.sites(using: site.certificateFile)
-        guard !blocks.isEmpty else { return }
+        guard !blocks.isEmpty, !chain.isPlaceholder else { return }
         seen.flaw = Replacement(of: nil, by: chain, rules: host.rules).flaw
         // A block without a domain name, as with `localhost`, can have any certificate.
         let covered = chain.names
@@ -209,8 +219,10 @@ package final class Observer {
                 ? .running : .doubtful("Run `\(SyncTimer.command(for: host.nginx))` from cron every five minutes.")
         }
         // Unless the adoption has recorded the timer, cron may run sync instead.
-        if timers.isRunning(SyncTimer.name) || (hasRunLately && site.renewal?.usesTimer == nil) { return .running }
-        return site.isRenewedBySync ? .stopped(timer: SyncTimer.name) : .doubtful(Timers.remedy(for: SyncTimer.name))
+        let needsTimer = site.isRenewedBySync || (site.needsStoredChain && site.entry?.usesTimer == true)
+        let mayUseCron = site.isRenewedBySync ? site.renewal?.usesTimer == nil : !needsTimer
+        if timers.isRunning(SyncTimer.name) || (hasRunLately && mayUseCron) { return .running }
+        return needsTimer ? .stopped(timer: SyncTimer.name) : .doubtful(Timers.remedy(for: SyncTimer.name))
     }
 }
 

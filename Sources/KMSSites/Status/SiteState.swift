@@ -14,6 +14,7 @@ package enum SiteState: String, Codable {
     case caUnreachable = "ca-unreachable"
     case unscheduled
     case partlyAdopted = "partly-adopted"
+    case awaitingCertificate = "awaiting-certificate"
 
     case unused
     case reverted
@@ -33,6 +34,7 @@ package enum SiteState: String, Codable {
     case chainUnusable = "chain-unusable"
     case originalReplaced = "original-replaced"
     case fallbackBehind = "fallback-behind"
+    case challengeUnanswered = "challenge-unanswered"
     case timerStopped = "timer-stopped"
     case nginxStopped = "nginx-stopped"
 
@@ -41,7 +43,9 @@ package enum SiteState: String, Codable {
     package var severity: Severity {
         switch self {
         case .ok, .keyFile, .dynamic: .ok
-        case .outdated, .renewalDue, .keyRotated, .wrongName, .caUnreachable, .unscheduled, .partlyAdopted: .warning
+        case .outdated, .renewalDue, .keyRotated, .wrongName, .caUnreachable, .unscheduled, .partlyAdopted,
+            .awaitingCertificate:
+            .warning
         default: .failure
         }
     }

@@ -2,6 +2,7 @@
 import CommandSupport
 import KMSAdmin
 import KMSChains
+import KMSFleet
 import KMSModel
 import KMSNginx
 
@@ -64,6 +65,8 @@ private struct Findings {
 
     private var newCertificateRemedy: String {
         switch site.renewer {
+        case _ where seen.renewer != nil:
+            "On \(seen.renewer?.host ?? ""), `kmsctl renewer run` obtains its certificate, or says why it cannot."
         case .sync: "`kmsctl nginx sync \(selector) --force` renews it, or says why it cannot."
         case .unit: "Run `kmsctl cert renew \(selector)`."
         case .elsewhere: "Run `kmsctl cert renew` on the machine that renews it, or `kmsctl cert import --replace`."
@@ -103,6 +106,10 @@ private struct Findings {
         switch seen.defect {
         case nil: nil
         case .unusable(let failure)?: (.fileUnusable, failure)
+        case .missing? where seen.hasPlaceholder && seen.storedChain?.isPlaceholder == true:
+            operation()
+                ?? finding(
+                    .awaitingCertificate, .data, "it has only a placeholder certificate yet", newCertificateRemedy)
         case .missing(let file)?:
             // The KMS or the store can explain why nothing writes the file.
             (steps.isEmpty ? key() ?? store() : nil)
@@ -176,7 +183,7 @@ private struct Findings {
         if site.entry?.isPending == true {
             return finding(.interrupted, .input, "its adoption was interrupted", "Run `kmsctl nginx adopt` again.")
         }
-        guard case .unrecorded = site.origin else { return nil }
+        guard seen.lacksRecord(of: site) else { return nil }
         return finding(
             .unrecorded, .input, "the file sites.json lacks it, so it is not renewed",
             "Restore that file, or run \(adoption). A site that kmsctl renewed needs --acme-email and its other renewal options again."
@@ -188,7 +195,7 @@ private struct Findings {
         let place = site.store?.chainFile ?? "the KMS"
         switch seen.stored {
         case .unusable(let failure): return (.chainUnusable, failure)
-        case .nothing where site.followsOnlyNewerChains: return nil
+        case .nothing where !site.needsStoredChain && !site.isRenewedBySync: return nil
         case .nothing:
             return finding(
                 .chainUnusable, .notFound, "the key \"\(keyName)\" has no active certificate in \(place)",
@@ -213,8 +220,10 @@ private struct Findings {
             let cause = "another program has written a certificate for another key to \(file), and it is not served"
             let undo = "`kmsctl nginx adopt --undo \(selector)`"
             let remedy =
-                if site.isRenewedBySync {
+                if site.isRenewedBySync || seen.renewer != nil {
                     "kmsctl renews this site, so remove it from that program, and delete the file."
+                } else if isComplete, seen.hasRotatedKey(of: site) {
+                    "The site has a new key in the KMS, so remove it from that program, and delete the file."
                 } else if isComplete {
                     "To serve it, run \(undo), and adopt the site again with a new server file; --acme-email takes over its renewal."
                 } else {
@@ -232,6 +241,7 @@ private struct Findings {
                 CommandFailure(.input, "nothing renews it, because \(timer) is not running", remedy: remedy)
             )
         }
+        if let gap = seen.challengeGap { return (.challengeUnanswered, gap) }
         if case .stopped = seen.served {
             return (.nginxStopped, CommandFailure(.unreachable, "NGINX is not running", remedy: "Start it."))
         }
@@ -271,10 +281,40 @@ private struct Findings {
                 "NGINX cannot start if a program writes a certificate for another key to \(site.certificateFile)",
                 "Run \(adoption), which gives NGINX a copy. If a template writes that line, change it too.")
         }
-        guard case .doubtful(let remedy) = seen.schedule else { return nil }
+        guard case .doubtful(let remedy) = seen.schedule else { return missingRenewer() }
         return finding(.unscheduled, .input, "nothing appears to keep its certificate current", remedy)
+    }
+
+    private func missingRenewer() -> Finding? {
+        guard seen.renewer == nil, let record = seen.record else { return nil }
+        switch record.renewal {
+        case .manual: return nil
+        case .renewer:
+            return finding(
+                .unscheduled, .input, "its group has no renewer", "Run `kmsctl renewer setup` on one machine.")
+        case .server:
+            return finding(
+                .unscheduled, .input, "\(record.adoptedBy ?? "another server") renews it only for itself",
+                "See \"From one server to many\" in fleet.md.")
+        }
     }
 
     /// A CA's maintenance can take some hours.
     private static var caOutageGrace: Int64 { 6 * 3_600 }
+}
+
+extension Observation {
+    /// Whether the site needs the entry that `sites.json` has lost. A site with a stored chain needs none.
+    func lacksRecord(of site: Site) -> Bool {
+        switch (site.origin, stored) {
+        case (.unrecorded, _): true
+        case (.joined, .nothing): installed != nil
+        default: false
+        }
+    }
+
+    /// Whether the site no longer has the key that was adopted.
+    fileprivate func hasRotatedKey(of site: Site) -> Bool {
+        installed.map { (try? $0.publicKeyInfo.sha256) != site.entry?.publicKey } ?? false
+    }
 }

@@ -39,7 +39,7 @@ extension Observation {
     /// The steps in their order. The second one is worth taking even if the first fails.
     func steps(for site: Site) -> [SiteStep] {
         guard site.isManaged, site.entry?.isPending != true, case .ownFiles = use else { return [] }
-        if case .unrecorded = site.origin { return [] }
+        if case .unrecorded = site.origin, site.hasCombinedFile || defect == nil { return [] }
         if case .unusable? = defect { return [] }
         if case .unavailable = kms { return [] }
         if newOriginal != nil, !site.isRenewedBySync { return [.deployOriginal] }
@@ -78,14 +78,17 @@ extension Observation {
     /// Whether the stored chain is neither the installed one nor a newer one for its names.
     var hasOlderStoredChain: Bool {
         guard let storedChain, let installed else { return false }
-        return storedChain.leaf.der != installed.leaf.der && !storedChain.supersedes(installed)
+        return storedChain.leaf.der != installed.leaf.der && !isSuccessor(storedChain, of: installed)
     }
 
     /// The stored chain, unless the site has a better one from its original file, or the chain is another site's.
     func followedChain(of site: Site) -> CertificateChain? {
+        // A placeholder only lets NGINX start.
+        if storedChain?.isPlaceholder == true { return installed == nil && !hasPlaceholder ? storedChain : nil }
         guard site.followsOnlyNewerChains, let chain = storedChain else { return storedChain }
         guard let installed else {
-            return site.hosts.isEmpty || chain.names.overlap(site.hosts.map(AlternativeName.dns)) ? chain : nil
+            let hasOwnNames = site.hosts.isEmpty || chain.names.overlap(site.hosts.map(AlternativeName.dns))
+            return hasOwnNames || site.needsStoredChain ? chain : nil
         }
         let isNeeded = !isUsable(installed) && isUsable(chain) && chain.names.overlap(installed.names)
         return !hasOlderStoredChain || wasStored(installed) || isNeeded ? chain : nil
@@ -107,10 +110,17 @@ extension Observation {
         return defect != nil || needsRewrite || served.cause != nil ? .redeploy : nil
     }
 
+    /// The chain that an adoption has stored is never the successor of a certificate that is just as old.
+    private func isSuccessor(_ chain: CertificateChain, of installed: CertificateChain) -> Bool {
+        chain.isNewer(than: installed) || (chain.supersedes(installed) && (record == nil || wasStored(installed)))
+    }
+
     /// The step for a site whose key reference has a file of its own.
     private var referenceStep: SiteStep? {
         guard let installed else { return nil }
-        if let chain = storedChain, !isRevoked(chain), chain.supersedes(installed) { return .follow }
+        if let chain = storedChain, !isRevoked(chain), !chain.isPlaceholder, isSuccessor(chain, of: installed) {
+            return .follow
+        }
         guard canSign(for: installed) else { return nil }
         // Only the KMS knows whether it has the certificate's key.
         if case .keyMismatch? = defect, keys == nil { return nil }
@@ -126,4 +136,7 @@ extension CertificateChain {
         let isNewer = (validity.lowerBound, expiry) >= (installed.validity.lowerBound, installed.expiry)
         return isNewer && names.overlap(installed.names)
     }
+
+    /// Like `supersedes`, but the same dates are not enough.
+    func isNewer(than other: CertificateChain) -> Bool { supersedes(other) && validity != other.validity }
 }

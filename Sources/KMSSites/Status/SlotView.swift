@@ -4,10 +4,12 @@ import FortanixAPI
 import FoundationEssentials
 import KMSAdmin
 import KMSChains
+import KMSFleet
 
 /// One slot's keys and chains during one run. It logs in once, and lists once if the KMS lists whole pages.
 final class SlotView {
     private struct Listing {
+        var objects: [Sobject] = []
         var byName: [String: Sobject] = [:]
         var byPublicKey: [[UInt8]: Sobject] = [:]
     }
@@ -17,6 +19,11 @@ final class SlotView {
     /// After an outage, the slot's other sites do not wait for their own timeouts.
     private var outage: CommandFailure?
     private lazy var listing: Result<Listing?, any Error> = Result { try list() }
+    private lazy var knownRenewers: Result<[String?: RenewerRecord], any Error> = Result {
+        try listing.get().map { try kms().renewers(among: $0.objects) } ?? [:]
+    }
+    /// The stored chains that were parsed, by key.
+    private var chains: [String: CertificateChain] = [:]
 
     init(_ session: SharedSession, fallback: FallbackSlot?) {
         self.session = session
@@ -46,7 +53,8 @@ final class SlotView {
     private func list() throws -> Listing? {
         guard try kms().hasPagedInventory else { return nil }
         var listing = Listing()
-        for object in try kms().inventory() {
+        listing.objects = try kms().inventory()
+        for object in listing.objects {
             for case let name? in [object.kid, object.name] { listing.byName[name] = object }
             guard object.isPrivateKey, let publicKey = object.pubKey.map(Array.init) else { continue }
             if listing.byPublicKey[publicKey]?.canSign != true { listing.byPublicKey[publicKey] = object }
@@ -76,7 +84,14 @@ final class SlotView {
         // Some versions of DSM list no values.
         guard let value = object.value else { return try kms().chain(ofKey: name) }
         let certificates = [Array(value)] + (ChainMetadata.issuers(in: object.customMetadata) ?? [])
-        return try certificates == installed?.der
-            ? installed : CertificateChain(value: value, metadata: object.customMetadata)
+        var same = certificates == installed?.der ? installed : nil
+        same?.readNotes(object.customMetadata?[ChainMetadata.notes])
+        chains[name] = try same ?? CertificateChain(value: value, metadata: object.customMetadata)
+        return chains[name]
     }
+
+    /// The renewers by the ID of their group.
+    func renewers() throws -> [String?: RenewerRecord] { try knownRenewers.get() }
+
+    func contents() throws -> GroupContents { try GroupContents(kms(), objects: listing.get()?.objects, known: chains) }
 }

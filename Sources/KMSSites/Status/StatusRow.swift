@@ -40,6 +40,7 @@ package struct StatusRow: Encodable {
         not_after = seen.servedChain.map { Timestamp(seconds: $0.expiry).rfc3339 }
         renewed_by =
             switch status.site.renewer {
+            case _ where seen.renewer != nil: "renewer"
             case .sync: "sync"
             case .unit: "kms-renew@"
             case .elsewhere: "elsewhere"

@@ -9,15 +9,23 @@ import KMSNginx
 import OpenSSLCrypto
 
 /// Writes the files of `KMS_NGINX_SITES` before NGINX starts, and before its configuration is complete.
-package enum ContainerStart {
+enum ContainerStart {
+    static var isInContainer: Bool { Environment.value("KMS_NGINX_SITES") != nil }
+    static var directory: String { "/run/tls" }
+
     /// Fails only for what concerns all sites. A site without a usable chain gets a placeholder.
-    package static func writeFiles(_ connection: ConnectionOptions) throws {
+    static func writeFiles(_ connection: ConnectionOptions) throws {
         let sites = try Inventory.containerSites()
         guard !sites.isEmpty else {
-            throw CommandFailure(.input, "KMS_NGINX_SITES names no key", remedy: "--before-start is for the image.")
+            throw CommandFailure(.input, "KMS_NGINX_SITES names no key", remedy: "Write KEY or KEY=CHAIN_FILE.")
         }
         let session = SharedSession(slot: connection.slot, connection)
         let rules = try CertificateRules()
+        // The first sync adds the renewer.
+        let challenge = HTTPChallenge(.absent)
+        if !PrivateFile.exists(challenge.file) {
+            try challenge.write(ChallengeSnippet(), in: Transaction(LocalNginx.absent.server))
+        }
         // After a restart, the last file serves even during an outage.
         for site in sites where PrivateFile.isMissingOrEmpty(site.keyFile) {
             guard let key = site.key, let store = site.store else { continue }

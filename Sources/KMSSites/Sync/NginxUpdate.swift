@@ -3,6 +3,7 @@ import CommandSupport
 import KMSAdmin
 import KMSChains
 import KMSNginx
+import KMSSupport
 import OpenSSLCrypto
 
 /// Takes the steps of several sites that change what NGINX loads, with one test and one reload.
@@ -11,7 +12,7 @@ final class NginxUpdate {
 
     private let observer: Observer
     private let allowsDowngrade: Bool
-    private var nginx: LocalNginx { observer.host.nginx }
+    private var nginx: LocalNginx { observer.inventory.nginx }
     private var results: [String: Result<Deployment.Outcome, CommandFailure>] = [:]
 
     init(_ observer: Observer, allowsDowngrade: Bool) {
@@ -22,6 +23,9 @@ final class NginxUpdate {
     /// Returns the result of each site by its name.
     func run(_ statuses: [SiteStatus]) throws -> [String: Result<Deployment.Outcome, CommandFailure>] {
         let byStep = Dictionary(grouping: statuses, by: \.nginxStep)
+        if statuses.contains(where: { Path.parent(of: $0.site.keyFile) == nginx.directory }) {
+            try Transaction(nginx.server).makeDirectory(nginx.directory)
+        }
         // No test passes while a reference is missing, so these come first and are never rolled back.
         let referenced = (byStep[.writeReference] ?? []).filter { status in
             attempt([status.site]) { try writeReference(status) }

@@ -2,6 +2,7 @@
 import CommandSupport
 import KMSAdmin
 import KMSChains
+import KMSFleet
 import KMSNginx
 import KMSSupport
 import OpenSSLCrypto
@@ -16,6 +17,8 @@ package final class SiteSync {
         /// Whether each site gets a full check, as when the operator has named it.
         package var checksAll: Bool = false
         package var ordersCertificates: Bool = true
+        /// Whether it also follows the group's renewer, and sends its report. That needs all slots.
+        package var coversGroup: Bool = true
         package var metricsFile: String?
 
         package init() {}
@@ -32,8 +35,16 @@ package final class SiteSync {
         fileprivate var error: CommandFailure?
 
         package var site: Site { status.site }
-        package var failure: CommandFailure? { status.severity == .failure ? status.problem : error }
+
+        package var failure: CommandFailure? {
+            // A file that this run has written lets NGINX start.
+            let awaitsStart = status.state == .nginxStopped && completed != nil
+            return status.severity == .failure && !awaitsStart ? status.problem : error
+        }
     }
+
+    /// A failure that concerns no single site.
+    package private(set) var failure: CommandFailure?
 
     private let observer: Observer
     private let options: Options
@@ -63,6 +74,7 @@ package final class SiteSync {
     }
 
     package func run(_ sites: [Site]) throws -> [Outcome] {
+        try ChallengeUpdate(observer).writeMissingSnippet()
         try observe(sites)
         for index in outcomes.indices where outcomes[index].depth == .full {
             // The last failure stays if this run does not repeat its step.
@@ -71,7 +83,11 @@ package final class SiteSync {
             if outcomes[index].site.isRenewedBySync { updateStore(index) }
         }
         try updateNginx()
+        let challenges = options.coversGroup ? updateChallenges() : nil
         try save()
+        if let challenges {
+            SyncReporter(observer: observer, challenges: challenges, failure: failure).send(outcomes.map(\.status))
+        }
         return outcomes
     }
 
@@ -207,6 +223,21 @@ package final class SiteSync {
         for index in Set(outcomes.indices).subtracting(pending)
         where outcomes[index].status.observation.served.cause != nil {
             observeAgain(index)
+        }
+    }
+
+    private func updateChallenges() -> [String: ServerReport.Challenges] {
+        do {
+            let challenges = try ChallengeUpdate(observer).run()
+            for index in outcomes.indices where outcomes[index].status.observation.challengeGap != nil {
+                outcomes[index].status = observer.status(of: outcomes[index].site, outcomes[index].depth)
+            }
+            return challenges
+        } catch {
+            let cause = CommandFailure(error)
+            failure = CommandFailure(
+                cause.code, "cannot answer the renewer's challenges: \(cause.message)", remedy: cause.remedy)
+            return [:]
         }
     }
 

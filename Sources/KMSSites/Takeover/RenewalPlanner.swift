@@ -3,12 +3,15 @@ import CommandSupport
 import FoundationEssentials
 import KMSAdmin
 import KMSChains
+import KMSFleet
 import KMSNginx
 import OpenSSLCrypto
 
 /// What renews one certificate after its adoption, and what that replaces.
 struct RenewalPlan {
     var renewal: SiteRenewal?
+    /// What is stored with its chain; nil if it is unclear who renews it.
+    var record: SiteRecord?
     /// The clients that stop renewing it.
     var clients: [OtherACMEClient] = []
     var account: ACMEAccount?
@@ -18,25 +21,29 @@ struct RenewalPlan {
     var details: [String] = []
     /// Whether a program that kmsctl does not know may go on renewing it.
     var hasUnknownClient: Bool = false
+
+    var isByRenewer: Bool { record?.renewal == .renewer }
 }
 
 /// Decides how each certificate is renewed. It refuses a site that would lose something without the operator's consent.
 struct RenewalPlanner {
-    private let options: AdoptionOptions
-    private let challenge: HTTPChallenge
+    let options: AdoptionOptions
+    let challenge: HTTPChallenge
+    let stored: StoredSites
     private let clients: [[UInt8]: [OtherACMEClient]]
     private let users: FileUsers?
     private let configuration: NginxConfiguration
 
-    init(_ nginx: LocalNginx, _ groups: [CertificateGroup], options: AdoptionOptions) {
+    init(_ nginx: LocalNginx, _ groups: [CertificateGroup], _ stored: StoredSites, options: AdoptionOptions) {
         self.options = options
+        self.stored = stored
         challenge = HTTPChallenge(nginx)
         configuration = nginx.configuration
         let directives = Set(groups.flatMap(\.members).flatMap { [$0.use.directive, $0.pair.certificate] })
         let found = OtherACMEClient.find(near: directives.map { nginx.configuration.resolve($0.value) })
         clients = found
         let all = groups.flatMap { found[$0.chain.publicKeyInfo] ?? [] }
-        let needsUsers = !all.isEmpty && options.email != nil
+        let needsUsers = !all.isEmpty && (options.email != nil || stored.renewer != nil)
         users =
             needsUsers
             ? FileUsers(
@@ -48,29 +55,50 @@ struct RenewalPlanner {
     func plan(for group: CertificateGroup, current: SiteRenewal?) throws -> RenewalPlan {
         let found = clients[group.chain.publicKeyInfo] ?? []
         var plan = RenewalPlan(renewal: current)
-        // The options for a new site must not change those of the others.
-        if let email = options.email, current == nil || !options.sites.isEmpty {
-            do {
-                if let obstacle = found.compactMap(\.obstacle).first { throw obstacle }
-                plan.renewal = try renewal(for: group, email: email, found.first, current: current)
-            } catch {
-                plan.obstacle = CommandFailure(error)
-            }
+        do {
+            try chooseRenewal(for: group, found, &plan)
+        } catch {
+            plan.obstacle = CommandFailure(error)
         }
-        guard let renewal = plan.renewal else {
+        if let renewer = stored.renewer, let record = plan.record {
+            plan.details += details(of: record, group, at: renewer)
+        } else if let renewal = plan.renewal {
+            plan.record = SiteRecord(.server)
+            plan.record?.acmeServer = renewal.server
+            plan.details.append("Renew \(group.chain.names.text) at \(renewal.server).")
+        } else {
             try checkWithoutRenewal(group, found.first, &plan)
+            // Another server may renew a certificate that was adopted before.
+            if group.hasKeyFile || !group.chain.seemsToRenewAutomatically { plan.record = SiteRecord(.manual) }
             return plan
         }
-        plan.details.append("Renew \(group.chain.names.text) at \(renewal.server).")
         if usesStaplingFile(group) {
             plan.details.append(
                 "Warning: ssl_stapling_file would send the old certificate's OCSP response with each new one. \(StaplingFile.remedy)"
             )
         }
-        plan.hasUnknownClient = found.isEmpty && current == nil && group.chain.seemsToRenewAutomatically
+        plan.hasUnknownClient =
+            found.isEmpty && current == nil && (group.hasKeyFile || !plan.isByRenewer)
+            && group.chain.seemsToRenewAutomatically
         if plan.hasUnknownClient { plan.details.append(Self.unknownClientAdvice) }
         try takeOver(from: found, &plan)
         return plan
+    }
+
+    private func chooseRenewal(for group: CertificateGroup, _ found: [OtherACMEClient], _ plan: inout RenewalPlan)
+        throws
+    {
+        let current = plan.renewal
+        if let renewer = stored.renewer {
+            guard needsRenewer(group, found.first, current: current) else { return }
+            if let obstacle = found.compactMap(\.obstacle).first { throw obstacle }
+            plan.record = try record(for: group, found.first, current: current, at: renewer)
+            plan.renewal = nil
+        } else if let email = options.email, current == nil || !options.sites.isEmpty {
+            // The options for a new site must not change those of the others.
+            if let obstacle = found.compactMap(\.obstacle).first { throw obstacle }
+            plan.renewal = try renewal(for: group, email: email, found.first, current: current)
+        }
     }
 
     static var unknownClientAdvice: String {
@@ -99,7 +127,9 @@ struct RenewalPlanner {
         }
         throw CommandFailure(
             .refused, "\(cause), and would write a certificate for another key",
-            remedy: "Add --acme-email ADDRESS, so that kmsctl takes over the renewal. \(alternative)")
+            remedy:
+                "Add --acme-email ADDRESS, so that kmsctl takes over the renewal. Several servers need `kmsctl renewer setup` instead. \(alternative)"
+        )
     }
 
     // MARK: The renewal
@@ -108,15 +138,13 @@ struct RenewalPlanner {
         throws -> SiteRenewal
     {
         let hasOwnChallenge = try LegoOptions(options.legoOptions).choosesChallenge
-        try checkRenewable(group, client, hasOwnChallenge: hasOwnChallenge)
-        let issuer = group.chain.issuerName
-        let isLetsEncrypt = issuer.contains("Let's Encrypt") && !issuer.contains("STAGING")
-        let own = current?.server ?? client?.server ?? (isLetsEncrypt ? LegoOptions.letsEncrypt : nil)
-        guard let server = options.sites.isEmpty ? own ?? options.acmeServer : options.acmeServer ?? own else {
+        try checkRenewable(group)
+        guard hasOwnChallenge || !needsOtherChallenge(group, client) else {
             throw CommandFailure(
-                .refused, "the ACME server of its CA \"\(issuer)\" is unknown",
-                remedy: "If there is one, specify it with --acme-server.")
+                .refused, "its renewal needs another challenge than HTTP",
+                remedy: "Adopt it with --site NAME and lego's options, such as: -- --dns PROVIDER.")
         }
+        let server = try acmeServer(of: group, client, current: current)
         var inherited = (server == current?.server ? current?.inherited : nil) ?? SiteRenewal.Inherited()
         inherited.webroot = current?.inherited?.webroot
         var port = options.httpPort
@@ -138,7 +166,24 @@ struct RenewalPlanner {
         return renewal
     }
 
-    private func checkRenewable(_ group: CertificateGroup, _ client: OtherACMEClient?, hasOwnChallenge: Bool) throws {
+    func acmeServer(of group: CertificateGroup, _ client: OtherACMEClient?, current: SiteRenewal?) throws -> String {
+        let issuer = group.chain.issuerName
+        let isLetsEncrypt = issuer.contains("Let's Encrypt") && !issuer.contains("STAGING")
+        let own = current?.server ?? client?.server ?? (isLetsEncrypt ? LegoOptions.letsEncrypt : nil)
+        guard let server = options.sites.isEmpty ? own ?? options.acmeServer : options.acmeServer ?? own else {
+            throw CommandFailure(
+                .refused, "the ACME server of its CA \"\(issuer)\" is unknown",
+                remedy: "If there is one, specify it with --acme-server.")
+        }
+        return server
+    }
+
+    func needsOtherChallenge(_ group: CertificateGroup, _ client: OtherACMEClient?) -> Bool {
+        if case .other? = client?.challenge { return true }
+        return group.chain.names.contains { $0.text.hasPrefix("*") }
+    }
+
+    func checkRenewable(_ group: CertificateGroup) throws {
         func refusal(_ cause: String, _ remedy: String) -> CommandFailure {
             CommandFailure(.refused, cause, remedy: remedy)
         }
@@ -153,13 +198,6 @@ struct RenewalPlanner {
                 "it shares an ssl_certificate_key line with another certificate", "Give each server block its own line."
             )
         }
-        var needsOtherChallenge = names.contains { $0.text.hasPrefix("*") }
-        if case .other? = client?.challenge { needsOtherChallenge = true }
-        guard hasOwnChallenge || !needsOtherChallenge else {
-            throw refusal(
-                "its renewal needs another challenge than HTTP",
-                "Adopt it with --site NAME and lego's options, such as: -- --dns PROVIDER.")
-        }
     }
 
     // MARK: The takeover
@@ -169,7 +207,7 @@ struct RenewalPlanner {
         for client in clients {
             if let obstacle = client.obstacle { throw obstacle }
             plan.details.append("Take over from \(client.name): rename \(client.file).")
-            if client.server == plan.renewal?.server { losses += inherit(from: client, &plan) }
+            if plan.renewal != nil, client.server == plan.renewal?.server { losses += inherit(from: client, &plan) }
             losses += client.unsupportedSettings.map { "the setting \($0) in \(client.file)" }
             for hook in client.hooks {
                 if hook.onlyControlsNginx {
@@ -225,7 +263,7 @@ extension CertificateChain {
     var isSelfSigned: Bool { leaf.subject == leaf.issuer }
 
     /// Whether a program probably replaces it. ACME CAs issue for at most 90 days, and some backdate a little.
-    fileprivate var seemsToRenewAutomatically: Bool {
+    var seemsToRenewAutomatically: Bool {
         let isShortLived = validity.upperBound - validity.lowerBound <= 93 * 86_400
         let isFromACME = ["Let's Encrypt", "ZeroSSL", "Google Trust Services", "Pebble"].contains {
             issuerName.contains($0)

@@ -63,9 +63,8 @@ struct NginxAdopt: ParsableCommand {
         {
             throw ValidationError("--acme-email must be an email address.")
         }
-        if acmeEmail == nil, acmeServer != nil || !legoOptions.isEmpty || httpPort != 80 || directory.state != nil {
-            throw ValidationError(
-                "Renewal needs --acme-email. Otherwise omit --acme-server, --http-port, --state and lego's options.")
+        if acmeEmail == nil, !legoOptions.isEmpty || httpPort != 80 || directory.state != nil {
+            throw AdoptionOptions.missingEmail
         }
         if acmeServer?.hasPrefix("https://") == false {
             throw ValidationError("--acme-server must be the https:// URL of an ACME directory.")
@@ -97,7 +96,8 @@ struct NginxAdopt: ParsableCommand {
         let server = try file.map(ServerFile.init(path:))
         try change.run(asJSON: options.json) { nginx in
             try Adoption(
-                nginx, server.map { try ServerAccess($0, options) } ?? ServerAccess(options), options: settings)
+                nginx, server.map { try ServerAccess($0, for: nginx, options) } ?? ServerAccess(options),
+                options: settings)
         }
     }
 }

@@ -24,12 +24,12 @@ struct NginxSync: ParsableCommand {
     @OptionGroup var report: RunReport
     @Flag(help: "Show the steps, and change nothing. The CA is not asked.")
     var dryRun: Bool = false
-    @Flag(help: "Only write the missing files of KMS_NGINX_SITES. The image does this before it starts NGINX.")
+    @Flag(help: "Only write the files without which NGINX cannot start. If none is missing, the KMS is not asked.")
     var beforeStart: Bool = false
 
     func validate() throws {
-        if beforeStart, dryRun || !sites.names.isEmpty || report.metricsFile != nil || nginx.nginxConf != nil {
-            throw ValidationError("--before-start takes only the options of the connection.")
+        if beforeStart, dryRun || !sites.names.isEmpty || report.metricsFile != nil {
+            throw ValidationError("--before-start takes only --nginx-conf and the options of the connection.")
         }
         if force || downgrade.allowDowngrade, sites.names.isEmpty {
             throw ValidationError("--force and --allow-downgrade need --site.")
@@ -40,12 +40,15 @@ struct NginxSync: ParsableCommand {
     }
 
     func run() throws {
-        guard !beforeStart else { return try ContainerStart.writeFiles(options) }
+        guard !beforeStart else {
+            return try SyncReport.show(BootSync.run(nginx.nginxConf, options), asJSON: options.json)
+        }
         var settings = SiteSync.Options()
         settings.renewal.names = domains.names
         settings.renewal.isForced = force
         settings.renewal.allowsDowngrade = downgrade.allowDowngrade
         settings.checksAll = !sites.names.isEmpty
+        settings.coversGroup = options.slot == nil
         settings.metricsFile = report.metricsFile
         try LocalNginx(path: nginx.nginxConf).whileLocked { nginx in
             let observer = try Observer(SiteHost(nginx, options))
@@ -55,6 +58,7 @@ struct NginxSync: ParsableCommand {
                 try SyncReport.show(plan: sync.plan(chosen), asJSON: options.json)
             } else {
                 try SyncReport.show(sync.run(chosen), asJSON: options.json)
+                if let failure = sync.failure { throw failure }
             }
         }
     }

@@ -50,6 +50,7 @@ struct SiteChangeOptions: ParsableArguments {
                     .input, "cannot write to \(Path.parent(of: nginx.path))", remedy: "Run this command as root.")
             }
             let change = try plan(nginx)
+            let hasChanges = !change.isEmpty
             if !dryRun {
                 if !change.isEmpty, !(asJSON && yes) { Output.write(change.report.text + "\n\n") }
                 if !change.isEmpty, !yes {
@@ -59,7 +60,9 @@ struct SiteChangeOptions: ParsableArguments {
                 }
                 try change.apply()
             }
-            try Output.show(change.report, asJSON: asJSON) {
+            var report = change.report
+            report.changed = report.changed || (hasChanges && !dryRun)
+            try Output.show(report, asJSON: asJSON) {
                 change.report.text + (dryRun ? "\nThis was a dry run, so nothing was changed." : "")
             }
             if let failure = change.failure { throw failure }

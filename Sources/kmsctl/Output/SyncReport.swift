@@ -6,17 +6,24 @@ import KMSSites
 
 /// The output of a sync.
 enum SyncReport {
+    private struct Event: Encodable {
+        let site: String
+        let event: String = "deployed"
+        let file: String
+        let not_after: String?
+        let changed: Bool = true
+    }
+
     /// Prints what has changed, and fails if a site has failed.
     static func show(_ outcomes: [SiteSync.Outcome], asJSON: Bool) throws {
         for outcome in outcomes where outcome.completed != nil {
             let site = outcome.site
-            let expiry = Timestamp(seconds: outcome.status.observation.servedChain?.expiry ?? 0).rfc3339
+            let expiry = outcome.status.observation.servedChain.map { Timestamp(seconds: $0.expiry).rfc3339 }
             if asJSON {
-                try Output.line([
-                    "site": site.name, "event": "deployed", "file": site.certificateFile, "not_after": expiry,
-                ])
+                try Output.line(Event(site: site.name, file: site.certificateFile, not_after: expiry))
             } else {
-                Output.print(Output.printable("\(site.name): certificate deployed, valid until \(expiry)"))
+                let result = expiry.map { "certificate deployed, valid until \($0)" } ?? "placeholder deployed"
+                Output.print(Output.printable("\(site.name): \(result)"))
             }
             if outcome.completed == .follow {
                 Output.note(

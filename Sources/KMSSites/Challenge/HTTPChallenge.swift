@@ -2,10 +2,11 @@
 import CommandSupport
 import Glibc
 import KMSAdmin
+import KMSFleet
 import KMSNginx
 import KMSSupport
 
-/// Answers the CA's HTTP challenges, and leaves every other request as it is.
+/// Which `server` blocks get the CA's HTTP challenges, and the files with which they answer.
 struct HTTPChallenge {
     /// The `server` blocks of one address.
     private struct Listener {
@@ -22,32 +23,44 @@ struct HTTPChallenge {
     private var tlsServers: [Int: Int] = [:]
     private let webroot: String
 
-    var file: String { nginx.file(Self.fileName) }
-    private static var fileName: String { "acme-challenge.inc" }
+    /// The path and the content of the snippet.
+    let file: String
+    let installed: ChallengeSnippet
+    /// A container's configuration is part of its image or manifest.
+    let canEdit: Bool = !ContainerStart.isInContainer
+
     var directories: [String] { ["", "/.well-known", "/.well-known/acme-challenge"].map { webroot + $0 } }
     var directive: String { "include \(NginxDirective.quoted(file));" }
+    var namesRoot: String { nginx.configuration.pidFile + ".kms-names" }
+    var isIncludedAnywhere: Bool { nginx.configuration.directives.contains(where: isInclude) }
+    var isSnippetMissing: Bool { !Path.isTaken(file) && isIncludedAnywhere }
 
-    /// It matches only lego's current files, so a redirect and another ACME client keep working.
-    var snippet: String {
-        """
-        # Written by `kmsctl nginx adopt`. It serves the ACME challenges of `kmsctl nginx sync`.
-        if (-f \(NginxDirective.quoted(webroot + "$uri"))) {
-            rewrite ^ /.kms-acme$uri last;
+    /// - Parameter renewers: nil keeps those of the installed snippet.
+    func snippet(withWebroot: Bool, renewers: [RenewerRecord]?) -> ChallengeSnippet {
+        var snippet = ChallengeSnippet()
+        snippet.webroot = withWebroot ? webroot : nil
+        let directories = renewers?.map { "\(namesRoot)/\($0.thumbprint)" }.unique.sorted()
+        snippet.nameDirectories = directories ?? installed.nameDirectories
+        let hasCaptures = nginx.configuration.arguments(of: "server_name").joined().contains {
+            $0.hasPrefix("~") && $0.contains("(")
         }
-        location ^~ /.kms-acme/ {
-            internal;
-            alias \(NginxDirective.quoted(webroot + "/"));
-            satisfy any;
-            allow all;
-        }
+        snippet.keepsCaptures = hasCaptures && !snippet.nameDirectories.isEmpty
+        return snippet
+    }
 
-        """
+    func write(_ snippet: ChallengeSnippet, in transaction: Transaction) throws {
+        try transaction.makeDirectory(Path.parent(of: file))
+        if snippet.webroot != nil { try directories.forEach(transaction.makeDirectory) }
+        try transaction.write(Array(snippet.text.utf8), to: file)
     }
 
     /// - Parameter stateDirectory: for an adoption, which writes the snippet with a webroot beside that directory.
     init(_ nginx: LocalNginx, stateDirectory: String? = nil) {
         self.nginx = nginx
-        let current = Self.installedWebroot(nginx)
+        let name = NginxConfiguration.challengeFileName
+        file = canEdit ? nginx.file(name) : "\(ContainerStart.directory)/\(name)".realPath
+        installed = ChallengeSnippet(file: file)
+        let current = installed.webroot
         // Earlier releases had it in kmsctl's directory, which hardening guides close to the workers.
         let isOutdated = current.map(nginx.owns) ?? true
         let new = isOutdated ? stateDirectory.map { Self.webroot(beside: $0, nginx) } : nil
@@ -75,12 +88,6 @@ struct HTTPChallenge {
                 listeners[port, default: [:]][address] = listener
             }
         }
-    }
-
-    private static func installedWebroot(_ nginx: LocalNginx) -> String? {
-        let file = nginx.file(fileName)
-        let directives = NginxDirective.all(in: (try? GivenFile(path: file).bytes) ?? [], of: file)
-        return directives.first { $0.name == "alias" }.map { String($0.value.dropLast()) }
     }
 
     /// The state directory itself is private, because it has the account keys.
@@ -135,7 +142,42 @@ struct HTTPChallenge {
         site.renewal?.httpPort.map { servers(for: site.hosts, port: $0) } ?? []
     }
 
+    func isInclude(_ directive: NginxDirective) -> Bool {
+        directive.name == "include" && directive.value.hasSuffix(NginxConfiguration.challengeFileName)
+            && nginx.configuration.resolve(directive.value).realPath == file
+    }
+
     func isIncluded(in server: Int) -> Bool {
-        nginx.configuration.blocks[server].directives["include"]?.contains([file]) == true
+        let block = nginx.configuration.blocks[server]
+        return block.directives["include"] != nil
+            && nginx.configuration.directives("include", in: block).contains(where: isInclude)
+    }
+
+    /// Returns a line for each edit.
+    func addIncludes(to servers: Set<Int>, _ editor: inout ConfigurationEditor) -> [String] {
+        servers.sorted().filter { !isIncluded(in: $0) }.compactMap { server in
+            guard let first = nginx.configuration.blocks[server].first else { return nil }
+            editor.insert(directive, before: first)
+            return "\(first.file): add \(directive)"
+        }
+    }
+
+    /// Why the renewer's challenge for one of these hosts would fail at this server.
+    func gap(for hosts: [String], of renewer: RenewerRecord) -> CommandFailure? {
+        let port = renewer.httpPort
+        guard listens(on: port) else {
+            return CommandFailure(
+                .input, "NGINX does not listen on port \(port), so it cannot answer the CA's challenges",
+                remedy: "Add a server block with `listen \(port);`, and reload NGINX.")
+        }
+        let sync = "Run `\(SyncTimer.command(for: nginx))`."
+        guard servers(for: hosts, port: port).allSatisfy(isIncluded) else {
+            return CommandFailure(
+                .input,
+                "a server block on port \(port) lacks `\(directive)`, so it does not answer the CA's challenges",
+                remedy: canEdit ? sync : "Add it as the block's first line.")
+        }
+        guard !installed.nameDirectories.contains("\(namesRoot)/\(renewer.thumbprint)") else { return nil }
+        return CommandFailure(.input, "NGINX does not answer the challenges of the renewer's account", remedy: sync)
     }
 }

@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import FortanixAPI
+import KMSAdmin
+import KMSChains
+import KMSFleet
+import KMSNginx
+import OpenSSLCrypto
+
+/// The sites that the KMS holds, as an adoption finds and adds them.
+final class StoredSites {
+    let renewer: RenewerRecord?
+    private let access: ServerAccess
+    private let isListed: Bool
+    private let storesChains: Bool
+    private var byKey: [String: StoredSite] = [:]
+    private var byName: [AlternativeName: [StoredSite]] = [:]
+    /// The name of each key by the public keys of its versions.
+    private var keyNames: [[UInt8]: String] = [:]
+
+    /// Whether a server without any site has a reason to join.
+    var isFleet: Bool { renewer != nil || !byKey.isEmpty }
+    /// A server file's permission ends with its first use.
+    private(set) lazy var canAdd: Bool = storesChains && access.hasImportCredential
+
+    /// - Parameter objects: the KMS's inventory.
+    init(_ access: ServerAccess, objects: [Sobject]) throws {
+        self.access = access
+        let kms = try access.signing.get()
+        isListed = kms.hasPagedInventory
+        storesChains = kms.certificateName(ofKey: "") != nil
+        let contents = try isListed ? GroupContents(kms, objects: objects) : nil
+        renewer = contents?.onlyRenewer
+        for site in contents?.sites ?? [] {
+            byKey[site.key] = site
+            for name in site.chain.names { byName[name, default: []].append(site) }
+        }
+        for key in objects where key.isPrivateKey {
+            if let publicKey = key.publicKeyInfo { keyNames[publicKey] = key.originalName }
+        }
+    }
+
+    /// The site of this certificate's key. A renewer's group has one key for the same names, so there they decide too.
+    func site(for group: CertificateGroup) -> StoredSite? {
+        let chain = group.chain
+        if let site = keyNames[chain.publicKeyInfo].flatMap({ byKey[$0] }), site.chain.names.overlap(chain.names) {
+            return site
+        }
+        guard renewer != nil, !group.sharesKeyLine, let first = chain.names.first else { return nil }
+        return byName[first]?.first {
+            $0.chain.isRSA == chain.isRSA && chain.names.notCovered(by: $0.chain.names).isEmpty
+        }
+    }
+
+    /// Whether an earlier adoption has left this key without a chain, and this one could store it.
+    func awaitsChain(_ key: String) -> Bool { isListed && byKey[key] == nil && canAdd }
+
+    /// Stores the chain beside the key, unless that has one.
+    func add(_ chain: CertificateChain, record: SiteRecord, to key: Sobject) throws {
+        guard storesChains, byKey[key.originalName] == nil else { return }
+        if !isListed, try access.signing.get().chain(ofKey: key.originalName) != nil { return }
+        var chain = chain
+        chain.notes.site = record
+        chain.notes.site?.adoptedBy = access.file?.name
+        try ChainStore.add(chain, name: key.originalName, key: key, access.importing.get())
+        byKey[key.originalName] = StoredSite(key: key.originalName, groupID: key.groupID, chain: chain, storedAt: nil)
+    }
+}

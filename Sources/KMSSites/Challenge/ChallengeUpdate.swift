@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import Glibc
+import KMSAdmin
+import KMSChains
+import KMSFleet
+import KMSNginx
+import KMSSupport
+import OpenSSLCrypto
+
+/// Makes NGINX answer the HTTP challenges of the group's renewer, for exactly the names that it manages.
+struct ChallengeUpdate {
+    private let observer: Observer
+    private var nginx: LocalNginx { observer.inventory.nginx }
+    private var challenge: HTTPChallenge { observer.challenge }
+
+    init(_ observer: Observer) { self.observer = observer }
+
+    /// Writes the snippet if the configuration includes it, because NGINX neither starts nor passes a test without it.
+    func writeMissingSnippet() throws {
+        guard challenge.isSnippetMissing else { return }
+        let transaction = Transaction(nginx.server)
+        let state = observer.inventory.sites.compactMap(\.renewal).first { $0.httpPort != nil }?.stateDirectory
+        let renewers = observer.groupSlots.flatMap { (try? $0.renewers().values).map(Array.init) ?? [] }
+        let new = HTTPChallenge(nginx, stateDirectory: state)
+        try new.write(new.snippet(withWebroot: state != nil, renewers: renewers), in: transaction)
+        try observer.refresh()
+    }
+
+    /// Returns what NGINX answers afterwards, by thumbprint. During an outage it changes nothing.
+    func run() throws -> [String: ServerReport.Challenges] {
+        var renewers: [RenewerRecord] = []
+        var sites: [(site: StoredSite, renewer: RenewerRecord)] = []
+        for slot in observer.groupSlots {
+            guard let own = try? slot.renewers() else { return [:] }
+            guard !own.isEmpty else { continue }
+            guard let contents = try? slot.contents() else { return [:] }
+            renewers += own.values
+            sites += contents.sites.filter { $0.record?.usesHTTPChallenge == true }.compactMap { site in
+                contents.renewer(ofGroup: site.groupID).map { (site, $0) }
+            }
+        }
+        guard !renewers.isEmpty || !challenge.installed.nameDirectories.isEmpty else { return [:] }
+        let followed = observer.inventory.sites.filter { $0.isManaged && !$0.isRenewedBySync }
+        let servedKeys = Set(followed.filter { observer.inventory.uses.contains($0.certificateFile) }.map(\.key))
+        let foreignNames = namesWithOtherCertificates(besides: followed)
+        var names: [String: Set<String>] = [:]
+        var result: [String: ServerReport.Challenges] = [:]
+        var blocks: Set<Int> = []
+        for renewer in renewers { result[renewer.thumbprint] = .init(thumbprint: renewer.thumbprint, newNames: []) }
+        for (site, renewer) in sites {
+            let all = site.chain.siteNames.filter(Self.isFileName)
+            let certified = site.chain.isPlaceholder ? [] : site.chain.names.map(\.text)
+            let new = all.filter { !certified.contains($0) }
+            let isServed = servedKeys.contains(site.key)
+            // Another ACME client may still renew a name that has another certificate here.
+            let managed = isServed ? all : all.filter { new.contains($0) || !foreignNames.contains($0) }
+            names[renewer.thumbprint, default: []].formUnion(managed)
+            blocks.formUnion(challenge.servers(for: isServed ? all : new, port: renewer.httpPort))
+            result[renewer.thumbprint]?.newNames += new.filter { name in
+                let receivers = challenge.servers(for: [name], port: renewer.httpPort)
+                return !receivers.isEmpty && (challenge.canEdit || receivers.allSatisfy(challenge.isIncluded))
+            }
+        }
+        try challenge.setNames(names)
+        try updateConfiguration(renewers, blocks: challenge.canEdit ? blocks : [])
+        return result
+    }
+
+    private func namesWithOtherCertificates(besides followed: [Site]) -> Set<String> {
+        let files = Set(followed.map(\.certificateFile))
+        return Set(observer.inventory.sites.filter { !files.contains($0.certificateFile) }.flatMap(\.hosts))
+    }
+
+    /// A certificate's name becomes a file's name.
+    private static func isFileName(_ name: String) -> Bool {
+        HostName.parse(name) == name || AlternativeName(address: name) != nil
+    }
+
+    private func updateConfiguration(_ renewers: [RenewerRecord], blocks: Set<Int>) throws {
+        var editor = ConfigurationEditor(nginx.configuration.contents)
+        let additions = challenge.addIncludes(to: blocks, &editor)
+        guard challenge.isIncludedAnywhere || !additions.isEmpty else { return }
+        let snippet = challenge.snippet(withWebroot: challenge.installed.webroot != nil, renewers: renewers)
+        let awaitsReload = LoadedState(nginx.configuration)?.hasChanged(challenge.file) == true
+        guard snippet != challenge.installed || !additions.isEmpty || awaitsReload else { return }
+        try Transaction.run(nginx) { transaction in
+            try challenge.write(snippet, in: transaction)
+            try editor.apply(in: transaction)
+            try transaction.testAndReload(nginx)
+        }
+        for line in additions { Output.note("\(line) If a template writes that file, add the line there too") }
+        try observer.refresh()
+    }
+}

@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import KMSAdmin
+import KMSNginx
+
+/// `kmsctl nginx sync --before-start`: writes the files without which NGINX cannot start.
+package enum BootSync {
+    /// If none is missing, it needs neither the KMS nor the lock. So an outage delays no NGINX that could start.
+    package static func run(_ path: String?, _ connection: ConnectionOptions) throws -> [SiteSync.Outcome] {
+        guard !ContainerStart.isInContainer else {
+            try ContainerStart.writeFiles(connection)
+            return []
+        }
+        let nginx = try LocalNginx(path: path)
+        guard try !missingSites(Inventory(nginx)).isEmpty || HTTPChallenge(nginx).isSnippetMissing else { return [] }
+        return try nginx.whileLocked { nginx in
+            let observer = try Observer(SiteHost(nginx, connection))
+            var options = SiteSync.Options()
+            options.checksAll = true
+            options.ordersCertificates = false
+            options.coversGroup = false
+            return try SiteSync(observer, options: options).run(missingSites(observer.inventory))
+        }
+    }
+
+    private static func missingSites(_ inventory: Inventory) -> [Site] {
+        inventory.sites.filter {
+            $0.isManaged && inventory.uses.keyFiles.contains($0.keyFile) && PrivateFile.isMissingOrEmpty($0.keyFile)
+        }
+    }
+}

@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import KMSAdmin
+import KMSChains
+import KMSFleet
+
+/// Tells each slot's KMS what this server serves.
+struct SyncReporter {
+    let observer: Observer
+    /// What NGINX answers, by thumbprint.
+    let challenges: [String: ServerReport.Challenges]
+    /// A failure of the run that concerns no single site.
+    let failure: CommandFailure?
+
+    /// - Parameter statuses: those that the run has. The other sites get a quick check.
+    func send(_ statuses: [SiteStatus]) {
+        let known = Dictionary(statuses.map { ($0.site.certificateFile, $0) }) { first, _ in first }
+        let managed = observer.inventory.sites.filter { $0.isManaged && $0.key != nil }
+        // The sites have failed already if the KMS is unreachable.
+        for slot in observer.groupSlots where (try? slot.isListed()) == true {
+            let own = managed.filter { observer.slot(of: $0) === slot }
+            let rows = own.map { row(known[$0.certificateFile] ?? observer.status(of: $0, .quick)) }
+            do {
+                try slot.kms().send(report(rows, renewers: slot.renewers()))
+            } catch {
+                Output.note("warning: the KMS has no report of this sync. \(CommandFailure(error).sentence)")
+            }
+        }
+    }
+
+    private func report(_ rows: [ServerReport.Site], renewers: [String?: RenewerRecord]) -> ServerReport {
+        var report = ServerReport(.server)
+        report.sites = Array((rows.filter(\.isFailure) + rows.filter { !$0.isFailure }).prefix(ServerReport.maxSites))
+        report.challenges = renewers.values.map(\.thumbprint).sorted().compactMap { challenges[$0] }.first
+        let omission = "the report has only \(report.sites.count) of its \(rows.count) sites"
+        report.problem = (failure?.message ?? (rows.count > report.sites.count ? omission : nil)).map(
+            ServerReport.bounded)
+        return report
+    }
+
+    private func row(_ status: SiteStatus) -> ServerReport.Site {
+        let site = status.site
+        let seen = status.observation
+        var row = ServerReport.Site(
+            key: site.key ?? site.name, name: site.title, chain: seen.servedChain, state: status.state.rawValue,
+            isFailure: status.severity == .failure, cause: status.problem?.message)
+        let hasOwnFile = site.store?.chainFile != nil || (site.servesOriginal && !site.needsStoredChain)
+        if hasOwnFile { row.hasOwnCertificate = true }
+        return row
+    }
+}

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import KMSAdmin
+import KMSChains
+import KMSFleet
+import OpenSSLCrypto
+
+/// The plan in a group with a renewer.
+extension RenewalPlanner {
+    /// Whether a program renews the certificate, or the operator asks for that.
+    func needsRenewer(_ group: CertificateGroup, _ client: OtherACMEClient?, current: SiteRenewal?) -> Bool {
+        let isAsked = options.acmeServer != nil && !options.sites.isEmpty
+        let isRenewed = stored.site(for: group)?.record?.renewal == .renewer
+        return client != nil || current != nil || isAsked || isRenewed || group.chain.seemsToRenewAutomatically
+    }
+
+    /// - Parameter current: this server's own renewal, which the renewer takes over.
+    func record(
+        for group: CertificateGroup, _ client: OtherACMEClient?, current: SiteRenewal?, at renewer: RenewerRecord
+    )
+        throws -> SiteRecord
+    {
+        let record =
+            try stored.site(for: group).map(Self.record(of:)) ?? newRecord(for: group, client, current, renewer)
+        guard !record.usesHTTPChallenge || challenge.listens(on: renewer.httpPort) else {
+            throw CommandFailure(
+                .refused, "NGINX does not listen on port \(renewer.httpPort), so it cannot answer the CA's challenges",
+                remedy: "Add a server block with `listen \(renewer.httpPort);`, and reload NGINX.")
+        }
+        return record
+    }
+
+    private static func record(of site: StoredSite) throws -> SiteRecord {
+        if let record = site.record, record.renewal == .renewer { return record }
+        if let record = site.record, record.renewal == .server {
+            let server = record.adoptedBy?.shellWord ?? "NAME"
+            throw CommandFailure(
+                .refused, "the server \(server) still renews the site \"\(site.key)\" by itself",
+                remedy: "Hand it over: repeat `kmsctl server add \(server)`, and adopt that server with the new file.")
+        }
+        throw CommandFailure(
+            .refused, "the KMS has the site \"\(site.key)\" as one that the renewer does not renew",
+            remedy:
+                "To change that, delete its stored chain with `kmsctl key delete \((site.key + "-cert").shellWord)`, and adopt it again."
+        )
+    }
+
+    private func newRecord(
+        for group: CertificateGroup, _ client: OtherACMEClient?, _ current: SiteRenewal?, _ renewer: RenewerRecord
+    ) throws -> SiteRecord {
+        try checkRenewable(group)
+        guard !group.sharesKey else {
+            throw CommandFailure(
+                .refused, "another certificate has the same key, and the KMS stores one chain for a key",
+                remedy: "Give each certificate its own key first.")
+        }
+        guard stored.canAdd else {
+            throw CommandFailure(
+                .refused, "this credential cannot store its chain for the renewer",
+                remedy: "Specify a new file from `kmsctl server add`.")
+        }
+        let ownOptions = try LegoOptions(current?.legoOptions ?? [])
+        let needsDNS = needsOtherChallenge(group, client) || ownOptions.provider != nil
+        guard renewer.usesDNS || !needsDNS else {
+            throw CommandFailure(
+                .refused, "its renewal needs another challenge than HTTP, and the renewer has no DNS provider",
+                remedy: "Repeat `kmsctl renewer setup` on \(renewer.host) with: -- --dns PROVIDER.")
+        }
+        let hasUsedHTTP = (client != nil || current != nil) && challenge.listens(on: renewer.httpPort)
+        var record = SiteRecord(.renewer)
+        record.acmeServer = try acmeServer(of: group, client, current: current)
+        record.needsDNS = needsDNS || (renewer.usesDNS && !hasUsedHTTP) ? true : nil
+        if record.acmeServer == client?.server ?? current?.server {
+            record.preferredChain = client?.preferredChain ?? current?.inherited?.preferredChain
+            record.profile = client?.profile ?? current?.inherited?.profile
+        }
+        return record
+    }
+
+    /// The sentences for the plan.
+    func details(of record: SiteRecord, _ group: CertificateGroup, at renewer: RenewerRecord) -> [String] {
+        let challenge = record.usesHTTPChallenge ? "HTTP" : "DNS"
+        let renewal =
+            "The renewer on \(renewer.host) renews \(group.chain.names.text) at \(record.acmeServer ?? renewer.acmeServer), with \(challenge) challenges and its own ACME account."
+        let chain = record.preferredChain.map { "Keep the preferred chain \"\($0)\"." }
+        return [renewal, chain, record.profile.map { "Keep the profile \"\($0)\"." }].compactMap(\.self)
+    }
+}
