@@ -55,7 +55,7 @@ package final class Adoption: SiteChange {
             throw AdoptionOptions.missingEmail
         }
         plan = try AdoptionPlan(nginx, list, stored, slot: access.slot.label, options: options)
-        repair = try SiteRepair(nginx, access, importer, options, besides: plan.items, joins: stored.isFleet)
+        repair = try SiteRepair(nginx, access, importer, options, besides: plan.items, stored)
         plan.leave(repair.hosts)
         var files = newFiles
         try eachItem("looking up keys") { item in
@@ -69,7 +69,6 @@ package final class Adoption: SiteChange {
             if let site = item.followed {
                 details = ["Use the group's key \"\(site.key)\" and its certificate (\(site.chain.summary))."]
             }
-            name(&item, after: existing?.originalName ?? newName)
             var preview = item
             details += try files.add(&preview, reference: "", rules: rules)
             details += item.renewal.details
@@ -125,7 +124,6 @@ package final class Adoption: SiteChange {
                 throw CommandFailure.keyMismatch
             }
             if item.site.files.isEmpty { item.site.key = key.originalName }
-            name(&item, after: key.originalName)
             item.key = key
             _ = try files.add(&item, reference: reference, rules: rules)
         }
@@ -147,13 +145,6 @@ package final class Adoption: SiteChange {
         if let file = access.file, !plan.skipped.isEmpty || !plan.excepted.isEmpty {
             report.notes.append("  To adopt a skipped site, first repeat `kmsctl server add \(file.name.shellWord)`.")
         }
-    }
-
-    private func name(_ item: inout AdoptionPlan.Item, after key: String) {
-        guard item.site.files.isEmpty, item.site.name != key, !PrivateFile.exists(nginx.file(key + ".pem")) else {
-            return
-        }
-        item.site.name = plan.claim(key) ?? item.site.name
     }
 
     /// Ends this server's own renewal of the sites that it has handed over, and does sync's part for the group.
@@ -366,7 +357,7 @@ package final class Adoption: SiteChange {
         }
         let fromDisk = plan.items.filter { $0.followed == nil && $0.members.contains { $0.pair.key.content != nil } }
             .map(\.site)
-        if let site = fromDisk.first(where: { $0.isRenewedByGroup == true }) {
+        if let site = fromDisk.first(where: { $0.isRenewedByGroup }) {
             return report.notes.append(
                 "The keys have been on a disk. When all servers are adopted, replace each on the renewer's machine: kmsctl site rotate \(site.key.shellWord)"
             )

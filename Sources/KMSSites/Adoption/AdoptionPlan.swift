@@ -70,7 +70,6 @@ struct AdoptionPlan {
     private let known: [String: SiteList.Entry]
     /// The names of sites and files that exist.
     private var takenNames: Set<String>
-    private var newNames: Set<String> = []
     private var suffixes: [String: Int] = [:]
     /// The sites with a combined file by their certificates, and those without renewal by their adopted key.
     private var byCertificate: [String: SiteList.Entry] = [:]
@@ -114,7 +113,7 @@ struct AdoptionPlan {
             do {
                 if options.sites.isEmpty, sets.count > 1 { try Self.refuseCatchAll(groups) }
                 let plans = try groups.filter { !finishIfDeployed($0) }.map { group in
-                    (group, try planner.plan(for: group, current: byCertificate[group.chain.fingerprint]?.renewal))
+                    (group, try planner.plan(for: group, entry: byCertificate[group.chain.fingerprint]))
                 }
                 for (group, renewal) in plans { try add(group, renewal) }
             } catch {
@@ -204,9 +203,8 @@ struct AdoptionPlan {
         let storedSite = stored.site(for: group)
         // A site without an entry needs none to follow its stored chain.
         let changesRenewer = old != nil && plan.isByRenewer && old?.isRenewedByGroup != true
-        let lacksChain = plan.record != nil && !group.sharesKey && old.map { stored.awaitsChain($0.key) } == true
         let keepsRenewal = plan.renewal == old?.renewal && plan.clients.isEmpty && !changesRenewer
-        if isComplete, !needsCertificateLine, !group.hasKeyFile, keepsRenewal, !lacksChain {
+        if isComplete, !needsCertificateLine, !group.hasKeyFile, keepsRenewal {
             if let renewal = plan.renewal { finishedRenewals.append(renewal) }
             if let obstacle = plan.obstacle { Output.note("\(group.title) gets no renewal. \(obstacle.sentence)") }
             return finished += group.members.map(\.use.title)
@@ -216,8 +214,7 @@ struct AdoptionPlan {
         let followed = try isCombined && plan.renewal == nil ? storedSite.flatMap { try successor($0, of: group) } : nil
         let index = (isCombined ? nil : referenceItems[publicKey]) ?? items.count
         if index == items.count {
-            let name = old?.name ?? storedSite.flatMap { claim($0.key) } ?? newName(for: group.members[0])
-            newNames.insert(name)
+            let name = old?.name ?? newName(for: group.members[0])
             let site =
                 old ?? SiteList.Entry(name: name, slot: slot, key: keyNames[publicKey] ?? name, publicKey: publicKey)
             keyNames[publicKey] = site.key
@@ -226,7 +223,7 @@ struct AdoptionPlan {
         }
         var site = items[index].site
         if let followed { site.key = followed.key }
-        site.isRenewedByGroup = plan.isByRenewer ? true : nil
+        site.record = plan.record
         if isCombined, old?.hasCombinedFile != true { site.certificate = group.chain.fingerprint }
         if plan.renewal != nil || plan.isByRenewer { site.hosts += group.chain.names.map(\.text) }
         site.hosts += group.members.flatMap { $0.use.serverNames.isEmpty ? [$0.use.title] : $0.use.serverNames }
@@ -249,14 +246,6 @@ struct AdoptionPlan {
         throw CommandFailure(
             .refused, "the KMS has the site \"\(site.key)\" for its names, which cannot replace it: \(problem)",
             remedy: "Give that site a valid certificate first, or remove it with `kmsctl site remove`.")
-    }
-
-    /// Takes a key's name for a new site's file, because other servers find the key by the name of that file.
-    mutating func claim(_ key: String) -> String? {
-        let isFileName = key.utf8.count <= 200 && !key.contains(".") && HostName.parse(key + ".x") != nil
-        guard isFileName, known[key] == nil, newNames.insert(key).inserted else { return nil }
-        takenNames.insert(key)
-        return key
     }
 
     /// A name that every KMS accepts for a key.

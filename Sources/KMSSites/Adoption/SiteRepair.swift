@@ -13,6 +13,7 @@ import OpenSSLCrypto
 final class SiteRepair {
     private var host: SiteHost
     private let importer: KeyImporter
+    private let stored: StoredSites
     private let statuses: [SiteStatus]
     private let needsTimer: Bool
     private var lostKeys: [(site: Site, path: String, key: KeyFile)] = []
@@ -36,10 +37,11 @@ final class SiteRepair {
 
     init(
         _ nginx: LocalNginx, _ access: ServerAccess, _ importer: KeyImporter, _ options: AdoptionOptions,
-        besides items: [AdoptionPlan.Item], joins isFleet: Bool
+        besides items: [AdoptionPlan.Item], _ stored: StoredSites
     ) throws {
         hasNewSites = !items.isEmpty
-        joins = isFleet && access.file != nil
+        self.stored = stored
+        joins = stored.isFleet && access.file != nil
         self.importer = importer
         host = try SiteHost(nginx, nil)
         host.session = { $0 == access.slot.label ? access.signing : SharedSession(slot: $0, access.options) }
@@ -114,6 +116,21 @@ final class SiteRepair {
         return hasOwnName && !(site.hasCombinedFile && PrivateFile.exists(nginx.file(site.name + ".crt")))
     }
 
+    private func missingRecord(_ status: SiteStatus) -> SiteRecord? {
+        let seen = status.observation
+        let hasKey = seen.installed.map(seen.canSign) == true || lostKeys.contains { $0.site.key == status.site.key }
+        return hasKey ? stored.missingRecord(of: status.site, installed: seen.installed) : nil
+    }
+
+    private func storeChains() throws {
+        for status in statuses {
+            guard let record = missingRecord(status), let chain = status.observation.installed,
+                let key = try stored.key(named: status.site.key ?? status.site.name, for: chain)
+            else { continue }
+            try stored.add(chain, record: record, to: key)
+        }
+    }
+
     // MARK: The plan
 
     var notes: [String] {
@@ -139,6 +156,7 @@ final class SiteRepair {
         var lines = lostKeys.filter { $0.site.name == status.site.name }.map {
             "The KMS lacks its key. Import \($0.path) again."
         }
+        if missingRecord(status) != nil { lines.append("Store its chain in the KMS.") }
         if lacksOnlyRecord(status) { lines.append("Add it to \(SiteList.path(nginx)) again.") }
         if status.observation.challengeGap != nil { lines.append("Sync will answer the renewer's challenges.") }
         return lines + status.steps.filter { $0 != .renew }.map { "Sync will \($0.action)." }
@@ -173,6 +191,7 @@ final class SiteRepair {
                     remedy: Self.ownFileRemedy)
             }
         }
+        try storeChains()
         try install(slot: slot)
         guard hasSites || (joins && !hasNewSites) else { return ([], nil) }
         try ModuleSettings.checkLoaded(by: nginx)

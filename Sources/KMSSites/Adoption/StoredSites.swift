@@ -52,8 +52,20 @@ final class StoredSites {
         }
     }
 
-    /// Whether an earlier adoption has left this key without a chain, and this one could store it.
-    func awaitsChain(_ key: String) -> Bool { isListed && byKey[key] == nil && canAdd }
+    /// The record for an adopted site whose chain the KMS lacks, if this adoption can store it.
+    func missingRecord(of site: Site, installed: CertificateChain?) -> SiteRecord? {
+        guard let entry = site.entry, site.store != nil, let installed, isListed, byKey[entry.key] == nil else {
+            return nil
+        }
+        // Another server may renew a site of an earlier release, and then has the current chain.
+        let bought = installed.seemsToRenewAutomatically ? nil : SiteRecord(.manual)
+        let record = entry.record ?? entry.renewal?.record ?? bought
+        return record != nil && canAdd ? record : nil
+    }
+
+    func key(named name: String, for chain: CertificateChain) throws -> Sobject? {
+        try access.signing.get().version(ofKey: name, for: chain)
+    }
 
     /// Stores the chain beside the key, unless that has one.
     func add(_ chain: CertificateChain, record: SiteRecord, to key: Sobject) throws {

@@ -2,6 +2,7 @@
 import CommandSupport
 import FoundationEssentials
 import KMSAdmin
+import KMSChains
 import KMSNginx
 import KMSSupport
 
@@ -53,12 +54,13 @@ struct SiteList: Codable {
         var isPending: Bool = true
         /// Whether its adoption has enabled the timer.
         var usesTimer: Bool?
-        /// Whether its adoption has given its renewal to the group's renewer.
-        var isRenewedByGroup: Bool?
+        /// What its adoption has stored with the chain, or has found there.
+        var record: SiteRecord?
 
+        var isRenewedByGroup: Bool { record?.renewal == .renewer }
         /// Whether it has no other source of certificates than the stored chain.
         var needsStoredChain: Bool {
-            hasCombinedFile && renewal == nil && (certificate == nil || isRenewedByGroup == true)
+            hasCombinedFile && renewal == nil && (certificate == nil || isRenewedByGroup)
         }
         /// Whether one file has key reference and chain.
         var hasCombinedFile: Bool { renewal != nil || files.contains(combinedFile) }

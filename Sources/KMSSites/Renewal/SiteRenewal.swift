@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
+import KMSChains
 
 /// How an adopted site gets its certificates. The chain is in a local file, because the server's credential only signs.
 struct SiteRenewal: Codable, Equatable {
@@ -23,6 +24,13 @@ struct SiteRenewal: Codable, Equatable {
     /// False with `--no-timer`; nil if the release that adopted the site did not record it.
     var usesTimer: Bool?
     var inherited: Inherited? = nil
+
+    /// What is stored with the site's first chain.
+    var record: SiteRecord {
+        var record = SiteRecord(.server)
+        record.acmeServer = server
+        return record
+    }
 
     /// The timer lacks the shell's trust settings and proxy.
     static func isSaved(variable name: String) -> Bool {

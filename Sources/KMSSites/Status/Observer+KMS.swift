@@ -27,6 +27,23 @@ extension Observer {
         }
     }
 
+    /// A joined site's file is usually named after its key. Otherwise its server names show which stored site it means.
+    func withKeyOfMissingFile(_ site: Site) -> Site {
+        guard case .joined = site.origin, KeyFileKind.referenceURI(inFile: site.keyFile) == nil,
+            let slot = slot(of: site),
+            (try? slot.isListed()) == true
+        else { return site }
+        let hosts = site.hosts.map(AlternativeName.dns)
+        let namesake = try? slot.chain(of: site.name, installed: nil)
+        guard namesake?.names.overlap(hosts) != true, let stored = try? slot.contents().sites else { return site }
+        // An adoption adds a suffix to a name that is taken.
+        let suffixed = stored.filter { $0.key.count == site.name.count + 9 && $0.key.hasPrefix(site.name + "-") }
+        let candidates = (suffixed.isEmpty ? stored : suffixed).filter { $0.chain.names.overlap(hosts) }
+        var site = site
+        if candidates.count == 1 { site.key = candidates.first?.key }
+        return site
+    }
+
     private func readRenewer(ofGroup id: String?, in slot: SlotView, into seen: inout Observation) throws {
         guard let chain = seen.storedChain, let record = seen.record, record.renewal == .renewer else { return }
         seen.renewer = try slot.renewers()[id]

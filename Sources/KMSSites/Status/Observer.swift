@@ -34,6 +34,7 @@ package final class Observer {
     }
 
     package func status(of site: Site, _ depth: Depth) -> SiteStatus {
+        let site = withKeyOfMissingFile(site)
         var seen = Observation(now: host.rules.now)
         seen.attempts = record[site]
         seen.use = use(of: site)

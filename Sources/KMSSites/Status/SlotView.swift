@@ -22,6 +22,9 @@ final class SlotView {
     private lazy var knownRenewers: Result<[String?: RenewerRecord], any Error> = Result {
         try listing.get().map { try kms().renewers(among: $0.objects) } ?? [:]
     }
+    private lazy var knownContents: Result<GroupContents, any Error> = Result {
+        try GroupContents(kms(), objects: listing.get()?.objects, known: chains)
+    }
     /// The stored chains that were parsed, by key.
     private var chains: [String: CertificateChain] = [:]
 
@@ -93,5 +96,5 @@ final class SlotView {
     /// The renewers by the ID of their group.
     func renewers() throws -> [String?: RenewerRecord] { try knownRenewers.get() }
 
-    func contents() throws -> GroupContents { try GroupContents(kms(), objects: listing.get()?.objects, known: chains) }
+    func contents() throws -> GroupContents { try knownContents.get() }
 }

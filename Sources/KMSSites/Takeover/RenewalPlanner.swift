@@ -52,19 +52,24 @@ struct RenewalPlanner {
             : nil
     }
 
-    func plan(for group: CertificateGroup, current: SiteRenewal?) throws -> RenewalPlan {
+    /// - Parameter entry: that of an earlier adoption.
+    func plan(for group: CertificateGroup, entry: SiteList.Entry?) throws -> RenewalPlan {
+        let current = entry?.renewal
         let found = clients[group.chain.publicKeyInfo] ?? []
         var plan = RenewalPlan(renewal: current)
         do {
-            try chooseRenewal(for: group, found, &plan)
+            if entry?.isRenewedByGroup == true, stored.renewer != nil {
+                plan.record = entry?.record
+            } else {
+                try chooseRenewal(for: group, found, &plan)
+            }
         } catch {
             plan.obstacle = CommandFailure(error)
         }
         if let renewer = stored.renewer, let record = plan.record {
             plan.details += details(of: record, group, at: renewer)
         } else if let renewal = plan.renewal {
-            plan.record = SiteRecord(.server)
-            plan.record?.acmeServer = renewal.server
+            plan.record = renewal.record
             plan.details.append("Renew \(group.chain.names.text) at \(renewal.server).")
         } else {
             try checkWithoutRenewal(group, found.first, &plan)
