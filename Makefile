@@ -344,6 +344,8 @@ install-kms-pkcs11: check-libkms_pkcs11.so
 	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES)/nginx/module Sources/NginxModule/*.[ch] Sources/NginxModule/{config,hardening.flags}
 	$(INSTALL) -m 0755 -t $(DESTDIR)$(SAMPLES)/nginx/module Sources/NginxModule/build
 	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES)/kubernetes pkcs11-conf/kubernetes/*
+	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES)/ansible pkcs11-conf/ansible/*.*
+	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES)/ansible/group_vars pkcs11-conf/ansible/group_vars/*
 	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES)/haproxy pkcs11-conf/haproxy/*
 	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES)/p11-kit pkcs11-conf/p11-kit/kms-pkcs11.module
 	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES)/prometheus pkcs11-conf/prometheus/kms-alerts.yml

@@ -4,6 +4,7 @@ import os
 import signal
 import subprocess
 from contextlib import suppress
+from itertools import count
 from pathlib import Path
 
 from processes import PATIENCE, clean_environment, output_of, run, wait_until
@@ -14,6 +15,7 @@ SYSTEMD = Path("/lib/systemd/systemd")
 DENIED = "-sys_time,-sys_module,-sys_boot,-syslog,-sys_rawio"
 
 NAMESPACES = ["--mount", "--pid", "--fork", "--kill-child", "--ipc", "--uts", "--cgroup"]
+_NUMBERS = count()
 
 
 class SystemdMachine:
@@ -31,7 +33,7 @@ class SystemdMachine:
         # Version 2 of control groups comes first: systemd 258 and newer need it.
         hierarchies = (Path("/sys/fs/cgroup", name) for name in ("unified", "systemd", ""))
         self._groups = next(path for path in hierarchies if path.is_dir())
-        self._group = self._groups / f"kms-test-{os.getpid()}"
+        self._group = self._groups / f"kms-test-{os.getpid()}-{next(_NUMBERS)}"
         self._starter: subprocess.Popen | None = None
         self._init = 0
 
@@ -61,6 +63,11 @@ class SystemdMachine:
             self.__exit__()
             raise
         return self
+
+    @property
+    def pid(self) -> int:
+        """The process ID of its systemd, as this machine sees it."""
+        return self._init
 
     def _lives(self, log: Path) -> bool:
         assert self._starter.poll() is None, f"systemd cannot be started in namespaces: {log.read_text()}"

@@ -112,7 +112,8 @@ class Host(ExitStack):
         self.kms.start()
 
     def keys(self) -> list[str]:
-        return [key["name"] for key in self.kms.json("key", "list", "--group", self.name)]
+        objects = self.kms.json("key", "list", "--group", self.name)
+        return [key["name"] for key in objects if key["obj_type"] != "CERTIFICATE"]
 
     def sites(self) -> list[dict]:
         return json.loads((self.root / "kms/sites.json").read_text())["sites"]

@@ -1,0 +1,230 @@
+"""fleet.md, from packages: kmsd's machine and web servers behind a balancer. The tests build on each other."""
+
+import json
+import os
+import re
+import shutil
+from contextlib import ExitStack
+
+import pytest
+from cryptography import x509
+from managed import pem
+
+from certificates import HOST
+from clients.tls_client import Traffic, both_versions
+from pages import ROOT, code_block, inline_code
+from processes import clean_environment, output_of, run, wait_until
+from services.custom_nginx import PAGE
+from services.data_center import DataCenter, network
+from tls_material import DAY, NOW, make_ca
+
+pytestmark = [pytest.mark.slow, pytest.mark.soak]
+
+SHOP = "shop.example.com"
+SITE = f'server {{\n listen 80;\n server_name {HOST};\n location / {{ return 200 "{PAGE}"; }}\n}}\n'
+FAST_TIMER = "[Timer]\nOnUnitInactiveSec=3s\n"
+
+
+def step(words: str, site: str = SHOP, server: str = "web1") -> str:
+    """A command of the page, from a block or a table."""
+    try:
+        command = code_block("fleet.md", words)
+    except AssertionError:
+        command = inline_code("fleet.md", words)
+    return command.strip().replace(SHOP, site).replace("web1", server)
+
+
+@pytest.fixture(scope="module")
+def center(root, debs, tmp_path_factory):
+    run(root / "pkcs11-conf/packaging/index", packages := debs("bookworm"))
+    with DataCenter(tmp_path_factory.mktemp("fleet"), packages) as center:
+        center.kms.shell("""
+            apt-get install kmsd kmsctl lego ca-certificates python3
+            kmsd init --data /var/lib/kmsd/data --host kms.example.com
+            mkdir -p /etc/systemd/system/kmsd.service.d
+            printf '[Service]\\nEnvironment=KMSD_LISTEN=0.0.0.0:8443\\n' >/etc/systemd/system/kmsd.service.d/listen.conf
+            systemctl daemon-reload
+            systemctl enable --now kmsd
+            kmsctl login --user admin@localhost --endpoint https://kms.example.com:8443 --ca-file /var/lib/kmsd/data/ca.pem
+        """)
+        yield center
+
+
+@pytest.fixture(scope="module")
+def traffic(center):
+    """Handshakes through the balancer, from the first adoption to the last test."""
+    for _ in range(3):
+        web = center.add_server()
+        web.shell("apt-get install nginx python3-certbot-nginx kms-nginx")
+        web.machine.write("/etc/nginx/conf.d/site.conf", SITE)
+        with center.resolving_to(web):
+            web.shell(f"""
+                systemctl restart nginx
+                certbot --nginx -n --agree-tos --register-unsafely-without-email --server {center.directory} -d {HOST}
+            """)
+        center.balance(web)
+    with ExitStack() as stack:
+        with network(center.kms):
+            traffic = stack.enter_context(Traffic(443, both_versions(center.pebble.root), threads=2, pause=0.05))
+        yield traffic
+
+
+@pytest.fixture(autouse=True)
+def no_handshake_fails(traffic):
+    start = len(traffic.visits)
+    yield
+    wait_until(lambda: len(traffic.visits) > start + 6, "handshakes with each server")
+    assert [visit for visit in traffic.visits[start:] if visit.error] == []
+
+
+def join(center, web) -> str:
+    center.kms.shell(step("kmsctl server add web1 --group", server=web.name))
+    web.machine.write(f"/root/{web.name}.kms", center.kms.machine.read(f"/root/{web.name}.kms"), "600")
+    return web.shell(step("kmsctl nginx adopt web1.kms", server=web.name) + " --yes")
+
+
+def hurry(web):
+    """The timer then runs every three seconds instead of every five minutes."""
+    web.machine.write("/etc/systemd/system/kms-nginx-sync.timer.d/test.conf", FAST_TIMER)
+    web.shell("systemctl daemon-reload; systemctl try-restart kms-nginx-sync.timer")
+
+
+def serials(center, name: str = HOST, context=None) -> set[str]:
+    return {center.serial(web, name, context) for web in center.servers.values()}
+
+
+def wait_for_all(center, name: str, other_than: str | None = None, context=None) -> str:
+    def agreed():
+        try:
+            found = serials(center, name, context)
+        except OSError:
+            return False
+        return len(found) == 1 and other_than not in found
+
+    wait_until(agreed, f"the new certificate of {name} on all servers", timeout=180, interval=1)
+    return serials(center, name, context).pop()
+
+
+def add_block(center, name: str):
+    block = code_block("fleet.md", "ssl_certificate_key").replace(SHOP, name)
+    for web in center.servers.values():
+        web.machine.write(f"/etc/nginx/conf.d/{name}.conf", block.replace("shop-example-com", name.replace(".", "-")))
+
+
+def test_seven_commands_for_three_servers(center):
+    assert len(serials(center)) == 3
+    issued = center.pebble.issued()
+    center.kms.shell(step("kmsctl renewer setup --group web ") + f" --acme-server {center.directory}")
+    for web in center.servers.values():
+        assert "The KMS signed a handshake" in join(center, web)
+        assert HOST not in web.shell("certbot certificates")
+    assert len(serials(center)) == 1 and center.pebble.issued() == issued
+    for web in center.servers.values():
+        web.shell("systemctl start kms-nginx-sync; kmsctl nginx status; kmsctl doctor")
+        hurry(web)
+
+
+def test_a_renewal_is_one_order(center):
+    (old,), issued, down = serials(center), center.pebble.issued(), center.servers["web3"]
+    center.balance(down, "maint")
+    down.shell("systemctl stop kms-nginx-sync.timer kms-nginx-sync; nginx -s quit; systemctl stop nginx")
+    center.kms.shell(step("kmsctl renewer run --site", HOST))
+    assert "web3" in center.kms.shell("kmsctl site list || :")
+    # As after a boot.
+    down.shell("rm -rf /run/nginx*; systemctl start nginx kms-nginx-sync.timer")
+    center.balance(down)
+    new = wait_for_all(center, HOST, other_than=old)
+    assert center.pebble.issued() == issued + 1
+    for listing in step("kmsctl site list").splitlines():
+        wait_until(lambda listing=listing: "stale" not in center.kms.shell(listing + " || :"), "the reports", interval=1)
+    assert new in center.kms.shell("kmsctl site list")
+
+
+def test_a_fourth_server_without_any_key_file(center):
+    web = center.add_server()
+    web.shell("apt-get install nginx kms-nginx; systemctl stop nginx")
+    text = center.servers["web1"].machine.read("/etc/nginx/conf.d/site.conf")
+    web.machine.write("/etc/nginx/conf.d/site.conf", re.sub(r"(?m)^.*/etc/letsencrypt/.*\n", "", text))
+    join(center, web)
+    # NGINX gets a lost file before its start.
+    web.shell("systemctl stop kms-nginx-sync.timer kms-nginx-sync; rm /etc/nginx/kms/*.{pem,inc}; systemctl start nginx")
+    center.balance(web)
+    web.shell("systemctl start kms-nginx-sync.timer")
+    hurry(web)
+    assert len(serials(center)) == 1
+
+
+def test_an_outage_does_not_hold_up_nginx(center, traffic):
+    with traffic.held():
+        center.kms.shell("systemctl kill --signal=STOP kmsd")
+        try:
+            center.servers["web4"].shell("systemctl restart nginx")
+            assert center.servers["web4"].machine.property("kms-nginx-files.service", "Result") == "success"
+        finally:
+            center.kms.shell("systemctl kill --signal=CONT kmsd")
+        wait_for_all(center, HOST)
+
+
+def test_a_new_site(center):
+    output = center.kms.shell(step("kmsctl site add shop"))
+    lines = [line.strip() for line in code_block("fleet.md", "ssl_certificate_key").splitlines() if "ssl_cert" in line]
+    assert len(lines) == 2 and all(line in output for line in lines)
+    add_block(center, SHOP)
+    first = wait_for_all(center, SHOP)
+    center.kms.shell(step("kmsctl site add shop.example.com www"))
+    wait_for_all(center, SHOP, other_than=first)
+
+
+def test_a_bought_certificate_and_a_rollback(center):
+    name, ca = "bank.example.com", make_ca(end=NOW + 400 * DAY)
+    (center.folder / "bought.pem").write_bytes(ca.pem)
+    client = both_versions(center.folder / "bought.pem")[1]
+    center.kms.shell(f"kmsctl site add {name} --csr shop.csr")
+    request = x509.load_pem_x509_csr(center.kms.machine.read("/root/shop.csr").encode())
+    add_block(center, name)
+    served = [None]
+    for hours in (2, 1):
+        holder = type("Key", (), {"public_key": staticmethod(request.public_key)})
+        center.kms.machine.write("/root/shop.crt", pem(ca.issue(name, holder, NOW - DAY / 24 * hours, NOW + 200 * DAY)))
+        center.kms.shell(step("kmsctl cert import --site", name))
+        served.append(wait_for_all(center, name, served[-1], client))
+    center.kms.shell(step("kmsctl cert rollback --site", name) + " --yes")
+    assert wait_for_all(center, name, served[2], client) == served[1]
+    for web in center.servers.values():
+        web.shell(f"rm /etc/nginx/conf.d/{name}.conf; systemctl reload nginx; kmsctl nginx sync")
+    center.kms.shell(step("kmsctl site remove", name) + " --yes")
+
+
+def test_a_compromised_key(center):
+    (old,) = serials(center)
+    center.kms.shell(step("kmsctl site rotate shop.example.com --compromised", HOST) + " --yes")
+    assert old not in serials(center) and len(serials(center)) == 1
+    assert center.pebble.status(int(old, 16))["Status"] == "Revoked"
+
+
+def test_the_playbook(center, tmp_path):
+    center.add_server().shell("apt-get install python3-apt ca-certificates")
+    for web in list(center.servers.values())[:-1]:
+        web.shell("apt-get install python3-apt")
+    folder = shutil.copytree(ROOT / "pkcs11-conf/ansible", tmp_path / "ansible")
+    # In place of SSH, this enters the machine whose process ID is the host's address.
+    ssh = tmp_path / "ssh"
+    ssh.write_text('#!/bin/bash\nHOME=/root exec nsenter --all --root --wdns=/root --target "${@: -2:1}" sh -c "${@: -1}"\n')
+    ssh.chmod(0o755)
+    lines = {name: f"{name} ansible_host={web.machine.pid}\n" for name, web in center.servers.items()}
+    (folder / "hosts").write_text(f"[renewer]\nkms ansible_host={center.kms.machine.pid}\n[web]\n{''.join(lines.values())}")
+    environment = clean_environment(
+        HOME=str(tmp_path),
+        LC_ALL="C.UTF-8",
+        PATH=os.environ["PATH"],
+        ANSIBLE_SSH_EXECUTABLE=str(ssh),
+        ANSIBLE_SSH_TRANSFER_METHOD="piped",
+        ANSIBLE_PIPELINING="true",
+    )
+    variables = json.dumps({"acme_server": center.directory, "ansible_become": False, "ansible_python_interpreter": "/usr/bin/python3"})
+    command = [*step("ansible-playbook").split(), "--extra-vars", variables]
+    new = center.servers["web5"]
+    new.machine.write("/etc/systemd/system/kms-nginx-sync.timer.d/test.conf", FAST_TIMER)
+    run(*command, cwd=folder, env=environment, timeout=900, input=b"")
+    wait_for_all(center, "docs.example.com")
+    assert set(re.findall(r"changed=(\d+)", output_of(run(*command, cwd=folder, env=environment, timeout=900, input=b"")))) == {"0"}

@@ -1,0 +1,119 @@
+"""Bare Debian machines in one network: kmsd's machine, with a load balancer and Pebble, and web servers."""
+
+import json
+import urllib.request
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+
+from clients.tls_client import both_versions, connect
+from isolated_host import IsolatedHost
+from processes import Service, clean_environment, is_listening, run, wait_until
+from reader import Operator
+from services.bare_server import bare_server, put_packages
+from services.pebble import Pebble
+
+KMS_ADDRESS = "10.73.0.1"
+MAX_SERVERS = 5
+DEFAULTS = "defaults\n mode tcp\n timeout connect 2s\n timeout client 60s\n timeout server 60s\n"
+
+
+def network(machine: Operator):
+    return IsolatedHost(machine.machine)._network()
+
+
+class DataCenter(ExitStack):
+    """Every name resolves to the balancer, on kmsd's machine. `packages` is a folder with an index."""
+
+    def __init__(self, folder: Path, packages: Path):
+        super().__init__()
+        self.folder, self.packages, self.servers = folder, packages, {}
+
+    def __enter__(self):
+        try:
+            self.kms = self._boot("kms")
+            self.kms.shell(f"ip link add name lan type bridge; ip address add {KMS_ADDRESS}/24 dev lan; ip link set lan up")
+            with network(self.kms):
+                self.pebble = self.enter_context(Pebble(self.folder / "pebble", 80, reuses_authorizations=False))
+            self._trust_pebble(self.kms)
+            self._proxy(self.kms, self._balancer(), 443)
+        except BaseException:
+            self.close()
+            raise
+        self.directory = f"https://127.0.0.1:{self.pebble.port}/dir"
+        return self
+
+    def _balancer(self) -> str:
+        """It sends each connection to the next server that accepts it."""
+        text = f"listen ca\n bind {KMS_ADDRESS}:14000\n server ca 127.0.0.1:{self.pebble.port}\n"
+        for port in (80, 443):
+            text += f"listen web{port}\n bind 127.0.0.1:{port}\n balance roundrobin\n retries 9\n option redispatch 1\n"
+            for number in range(1, MAX_SERVERS + 1):
+                text += f" server web{number} 10.73.0.{10 + number}:{port} disabled\n"
+        return f"global\n stats socket {self.folder}/balancer level admin\n" + DEFAULTS + text
+
+    def _boot(self, name: str) -> Operator:
+        machine = self.enter_context(bare_server("bookworm", self.folder / name))
+        machine.name = name
+        put_packages(machine, self.packages)
+        machine.machine.write("/etc/hosts", f"127.0.0.1 localhost {name}\n{KMS_ADDRESS} kms.example.com\n")
+        machine.machine.write("/etc/apt/sources.list.d/kms.list", "deb [trusted=yes] file:/srv/kms-packages ./\n")
+        # The machine cannot reach Debian's mirror.
+        machine.shell(f"""
+            hostname {name}
+            install -D -m 0644 -t /srv/kms-packages *.deb Packages Release
+            apt-get update --no-list-cleanup -o Dir::Etc::SourceList=sources.list.d/kms.list -o Dir::Etc::SourceParts=-
+        """)
+        return machine
+
+    def _trust_pebble(self, machine: Operator):
+        machine.machine.write("/etc/pebble.pem", self.pebble.ca_file.read_text())
+        machine.machine.write("/usr/local/share/ca-certificates/pebble.crt", self.pebble.root.read_text())
+        machine.machine.write("/usr/local/share/ca-certificates/pebble-api.crt", self.pebble.ca_file.read_text())
+
+    def _proxy(self, machine: Operator, configuration: str, port: int):
+        file = self.folder / f"{machine.name}.cfg"
+        file.write_text(configuration)
+        proxy = Service(["haproxy", "-db", "-f", file], clean_environment(), file.with_suffix(".proxy-log"))
+        with network(machine):
+            proxy.start()
+            self.callback(proxy.stop)
+            wait_until(lambda: is_listening(port), "HAProxy's start")
+
+    def add_server(self) -> Operator:
+        """The balancer does not use it yet."""
+        name = f"web{len(self.servers) + 1}"
+        web = self.servers[name] = self._boot(name)
+        web.address = f"10.73.0.{10 + len(self.servers)}"
+        link = ("ip", "link", "add", "name", name, "type", "veth", "peer", "name", "eth0", "netns", web.machine.pid)
+        self.kms.machine.run_host_program(*link)
+        self.kms.shell(f"ip link set {name} master lan up")
+        web.shell(f"ip address add {web.address}/24 dev eth0; ip link set eth0 up")
+        self._trust_pebble(web)
+        relay = f"listen ca\n bind 127.0.0.1:{self.pebble.port}\n server ca {KMS_ADDRESS}:14000\n"
+        self._proxy(web, DEFAULTS + relay, self.pebble.port)
+        return web
+
+    def balance(self, web: Operator, state: str = "ready"):
+        """With "maint", the server gets no new connection."""
+        commands = "; ".join(f"set server web{port}/{web.name} state {state}" for port in (80, 443))
+        client = "import socket, sys; s = socket.socket(socket.AF_UNIX); s.connect(sys.argv[1]); s.send(sys.argv[2].encode()); print(s.makefile().read())"
+        assert run("python3", "-c", client, self.folder / "balancer", commands + "\n").stdout.strip() == b""
+
+    @contextmanager
+    def resolving_to(self, web: Operator):
+        """The CA reaches only this server."""
+        self._resolve(web.address)
+        try:
+            yield
+        finally:
+            self._resolve("127.0.0.1")
+
+    def _resolve(self, address: str):
+        url = f"http://{self.pebble.dns_management}/set-default-ipv4"
+        with network(self.kms):
+            opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+            opener.open(url, json.dumps({"ip": address}).encode()).close()
+
+    def serial(self, web: Operator, name: str, context=None) -> str:
+        with network(web), connect(443, context or both_versions(self.pebble.root)[1], name) as connection:
+            return connection.getpeercert()["serialNumber"]

@@ -1,0 +1,4 @@
+kms_group: web
+acme_email: admin@example.com
+acme_server: https://acme-v02.api.letsencrypt.org/directory
+sites: [docs.example.com]
