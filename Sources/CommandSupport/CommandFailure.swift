@@ -47,6 +47,8 @@ package struct CommandFailure: Error {
         case ended(String)
         /// Several polls confirm that the object is gone, so an agent removes its entry.
         case withdrawn
+        /// The CA could not validate a name.
+        case failedChallenge
         /// Doctor reports the step as skipped.
         case notApplicable
     }

@@ -19,12 +19,16 @@ package enum Subprocess {
 
     /// Runs a program, and returns what it prints.
     ///
-    /// - Parameter command: gets a private directory, which is deleted afterwards.
+    /// - Parameters:
+    ///   - parent: where to create that directory, if that is possible.
+    ///   - command: gets a private directory, which is deleted afterwards.
     package static func capture(
-        environment: ChildEnvironment, _ command: (String) throws -> [String]
+        environment: ChildEnvironment, below parent: String? = nil, _ command: (String) throws -> [String]
     ) throws -> (output: String, failure: Failure?) {
         // TMPDIR can be too long for the path of a socket. A read-only container can write only to /run.
-        guard let folder = TemporaryPath.makeFolder("/tmp/kmsctl-") ?? TemporaryPath.makeFolder("/run/kmsctl-") else {
+        let own: String? = parent.flatMap { TemporaryPath.makeFolder($0 + "/kmsctl-") }
+        guard let folder = own ?? TemporaryPath.makeFolder("/tmp/kmsctl-") ?? TemporaryPath.makeFolder("/run/kmsctl-")
+        else {
             throw CommandFailure(
                 .input, "cannot create a directory in /tmp or /run", remedy: "Make /tmp writable, or free some space.")
         }

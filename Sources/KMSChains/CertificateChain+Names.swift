@@ -33,6 +33,9 @@ extension AlternativeName {
         self = .address(bytes)
     }
 
+    /// The inverse of `text`, for a DNS name or an IP address.
+    package init(text: String) { self = AlternativeName(address: text) ?? .dns(text) }
+
     package var text: String {
         switch self {
         case .dns(let text), .uri(let text): return text

@@ -62,7 +62,7 @@ package struct Replacement {
             if isServers, rules.flaw(of: current) == nil { return flaw }
         default: break
         }
-        guard isServers else { return nil }
+        guard isServers, !current.isPlaceholder else { return nil }
         if let problem = earlyExpiry(comparedWith: current) { return problem }
         let names = current.alternativeNames.isEmpty ? chain.names : chain.alternativeNames
         let unserved = Set(usedNames.notCovered(by: current.names))

@@ -12,6 +12,19 @@ package struct SiteRecord: Codable, Equatable, Sendable {
         case manual
     }
 
+    /// The start of `site rotate --compromised`, by which a later run resumes it.
+    package struct Compromise: Codable, Equatable, Sendable {
+        /// The SHA-256 of the public key of the newest version at that time.
+        package let publicKey: String
+        /// In seconds since 1970.
+        package let time: Int64
+
+        package init(publicKey: String, time: Int64) {
+            self.publicKey = publicKey
+            self.time = time
+        }
+    }
+
     package var renewal: Renewal
     /// The web server whose adoption stored it.
     package var adoptedBy: String?
@@ -23,6 +36,7 @@ package struct SiteRecord: Codable, Equatable, Sendable {
     package var wantedNames: [String]?
     /// Whether HTTP-01 cannot validate its names.
     package var needsDNS: Bool?
+    package var compromise: Compromise?
 
     package init(_ renewal: Renewal) { self.renewal = renewal }
 

@@ -41,7 +41,7 @@ struct KMSCtl: ParsableCommand {
             version: version,
             subcommands: [
                 LoginCommand.self, LogoutCommand.self, PasswordCommand.self, UserCommand.self, GroupCommand.self,
-                AppCommand.self, ServerCommand.self, NginxCommand.self,
+                AppCommand.self, ServerCommand.self, RenewerCommand.self, SiteCommand.self, NginxCommand.self,
                 KeyCommand.self, CertificateCommand.self, PluginCommand.self, ApprovalCommand.self, AuditCommand.self,
                 ConfigCommand.self,
                 DoctorCommand.self, AgentCommand.self,

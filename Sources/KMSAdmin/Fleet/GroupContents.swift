@@ -46,6 +46,9 @@ package struct GroupContents {
     /// The renewer of a credential that has one group.
     package var onlyRenewer: RenewerRecord? { renewers.count == 1 ? renewers.first?.value : nil }
 
+    /// The ID of that renewer's group.
+    package var onlyRenewersGroup: String? { renewers.count == 1 ? renewers.keys.first ?? nil : nil }
+
     /// The sites with this key, or else with this name in their certificate.
     package func sites(named name: String) -> [StoredSite] {
         let byKey = sites.filter { $0.key == name }

@@ -66,6 +66,11 @@ package struct RemainingKey: Encodable {
 package struct KeyChangePlan {
     package var targets: [KeyTarget]
     package var remaining: [RemainingKey] = []
+
+    package init(targets: [KeyTarget], remaining: [RemainingKey] = []) {
+        self.targets = targets
+        self.remaining = remaining
+    }
 }
 
 package struct KeyChangeResult {

@@ -42,7 +42,9 @@ package struct ServerApps {
     /// When the server file stops allowing imports; nil if it allows none.
     package func importExpiry() throws -> Timestamp? {
         guard let setup, setup.enabled else { return nil }
-        return try credential(of: setup).previousCredential.flatMap { $0.validUntil > .now ? $0.validUntil : nil }
+        return try client.credential(of: setup).previousCredential.flatMap {
+            $0.validUntil > .now ? $0.validUntil : nil
+        }
     }
 
     /// Disables the import credential in the file of the server with this app, because one file has both API keys.
@@ -52,7 +54,7 @@ package struct ServerApps {
         guard app.appType == ServerAppType.signing else { return nil }
         let server: ServerApps = try ServerApps(app.name, client)
         guard let setup = server.setup, setup.enabled else { return nil }
-        try client.send(.patch, server.path(setup), body: ["enabled": false], doing: "disabling \"\(setup.name)\"")
+        try client.send(.patch, client.path(of: setup), body: ["enabled": false], doing: "disabling \"\(setup.name)\"")
         return setup.name
     }
 
@@ -84,19 +86,19 @@ package struct ServerApps {
         let groupID: String = group.id
         if let signing, signing.appType != ServerAppType.signing {
             try client.send(
-                .patch, path(signing), body: ["app_type": ServerAppType.signing],
+                .patch, client.path(of: signing), body: ["app_type": ServerAppType.signing],
                 doing: "marking \"\(name)\" as a server")
         }
-        let app = try signing ?? create(name, type: ServerAppType.signing, grant: [groupID: ["SIGN"]])
-        if let setup { try delete(setup) }
-        let importer = try create(
+        let app = try signing ?? client.createApp(name, type: ServerAppType.signing, grant: [groupID: ["SIGN"]])
+        if let setup { try client.delete(setup) }
+        let importer = try client.createApp(
             Self.setupName(of: name), type: ServerAppType.setup, grant: [groupID: ["CREATE_SOBJECTS"]])
         (signing, setup) = (app, importer)
         let file = try ServerFile(
-            name: name, slot: client.target.slot, apiKey: key(of: app), setupKey: key(of: importer))
+            name: name, slot: client.target.slot, apiKey: client.apiKey(of: app), setupKey: client.apiKey(of: importer))
         // Only a replaced API key can have an expiry. Its successor is never read.
         try client.send(
-            .post, path(importer) + "/reset_secret", body: ["credential_migration_period": seconds],
+            .post, client.path(of: importer) + "/reset_secret", body: ["credential_migration_period": seconds],
             doing: "setting the expiry of the server file")
         return file
     }
@@ -105,7 +107,7 @@ package struct ServerApps {
     ///
     /// - Returns: the names of the keys that stay.
     package func remove() throws -> [String] {
-        for case let app? in [setup, signing] { try delete(app) }
+        for case let app? in [setup, signing] { try client.delete(app) }
         guard let id = (signing ?? setup)?.defaultGroup else { return [] }
         let objects: [Sobject] = try client.all(Sobject.self, where: [("group_id", id)])
         if objects.isEmpty, try client.group(named: id).description == Self.groupDescription,
@@ -155,29 +157,4 @@ package struct ServerApps {
         }
         return try client.group(named: id)
     }
-
-    private func create(_ name: String, type: String, grant: [String: [String]]) throws -> App {
-        var request = AppRequest(name: name)
-        (request.appType, request.interface, request.secretSize) = (type, "PKCS11", 64)
-        (request.addGroups, request.defaultGroup) = (.permissions(grant), grant.keys.first)
-        return try client.send(.post, "/sys/v1/apps", body: request, doing: "creating app \"\(name)\"", as: App.self)
-    }
-
-    private func key(of app: App) throws -> Secret {
-        guard let secret = try credential(of: app).credential.secret else {
-            throw CommandFailure(
-                .refused, "app \"\(app.name)\" does not log in with an API key", remedy: "Choose another name.")
-        }
-        return Secret(APIKey.text(app: app.appID, secret: secret))
-    }
-
-    private func credential(of app: App) throws -> AppCredentialResponse {
-        try client.get(path(app) + "/credential", doing: "reading the API key", as: AppCredentialResponse.self)
-    }
-
-    private func delete(_ app: App) throws {
-        try client.send(.delete, path(app), doing: "deleting app \"\(app.name)\"")
-    }
-
-    private func path(_ app: App) -> String { "/sys/v1/apps/\(AdminClient.escaped(app.appID))" }
 }

@@ -9,7 +9,7 @@ import KMSNginx
 import KMSSupport
 import OpenSSLCrypto
 
-/// The account of another ACME client. Its key is enough, because the CA finds the account by it.
+/// The account of a renewer or of another ACME client. Its key is enough, because the CA finds the account by it.
 struct ACMEAccount {
     /// The members of a private key in RFC 7518, section 6. OpenSSL derives the others.
     private struct JWK: Decodable {
@@ -34,8 +34,22 @@ struct ACMEAccount {
                 .input, "\(path) is not an unencrypted RSA, P-256 or P-384 key in JWK or PEM format",
                 remedy: "Restore the ACME account key from a backup.")
         }
+        try self.init(key, members: members)
+    }
+
+    /// Generates the P-256 key of a new account in a state directory.
+    static func generate(inState directory: String) throws -> ACMEAccount {
+        let key: PrivateKey = try PrivateKey.generateEC(.nistP256, in: ToolContext.get())
+        let account: ACMEAccount = try ACMEAccount(key, members: publicMembers(of: key) ?? "")
+        let file: String = LegoAccounts(state: directory).importedKey(account.id)
+        try PrivateFile.makeFolder(of: file)
+        try account.writeKey(to: file)
+        return account
+    }
+
+    private init(_ key: PrivateKey, members: String) throws {
         self.key = key
-        id = Base64URL.text(try Digest.hash(Array(members.utf8), .sha256, in: context))
+        id = Base64URL.text(try Digest.hash(Array(members.utf8), .sha256, in: key.context))
     }
 
     /// Saves the key in the state directory. A renewal uses it if `inherited.account` is this `id`.

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
+import FoundationEssentials
 import Glibc
 import KMSAdmin
 import KMSChains
@@ -34,7 +35,9 @@ package final class Lego: ACMEClient {
 
     package var server: String { options.server }
 
-    package var settings: [String] { options.words }
+    package var settings: [String] {
+        options.words + (options.requiresImportedAccount ? [options.importedAccount ?? ""] : [])
+    }
 
     package func advice(on chain: CertificateChain?) -> RenewalAdvice {
         // The same CAs that lego trusts.
@@ -72,7 +75,7 @@ package final class Lego: ACMEClient {
 
     /// Whether the installed lego has `--profile`, which 4.9 lacks.
     func supportsProfiles() -> Bool {
-        let help = try? Subprocess.capture(environment: options.environment) { _ in ["lego", "run", "--help"] }
+        let help = try? capture("run", "--help")
         return help?.output.split(whereSeparator: \.isWhitespace).contains("--profile") == true
     }
 
@@ -81,7 +84,7 @@ package final class Lego: ACMEClient {
         let directory = Target.absolute(directory)
         let file = directory + "/request.csr"
         try PrivateFile.write(Array(request.utf8), to: file)
-        let outcome = try run(in: directory) { options in
+        let outcome = try run(in: directory, registers: true) { options in
             var options = options
             if options.variable("LEGO_CERT_TIMEOUT") == nil {
                 options.setDefault("cert.timeout", String(Self.issuanceSeconds))
@@ -121,19 +124,28 @@ package final class Lego: ACMEClient {
     }
 
     /// Runs lego with the imported account. If that is lost, lego's own account keeps the site renewed.
-    private func run(in directory: String, arguments: (LegoOptions) -> [String]) throws -> Outcome {
+    ///
+    /// - Parameter registers: whether a required account is registered if the CA does not know it.
+    private func run(in directory: String, registers: Bool = false, arguments: (LegoOptions) -> [String]) throws
+        -> Outcome
+    {
         let options = try options.relocated(to: directory)
         if let key = options.importedAccount.map(accounts.importedKey) {
             var cause = "\(key) is missing"
-            if Path.isTaken(key) {
+            if Path.isTaken(key) || options.requiresImportedAccount {
+                let account: ACMEAccount = try ACMEAccount(keyFile: key)
                 var bound = options
                 // lego only checks that the option is present, at a CA that requires external account binding.
                 bound.setDefault("eab", "false")
                 let outcome = try accounts.withImported(
-                    ACMEAccount(keyFile: key), for: options, version: version, in: directory
+                    account, for: options, version: version, in: directory
                 ) { try spawn(arguments(bound), options, in: directory) }
                 guard outcome.failure != nil, let problem = outcome.log.problem, problem.isLostAccount else {
                     return outcome
+                }
+                if options.requiresImportedAccount {
+                    guard registers, problem.type == "accountDoesNotExist" else { return outcome }
+                    return try register(account, options, in: directory, thenRun: arguments)
                 }
                 cause = problem.text
             }
@@ -144,7 +156,33 @@ package final class Lego: ACMEClient {
         }
     }
 
-    private func spawn(_ arguments: [String], _ options: LegoOptions, in directory: String) throws -> Outcome {
+    /// lego 4 registers a key that it finds without an account file. lego 5 would replace that key, so it registers one
+    /// of its own, and then changes the account's key.
+    private func register(
+        _ account: ACMEAccount, _ options: LegoOptions, in directory: String,
+        thenRun arguments: (LegoOptions) -> [String]
+    ) throws -> Outcome {
+        guard version >= 5 else {
+            return try accounts.withImported(account, for: options, version: version, isNew: true, in: directory) {
+                try spawn(arguments(options), options, in: directory)
+            }
+        }
+        let scratch: String = directory + "/registration"
+        defer { try? FileManager.default.removeItem(atPath: scratch) }
+        let common: [String] = ["--path", scratch] + options.account(version: version)
+        let created: Outcome = try spawn(["accounts", "register", "--accept-tos"] + common, options, in: directory)
+        guard created.failure == nil else { return created }
+        let rollover: [String] =
+            ["accounts", "keyrollover", "--private-key", accounts.importedKey(account.id)] + common
+        let changed: Outcome = try spawn(rollover, options, in: directory, confirms: true)
+        return changed.failure == nil ? try run(in: directory, arguments: arguments) : changed
+    }
+
+    /// - Parameter confirms: whether lego's question gets a yes.
+    private func spawn(_ arguments: [String], _ options: LegoOptions, in directory: String, confirms: Bool = false)
+        throws -> Outcome
+    {
+        let program: [String] = confirms ? ["/bin/sh", "-c", "echo y | lego \"$@\"", "sh"] : ["lego"]
         let isDebugged =
             options.variable("LEGO_DEBUG_ACME_HTTP_CLIENT") != nil || options.variable("LEGO_LOG_LEVEL") == "debug"
         let log = try LegoLog(path: directory + "/lego.log", isQuiet: isQuiet, showsDebugLines: isDebugged)
@@ -156,7 +194,7 @@ package final class Lego: ACMEClient {
         options.variables?["LEGO_LOG_FORMAT"] = "text"
         do {
             try Subprocess.run(
-                ["lego"] + arguments, environment: options.environment, seconds: Self.timeoutSeconds,
+                program + arguments, environment: options.environment, seconds: Self.timeoutSeconds,
                 outputFile: log.path, directory: directory
             ) {
                 log.poll()
@@ -193,6 +231,14 @@ package final class Lego: ACMEClient {
             return CommandFailure(.issuance, "lego \(reason); \(result)", remedy: remedy)
         }
         let message = "the CA reports \(problem.text); \(result)"
+        if problem.isLostAccount, options.requiresImportedAccount {
+            return CommandFailure(
+                .issuance, message, cause: .invalidRequest,
+                remedy: "If the CA has deactivated the account, run `kmsctl renewer setup` with --new-account.")
+        }
+        if problem.isFailedChallenge, options.requiresImportedAccount {
+            return CommandFailure(.issuance, message, cause: .failedChallenge, remedy: remedy)
+        }
         guard problem.isLostAccount, let folder = try accounts.folder(for: options) else {
             return CommandFailure(.issuance, message, remedy: remedy)
         }
@@ -203,15 +249,21 @@ package final class Lego: ACMEClient {
         )
     }
 
+    /// A renewer may have only its state directory to write to. Before the setup, its group has no folder there.
+    private func capture(_ arguments: String...) throws -> (output: String, failure: Subprocess.Failure?) {
+        let parent: String? = options.requiresImportedAccount ? Path.parent(of: state) : nil
+        return try Subprocess.capture(environment: options.environment, below: parent) { _ in ["lego"] + arguments }
+    }
+
     private func installedVersion() throws -> Int {
-        let (text, failure) = try Subprocess.capture(environment: options.environment) { _ in ["lego", "--version"] }
+        let (text, failure) = try capture("--version")
         if let failure, !failure.hasStarted {
             throw CommandFailure(.issuance, "lego \(failure.reason)", remedy: "Install it: apt install lego.")
         }
         let name = text.split(whereSeparator: \.isWhitespace).drop { $0 != "version" }.dropFirst().first ?? ""
         guard name.contains("."), let major = Int(name.trimmingPrefix("v").prefix { $0 != "." }), major > 0 else {
             // Debian's build calls its version "dev". Only lego 5 has the command `migrate`.
-            let help = try Subprocess.capture(environment: options.environment) { _ in ["lego", "--help"] }.output
+            let help = try capture("--help").output
             return help.split(whereSeparator: \.isWhitespace).contains("migrate") ? 5 : 4
         }
         guard major <= 5 else {

@@ -58,14 +58,18 @@ struct LegoAccounts {
     /// Runs `body` while `directory/accounts` has only this account, in the layout of this version of lego.
     ///
     /// The account has no registration, so lego looks it up by its key. That needs no external account binding.
+    ///
+    /// - Parameter isNew: whether lego gets only the key.
     func withImported<Value>(
-        _ account: ACMEAccount, for options: LegoOptions, version: Int, in directory: String, _ body: () throws -> Value
+        _ account: ACMEAccount, for options: LegoOptions, version: Int, isNew: Bool = false, in directory: String,
+        _ body: () throws -> Value
     ) throws -> Value {
         let folder = "\(directory)/accounts/\(options.accountFolder ?? "")"
         let key = folder + (version < 5 ? "/keys/" : "/") + options.accountName + ".key"
         defer { try? FileManager.default.removeItem(atPath: directory + "/accounts") }
         try PrivateFile.makeFolder(of: key)
         try account.writeKey(to: key)
+        guard !isNew else { return try body() }
         let members = [
             "id": options.accountName, "email": options.email ?? "", "keyType": account.keyType,
             "server": options.server,

@@ -18,6 +18,10 @@ final class LegoLog {
             type == "accountDoesNotExist" || (type == "unauthorized" && isAboutDeactivatedAccount)
         }
 
+        var isFailedChallenge: Bool {
+            !isLostAccount && ["unauthorized", "connection", "incorrectResponse", "dns", "tls"].contains(type)
+        }
+
         private var isAboutDeactivatedAccount: Bool {
             detail.lowercased().contains("account") && detail.contains("deactivated")
         }

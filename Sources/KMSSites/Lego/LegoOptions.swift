@@ -16,6 +16,8 @@ package struct LegoOptions {
     var variables: [String: String]?
     /// The `id` of the `ACMEAccount` to use at this server.
     var importedAccount: String?
+    /// Whether no other account would work, because the web servers answer challenges only for the imported one.
+    var requiresImportedAccount: Bool = false
 
     static var letsEncrypt: String { "https://acme-v02.api.letsencrypt.org/directory" }
     private static var letsEncryptStaging: String { "https://acme-staging-v02.api.letsencrypt.org/directory" }
@@ -78,6 +80,11 @@ package struct LegoOptions {
 
     package var server: String { value(of: "server") ?? Self.letsEncrypt }
 
+    /// Whether lego would answer a challenge on this machine.
+    package var servesChallenge: Bool {
+        options.contains { ["http", "tls"].contains($0.name) || $0.name.hasPrefix("http.") }
+    }
+
     var choosesChallenge: Bool { has("dns", "dns-persist", "http", "tls") }
 
     var hasHook: Bool { options.contains { $0.name.hasSuffix("-hook") } }
@@ -136,8 +143,15 @@ package struct LegoOptions {
         copy.options.removeAll { ["run-hook", "deploy-hook"].contains($0.name) }
         if server == Self.letsEncrypt {
             copy.set(server: Self.letsEncryptStaging)
-            copy.importedAccount = nil
+            if !requiresImportedAccount { copy.importedAccount = nil }
         }
+        return copy
+    }
+
+    /// The same options for a site that needs no DNS challenge.
+    var withoutDNS: LegoOptions {
+        var copy: LegoOptions = self
+        copy.options.removeAll { $0.name == "dns" || $0.name.hasPrefix("dns.") || $0.name.hasPrefix("dns-") }
         return copy
     }
 

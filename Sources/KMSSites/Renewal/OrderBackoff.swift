@@ -14,6 +14,9 @@ struct OrderDeferral: Error {
     }
 }
 
+/// The error of an order that waits until these web servers answer the CA's challenges.
+struct ServersNotReady: Error { let servers: [String] }
+
 /// Limits failed and refused orders to five a day, because CAs count them.
 struct OrderBackoff: Codable, Equatable {
     struct Pause: Codable, Equatable {

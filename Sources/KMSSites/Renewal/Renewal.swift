@@ -3,6 +3,7 @@ import CommandSupport
 import FortanixAPI
 import KMSAdmin
 import KMSChains
+import KMSFleet
 import KMSModel
 import OpenSSLCrypto
 
@@ -21,7 +22,8 @@ package final class Renewal {
         package init() {}
 
         func droppedNames(of current: CertificateChain?) -> CommandFailure? {
-            guard !allowsDowngrade, !names.isEmpty, let dropped = current?.names.notCovered(by: names), !dropped.isEmpty
+            guard !allowsDowngrade, !names.isEmpty, current?.isPlaceholder != true,
+                let dropped = current?.names.notCovered(by: names), !dropped.isEmpty
             else { return nil }
             return CommandFailure(
                 .issuance, "--domain lacks \(dropped.text), which the current certificate has", cause: .invalidRequest,
@@ -41,13 +43,17 @@ package final class Renewal {
     package var onRotation: () -> Void = {}
     /// The KMS's clock, which is asked if the CA's is unknown.
     package var kmsTime: () -> Int64? = { nil }
+    /// The web servers that would not answer the CA's challenges for these names yet.
+    var unreadyServers: (_ names: [AlternativeName], _ current: CertificateChain?) throws -> [String] = { _, _ in [] }
     /// The stored chain, once it is known.
     package private(set) var current: CertificateChain?
     package var server: String { acme.server }
     var names: [AlternativeName] { options.names }
 
     /// How long a replaced key outlives its certificate, in seconds.
-    private static var grace: Int64 { 30 * 86_400 }
+    static var grace: Int64 { 30 * 86_400 }
+    /// How long an order waits for web servers, in seconds. A false report must not stop renewals.
+    private static var maxServerWait: Int64 { 1_800 }
     private static var clockRemedy: String { "Synchronize the clock with NTP (timedatectl set-ntp true)." }
 
     package init(
@@ -61,9 +67,10 @@ package final class Renewal {
     /// Returns whether a new certificate was stored.
     package func run() throws -> Bool {
         try state.whileLocked {
-            let (key, isCertified) = try begin()
             record = state.read()
+            let (key, isCertified) = try begin()
             if record.certificate != current?.fingerprint { adoptCurrent() }
+            holdRestoredChain()
             let isDue = try isDue(isCertified: isCertified)
             if isDue {
                 let advised =
@@ -74,6 +81,11 @@ package final class Renewal {
                 Output.note("warning: the next renewal will fail. \(failure.sentence)")
             }
             record.backoff = OrderBackoff()
+            record.lastFailure = nil
+            record.waitingSince = nil
+            if current?.notes.site?.renewal == .renewer {
+                record.checked = RenewalState.Check(time: Timestamp.now.seconds, publicKey: try key.publicKeyDigest())
+            }
             try state.write(record)
             // Retirement uses this machine's clock.
             if options.rotatesKey, store.chainFile == nil, abs(rules.clockCorrection) < 86_400 { try retireOldKeys() }
@@ -116,7 +128,9 @@ package final class Renewal {
                     .input, "\(file) has a certificate of another key, for \(current.names.text)",
                     remedy: "Check --chain-file. To replace that certificate, specify its names with --domain.")
             }
-            if options.names.isEmpty { options.names = try (current ?? store.history(keyName, kms).first)?.names ?? [] }
+            if options.names.isEmpty {
+                options.names = try (current ?? store.history(keyName, kms).first).map(nextNames) ?? []
+            }
             guard let current, !current.isFor(key) else { return (key, current != nil) }
             // After a rollback, an older version serves until its certificate is due.
             let wasCertified = try store.history(keyName, kms).contains { $0.isFor(key) }
@@ -137,15 +151,28 @@ package final class Renewal {
         return result
     }
 
+    /// A new name that the CA refuses must not let the certificate of the other names expire.
+    private func nextNames(after chain: CertificateChain) -> [AlternativeName] {
+        let isUrgent: Bool = !chain.isPlaceholder && record.renewalTime(of: chain, at: nil) <= rules.now
+        return isUrgent && record.lastFailure != nil ? chain.names : chain.siteNames.map(AlternativeName.init(text:))
+    }
+
+    /// A rollback usually restores a chain that is due. The renewer leaves it half of its time, up to a week.
+    private func holdRestoredChain() {
+        guard let current, current.notes.isRestored == true, current.notes.site?.renewal == .renewer else { return }
+        record.heldUntil = record.heldUntil ?? rules.now + min(7 * 86_400, (current.expiry - rules.now) / 2)
+    }
+
     /// A certificate from elsewhere, such as an imported one, is taken for one of the configured CA.
     private func adoptCurrent() {
         (record.certificate, record.server, record.suggestedTime) = (current?.fingerprint, acme.server, nil)
         record.advisedOrders = []
+        record.heldUntil = nil
     }
 
     private func isDue(isCertified: Bool) throws -> Bool {
         guard let current, isCertified, !options.isForced, record.server == acme.server, !state.isRevoked(current),
-            Set(current.alternativeNames).isSuperset(of: options.names)
+            !current.isPlaceholder, Set(current.alternativeNames).isSuperset(of: options.names)
         else { return true }
         let certificate = try ServerCertificate(current.certificates, rules: rules)
         if let window = advice.window { record.suggestedTime = certificate.renewalTime(in: window) }
@@ -219,6 +246,7 @@ package final class Renewal {
                     "several orders have failed, so the next one waits until \(Timestamp(seconds: next).rfc3339)",
                     remedy: "Fix the cause that the earlier runs logged. To order now, add --force.")
             }
+            try waitForServers()
         }
         if options.rotatesKey, current?.isFor(key) == true {
             key = try withKMS { try $0.rotate(key: keyName) }
@@ -236,7 +264,21 @@ package final class Renewal {
             record.backoff.pause = pause
             try state.write(record)
             throw waiting(for: pause)
+        } catch let failure as CommandFailure where failure.code == .issuance {
+            record.lastFailure = failure.message
+            try state.write(record)
+            throw failure
         }
+    }
+
+    /// An order that the web servers cannot validate would only count against the CA's limits.
+    private func waitForServers() throws {
+        let servers: [String] = try unreadyServers(options.names, current)
+        guard !servers.isEmpty else { return }
+        let start: Int64 = record.waitingSince ?? rules.now
+        record.waitingSince = start
+        try state.write(record)
+        if (rules.now - Self.maxServerWait...rules.now + 60).contains(start) { throw ServersNotReady(servers: servers) }
     }
 
     private func waiting(for pause: OrderBackoff.Pause) -> CommandFailure {

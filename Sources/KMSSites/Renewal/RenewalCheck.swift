@@ -46,7 +46,7 @@ package final class RenewalCheck {
         return CommandFailure(.input, "\(timer) is not running", remedy: Timers.remedy(for: timer))
     }
 
-    private static func test(_ lego: Lego, optionsFile: String) throws {
+    static func test(_ lego: Lego, optionsFile: String) throws {
         try lego.checkInstallation()
         guard let outage = lego.advice(on: nil).outage else { return }
         throw CommandFailure(

@@ -9,6 +9,12 @@ import OpenSSLCrypto
 
 /// kmsctl's own directory in `--state`. Everything beside it may belong to a site that runs lego itself.
 package struct RenewalState {
+    /// The last run that succeeded, and the digest of the key's newest version at that time.
+    struct Check: Codable, Equatable {
+        let time: Int64
+        let publicKey: String
+    }
+
     /// What the runs for one key remember.
     struct Record: Codable, Equatable {
         /// The fingerprint of the current certificate, its ACME server, and the time that this has suggested.
@@ -21,12 +27,19 @@ package struct RenewalState {
         /// The times of the last two orders, if the CA had asked for them.
         var advisedOrders: [Int64] = []
         var backoff: OrderBackoff = OrderBackoff()
+        /// Why the last order failed.
+        var lastFailure: String?
+        /// Since when an order has been waiting for web servers.
+        var waitingSince: Int64?
+        /// Until when a chain that a rollback has restored stays.
+        var heldUntil: Int64?
+        var checked: Check?
 
         /// When a chain is due, by the CA's last advice or else by its lifetime. With another CA, it is due immediately.
         func renewalTime(of chain: CertificateChain, at configured: String?) -> Int64 {
             guard certificate == chain.fingerprint else { return chain.renewalTime }
             let hasOtherCA = configured != nil && configured != server
-            return hasOtherCA ? chain.validity.lowerBound : suggestedTime ?? chain.renewalTime
+            return hasOtherCA ? chain.validity.lowerBound : max(suggestedTime ?? chain.renewalTime, heldUntil ?? .min)
         }
     }
 
@@ -114,6 +127,15 @@ package struct RenewalState {
     /// An earlier release left an empty file, even if lego had revoked nothing.
     package func isConfirmedRevoked(_ chain: CertificateChain) -> Bool {
         !PrivateFile.isMissingOrEmpty(revocationFile(of: chain))
+    }
+
+    /// Revokes a certificate at the CA, and records that.
+    package func revoke(_ chain: CertificateChain, reason: Int, with lego: Lego) throws {
+        try whileLocked {
+            try lego.checkReady()
+            try withScratchDirectory { try lego.revoke(chain, reason: reason, in: $0) }
+            try markRevoked(chain)
+        }
     }
 
     package func markRevoked(_ chain: CertificateChain) throws {

@@ -159,10 +159,7 @@ struct RenewalPlanner {
         default: break
         }
         if hasOwnChallenge { inherited.webroot = nil }
-        var variables = ProcessInfo.processInfo.environment.filter { SiteRenewal.isSaved(variable: $0.key) }
-        variables["LEGO_CA_CERTIFICATES"] = variables["LEGO_CA_CERTIFICATES"]?.split(separator: ":").map {
-            Target.absolute(String($0))
-        }.joined(separator: ":")
+        let variables: [String: String] = SiteRenewal.savedVariables()
         var renewal = SiteRenewal(
             server: server, email: email, httpPort: hasOwnChallenge || inherited.webroot != nil ? nil : port,
             legoOptions: options.legoOptions, variables: variables.merging(current?.variables ?? [:]) { new, _ in new },

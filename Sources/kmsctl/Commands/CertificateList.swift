@@ -33,7 +33,7 @@ struct CertificateList: ParsableCommand {
                 return (all, try all.isEmpty ? store.current(key, kms) : store.read(key, kms))
             }
         var table = Table("SERIAL", "STATE", "EXPIRES", "NAMES", "ISSUER")
-        let views = all.map { chain in
+        let views = all.filter { !$0.isPlaceholder || $0.der == current?.der }.map { chain in
             var view = CertificateView(chain, key: key)
             (view.current, view.revoked) = (chain.der == current?.der, state.isRevoked(chain) ? true : nil)
             let status = (view.current == true ? "current" : "inactive") + (view.revoked == true ? ", revoked" : "")

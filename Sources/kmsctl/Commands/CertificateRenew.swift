@@ -51,6 +51,13 @@ struct CertificateRenew: ParsableCommand {
             key: key, site, chainFile: store.chainFile, state: directory.state, options,
             needsCA: legoOptions.isEmpty && !Self.hasUnit(for: key))
         if !legoOptions.isEmpty { return try run(renewal(of: subject), subject) }
+        if let renewer = subject.groupRenewer {
+            guard !newKey else {
+                throw ValidationError("For a new key, run `kmsctl site rotate \(subject.key.shellWord)`.")
+            }
+            return try renewer.withRenewal(ofKey: subject.key, settings, isTest: dryRun) { try run($0, subject) }
+        }
+        if let failure = subject.lackOfAccount { throw failure }
         if let site = subject.site, site.isRenewedBySync {
             guard !newKey, subject.stateDirectory == site.stateDirectory,
                 subject.store.chainFile == site.store?.chainFile

@@ -3,6 +3,8 @@ import ArgumentParser
 import CommandSupport
 import KMSAdmin
 import KMSChains
+import KMSFleet
+import OpenSSLCrypto
 
 struct CertificateRequest: ParsableCommand {
     static var configuration: CommandConfiguration {
@@ -29,7 +31,8 @@ struct CertificateRequest: ParsableCommand {
                 try subject.source.chainFile == nil
                     ? kms.chain(ofKey: subject.key) : subject.source.read(subject.key, kms)
             }
-            let names = try domains.names.isEmpty ? current()?.names ?? [] : domains.names
+            let names =
+                try domains.names.isEmpty ? current()?.siteNames.map(AlternativeName.init(text:)) ?? [] : domains.names
             guard !names.isEmpty else {
                 throw ValidationError("Specify --domain: the key has no certificate to take the names from.")
             }

@@ -48,9 +48,14 @@ struct CertificateRevoke: ParsableCommand {
         let subject = try choice.subject(
             options, state: directory.state, needsCA: legoOptions.isEmpty && !Self.hasUnit(for: choice.key))
         let name = subject.key
-        let acme: LegoOptions
+        // Nil for the accounts of the group's renewer.
+        let acme: LegoOptions?
         if !legoOptions.isEmpty {
             acme = try LegoOptions(legoOptions)
+        } else if subject.groupRenewer != nil {
+            acme = nil
+        } else if let failure = subject.lackOfAccount {
+            throw failure
         } else if let site = subject.site, site.isRenewedBySync {
             acme = try subject.renewer().settings(of: site).options
         } else if let site = subject.site, !Self.hasUnit(for: name) {
@@ -68,7 +73,8 @@ struct CertificateRevoke: ParsableCommand {
         }
         let isCurrent = chain.leaf.der == current?.leaf.der
         let state = try subject.revocations
-        if !state.isConfirmedRevoked(chain) {
+        let isChanged: Bool = !state.isConfirmedRevoked(chain)
+        if isChanged {
             if !yes, !state.isRevoked(chain) {
                 let confirmation = Confirmation(verb: "revoke")
                 try confirmation.requireTerminal()
@@ -76,11 +82,10 @@ struct CertificateRevoke: ParsableCommand {
                     "Revoke the \(isCurrent ? "CURRENT" : "earlier") certificate for \(chain.names.text) (\(chain.summary))?"
                 )
             }
-            let lego = Lego(state: subject.stateDirectory, options: acme)
-            try state.whileLocked {
-                try lego.checkReady()
-                try state.withScratchDirectory { try lego.revoke(chain, reason: reason.code, in: $0) }
-                try state.markRevoked(chain)
+            if let acme {
+                try state.revoke(chain, reason: reason.code, with: Lego(state: subject.stateDirectory, options: acme))
+            } else {
+                try subject.groupRenewer?.revoke(chain, ofKey: name, reason: reason.code)
             }
         }
         // Another account can have another --state, but sync and undo read only the site's.
@@ -89,11 +94,15 @@ struct CertificateRevoke: ParsableCommand {
             try own.whileLocked { try own.markRevoked(chain) }
         }
         if reason == .keyCompromise, chain.publicKeyInfo == current?.publicKeyInfo {
-            Output.note("the compromised key is still in use: run `kmsctl key rotate \(name.shellWord)`, and renew")
+            let step: String =
+                subject.groupRenewer == nil
+                ? "`kmsctl key rotate \(name.shellWord)`, and renew"
+                : "`kmsctl site rotate \(name.shellWord) --compromised`"
+            Output.note("the compromised key is still in use: run \(step)")
         } else if isCurrent {
             Output.note("the servers still use it: run `kmsctl cert renew \(subject.selector)` now")
         }
-        try Output.show(CertificateView(chain, key: name, event: "revoked"), asJSON: options.json) {
+        try Output.show(CertificateView(chain, key: name, event: "revoked"), changed: isChanged, asJSON: options.json) {
             Output.printable("\(name): serial \(chain.serial) is revoked")
         }
     }

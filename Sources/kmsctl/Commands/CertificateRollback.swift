@@ -38,6 +38,7 @@ struct CertificateRollback: ParsableCommand {
             if let flaw = Replacement(of: nil, by: old, rules: rules).flaw, flaw.cause != .unsupported {
                 throw refusal(flaw.message)
             }
+            if old.isPlaceholder { throw refusal("it is a placeholder, which no client accepts") }
             if try subject.revocations.isRevoked(old) { throw refusal("it is revoked") }
             guard let key = try kms.version(ofKey: name, for: old), key.canSign else {
                 throw refusal(
@@ -56,7 +57,8 @@ struct CertificateRollback: ParsableCommand {
             return (chain, true)
         }
         try Output.show(
-            CertificateView(chain, key: name, event: isChanged ? "restored" : "unchanged"), asJSON: options.json
+            CertificateView(chain, key: name, event: isChanged ? "restored" : "unchanged"), changed: isChanged,
+            asJSON: options.json
         ) {
             Output.printable(
                 "\(name): the stored certificate is \(isChanged ? "now" : "already") \(chain.summary)."

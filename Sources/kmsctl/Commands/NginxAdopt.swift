@@ -48,26 +48,10 @@ struct NginxAdopt: ParsableCommand {
     var legoOptions: [String] = []
 
     func validate() throws {
-        _ = try LegoOptions(legoOptions)
-        let own = [
-            "--server", "-s", "--email", "-m", "--site", "--undo", "--acme-email", "--acme-server", "--nginx-conf",
-            "--no-timer", "--except", "--accept-loss", "--no-renewal",
-        ]
-        if let word = legoOptions.map({ String($0.prefix { $0 != "=" }) }).first(where: own.contains) {
-            throw ValidationError(
-                "\(word) cannot follow the --. Put --acme-email, --acme-server and kmsctl's other options before it.")
-        }
-        if let acmeEmail,
-            acmeEmail.split(separator: "@").count != 2 || acmeEmail.hasPrefix("-")
-                || acmeEmail.contains(where: { $0.isWhitespace || $0 == "/" })
-        {
-            throw ValidationError("--acme-email must be an email address.")
-        }
+        let own = ["--site", "--undo", "--nginx-conf", "--except", "--accept-loss", "--no-renewal"]
+        try ACMEArguments.validate(email: acmeEmail, server: acmeServer, lego: legoOptions, own: own)
         if acmeEmail == nil, !legoOptions.isEmpty || httpPort != 80 || directory.state != nil {
             throw AdoptionOptions.missingEmail
-        }
-        if acmeServer?.hasPrefix("https://") == false {
-            throw ValidationError("--acme-server must be the https:// URL of an ACME directory.")
         }
         if undo, !except.isEmpty { throw ValidationError("--undo does not take --except. Name the sites with --site.") }
         if httpPort == 0 { throw ValidationError("--http-port must be from 1 to 65535.") }

@@ -40,7 +40,7 @@ struct CertificateChoice: ParsableArguments {
         }
         let earlier =
             all.filter { $0.fingerprint == current?.notes.predecessor }
-            + all.drop { current != nil && $0.der != current?.der }.dropFirst()
+            + all.drop { current != nil && $0.der != current?.der }.dropFirst().filter { !$0.isPlaceholder }
         let matches = ([current].compactMap(\.self) + all).filter { $0.serial.drop { $0 == "0" } == wanted }
         if let found = (serial == nil ? earlier : matches).first { return found }
         if all.isEmpty { _ = try store.current(key, kms) }

@@ -3,15 +3,16 @@ import ArgumentParser
 import CommandSupport
 import KMSAdmin
 import KMSChains
+import KMSFleet
 import KMSNginx
 import KMSSites
 import KMSSupport
 
-/// Selects a site of this machine in place of a key.
+/// Selects a site in place of a key.
 struct CertificateSiteOption: ParsableArguments {
     @Option(
         help: ArgumentHelp(
-            "Server name of a site on this machine, instead of the key. kmsctl finds its key, chain, credential and CA.",
+            "Server name of a site on this machine or in the KMS, instead of the key. kmsctl finds its key, chain, credential and CA.",
             valueName: "name"))
     var site: String?
     @OptionGroup var nginx: NginxOption
@@ -32,6 +33,10 @@ struct CertificateSubject {
     let store: ChainStore
     let stateDirectory: String
     let site: Site?
+    /// The renewer of the site's group, if that is this machine.
+    let groupRenewer: Renewer?
+    /// The site in the KMS, if this machine's NGINX does not have it.
+    private let stored: (site: StoredSite, fleet: FleetAccess)?
     private let nginx: LocalNginx?
     private let options: ConnectionOptions
     private let siteName: String?
@@ -43,22 +48,65 @@ struct CertificateSubject {
     ) throws {
         self.options = options
         siteName = choice.site
+        var stored: (site: StoredSite, fleet: FleetAccess)?
         if let name = choice.site {
             // A renewal machine needs no NGINX.
             let local =
                 choice.nginx.nginxConf == nil && NginxProgram() == nil
                 ? .absent : try LocalNginx(path: choice.nginx.nginxConf)
             nginx = local
-            site = try Inventory(local).site(named: name)
+            do {
+                site = try Inventory(local).site(named: name)
+            } catch let failure as CommandFailure where failure.code == .notFound && chainFile == nil {
+                site = nil
+                stored = try Self.storedSite(named: name, state: state, options, localFailure: failure)
+            }
         } else {
             let isAdoptedFile = chainFile.map { PrivateFile.exists(Path.parent(of: $0) + "/sites.json") }
             nginx = isAdoptedFile ?? needsCA ? try LocalNginx.ifReadable() : nil
             site = nginx.flatMap { Self.adoptedSite(key: key, chainFile: chainFile, in: $0) }
         }
-        self.key = key ?? site?.key ?? ""
+        self.stored = stored
+        self.key = key ?? site?.key ?? stored?.site.key ?? ""
         let isOwnFile = chainFile == nil || chainFile?.realPath == site?.certificateFile
         store = (isOwnFile ? site?.store : nil) ?? ChainStore(file: chainFile)
-        stateDirectory = state ?? site?.stateDirectory ?? RenewalState.defaultDirectory
+        if let stored {
+            groupRenewer = stored.fleet.localRenewer(of: stored.site)
+        } else if store.chainFile == nil, site != nil || needsCA {
+            groupRenewer = try Renewer.renewing(key: self.key, state: state, options)
+        } else {
+            groupRenewer = nil
+        }
+        stateDirectory = groupRenewer?.folder.path ?? state ?? site?.stateDirectory ?? RenewalState.defaultDirectory
+    }
+
+    private static func storedSite(
+        named name: String, state: String?, _ options: ConnectionOptions, localFailure: CommandFailure
+    ) throws -> (site: StoredSite, fleet: FleetAccess) {
+        let fleet: FleetAccess
+        do {
+            fleet = try FleetAccess(options, state: state, site: name)
+        } catch let failure as CommandFailure where failure.code != .unreachable {
+            var result: CommandFailure = localFailure
+            result.remedy = "\(localFailure.remedy ?? "") The KMS was not searched: \(failure.message)."
+            throw result
+        }
+        guard let site = try fleet.findSite(named: name) else {
+            var result: CommandFailure = localFailure
+            result.remedy = "\(localFailure.remedy ?? "") For those in the KMS, see `kmsctl site list`."
+            throw result
+        }
+        return (site, fleet)
+    }
+
+    /// Why this machine cannot ask the CA about a site that it knows only from the KMS.
+    var lackOfAccount: CommandFailure? {
+        guard let (site, fleet) = stored, groupRenewer == nil else { return nil }
+        let host: String? = site.record?.renewal == .renewer ? fleet.renewer(of: site)?.host : nil
+        return CommandFailure(
+            .input, "this machine has no ACME account for \(site.title)",
+            remedy: host.map { "Run this command as root on the renewer, \($0)." }
+                ?? "Run this command on the machine that renews it, or ask its CA.")
     }
 
     private static func adoptedSite(key: String?, chainFile: String?, in nginx: LocalNginx) -> Site? {
@@ -87,6 +135,8 @@ struct CertificateSubject {
 
     /// Connects with the credential of the command line, of the renewal unit, or of the module.
     func connect(_ access: Access) throws -> any KeyManager {
+        if let stored { return try stored.fleet.kms() }
+        if let groupRenewer { return try groupRenewer.session.get() }
         guard let site else { return try options.connect(for: .keys) }
         var options = options
         if let unit = try site.unitOptions {

@@ -21,7 +21,7 @@ struct DomainOptions: ParsableArguments {
         return given.filter { seen.insert($0).inserted }
     }
 
-    private static func parse(_ text: String) throws -> AlternativeName {
+    static func parse(_ text: String) throws -> AlternativeName {
         if let address = AlternativeName(address: text) { return address }
         guard !text.contains(",") else {
             throw ValidationError("Specify one name, and repeat --domain for each further one.")

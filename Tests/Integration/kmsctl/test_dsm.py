@@ -87,6 +87,8 @@ logout
 ELSEWHERE = ("agent", "audit --follow", "config", "help", "doctor --nginx-conf", "doctor --key-file")
 # These need a CA or a second KMS. The tests in backends run them through the proxy.
 ELSEWHERE += ("cert renew", "cert list", "cert export", "cert rollback", "cert revoke", "key copy", "nginx")
+# These need a CA too. sites/fleet runs them through the proxy.
+ELSEWHERE += ("renewer", "site add", "site rotate", "site remove")
 # These only select the key.
 ELSEWHERE += tuple(f"cert {verb} {option}" for verb in ("import", "request") for option in ("--site", "--nginx-conf"))
 # backends/test_full_doctor.py has the provider that these need.

@@ -50,6 +50,11 @@ COMMANDS = {
     "server add": "s --output {folder}/s.kms",
     "server list": "",
     "server remove": "s --yes",
+    "renewer setup": "--group g --acme-email a@localhost --acme-server https://127.0.0.1:1/dir --state {folder}/renewer",
+    "renewer remove": "--group g --yes --state {folder}/renewer",
+    "site add": "a.example --state {folder}/renewer",
+    "site rotate": "a.example --state {folder}/renewer",
+    "site remove": "a.example --yes",
     "key import": "k --file {folder}/client.pem",
     "key generate": "k --type ec",
     "key list": "",
@@ -90,7 +95,9 @@ COMMANDS = {
 OFFLINE_COMMANDS = {"config check", "help", "nginx remove"}
 # These need an NGINX with sites, and resolve their target as `agent deploy` does. sites/adoption runs them.
 OFFLINE_COMMANDS |= {"nginx adopt", "nginx check", "nginx status", "nginx sync", "nginx delete-key-files"}
-FOR_EVERY_BACKEND = {name for name in COMMANDS if name.startswith(("key", "cert", "agent", "doctor"))}
+# It has only the endpoint and the credential that `renewer setup` has saved.
+OFFLINE_COMMANDS |= {"renewer run"}
+FOR_EVERY_BACKEND = {name for name in COMMANDS if name.startswith(("key", "cert", "agent", "doctor", "site"))}
 FOR_EVERY_BACKEND -= {"key revoke", "key restore", "key copy"}
 NEED_A_LOGIN = {"logout", "password"}
 BACKENDS = {"fortanix": {}, "openbao": {}, "aws": {"region": "eu-central-1"}}

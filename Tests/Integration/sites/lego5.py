@@ -27,6 +27,9 @@ def parse() -> dict:
     commands = root.add_subparsers(dest="command", required=True)
     command(commands, "run", [*ACCOUNT, "--csr", *ORDER], ["--accept-tos", "--http", "--eab"])
     command(commands, "migrate", ["--path"], ["--account-only"])
+    accounts = commands.add_parser("accounts").add_subparsers(dest="action", required=True)
+    command(accounts, "register", ACCOUNT, ["--accept-tos", "--eab"])
+    command(accounts, "keyrollover", [*ACCOUNT, "--private-key"], ["--eab"])
     certificates = commands.add_parser("certificates").add_subparsers(required=True)
     command(certificates, "revoke", [*ACCOUNT, "--cert.name", "--reason"], ["--keep", "--eab"])
     return vars(root.parse_args([word for word in ARGUMENTS if word != "--eab=false"]))
@@ -38,11 +41,29 @@ def migrate(path: Path):
         key.parent.rmdir()
 
 
+def change_account(given: dict, path: Path) -> int:
+    """The CA learns of the account only with its final key, which lego 4 registers before an order that fails."""
+    if given["action"] == "register":
+        assert given["accept_tos"]
+        return (path / "accounts").mkdir(parents=True)
+    assert (path / "accounts").is_dir() and input("Do you want to proceed? Y/n") == "y"
+    keys = path / "accounts" / given["server"].split("/")[2].replace(":", "_") / given["email"] / "keys"
+    keys.mkdir(parents=True)
+    shutil.copy(given["private_key"], keys / f"{given['email']}.key")
+    words = ["--server", given["server"], "--email", given["email"], "--accept-tos", "--http", "--csr", "missing", "run"]
+    subprocess.run([LEGO4, "--path", path, *words], capture_output=True)
+    return 0 if (keys.parent / "account.json").exists() else 1
+
+
 def main():
     given = parse()
     path = Path(given["path"])
     if given["command"] == "migrate":
         return migrate(path)
+    if given["command"] == "accounts":
+        return change_account(given, path)
+    for key in path.glob("accounts/*/*/*.key"):
+        assert key.with_name("account.json").exists(), "lego 5 would replace a key without an account file"
     assert not list(path.glob("accounts/*/*/keys")), "lego 5 would replace this account's key"
     if given["command"] == "run":
         assert not list(path.glob("certificates/*.json")), "lego 5 would take its renewal path"

@@ -107,7 +107,7 @@ if [ "$1" = 0 ] && [ "$(readlink $link)" = /usr/lib/kms-pkcs11/kms_openssl.so ];
 fi
 
 %preun -n kmsctl
-if [ "$1" = 0 ] && [ -d /run/systemd/system ]; then systemctl disable --now kms-nginx-sync.timer; fi
+if [ "$1" = 0 ] && [ -d /run/systemd/system ]; then systemctl disable --now kms-nginx-sync.timer kms-renewer.timer; fi
 
 %pre -n kmsd
 # User and folder stay when the package is removed: without the data the keys are lost.

@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import FortanixAPI
+import FoundationEssentials
+import KMSFleet
+import KMSModel
+import KMSSupport
+import KMSTransport
+
+/// A group's renewer in kmsd or DSM: its app, and the object with its record.
+package struct RenewerRegistration {
+    package let group: GroupResponse
+    package let name: String
+    package private(set) var app: App?
+    private var object: Sobject?
+    private let client: AdminClient
+
+    /// It signs CSRs, and replaces a chain by a rotation that deactivates the old one.
+    private static var permissions: [String] { ["SIGN", "CREATE_SOBJECTS", "ROTATE_SOBJECTS", "REVOKE_SOBJECTS"] }
+
+    /// Returns nil if there is no such group.
+    package static func find(group name: String, _ client: AdminClient) throws -> RenewerRegistration? {
+        guard case .user = client.identity else {
+            throw CommandFailure(
+                .refused, "only a user can change a renewer, because web servers trust no app with that",
+                remedy: "Omit the API key, and run `kmsctl login`.")
+        }
+        let group: GroupResponse
+        do {
+            group = try client.group(named: name)
+        } catch let failure as CommandFailure where failure.code == .notFound {
+            return nil
+        }
+        return try RenewerRegistration(group, client)
+    }
+
+    package static func create(group name: String, _ client: AdminClient) throws -> RenewerRegistration {
+        let body: [String: String] = ["name": name, "description": "Created by kmsctl renewer setup"]
+        return try RenewerRegistration(
+            client.send(.post, "/sys/v1/groups", body: body, doing: "creating the group", as: GroupResponse.self),
+            client)
+    }
+
+    private init(_ group: GroupResponse, _ client: AdminClient) throws {
+        self.group = group
+        self.client = client
+        let standard: String = RenewerRecord.name(ofGroup: group.name)
+        // A group can have been renamed.
+        let records: [Sobject] = try client.all(
+            Sobject.self, where: [("group_id", group.groupID), ("obj_type", "OPAQUE")])
+        object = try records.first { RenewerRecord($0) != nil } ?? client.existing(standard)
+        let name: String = object?.name ?? standard
+        self.name = name
+        app = try client.all(App.self, where: [("group_permissions", "true")]).first { $0.name == name }
+        if let object, object.groupID != group.groupID || object.creator?.user == nil || object.objType != .opaque {
+            throw CommandFailure(
+                .refused, "the object \"\(name)\" exists, and is not this group's renewer record",
+                remedy: "Check who created it with `kmsctl audit`, and delete it with `kmsctl key delete`.")
+        }
+        if let app, app.appType != ServerAppType.renewer || app.defaultGroup ?? group.groupID != group.groupID {
+            throw CommandFailure(
+                .refused, "the app \"\(name)\" exists, and is not this group's renewer",
+                remedy: "If nothing uses it, delete it with `kmsctl app delete`.")
+        }
+    }
+
+    package var exists: Bool { app != nil || object != nil }
+
+    package var record: RenewerRecord? { RenewerRecord(text: object?.customMetadata?[RenewerRecord.field]) }
+
+    /// Fails if an administrator has stopped the app.
+    package func checkApp() throws {
+        guard let app else { return }
+        guard app.enabled else {
+            throw CommandFailure(
+                .refused, "the app \"\(name)\" is disabled, so its API key may be stolen",
+                remedy: "To get a new API key and ACME account, add --new-account.")
+        }
+        guard case .permissions(let grants) = app.groups, case let held = grants[group.groupID] ?? [],
+            case let missing = Self.permissions.filter({ !held.contains($0) }), !missing.isEmpty
+        else { return }
+        let grant: String = "\(group.name)=\(Self.permissions.joined(separator: ","))"
+        throw CommandFailure(
+            .refused, "the app \"\(name)\" lacks \(missing.joined(separator: ", "))",
+            remedy: "Run: kmsctl app update \(name.shellWord) --group \(grant.shellWord)")
+    }
+
+    /// Creates the app. An earlier one is deleted, which ends its API key, its sessions and its reports.
+    package mutating func replaceApp() throws {
+        try deleteApp()
+        app = try client.createApp(name, type: ServerAppType.renewer, grant: [group.groupID: Self.permissions])
+    }
+
+    package func apiKey() throws -> Secret? { try app.map(client.apiKey) }
+
+    /// Returns whether the stored record was another one.
+    package func publish(_ new: RenewerRecord) throws -> Bool {
+        guard new != record || object?.enabled != true else { return false }
+        var request: SobjectRequest = SobjectRequest()
+        request.customMetadata = [RenewerRecord.field: try Output.compact(new)]
+        request.enabled = true
+        if let object {
+            try client.send(.patch, client.path(of: object), body: request, doing: "updating \"\(name)\"")
+            return true
+        }
+        request.name = name
+        request.description = "Tells the web servers which ACME account renews the group's sites"
+        request.objType = .opaque
+        request.groupID = group.groupID
+        request.keyOps = []
+        request.value = Data(RenewerRecord.field.utf8)
+        _ = try client.create(request)
+        return true
+    }
+
+    package func remove() throws {
+        try deleteApp()
+        if let object { try client.send(.delete, client.path(of: object), doing: "deleting \"\(name)\"") }
+    }
+
+    private func deleteApp() throws { if let app { try client.delete(app) } }
+}

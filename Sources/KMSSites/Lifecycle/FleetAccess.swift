@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import FortanixAPI
+import KMSAdmin
+import KMSChains
+import KMSFleet
+
+/// The stored sites that a command works on. Without a login, root on a renewer's machine acts as that renewer.
+package final class FleetAccess {
+    package let options: ConnectionOptions
+    /// The sites at the start of the command.
+    package let contents: GroupContents
+    /// Whether the command has only the renewer's permissions.
+    package let actsAsRenewer: Bool
+    private let session: SharedSession
+    private let renewers: [Renewer]
+
+    /// - Parameters:
+    ///   - site: selects the local renewer, if there are several and the command has no credential.
+    ///   - group: does the same.
+    package init(_ options: ConnectionOptions, state: String?, site: String, group: String? = nil) throws {
+        self.options = options
+        renewers = try RenewerFolder.all(in: state).compactMap { try? Renewer($0, options) }
+        do {
+            let own: SharedSession = SharedSession { try options.connect(for: .keys) }
+            contents = try GroupContents(own.get())
+            session = own
+            actsAsRenewer = false
+        } catch let failure as CommandFailure {
+            let isExplicit: Bool = [options.endpoint, options.slot, options.apiKeyFile].contains { $0 != nil }
+            let candidates: [Renewer] = renewers.filter { group == nil || $0.settings.group == group }
+            guard !isExplicit, !candidates.isEmpty, [.unauthenticated, .input].contains(failure.code) else {
+                throw failure
+            }
+            let views: [(session: SharedSession, contents: GroupContents)] = try candidates.map {
+                ($0.session, try GroupContents($0.session.get()))
+            }
+            let matches = views.count == 1 ? views : views.filter { !$0.contents.sites(named: site).isEmpty }
+            guard matches.count == 1, let view = matches.first else { throw failure }
+            session = view.session
+            contents = view.contents
+            actsAsRenewer = true
+        }
+    }
+
+    package func kms() throws -> any KeyManager { try session.get() }
+
+    /// The site with this key or server name.
+    package func findSite(named name: String) throws -> StoredSite? {
+        let found: [StoredSite] = contents.sites(named: name)
+        guard found.count > 1 else { return found.first }
+        throw CommandFailure(
+            .input, "\(name) has several certificates",
+            remedy: "Specify one of their keys instead: \(Output.firstFew(found.map(\.key))).")
+    }
+
+    package func site(named name: String) throws -> StoredSite {
+        if let site = try findSite(named: name) { return site }
+        if let damaged = contents.damaged.first(where: { $0.key == name }) { throw damaged.failure }
+        throw CommandFailure(.notFound, "there is no site \"\(name)\"", remedy: "See `kmsctl site list`.")
+    }
+
+    package func renewer(of site: StoredSite) -> RenewerRecord? { contents.renewer(ofGroup: site.groupID) }
+
+    /// The site's renewer, if that is this machine.
+    package func localRenewer(of site: StoredSite) -> Renewer? {
+        guard site.record?.renewal == .renewer, let record = renewer(of: site) else { return nil }
+        return renewers.first { $0.settings.groupID == site.groupID && $0.settings.account == record.thumbprint }
+    }
+
+    /// The group that this machine renews, if there is exactly one in this KMS.
+    var onlyLocalGroup: String? {
+        let own: [Renewer] = renewers.filter { contents.renewer(ofGroup: $0.settings.groupID) != nil }
+        return own.count == 1 ? own.first?.settings.groupID : nil
+    }
+
+    func chain(of site: StoredSite) throws -> CertificateChain { try ChainStore(file: nil).current(site.key, kms()) }
+
+    /// Stores the site's current chain again with a changed record, and returns whether that differed.
+    @discardableResult
+    func updateRecord(of site: StoredSite, _ change: (inout SiteRecord, CertificateChain) -> Void) throws -> Bool {
+        let current: CertificateChain = try chain(of: site)
+        let old: SiteRecord = current.notes.site ?? SiteRecord(.manual)
+        var record: SiteRecord = old
+        change(&record, current)
+        guard record != old else { return false }
+        var chain: CertificateChain = current
+        chain.notes.site = record
+        let kms: any KeyManager = try kms()
+        let key: Sobject = try kms.version(ofKey: site.key, for: chain) ?? kms.key(site.key)
+        try ChainStore(file: nil).write(chain, name: site.key, key: key, kms)
+        return true
+    }
+
+    /// The CSR for the site's next certificate.
+    func signingRequest(for site: StoredSite) throws -> String {
+        let kms: any KeyManager = try kms()
+        return try kms.signingRequest(
+            for: chain(of: site).siteNames.map { .init(text: $0) }, key: kms.signingKey(site.key))
+    }
+
+    /// The command that stores a certificate from a CA without ACME.
+    package func importCommand(for key: String) throws -> String {
+        "kmsctl cert import \((try kms().certificateName(ofKey: key) ?? key).shellWord) --file FILE --replace"
+    }
+}

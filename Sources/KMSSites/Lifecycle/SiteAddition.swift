@@ -1,0 +1,220 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import FortanixAPI
+import KMSAdmin
+import KMSChains
+import KMSFleet
+import KMSModel
+import OpenSSLCrypto
+
+/// `kmsctl site add`: a key, a placeholder, and then the certificate. A repeat finds each step.
+package struct SiteAddition {
+    package enum Source { case http, dns, csr }
+
+    package struct Options {
+        package var names: [AlternativeName] = []
+        package var group: String?
+        package var key: String?
+        /// The type of a new key.
+        package var material: SobjectRequest = SobjectRequest()
+        /// Nil for the site's earlier one, or for the default.
+        package var source: Source?
+        package var acmeServer: String?
+
+        package init() {}
+    }
+
+    package struct Result {
+        package let key: String
+        package let chain: CertificateChain
+        package let isChanged: Bool
+        /// The CSR for a CA without ACME.
+        package var request: String?
+    }
+
+    private let options: Options
+    private let fleet: FleetAccess
+
+    package init(_ options: Options, _ fleet: FleetAccess) {
+        self.options = options
+        self.fleet = fleet
+    }
+
+    private var first: String { options.names.first?.text ?? "" }
+
+    package func run(_ wait: SiteWait) throws -> Result {
+        let chosenGroup: String? = try options.group.flatMap { try groupID($0) }
+        let existing: StoredSite? = try existingSite(in: chosenGroup)
+        let group: String? = try existing?.groupID ?? chosenGroup ?? defaultGroup()
+        let key: String = existing?.key ?? options.key ?? HostName.keyName(for: first)
+        try checkNames(key: key, group: group, isNew: existing == nil)
+        let record: SiteRecord = try record(for: existing, group: group)
+        let isChanged: Bool = try existing.map { try update($0, to: record) } ?? create(key, group: group, record)
+        let site: StoredSite = StoredSite(
+            key: key, groupID: group, chain: try ChainStore(file: nil).current(key, fleet.kms()), storedAt: nil)
+        guard record.renewal == .renewer else {
+            let request: String? = site.chain.awaitsCertificate ? try fleet.signingRequest(for: site) : nil
+            return Result(key: key, chain: site.chain, isChanged: isChanged, request: request)
+        }
+        let chain: CertificateChain = try wait.certificate(of: site, fleet, ordersIfDue: isChanged) {
+            !$0.isPlaceholder && options.names.notCovered(by: $0.names).isEmpty
+        }
+        return Result(key: key, chain: chain, isChanged: isChanged || chain.der != site.chain.der)
+    }
+
+    private func groupID(_ name: String?) throws -> String? {
+        // The renewer's app may not list groups.
+        fleet.actsAsRenewer
+            ? fleet.onlyLocalGroup ?? fleet.contents.onlyRenewersGroup
+            : try fleet.kms().request(SobjectRequest(), group: name).groupID
+    }
+
+    private func defaultGroup() throws -> String? {
+        try fleet.contents.onlyRenewersGroup ?? fleet.onlyLocalGroup ?? groupID(nil)
+    }
+
+    /// The site of --key, or else the one with the first name.
+    private func existingSite(in group: String?) throws -> StoredSite? {
+        let found: [StoredSite] = fleet.contents.sites.filter { site in
+            (group == nil || site.groupID == group) && (options.key.map { $0 == site.key } ?? site.hasName(first))
+        }
+        guard found.count > 1 else { return found.first }
+        throw CommandFailure(
+            .input, "\(first) has several certificates",
+            remedy: "Select one with --key: \(Output.firstFew(found.map(\.key))).")
+    }
+
+    private func checkNames(key: String, group: String?, isNew: Bool) throws {
+        let own: StoredSite? = fleet.contents.sites.first { $0.key == key }
+        for site in fleet.contents.sites where site.groupID == group && site.key != key {
+            let isTaken: (String) -> Bool = { site.hasName($0) && (isNew || own?.hasName($0) != true) }
+            guard let name = options.names.map(\.text).first(where: isTaken) else { continue }
+            throw CommandFailure(
+                .refused, "\(name) already belongs to the site \(site.title), with the key \"\(site.key)\"",
+                remedy: "Omit that name. To add names to that site, list \(site.title) first, and omit --key.")
+        }
+        if let damaged = fleet.contents.damaged.first(where: { $0.key == key }) { throw damaged.failure }
+        guard isNew, let own else { return }
+        throw CommandFailure(
+            .refused,
+            "the key \"\(key)\" belongs to the site \(own.title)" + (own.groupID == group ? "" : " in another group"),
+            remedy:
+                "For a new site, choose another name with --key. To add names to that site, list \(own.title) first.")
+    }
+
+    private func record(for site: StoredSite?, group: String?) throws -> SiteRecord {
+        var record: SiteRecord = site.map { $0.record ?? SiteRecord(.manual) } ?? SiteRecord(.renewer)
+        guard record.renewal != .server else { throw site?.renewedByServer ?? Self.lackOfRenewer }
+        if options.source == .csr { record.renewal = .manual }
+        if options.source == .http || options.source == .dns || options.acmeServer != nil { record.renewal = .renewer }
+        guard record.renewal == .renewer else {
+            if let site, options.source == nil, site.chain.isPlaceholder || !missingNames(of: site.chain).isEmpty {
+                throw CommandFailure(
+                    .input, "\(site.title) gets its certificates from a CA without ACME",
+                    remedy: "Add --csr FILE. To let the renewer order them, add --challenge http or dns.")
+            }
+            return record
+        }
+        guard let renewer = fleet.contents.renewer(ofGroup: group) else { throw Self.lackOfRenewer }
+        let kept: [AlternativeName] = site?.chain.isPlaceholder == false ? site?.chain.names ?? [] : []
+        let hasWildcard: Bool = (kept + options.names).contains { $0.text.hasPrefix("*") }
+        let hasAddress: Bool = options.names.contains { AlternativeName(address: $0.text) != nil }
+        let prefersDNS: Bool = site == nil ? renewer.usesDNS && !hasAddress : record.needsDNS == true
+        let needsDNS: Bool = options.source.map { $0 == .dns } ?? (hasWildcard || prefersDNS)
+        guard needsDNS || !hasWildcard else {
+            throw CommandFailure(.input, "a wildcard needs a DNS challenge", remedy: "Omit --challenge http.")
+        }
+        if needsDNS, !renewer.usesDNS { throw Renewer.lackOfProvider(group: options.group) }
+        if needsDNS != (record.needsDNS == true) { record.needsDNS = needsDNS }
+        record.acmeServer = options.acmeServer ?? (site == nil ? renewer.acmeServer : record.acmeServer)
+        return record
+    }
+
+    private static var lackOfRenewer: CommandFailure {
+        CommandFailure(
+            .input, "the group has no renewer, so nothing would order the certificate",
+            remedy:
+                "Run `kmsctl renewer setup --group GROUP --acme-email ADDRESS` first. For a CA without ACME, add --csr FILE."
+        )
+    }
+
+    private func missingNames(of chain: CertificateChain) -> [AlternativeName] {
+        options.names.notCovered(by: chain.names)
+    }
+
+    /// The command's names replace those that an earlier one wanted, so that a mistyped name can be withdrawn.
+    private func update(_ site: StoredSite, to new: SiteRecord) throws -> Bool {
+        let key: Sobject = try fleet.kms().signingKey(site.key)
+        if site.chain.isPlaceholder, Set(site.chain.names) != Set(options.names) {
+            try storePlaceholder(for: key, name: site.key, new)
+            return true
+        }
+        if let wanted = site.record?.wantedNames, case let given = Set((site.chain.names + options.names).map(\.text)),
+            case let dropped = wanted.filter({ !given.contains($0) }), !dropped.isEmpty
+        {
+            Output.note("the site no longer waits for \(Output.firstFew(dropped))")
+        }
+        if new.renewal == .manual, site.record?.renewal == .renewer {
+            Output.note("the renewer no longer renews \(site.title). To undo that, use --challenge instead of --csr")
+        }
+        return try fleet.updateRecord(of: site) { record, chain in
+            record = new
+            let missing: [AlternativeName] = missingNames(of: chain)
+            record.wantedNames = missing.isEmpty ? nil : (chain.names + missing).map(\.text)
+        }
+    }
+
+    private func create(_ name: String, group: String?, _ record: SiteRecord) throws -> Bool {
+        let kms: any KeyManager = try fleet.kms()
+        guard let certificateName = kms.certificateName(ofKey: name) else {
+            throw CommandFailure(
+                .refused, "kmsctl stores no certificates in this KMS",
+                remedy: "Use `kmsctl key generate` and `kmsctl cert renew --chain-file`.")
+        }
+        if certificateName != name, try kms.existing(certificateName) != nil {
+            throw CommandFailure(
+                .refused, "the object \"\(certificateName)\" exists, as after `kmsctl site remove`",
+                remedy: "Choose another name with --key, or get the site back with `kmsctl key restore --all-versions`."
+            )
+        }
+        if let old = try kms.existing(name) {
+            // A server file can import a key under any name.
+            guard old.groupID == group, old.origin != .external || options.key != nil else {
+                throw CommandFailure(
+                    .refused, "the key \"\(name)\" exists, and was imported or is in another group",
+                    remedy: "Choose another name with --key. To use an imported key, name it with --key.")
+            }
+        } else {
+            var request: SobjectRequest = options.material
+            request.name = name
+            request.groupID = group
+            request.keyOps = kms.siteKeyOperations
+            _ = try kms.generate(request)
+        }
+        try storePlaceholder(for: kms.signingKey(name), name: name, record)
+        return true
+    }
+
+    private func storePlaceholder(for key: Sobject, name: String, _ record: SiteRecord) throws {
+        var chain: CertificateChain = try .placeholder(
+            for: key.publicKeyInfo ?? [], names: options.names, rules: CertificateRules())
+        chain.notes.site = record
+        chain.notes.site?.wantedNames = nil
+        try ChainStore(file: nil).write(chain, name: name, key: key, fleet.kms())
+    }
+}
+
+extension StoredSite {
+    /// Whether its certificate has the name, or will have it.
+    fileprivate func hasName(_ name: String) -> Bool {
+        chain.names.contains { $0.text == name } || record?.wantedNames?.contains(name) == true
+    }
+
+    var renewedByServer: CommandFailure {
+        CommandFailure(
+            .refused, "the web server \(record?.adoptedBy ?? "that adopted it") renews \(title) by itself",
+            remedy:
+                "Hand it over first: run `kmsctl renewer setup`, `kmsctl server add` for that server, and there `kmsctl nginx adopt` with the new file."
+        )
+    }
+}

@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import Glibc
+import KMSAdmin
+import KMSChains
+import KMSFleet
+import KMSSupport
+
+/// How a `site` command waits for other machines, and gets a certificate from the renewer.
+package struct SiteWait {
+    private let seconds: Int64
+    /// Whether the command goes on without the web servers, and without the pause after failed orders.
+    let isForced: Bool
+
+    package init(seconds: Int64, isForced: Bool) {
+        self.seconds = seconds
+        self.isForced = isForced
+    }
+
+    /// Polls until `pending` returns nil, and prints each new text. Returns the last one if the time is over.
+    func until(_ pending: () throws -> String?) throws -> String? {
+        let deadline: Deadline = Deadline(milliseconds: Int(min(seconds, 7 * 86_400)) * 1_000)
+        var shown: String?
+        var pause: Int = 250
+        while let text = try pending() {
+            if deadline.isOver { return text }
+            if text != shown { Output.note("waiting \(text)") }
+            shown = text
+            usleep(UInt32(min(pause, deadline.remaining) * 1_000))
+            pause = min(pause + pause / 4, 5_000)
+        }
+        return nil
+    }
+
+    /// Returns once the site has a certificate for all its names that satisfies `isDone`.
+    ///
+    /// - Parameter ordersIfDue: whether a renewer on this machine checks the site in any case.
+    func certificate(
+        of site: StoredSite, _ fleet: FleetAccess, ordersIfDue: Bool = false,
+        isDone: (CertificateChain) -> Bool
+    ) throws -> CertificateChain {
+        var chain: CertificateChain = try fleet.chain(of: site)
+        guard let renewer = fleet.localRenewer(of: site) else {
+            let host: String = fleet.renewer(of: site)?.host ?? "the renewer's machine"
+            let late: String? = try until {
+                chain = try fleet.chain(of: site)
+                if isDone(chain) { return nil }
+                let problem: String? = try fleet.kms().fleet(ofGroup: site.groupID)?.sites.first { $0.key == site.key }?
+                    .problem
+                return "for the renewer on \(host), which runs every five minutes" + (problem.map { " (\($0))" } ?? "")
+            }
+            if let late { throw timeout(late, remedy: "To order now, run `kmsctl renewer run` there.") }
+            return chain
+        }
+        guard !isDone(chain) || ordersIfDue else { return chain }
+        if !isForced, chain.notes.site?.usesHTTPChallenge == true {
+            let late: String? = try until {
+                let servers: [String] = try renewer.servers().unready(
+                    for: chain.siteNames, after: chain, thumbprint: renewer.settings.account)
+                guard !servers.isEmpty else { return nil }
+                return
+                    "for \(Output.firstFew(servers)) to answer the CA's challenges; `kmsctl nginx sync` there does it now"
+            }
+            if let late { throw timeout(late, remedy: "To order without these servers, add --force.") }
+        }
+        var options: Renewal.Options = Renewal.Options()
+        options.names = chain.siteNames.map { .init(text: $0) }
+        // After a rollback, a key that has had a certificate is not due.
+        options.isForced = try (isForced || chain.notes.isRestored == true) && !isDone(fleet.chain(of: site))
+        try renewer.withRenewal(ofKey: site.key, options) { _ = try $0.run() }
+        chain = try fleet.chain(of: site)
+        guard isDone(chain) else {
+            throw CommandFailure(
+                .temporary, "another command has changed \(site.title) meanwhile", remedy: "Run this command again.")
+        }
+        return chain
+    }
+
+    private func timeout(_ what: String, remedy: String) -> CommandFailure {
+        CommandFailure(
+            .temporary, "no certificate was stored yet: timed out waiting \(what)",
+            remedy: "The renewer finishes this later, and so does a repeat of this command. \(remedy)")
+    }
+}

@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import KMSAdmin
+import KMSChains
+import KMSFleet
+
+/// A group's web servers, as they last reported.
+struct GroupServers {
+    private var servers: [FleetTable.Server] = []
+
+    init() {}
+
+    init(ofGroup id: String?, _ kms: any KeyManager) throws {
+        servers = try kms.fleet(ofGroup: id)?.servers.filter { $0.role == .server } ?? []
+    }
+
+    private var live: [FleetTable.Server] { servers.filter { $0.last_report != nil && !$0.is_silent } }
+
+    /// The servers that have never reported, such as those that are not adopted.
+    var unknown: [String] { servers.filter { $0.last_report == nil }.map(\.name) }
+
+    /// The live servers that would fail an HTTP challenge for one of these names.
+    func unready(for names: [String], after chain: CertificateChain?, thumbprint: String) -> [String] {
+        let served: Set<String> = Set(chain?.isPlaceholder == false ? chain?.names.map(\.text) ?? [] : [])
+        let new: [String] = names.filter { !served.contains($0) }
+        return live.filter { server in
+            guard let challenges = server.challenges else { return !new.isEmpty }
+            return challenges.thumbprint != thumbprint || !Set(challenges.newNames).isSuperset(of: new)
+        }.map(\.name).unique
+    }
+
+    /// The likely causes of a failed HTTP challenge.
+    func challengeRemedy(for names: [String], after chain: CertificateChain?, thumbprint: String) -> String {
+        let outdated: [String] = live.filter { $0.challenges == nil }.map(\.name)
+        let groups: [(cause: String, servers: [String])] = [
+            ("Not adopted", unknown),
+            ("Not synced", (unready(for: names, after: chain, thumbprint: thumbprint) + outdated).unique),
+            ("No recent report", servers.filter { $0.is_silent && $0.last_report != nil }.map(\.name).unique),
+        ]
+        return "The names must lead to this group's web servers, and every server behind the load balancer must answer:"
+            + " run `kmsctl nginx adopt` on one that is not adopted, and `kmsctl nginx sync` on the others."
+            + groups.filter { !$0.servers.isEmpty }.map { " \($0.cause): \(Output.firstFew($0.servers))." }.joined()
+    }
+}

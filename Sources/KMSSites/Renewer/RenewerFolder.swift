@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import FoundationEssentials
+import Glibc
+import KMSAdmin
+import KMSSupport
+
+/// What `renewer setup` saves for one group.
+package struct RenewerSettings: Codable, Equatable {
+    package var group: String
+    package var groupID: String
+    var connection: SavedConnection
+    var email: String
+    package var acmeServer: String
+    var httpPort: UInt16
+    var legoOptions: [String]
+    /// The variables with which the setup reached the CA and the KMS.
+    var variables: [String: String]
+    /// The thumbprint of the ACME account.
+    package var account: String
+    /// The accounts that it has replaced, the newest first. They only revoke their certificates.
+    var formerAccounts: [String]
+}
+
+/// One group's directory on the renewer's machine. It has the settings, the API key, the accounts and the renewals' state.
+package struct RenewerFolder {
+    package let path: String
+
+    package static var defaultDirectory: String { "/var/lib/kms-renewer" }
+    private static var prefix: String { "group-" }
+
+    private var settingsFile: String { path + "/renewer.json" }
+    private var keyFile: String { path + "/api-key" }
+    /// lego writes its HTTP challenges here. Nothing serves them, because the web servers compute the same text.
+    var webroot: String { path + "/webroot" }
+
+    private init(path: String) { self.path = path }
+
+    /// The group's folder, which need not exist.
+    init(group: String, id: String?, state: String?) throws {
+        let name: String = "\(Self.prefix)\(HostName.keyName(for: group))-\(try RenewalState.digest([group]).prefix(8))"
+        let renamed: RenewerFolder? = try Self.all(in: state).first { id != nil && (try? $0.settings())?.groupID == id }
+        path = renamed?.path ?? Self.directory(state) + "/" + name
+    }
+
+    static func directory(_ state: String?) -> String { Target.absolute(state ?? defaultDirectory) }
+
+    /// The folders of all groups that are set up. There are none for a user who cannot read them.
+    package static func all(in state: String?) throws -> [RenewerFolder] {
+        let directory: String = directory(state)
+        return ((try? GivenFile.names(inFolder: directory)) ?? []).sorted().filter { $0.hasPrefix(prefix) }
+            .map { RenewerFolder(path: "\(directory)/\($0)") }.filter(\.isSetUp)
+    }
+
+    var isSetUp: Bool { Path.isTaken(settingsFile) }
+
+    package func settings() throws -> RenewerSettings {
+        let bytes: [UInt8] = try InputFile.text(settingsFile, what: "the renewer's settings")
+        guard let settings = try? JSONDecoder().decode(RenewerSettings.self, from: Data(bytes)) else {
+            throw CommandFailure(
+                .input, "\(settingsFile) is damaged", remedy: "Run `kmsctl renewer setup` again, with all its options.")
+        }
+        return settings
+    }
+
+    /// Returns whether they were different.
+    func save(_ new: RenewerSettings) throws -> Bool {
+        guard new != (try? settings()) else { return false }
+        let encoder: JSONEncoder = JSONEncoder()
+        encoder.outputFormatting = [.sortedKeys, .prettyPrinted, .withoutEscapingSlashes]
+        try PrivateFile.replace(settingsFile, with: Array(encoder.encode(new)) + "\n".utf8, mode: 0o600)
+        return true
+    }
+
+    func apiKey() throws -> Secret {
+        do {
+            return try APIKey.file(keyFile)
+        } catch var failure as CommandFailure {
+            failure.remedy = "Run `kmsctl renewer setup` again."
+            throw failure
+        }
+    }
+
+    /// Returns whether it was different.
+    func save(apiKey new: Secret) throws -> Bool {
+        guard new != (try? apiKey()) else { return false }
+        var bytes: [UInt8] = new.withBytes { Array($0) }
+        defer { bytes.withUnsafeMutableBytes { Secret.wipe($0) } }
+        try PrivateFile.replace(keyFile, with: bytes, mode: 0o600)
+        return true
+    }
+
+    /// Whether the account's key is here, and intact.
+    func hasAccount(_ thumbprint: String) -> Bool {
+        (try? ACMEAccount(keyFile: LegoAccounts(state: path).importedKey(thumbprint)))?.id == thumbprint
+    }
+
+    /// Renewals take the same lock.
+    func whileLocked<Value>(_ body: () throws -> Value) throws -> Value {
+        try PrivateFile.makeFolder(of: webroot + "/.")
+        return try DirectoryLock.holding(path, isInherited: false, body)
+    }
+
+    /// Deletes only what kmsctl has created.
+    func remove() throws {
+        let own: [String] = [keyFile, path + "/accounts", path + "/kmsctl-renew", webroot, settingsFile]
+        try whileLocked {
+            for file in own + [path + "/.kmsctl.lock"] where Path.isTaken(file) {
+                guard (try? FileManager.default.removeItem(atPath: file)) != nil else {
+                    throw PrivateFile.failure(file)
+                }
+            }
+        }
+        rmdir(path)
+    }
+}

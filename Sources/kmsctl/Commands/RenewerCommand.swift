@@ -1,0 +1,163 @@
+// SPDX-License-Identifier: Apache-2.0
+import ArgumentParser
+import CommandSupport
+import KMSAdmin
+import KMSSites
+import KMSSupport
+
+struct RenewerStateOption: ParsableArguments {
+    @Option(
+        help: ArgumentHelp(
+            "Directory of this machine's renewers. Default: \(RenewerFolder.defaultDirectory).", valueName: "directory")
+    )
+    var state: String?
+
+    func validate() throws {
+        guard state != "" else { throw ValidationError("The --state path is empty.") }
+    }
+}
+
+struct RenewerCommand: ParsableCommand {
+    static var configuration: CommandConfiguration {
+        CommandConfiguration(
+            commandName: "renewer", abstract: "Let one machine renew the certificates of a group's sites.",
+            subcommands: [Setup.self, RenewerRunCommand.self, Remove.self])
+    }
+
+    struct Setup: ParsableCommand {
+        static var configuration: CommandConfiguration {
+            CommandConfiguration(
+                abstract: "Make this machine the renewer of a group.",
+                discussion: """
+                    Run it as root, and logged in as an administrator. It creates the group if necessary, an app, an \
+                    ACME account, and one timer for all present and future sites. It accepts the CA's terms of \
+                    service. A repeat updates the options that it names, and keeps the others. For example:
+
+                      kmsctl renewer setup --group web --acme-email admin@example.com
+                    """)
+        }
+
+        @OptionGroup var options: ConnectionOptions
+        @Option(help: ArgumentHelp("Group of the web servers.", valueName: "name"), transform: ObjectName.parse)
+        var group: String
+        @Option(help: ArgumentHelp("Contact of the ACME account. Required the first time.", valueName: "address"))
+        var acmeEmail: String?
+        @Option(
+            help: ArgumentHelp(
+                "ACME directory for new sites, and for those whose CA is unknown. Default: Let's Encrypt.",
+                valueName: "url"))
+        var acmeServer: String?
+        @Option(
+            help: ArgumentHelp(
+                "The web servers' port at which the CA's HTTP challenges arrive. Default: 80.", valueName: "port"))
+        var httpPort: UInt16?
+        @OptionGroup var directory: RenewerStateOption
+        @Flag(help: "Do not enable the systemd timer. Run `kmsctl renewer run` from cron instead.")
+        var noTimer: Bool = false
+        @Flag(
+            help: "Take the group from another machine. Its API key ends, and the web servers follow the new account.")
+        var replace: Bool = false
+        @Flag(help: "Replace the ACME account and the API key, as after a break-in.")
+        var newAccount: Bool = false
+        @Argument(
+            parsing: .postTerminator,
+            help: "Further options for lego, such as --dns PROVIDER. A final -- removes the earlier ones.")
+        var legoOptions: [String] = []
+
+        private struct Result: Encodable {
+            let group: String
+            let app: String
+            let thumbprint: String
+            let acme_server: String
+            let group_created: Bool
+        }
+
+        func validate() throws {
+            let own: [String] = ["--group", "--http-port", "--replace", "--new-account", "--json"]
+            try ACMEArguments.validate(email: acmeEmail, server: acmeServer, lego: legoOptions, own: own)
+            guard try !LegoOptions(legoOptions).servesChallenge else {
+                throw ValidationError("Omit lego's --http and --tls options: the web servers answer HTTP challenges.")
+            }
+            if httpPort == 0 { throw ValidationError("--http-port must be from 1 to 65535.") }
+        }
+
+        func run() throws {
+            Environment.disableCoreDumps()
+            var settings: RenewerSetup.Options = RenewerSetup.Options()
+            settings.email = acmeEmail
+            settings.acmeServer = acmeServer
+            settings.httpPort = httpPort
+            settings.legoOptions = Environment.arguments.contains("--") ? legoOptions : nil
+            settings.usesTimer = !noTimer
+            settings.replaces = replace
+            settings.needsNewAccount = newAccount
+            let client: AdminClient = try AdminClient.connect(options)
+            defer { client.close() }
+            let done: RenewerSetup.Result = try RenewerSetup(group: group, state: directory.state, client, options)
+                .run(settings)
+            let result: Result = Result(
+                group: done.settings.group, app: done.app, thumbprint: done.settings.account,
+                acme_server: done.settings.acmeServer, group_created: done.hasNewGroup)
+            try Output.show(result, changed: done.isChanged, asJSON: options.json) { lines(for: done).printableText }
+        }
+
+        private func lines(for done: RenewerSetup.Result) -> [String] {
+            let group: String = done.settings.group
+            guard done.isChanged else {
+                return ["This machine is the renewer of the group \(group); nothing was changed."]
+            }
+            var lines: [String] = done.hasNewGroup ? ["Created the group \(group)."] : []
+            lines.append(
+                "This machine renews the sites of the group \(group). New ones use \(done.settings.acmeServer).")
+            lines.append(
+                noTimer
+                    ? "Run `\(RenewerTimer.command(state: directory.state))` every five minutes."
+                    : "\(RenewerTimer.name) checks them every five minutes.")
+            lines.append(
+                done.replacesAccount
+                    ? "The old API key has ended. Each web server follows the new ACME account at its next sync."
+                    : "To add a web server, run: kmsctl server add NAME --group \(group.shellWord)")
+            return lines
+        }
+    }
+
+    struct Remove: ParsableCommand {
+        static var configuration: CommandConfiguration {
+            CommandConfiguration(
+                abstract: "Delete a group's renewer: its app, its record, and its files on this machine.")
+        }
+
+        @OptionGroup var options: ConnectionOptions
+        @Option(help: ArgumentHelp("Group of the web servers.", valueName: "name"), transform: ObjectName.parse)
+        var group: String
+        @OptionGroup var directory: RenewerStateOption
+        @OptionGroup var deletion: DeletionOptions
+
+        private struct Result: Encodable {
+            let group: String
+            let unrenewed_sites: [String]
+        }
+
+        func run() throws {
+            let client: AdminClient = try AdminClient.connect(options)
+            defer { client.close() }
+            let setup: RenewerSetup = try RenewerSetup(group: group, state: directory.state, client, options)
+            let exists: Bool = setup.exists
+            let host: String? = setup.otherHost
+            let sites: [String] = try setup.dependentSites()
+            if exists {
+                let notice: String? = sites.isEmpty ? nil : "nothing will renew \(Output.firstFew(sites))"
+                let thing: Deletion = Deletion(
+                    kind: "the renewer of", id: host ?? "this machine", name: group, path: "", idKey: "", notice: notice
+                )
+                try deletion.confirm([thing], when: "", options)
+                try setup.remove()
+            }
+            try Output.show(Result(group: group, unrenewed_sites: sites), changed: exists, asJSON: options.json) {
+                guard exists else { return Output.printable("The group \(group) has no renewer; nothing was changed.") }
+                let rest: String? = host.map { " Run this command on \($0) too, to delete its files and its timer." }
+                return Output.printable("Removed the renewer of the group \(group)." + (rest ?? ""))
+            }
+        }
+    }
+}

@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: Apache-2.0
+import ArgumentParser
+import CommandSupport
+import FortanixAPI
+import KMSAdmin
+import KMSChains
+import KMSFleet
+import KMSModel
+import KMSSites
+import OpenSSLCrypto
+
+struct SiteAdd: ParsableCommand {
+    static var configuration: CommandConfiguration {
+        CommandConfiguration(
+            commandName: "add", abstract: "Generate a site's key in the KMS, and get its certificate.",
+            discussion: """
+                On the renewer's machine, kmsctl orders the certificate itself. Elsewhere it waits for the renewer. \
+                If the first name belongs to a site, the others are added to it. For example:
+
+                  kmsctl site add shop.example.com www.shop.example.com
+                """)
+    }
+
+    enum Challenge: String, WordArgument { case http, dns }
+
+    enum KeyType: String, WordArgument {
+        case p256 = "P-256"
+        case p384 = "P-384"
+        case rsa2048 = "RSA-2048"
+        case rsa3072 = "RSA-3072"
+        case rsa4096 = "RSA-4096"
+
+        var material: SobjectRequest {
+            var request: SobjectRequest = SobjectRequest()
+            request.objType = self == .p256 || self == .p384 ? .ec : .rsa
+            switch self {
+            case .p256: request.ellipticCurve = .nistP256
+            case .p384: request.ellipticCurve = .nistP384
+            case .rsa2048: request.keySize = 2_048
+            case .rsa3072: request.keySize = 3_072
+            case .rsa4096: request.keySize = 4_096
+            }
+            return request
+        }
+    }
+
+    @OptionGroup var options: ConnectionOptions
+    @Argument(help: ArgumentHelp("DNS names, wildcards or IP addresses.", valueName: "name"), transform: Self.parse)
+    var names: [AlternativeName]
+    @Option(help: ArgumentHelp("Group of the web servers. Default: the only one with a renewer.", valueName: "name"))
+    var group: String?
+    @Option(
+        help: ArgumentHelp(
+            "Name of the key and of its file. Default: the first name, as in www-example-com.", valueName: "name"))
+    var key: String?
+    @Option(help: ArgumentHelp("Type of a new key.", valueName: "type"))
+    var keyType: KeyType = .p256
+    @Option(help: "ACME challenge. Default: dns for a wildcard or if the renewer has a DNS provider, and else http.")
+    var challenge: Challenge?
+    @Option(help: ArgumentHelp("ACME directory of this site. Default: the renewer's.", valueName: "url"))
+    var acmeServer: String?
+    @OptionGroup var order: SiteOrderOptions
+
+    private struct Result: Encodable {
+        let key: String
+        let names: [String]
+        let file: String
+        let serial: String?
+        let not_after: String?
+        let csr: String?
+    }
+
+    private static func parse(_ text: String) throws -> AlternativeName {
+        guard !text.contains(",") else { throw ValidationError("Separate the names with spaces.") }
+        return try DomainOptions.parse(text)
+    }
+
+    func validate() throws {
+        try ACMEArguments.validate(email: nil, server: acmeServer, lego: [], own: [])
+        if order.csr != nil, challenge != nil || acmeServer != nil {
+            throw ValidationError("--csr is for a CA without ACME, so omit --challenge and --acme-server.")
+        }
+        if let key, HostName.keyName(for: key) != key {
+            throw ValidationError("--key takes up to 48 lowercase letters, digits and single hyphens, as in shop-2.")
+        }
+    }
+
+    func run() throws {
+        try order.checkPlace()
+        var settings: SiteAddition.Options = SiteAddition.Options()
+        settings.names = names.unique
+        settings.group = group
+        settings.key = key
+        settings.material = keyType.material
+        settings.source = order.csr == nil ? challenge.map { $0 == .dns ? .dns : .http } : .csr
+        settings.acmeServer = acmeServer
+        let fleet: FleetAccess = try FleetAccess(
+            options, state: order.directory.state, site: key ?? names.first?.text ?? "", group: group)
+        let done: SiteAddition.Result = try SiteAddition(settings, fleet).run(order.siteWait)
+        let chain: CertificateChain? = done.chain.isPlaceholder ? nil : done.chain
+        let file: String = "/etc/nginx/kms/\(done.key).pem"
+        let state: String = done.isChanged ? "has" : "already has"
+        var lines: [String] =
+            try done.request.map { try order.write($0, forKey: done.key, fleet) }
+            ?? ["\(done.chain.names.text) \(state) a certificate: \(done.chain.summary)."]
+        lines += [
+            "Use these lines in its server block:", "  ssl_certificate     \(file);", "  ssl_certificate_key \(file);",
+            "The next sync on each server writes that file and reloads NGINX. `kmsctl nginx sync` does it now.",
+        ]
+        let result: Result = Result(
+            key: done.key, names: done.chain.siteNames, file: file, serial: chain?.serial,
+            not_after: chain.map { Timestamp(seconds: $0.expiry).rfc3339 }, csr: done.request == nil ? nil : order.csr)
+        try Output.show(result, changed: done.isChanged, asJSON: options.json) { lines.printableText }
+    }
+}

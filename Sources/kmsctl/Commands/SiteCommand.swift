@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+import ArgumentParser
+import CommandSupport
+import KMSSites
+
+struct SiteCommand: ParsableCommand {
+    static var configuration: CommandConfiguration {
+        CommandConfiguration(
+            commandName: "site", abstract: "Manage the sites that the KMS holds for a group of web servers.",
+            subcommands: [SiteAdd.self, SiteRotate.self, SiteRemove.self])
+    }
+}
+
+/// The options of a command that gets a certificate for a site.
+struct SiteOrderOptions: ParsableArguments {
+    @Option(help: ArgumentHelp("For a CA without ACME: write the CSR to this file.", valueName: "file"))
+    var csr: String?
+    @Option(
+        help: ArgumentHelp(
+            "How long to wait for the web servers, or for a renewer on another machine. Default: 15m.",
+            valueName: "duration"))
+    var wait: DurationOption?
+    @Flag(help: "Do not wait for the web servers, or after failed orders.")
+    var force: Bool = false
+    @OptionGroup var directory: RenewerStateOption
+
+    var siteWait: SiteWait { SiteWait(seconds: wait?.seconds ?? 900, isForced: force) }
+
+    func validate() throws { try PrivateFile.validate(csr, option: "--csr") }
+
+    /// Fails before anything changes if the CSR could not be written.
+    func checkPlace() throws {
+        guard let csr else { return }
+        try PrivateFile.checkPlace(csr)
+        try PrivateFile.checkContent(of: csr, isOnly: "a CSR", labels: ["CERTIFICATE REQUEST"])
+    }
+
+    /// Writes the CSR, and returns the sentences that say what comes next.
+    func write(_ request: String, forKey key: String, _ fleet: FleetAccess) throws -> [String] {
+        guard let csr else { return [] }
+        try PrivateFile.write(Array(request.utf8), to: csr, mode: 0o644)
+        return [
+            "Wrote the CSR to \(csr). Store the CA's certificate, with its intermediates, by this command:",
+            "  " + (try fleet.importCommand(for: key)),
+        ]
+    }
+}
+
+extension [String] {
+    /// These lines as one text without control characters.
+    var printableText: String { map { Output.printable($0) }.joined(separator: "\n") }
+}

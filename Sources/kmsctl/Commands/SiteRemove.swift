@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+import ArgumentParser
+import CommandSupport
+import FortanixAPI
+import KMSAdmin
+import KMSChains
+import KMSFleet
+import KMSSites
+
+struct SiteRemove: ParsableCommand {
+    static var configuration: CommandConfiguration {
+        CommandConfiguration(
+            commandName: "remove", abstract: "Delete a site's keys and certificates from the KMS.",
+            discussion:
+                "Remove its server block first. kmsd disables the objects now, and deletes them after seven days. Other KMSs delete them immediately."
+        )
+    }
+
+    @OptionGroup var options: ConnectionOptions
+    @Argument(help: "Server name or key of the site.")
+    var name: String
+    @Flag(help: "Remove it although web servers report that they use it.")
+    var force: Bool = false
+    @OptionGroup var deletion: DeletionOptions
+
+    private struct Result: Encodable {
+        let name: String
+        var key: String?
+        var objects: [String] = []
+        var recoverable: Bool?
+    }
+
+    private static var delay: Int64 { 7 * 86_400 }
+
+    func run() throws {
+        let fleet: FleetAccess = try FleetAccess(options, state: nil, site: name)
+        guard !fleet.actsAsRenewer else { throw CommandFailure.notLoggedIn("only an administrator can remove a site") }
+        let kms: any KeyManager = try fleet.kms()
+        let damaged: String? = fleet.contents.damaged.first { $0.key == name }?.key
+        guard let key = try fleet.findSite(named: name)?.key ?? damaged ?? keyOfLeftoverChain(kms) else {
+            return try Output.show(Result(name: name), changed: false, asJSON: options.json) {
+                Output.printable("There is no site \(name); nothing was changed.")
+            }
+        }
+        try checkUnused(key, kms)
+        let isRecoverable: Bool = try (kms as? AdminClient)?.isKmsd() == true
+        let change: KeyChange = isRecoverable ? .scheduleDeletion(seconds: Self.delay) : .delete
+        // The chain is last, so that a repeat finds an interrupted removal.
+        let names: [String] = [key, kms.certificateName(ofKey: key) ?? key].unique
+        let present: [String] = try names.filter { try kms.existing($0).map { $0.scheduledDeletion == nil } ?? false }
+        let plans: [KeyChangePlan] = try kms.plans(for: change, keys: present, allVersions: true)
+        let count: Int = plans.flatMap(\.targets).count
+        try deletion.confirm(
+            [Deletion(kind: "the site", id: "\(count) objects", name: name, path: "", idKey: "")],
+            when: isRecoverable ? " in 7 days, and disable it now" : " for ever", options)
+        var result: Result = Result(name: name, key: key, recoverable: isRecoverable)
+        for plan in plans {
+            let done: KeyChangeResult = try fleet.kms().apply(change, following: plan)
+            if let failure = done.failed.first?.failure { throw failure }
+            result.objects += done.changed.map(\.target.id)
+        }
+        try Output.show(result, changed: true, asJSON: options.json) {
+            let undo: [String] = names.map { "  kmsctl key restore \($0.shellWord) --all-versions" }
+            let rest: [String] =
+                isRecoverable ? ["kmsd deletes them in 7 days. Until then, this undoes it:"] + undo : []
+            return (["Removed the keys and certificates of \(name). No certificate was revoked."] + rest)
+                .printableText
+        }
+    }
+
+    /// The key of a removal that was interrupted before it reached the chain.
+    private func keyOfLeftoverChain(_ kms: any KeyManager) throws -> String? {
+        try [name, HostName.keyName(for: name)].first { key in
+            try kms.existing(key) == nil && kms.chain(ofKey: key)?.notes.site != nil
+        }
+    }
+
+    private func checkUnused(_ key: String, _ kms: any KeyManager) throws {
+        guard let servings = try kms.servings(ofKey: key) else {
+            return Output.note("this KMS does not know which servers use the site; their handshakes would fail")
+        }
+        let users: [String] = servings.filter(\.site.isInUse).map(\.server).unique
+        guard !users.isEmpty else { return }
+        guard !force else { return Output.note("handshakes for \(name) will fail on \(Output.firstFew(users))") }
+        throw CommandFailure(
+            .refused, "these servers still use \(name): \(Output.firstFew(users))",
+            remedy: "Remove its server block there, and run `kmsctl nginx sync`. To remove it anyway, add --force.")
+    }
+}

@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+import ArgumentParser
+import CommandSupport
+import KMSAdmin
+import KMSChains
+import KMSClient
+import KMSFleet
+import KMSModel
+import KMSSites
+import OpenSSLCrypto
+
+struct SiteRotate: ParsableCommand {
+    static var configuration: CommandConfiguration {
+        CommandConfiguration(
+            commandName: "rotate", abstract: "Give a site a new key and certificate.",
+            discussion: """
+                The old key signs until 30 days after its certificate expires. With --compromised, kmsctl instead waits \
+                until the web servers report the new certificate, and then revokes all earlier versions of the key \
+                and their certificates. Run that on the renewer's machine. A repeat resumes it.
+                """)
+    }
+
+    @OptionGroup var options: ConnectionOptions
+    @Argument(help: "Server name or key of the site.")
+    var name: String
+    @Flag(help: "Also revoke the old keys and certificates.")
+    var compromised: Bool = false
+    @Flag(help: "With --compromised, start anew, because the replacement key is compromised too.")
+    var again: Bool = false
+    @Flag(name: .shortAndLong, help: "Revoke without confirmation. Required if standard input is not a terminal.")
+    var yes: Bool = false
+    @OptionGroup var order: SiteOrderOptions
+
+    private struct Result: Encodable {
+        let key: String
+        let serial: String
+        let not_after: String
+        let csr: String?
+        let revoked_serials: [String]
+        let revoked_keys: [String]
+    }
+
+    func validate() throws {
+        if again, !compromised { throw ValidationError("--again needs --compromised.") }
+        if compromised, !yes { try Confirmation(verb: "revoke").requireTerminal() }
+    }
+
+    func run() throws {
+        try order.checkPlace()
+        let fleet: FleetAccess = try FleetAccess(options, state: order.directory.state, site: name)
+        let site: StoredSite = try fleet.site(named: name)
+        let rotation: SiteRotation = try SiteRotation(site, fleet, order.siteWait)
+        let resumes: Bool = try compromised && !again && rotation.resumesCompromise()
+        try check(site, rotation, fleet, resumes: resumes)
+        if compromised, !yes {
+            try Confirmation(verb: "revoke").ask(
+                "\(resumes ? "Continue to replace" : "Replace") the key of \(site.title), and revoke its earlier keys and certificates?"
+            )
+        }
+        let request: String? = try compromised ? rotation.replaceCompromised(resumes: resumes) : rotation.rotate()
+        let lines: [String] =
+            try request.map { try order.write($0, forKey: site.key, fleet) } ?? summary(site, rotation)
+        if compromised, request != nil {
+            lines.forEach(Output.note)
+            throw CommandFailure(
+                .temporary, "nothing was revoked yet, because the new key of \(site.title) has no certificate",
+                remedy:
+                    "Store one for the CSR of --csr with `\(try fleet.importCommand(for: site.key))`, and repeat this command."
+            )
+        }
+        if compromised, let fallback = (try? options.target(for: .keys))?.slot.fallback {
+            Output.note("the fallback \"\(fallback)\" has its own copy of the old key; stop it there, with --slot")
+        }
+        let result: Result = Result(
+            key: site.key, serial: rotation.chain.serial, not_after: Timestamp(seconds: rotation.chain.expiry).rfc3339,
+            csr: request == nil ? nil : order.csr, revoked_serials: rotation.revokedSerials,
+            revoked_keys: rotation.revokedKeys)
+        try Output.show(result, changed: rotation.isChanged, asJSON: options.json) { lines.printableText }
+    }
+
+    private func check(_ site: StoredSite, _ rotation: SiteRotation, _ fleet: FleetAccess, resumes: Bool) throws {
+        if rotation.isManual, order.csr == nil, !resumes {
+            throw CommandFailure(
+                .input, "\(site.title) gets its certificates from a CA without ACME", remedy: "Add --csr FILE.")
+        }
+        if !rotation.isManual, order.csr != nil {
+            throw CommandFailure(.input, "the renewer orders the certificates of \(site.title)", remedy: "Omit --csr.")
+        }
+        guard compromised, !rotation.isManual, fleet.localRenewer(of: site) == nil else { return }
+        throw CommandFailure(
+            .input, "this machine lacks the ACME account that revokes the certificates of \(site.title)",
+            remedy: "Run this command as root on the renewer, \(fleet.renewer(of: site)?.host ?? "").")
+    }
+
+    private func summary(_ site: StoredSite, _ rotation: SiteRotation) -> [String] {
+        guard rotation.isChanged || !compromised else {
+            return [
+                "The compromised key of \(site.title) is already replaced and revoked; nothing was changed.",
+                "If the current key is compromised too, add --again.",
+            ]
+        }
+        let new: String = "\(site.title) has a new key and certificate: \(rotation.chain.summary)."
+        guard compromised else { return [new, "Each server installs them at its next sync."] }
+        return [new, "All earlier versions of the key are revoked as compromised."]
+            + rotation.revokedSerials.map { "The CA has confirmed the revocation of serial \($0)." }
+            + [
+                "The KMS knows only the certificates that it has stored. Look for others in Certificate Transparency logs."
+            ]
+    }
+}
