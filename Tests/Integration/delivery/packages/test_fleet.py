@@ -188,7 +188,7 @@ def test_a_bought_certificate_and_a_rollback(center):
         center.kms.machine.write("/root/shop.crt", pem(ca.issue(name, holder, NOW - DAY / 24 * hours, NOW + 200 * DAY)))
         center.kms.shell(step("kmsctl cert import --site", name))
         served.append(wait_for_all(center, name, served[-1], client))
-    center.kms.shell(step("kmsctl cert rollback --site", name) + " --yes")
+    center.kms.shell(step("kmsctl cert rollback --site", name))
     assert wait_for_all(center, name, served[2], client) == served[1]
     for web in center.servers.values():
         web.shell(f"rm /etc/nginx/conf.d/{name}.conf; systemctl reload nginx; kmsctl nginx sync")

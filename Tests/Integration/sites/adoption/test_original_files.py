@@ -87,7 +87,7 @@ def test_the_way_to_a_new_pair(web):
     web(*web.status()["remedy"].split("`")[1].split()[2:], "--yes")
     output = web.adopt(web.enroll())
     assert web.served().public_key() == key.public_key() and web.uses_kms() and web("sync") == ""
-    assert f'Import the key as "{web.sites()[0]["key"]}"' in output
+    assert "Import the key as" in output and len(web.keys()) == 2
 
 
 @pytest.mark.slow

@@ -53,8 +53,8 @@ def test_the_life_of_two_sites(web, pebble):
         assert "shop" not in metrics.read_text() and not list(web.folder.rglob("shop-*"))
     before = web.requests()
     assert web("sync") == ""
-    # The login, the listing and the logout.
-    assert web.requests() == before + 3
+    # The login, the listing, the version, the report and the logout.
+    assert web.requests() == before + 5
     files[0].unlink()
     web("remove", HOST, "--yes")
     assert not metrics.exists() and not (web.root / "kms").exists()

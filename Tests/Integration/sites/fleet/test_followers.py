@@ -73,7 +73,7 @@ def test_a_bought_certificate_and_its_rollback(group, bought):
     first = group.sync()
     buy(group, bought, begin=NOW - DAY / 2, end=NOW + 200 * DAY)
     assert group.sync() != first
-    group.admin("cert", "rollback", *group.keys(), "--yes")
+    group.admin("cert", "rollback", *group.keys())
     assert group.sync() == first
 
 
