@@ -1,3 +1,4 @@
+import FortanixAPI
 import FoundationEssentials
 import Glibc
 import KMSSupport
@@ -102,7 +103,7 @@ package enum Output {
         if asJSON {
             return report(
                 failure: failure.message, name: failure.code.exit.command.name, code: failure.code.exit.command.status,
-                remedy: failure.remedy)
+                remedy: failure.remedy, reason: failure.cause == .refusal(.nameTaken) ? "exists" : nil)
         }
         note(failure.message)
         if let remedy = failure.remedy { write("        \(printable(remedy))\n") }
@@ -112,17 +113,21 @@ package enum Output {
     package static func report(usage message: String) { report(failure: message, name: "usage", code: 64) }
 
     /// An error under --json.
-    package static func report(failure message: String, name: String, code: Int32, remedy: String? = nil) {
+    package static func report(
+        failure message: String, name: String, code: Int32, remedy: String? = nil, reason: String? = nil
+    ) {
         struct Report: Encodable {
             struct Body: Encodable {
                 var code: String
                 var exit_code: Int32
                 var message: String
                 var remedy: String?
+                /// Tells apart errors that share a code.
+                var reason: String?
             }
             var error: Body
         }
-        let body = Report.Body(code: name, exit_code: code, message: message, remedy: remedy)
+        let body = Report.Body(code: name, exit_code: code, message: message, remedy: remedy, reason: reason)
         write(((try? encode(Report(error: body))) ?? message) + "\n")
     }
 

@@ -38,6 +38,8 @@ private final class GuardedSource: HTTPTransport {
 }
 
 private final class EmptyDestination: CopyDestination {
+    func checkNewVersion(of key: Sobject) {}
+    func createVersion(of key: Sobject, _ request: SobjectRequest, value: Secret) -> Sobject { key }
     let kms: any KeyManager
     let hasCertificateObjects = true
 

@@ -43,7 +43,9 @@ extension OtherKMS {
         }
         let (old, newest) = (try self.chain(of: key, near: name), try newestCertified(name))
         guard replacing || old == nil else {
-            throw CommandFailure(.refused, "\"\(name)\" already has a certificate", remedy: "Use --replace.")
+            throw CommandFailure(
+                .refused, "\"\(name)\" already has a certificate", cause: .refusal(.nameTaken), remedy: "Use --replace."
+            )
         }
         let later = try versions(name).drop { $0.kid != key.kid }.dropFirst()
         try set(chain.overwriting(old), of: key)

@@ -48,6 +48,24 @@ package final class BackendDestination: CopyDestination {
         Sobject(try other.importKey(storable(request), value: value))
     }
 
+    private func versionImport() throws -> any VersionImport {
+        if let importer = other.backend.administration as? any VersionImport { return importer }
+        throw CommandFailure(
+            .refused, "the destination has an older version with this name, and cannot import another one",
+            remedy: "Copy it alone, under another name, with --to-name.")
+    }
+
+    package func checkNewVersion(of key: Sobject) throws { _ = try versionImport() }
+
+    package func createVersion(of key: Sobject, _ request: SobjectRequest, value: Secret) throws -> Sobject {
+        let importer: any VersionImport = try versionImport()
+        let specification: KeySpecification = KeySpecification(storable(request))
+        let version: Sobject = Sobject(
+            try other.perform { try importer.importVersion(specification, value: value, deadline: other.deadline) })
+        keys[request.name ?? ""] = version
+        return version
+    }
+
     private func storable(_ request: SobjectRequest) -> SobjectRequest {
         var request = request
         if other.backend.administration?.storesAttributes != true { request.customMetadata = nil }

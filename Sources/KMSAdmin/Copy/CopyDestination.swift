@@ -27,6 +27,12 @@ package protocol CopyDestination: AnyObject {
     /// - Parameter isSecret: the value must travel wrapped.
     func create(_ request: SobjectRequest, value: Secret, isSecret: Bool) throws -> Sobject
 
+    /// Fails if the KMS cannot give this key a further version. It sends no request.
+    func checkNewVersion(of key: Sobject) throws
+
+    /// Imports a private key that takes over the name of `key`, which stays usable.
+    func createVersion(of key: Sobject, _ request: SobjectRequest, value: Secret) throws -> Sobject
+
     /// Whether a symmetric key has this value; nil if the KMS cannot prove it.
     func matches(_ key: Sobject, value: Secret) throws -> Bool?
 }

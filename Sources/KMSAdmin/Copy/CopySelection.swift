@@ -13,12 +13,16 @@ package struct CopySelection {
         package var name: String
         /// Whether the operator specified this object, and not only its group or its key.
         var isNamed: Bool
+        /// The public keys of a private key's older versions.
+        var predecessors: Set<[UInt8]> = []
+        /// For an older version that a site serves, the destination name of the newest one.
+        var newestName: String?
 
         /// Whether this is an older version that the operator did not specify.
         package var isReplaced: Bool { object.links?.replacement != nil && !isNamed }
     }
 
-    /// The keys, then their certificates.
+    /// The keys, then their certificates. Older versions that are copied come first, the oldest first.
     package private(set) var items: [Item] = []
     /// The chains of the source's active certificates, by their IDs.
     let chains: [String?: CertificateChain]
@@ -34,7 +38,8 @@ package struct CopySelection {
             try group.map { try source.allByName(Sobject.self, where: [("group_id", try source.groupID($0))]) }
             ?? names.map { try source.key($0) }
         let rotated = chosen.filter { $0.isSecret && $0.links?.replaced != nil && $0.links?.replacement == nil }
-        let older = rotated.flatMap(try source.lineage(of: rotated).versions).filter(\.isUsable)
+        let lineage: KeyLineage = try source.lineage(of: rotated)
+        let older = rotated.flatMap(lineage.versions).filter(\.isUsable)
         // Anyone can import a certificate for a key into another group.
         let groups = Set((chosen + older).map(\.groupID))
         let trusted = certificates.filter { groups.contains($0.object.groupID) }
@@ -53,7 +58,9 @@ package struct CopySelection {
             if key.object.isPrivateKey, let info = key.object.publicKeyInfo,
                 !key.isReplaced || (key.object.isUsable && certified.contains(info))
             {
+                key.predecessors = Set(lineage.predecessors(of: key.object).compactMap(\.publicKeyInfo))
                 if key.isReplaced {
+                    key.newestName = newName ?? key.object.originalName
                     served.insert(key.object.kid)
                     // Most KMSs reject the name that a rotation gives.
                     key.name = "\(newName ?? key.object.originalName)-\(key.object.keyID.text.prefix(8))"
@@ -62,6 +69,10 @@ package struct CopySelection {
             }
             items.append(key)
         }
+        let servedVersions: [Item] = items.filter { $0.newestName != nil }
+        items =
+            servedVersions.sorted { $0.predecessors.count < $1.predecessors.count }
+            + items.filter { $0.newestName == nil }
         let own = trusted.filter { keys[$0.chain.publicKeyInfo] != nil }.map(\.object)
         for var certificate in (own + chosen).compactMap(item) {
             // KEY-cert follows its key, because renewal finds it by that name.
@@ -78,9 +89,15 @@ package struct CopySelection {
     private static func certificates(in source: AdminClient) throws -> [(object: Sobject, chain: CertificateChain)] {
         let objects = try source.allCertificates().filter(\.isUsable).map(source.withValue)
         let authorities = objects.compactMap(\.certificate).filter(\.isAuthority)
-        return objects.compactMap { object in
-            (try? CertificateChain(value: object.value, metadata: object.customMetadata, candidates: authorities))
-                .map { (object: object, chain: $0) }
+        return objects.compactMap { object -> (object: Sobject, chain: CertificateChain)? in
+            let metadata: [String: String]? = object.customMetadata
+            guard var chain = try? CertificateChain(value: object.value, metadata: metadata, candidates: authorities)
+            else { return nil }
+            // The notes are bound to the chain without the added intermediates.
+            if !authorities.isEmpty, let own = try? CertificateChain(value: object.value, metadata: metadata) {
+                chain.notes = own.notes
+            }
+            return (object: object, chain: chain)
         }.sorted { $0.chain.expiry > $1.chain.expiry }
     }
 }

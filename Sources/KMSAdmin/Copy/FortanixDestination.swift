@@ -2,6 +2,7 @@
 import CommandSupport
 import FortanixAPI
 import FoundationEssentials
+import KMSBackend
 import KMSModel
 import KMSSupport
 import KMSTransport
@@ -41,7 +42,7 @@ package final class FortanixDestination: CopyDestination {
 
     package func create(_ request: SobjectRequest, value: Secret, isSecret: Bool) throws -> Sobject {
         var request = request
-        request.groupID = group
+        request.groupID = request.groupID ?? group
         // The KMS reads both from the value.
         (request.keySize, request.ellipticCurve) = (nil, nil)
         guard isSecret else {
@@ -52,6 +53,42 @@ package final class FortanixDestination: CopyDestination {
         let transport = try transportKey()
         let wrapped = try SymmetricCipher.encrypt(value, .aes, .kwp, key: transport.value, iv: [], in: context)
         return try unwrap(wrapped.ciphertext, with: transport.key, .symmetric(.kwp), as: request)
+    }
+
+    package func checkNewVersion(of key: Sobject) throws {
+        do {
+            try client.requireManageable(key)
+        } catch var failure as CommandFailure {
+            failure.remedy = "Copy it alone, under another name, with --to-name."
+            throw failure
+        }
+    }
+
+    /// The API rotates only to a generated key or to a stored one, so the copy first has another name.
+    package func createVersion(of key: Sobject, _ request: SobjectRequest, value: Secret) throws -> Sobject {
+        let name: String = key.name ?? ""
+        let publicKey: [UInt8] = try PrivateKey(der: value, in: ToolContext.get()).subjectPublicKeyInfo()
+        let tag: String = Hex.text(Array(try Digest.hash(publicKey, .sha256, in: ToolContext.get()).prefix(8)))
+        var request: SobjectRequest = request
+        request.name = "\(name) (copy \(tag))"
+        request.groupID = key.groupID
+        // An interrupted run can have left it.
+        let left: Sobject? = try client.existing(request.name).flatMap {
+            $0.isPrivateKey && $0.publicKeyInfo == publicKey && $0.groupID == key.groupID ? $0 : nil
+        }
+        let copy: Sobject = try left ?? create(request, value: value, isSecret: true)
+        let newName: String = "\(name) (rotated at \(Timestamp.now.rfc3339), \(key.keyID.text.prefix(8)))"
+        do {
+            try client.send(
+                .post, "/crypto/v1/keys/replace",
+                body: ReplaceKeyRequest(
+                    replaced: key.descriptor(name), newName: newName, replacement: copy.descriptor("")),
+                doing: "rotating \"\(name)\"")
+        } catch var failure as CommandFailure {
+            failure.message += "; the copy stays as \"\(copy.name ?? "")\", and the next run continues with it"
+            throw failure
+        }
+        return try client.info(copy.descriptor(""))
     }
 
     private func transportKey() throws -> (value: Secret, key: Sobject) {

@@ -20,6 +20,8 @@ package final class KeyTransfer {
         package var detail: String?
         /// The ID of the approval request that the copy waits for.
         package var requestID: String?
+        /// The object's name at the destination.
+        package var name: String?
 
         init(_ status: Status, _ detail: String?, requestID: String? = nil) {
             (self.status, self.detail, self.requestID) = (status, detail, requestID)
@@ -50,12 +52,17 @@ package final class KeyTransfer {
     private var keyNames: [[UInt8]: [String]] = [:]
     /// The public keys of the private keys that wait for approval.
     private var waiting: Set<[UInt8]> = []
+    /// The destination names of the certificates whose older key is a version of the newest one's copy.
+    private var certificateNames: [String: String] = [:]
+    /// The source's active chains, by their public keys.
+    private let chainsByKey: [[UInt8]: [CertificateChain]]
 
     package init(
         _ selection: CopySelection, from source: AdminClient, to destination: any CopyDestination, _ settings: Settings
     ) {
         (self.selection, self.source, self.destination, self.settings) = (selection, source, destination, settings)
         approvals = ExportApprovals(source, clock: settings.clock)
+        chainsByKey = Dictionary(grouping: selection.chains.values, by: \.publicKeyInfo)
     }
 
     /// Copies each item, and reports its outcome immediately.
@@ -76,14 +83,19 @@ package final class KeyTransfer {
 
     private func copy(_ item: CopySelection.Item) throws -> Outcome {
         let object = item.object
+        guard !object.isRenewerRecord else {
+            return Outcome(.skipped, "it describes the source's renewer; the destination needs its own")
+        }
         guard object.isUsable else { return Outcome(item.isNamed ? .failed : .skipped, "it is disabled or not active") }
         guard !item.isReplaced || selection.served.contains(object.kid) else {
             return Outcome(
                 .skipped, "a rotation replaced it; if it is still in use, copy \(object.keyID.text) with --to-name")
         }
-        if object.objType == .certificate, !destination.hasCertificateObjects { return try attach(object) }
-        var outcome = try copy(try source.withValue(object), as: item.name)
-        if item.isReplaced {
+        if object.objType == .certificate, !destination.hasCertificateObjects { return try attach(item) }
+        let name: String = try destinationName(of: item)
+        var outcome = try copy(try source.withValue(object), as: name, predecessors: item.predecessors)
+        outcome.name = name
+        if item.isReplaced, name == item.name {
             let reason = "this older version has a valid certificate, and its copy is named \"\(item.name)\""
             outcome.detail = [outcome.detail, reason].compactMap(\.self).joined(separator: "; ")
         }
@@ -91,27 +103,55 @@ package final class KeyTransfer {
         if outcome.status == .needsApproval {
             waiting.insert(info)
         } else {
-            keyNames[info, default: []].append(item.name)
+            keyNames[info, default: []].append(name)
         }
         return outcome
     }
 
-    private func copy(_ object: Sobject, as name: String) throws -> Outcome {
+    /// An older version stays with its key if an earlier copy has brought that key, or a still older version.
+    private func destinationName(of item: CopySelection.Item) throws -> String {
+        if item.object.objType == .certificate { return certificateNames[item.name] ?? item.name }
+        guard let name = item.newestName, let newest = try destination.object(named: name) else { return item.name }
+        let canFollow: Bool =
+            isPredecessor(newest, among: item.predecessors) && (try? destination.checkNewVersion(of: newest)) != nil
+        guard try canFollow || version(of: item.object, in: newest, named: name) != nil else { return item.name }
+        if let own = source.certificateName(ofKey: item.name) {
+            certificateNames[own] = source.certificateName(ofKey: name)
+        }
+        return name
+    }
+
+    private func isPredecessor(_ copy: Sobject, among predecessors: Set<[UInt8]>) -> Bool {
+        copy.isPrivateKey && copy.publicKeyInfo.map(predecessors.contains) == true
+    }
+
+    /// The version of a destination key that is a copy of this private key. Only a certificate finds an older one.
+    private func version(of original: Sobject, in newest: Sobject, named name: String) throws -> Sobject? {
+        guard original.isPrivateKey, newest.isPrivateKey, let info = original.publicKeyInfo else { return nil }
+        guard newest.publicKeyInfo != info else { return newest }
+        return try chainsByKey[info]?.first.flatMap { try destination.kms.version(ofKey: name, for: $0) }
+    }
+
+    private func copy(_ object: Sobject, as name: String, predecessors: Set<[UInt8]>) throws -> Outcome {
         var request = request(for: object, name: name)
         if object.objType == .rsa, object.keyOps.contains(.sign), let padding = settings.padding {
             request.rsa = request.rsa ?? RSAOptions()
             request.rsa?.binding = padding
         }
-        if let existing = try destination.object(named: name) {
-            let detail = try verify(existing, is: object, value: nil)
-            if settings.padding != nil, let binding = existing.rsa?.binding,
-                binding.scheme != request.rsa?.binding?.scheme ?? binding.scheme
-            {
-                throw CommandFailure(
-                    .refused, "the copy exists, but allows only \(binding.scheme.rawValue)",
-                    remedy: "Use --to-name for a second copy.")
+        var outdated: Sobject?
+        if let newest = try destination.object(named: name) {
+            if let outcome = try update(certificate: newest, to: object, request) { return outcome }
+            let existing: Sobject = try version(of: object, in: newest, named: name) ?? newest
+            guard isPredecessor(existing, among: predecessors) else {
+                return try confirm(existing, is: object, request)
             }
-            return Outcome(.present, detail)
+            guard existing.enabled else {
+                throw CommandFailure(
+                    .refused, "the destination has an older version, which is disabled",
+                    remedy: "Enable or delete it there.")
+            }
+            try destination.checkNewVersion(of: existing)
+            outdated = existing
         }
         try destination.check(request)
         let publicValue = object.objType == .certificate ? object.value : object.publicOnly ? object.pubKey : nil
@@ -122,8 +162,29 @@ package final class KeyTransfer {
         let value =
             try publicValue.map { Secret($0) }
             ?? source.unlessApprovalIsNeeded { try source.export(object.descriptor(name)) }
-        guard let value else { return try copyWithApproval(object, request) }
-        return try finish(try destination.create(request, value: value, isSecret: publicValue == nil), object, value)
+        guard let value else { return try copyWithApproval(object, request, after: outdated) }
+        return try finish(try create(request, value, isSecret: publicValue == nil, after: outdated), object, value)
+    }
+
+    /// - Parameter outdated: the older version that has the name.
+    private func create(_ request: SobjectRequest, _ value: Secret, isSecret: Bool, after outdated: Sobject?) throws
+        -> Sobject
+    {
+        guard let outdated else { return try destination.create(request, value: value, isSecret: isSecret) }
+        return try destination.createVersion(of: outdated, request, value: value)
+    }
+
+    /// Checks the copy of an earlier run.
+    private func confirm(_ existing: Sobject, is object: Sobject, _ request: SobjectRequest) throws -> Outcome {
+        let detail = try verify(existing, is: object, value: nil)
+        if settings.padding != nil, let binding = existing.rsa?.binding,
+            binding.scheme != request.rsa?.binding?.scheme ?? binding.scheme
+        {
+            throw CommandFailure(
+                .refused, "the copy exists, but allows only \(binding.scheme.rawValue)",
+                remedy: "Use --to-name for a second copy.")
+        }
+        return Outcome(.present, detail)
     }
 
     private func finish(_ copy: Sobject, _ original: Sobject, _ value: Secret) throws -> Outcome {
@@ -154,10 +215,12 @@ package final class KeyTransfer {
 
     // MARK: Approval
 
-    private func copyWithApproval(_ object: Sobject, _ request: SobjectRequest) throws -> Outcome {
+    private func copyWithApproval(_ object: Sobject, _ request: SobjectRequest, after outdated: Sobject?) throws
+        -> Outcome
+    {
         let existing = try approval(for: object, request)
         // The key is delivered once, so a failure after that needs a new vote.
-        try destination.prepare(request)
+        if outdated == nil { try destination.prepare(request) }
         let approval = try existing ?? approvals.create(object, purpose: purpose(of: request))
         guard approval.isApproved, let value = try approvals.consume(approval) else {
             return pending(approval, isNew: existing == nil)
@@ -165,7 +228,7 @@ package final class KeyTransfer {
         while true {
             let copy: Sobject
             do {
-                copy = try destination.create(request, value: value, isSecret: true)
+                copy = try create(request, value, isSecret: true, after: outdated)
             } catch var failure as CommandFailure {
                 if settings.shouldRetry(failure) { continue }
                 failure.message += "; the approval is used up, and the next run requests a new one"
@@ -245,31 +308,86 @@ package final class KeyTransfer {
         return "verified by a test operation"
     }
 
-    /// Stores a certificate with its keys. One that they already have may be newer, and stays.
-    private func attach(_ object: Sobject) throws -> Outcome {
+    // MARK: Certificates
+
+    private func decision(_ new: CertificateChain, of object: Sobject, over old: CertificateChain) throws -> ChainCopy {
+        try ChainCopy(new, over: old) {
+            let name: String = object.name ?? ""
+            let key: String = String(name.dropLast("-cert".count))
+            return source.certificateName(ofKey: key) == name ? try source.chains(ofKey: key) : []
+        }
+    }
+
+    /// Updates the certificate object of an earlier copy. Returns nil unless both certificates are for the same key, or
+    /// for versions of a key that this run has verified.
+    private func update(certificate copy: Sobject, to object: Sobject, _ request: SobjectRequest) throws -> Outcome? {
+        guard object.objType == .certificate, copy.objType == .certificate,
+            let new = try? CertificateChain(value: object.value, metadata: object.customMetadata),
+            let old = try? CertificateChain(value: copy.value, metadata: copy.customMetadata)
+        else { return nil }
+        let kms: any KeyManager = destination.kms
+        if new.publicKeyInfo != old.publicKeyInfo {
+            if waiting.contains(new.publicKeyInfo) { return Outcome(.needsApproval, "it is copied with its key") }
+            let owner: String? = keyNames[new.publicKeyInfo]?.first { kms.certificateName(ofKey: $0) == request.name }
+            guard let owner, try kms.version(ofKey: owner, for: old) != nil else { return nil }
+        }
+        switch try decision(new, of: object, over: old) {
+        case .same: return Outcome(.present, "same content")
+        case .keep: return Outcome(.skipped, Self.keptChain)
+        case .replace:
+            guard !settings.isDryRun else { return Outcome(.wouldCopy, Self.replacedChain) }
+            var request: SobjectRequest = request
+            request.value = object.value
+            request.keySize = nil
+            request.ellipticCurve = nil
+            request.groupID = copy.groupID
+            _ = try kms.store(certificate: request, replacing: true)
+            return Outcome(.copied, Self.replacedChain)
+        }
+    }
+
+    private static var keptChain: String { "the destination's certificate is not older, and stays" }
+    private static var replacedChain: String { "in place of an outdated one" }
+
+    /// Stores a certificate with its keys.
+    private func attach(_ item: CopySelection.Item) throws -> Outcome {
         let kms = destination.kms
         guard kms.certificateName(ofKey: "") != nil else {
             return Outcome(.skipped, "kmsctl stores no certificates in the destination")
         }
-        let chain = selection.chains[object.kid]
+        let chain = selection.chains[item.object.kid]
         if let chain, waiting.contains(chain.publicKeyInfo) {
             return Outcome(.needsApproval, "it is copied with its key")
         }
         guard let chain, let names = keyNames[chain.publicKeyInfo] else {
             return Outcome(.skipped, "the destination stores a certificate only with its key")
         }
-        let stored = try names.map { (name: $0, chain: try kms.chain(ofKey: $0)) }
-        let lacking = stored.filter { $0.chain == nil }
-        guard !lacking.isEmpty else {
-            let isSame = stored.contains { $0.chain?.leaf.der == chain.leaf.der }
-            return isSame ? Outcome(.present, "same content") : Outcome(.skipped, "its key has another certificate")
+        let ownName: String = try destinationName(of: item)
+        var outcome: Outcome = Outcome(.skipped, "its key has another certificate")
+        var lacking: [(key: String, isReplacement: Bool)] = []
+        for key in names {
+            guard let old = try kms.chain(ofKey: key) else {
+                lacking.append((key, false))
+                continue
+            }
+            // Of a key's several certificates, only the site's own replaces another.
+            let isOwn: Bool =
+                source.certificateName(ofKey: key) == ownName || chainsByKey[chain.publicKeyInfo]?.count == 1
+            switch try decision(chain, of: item.object, over: old) {
+            case .same: outcome = Outcome(.present, "same content")
+            case .replace where isOwn: lacking.append((key, true))
+            case .keep where isOwn && outcome.status == .skipped: outcome.detail = Self.keptChain
+            case .replace, .keep: break
+            }
         }
-        guard !settings.isDryRun else { return Outcome(.wouldCopy, nil) }
-        for key in lacking {
+        guard !lacking.isEmpty else { return outcome }
+        let detail: String? = lacking.contains(where: \.isReplacement) ? Self.replacedChain : nil
+        guard !settings.isDryRun else { return Outcome(.wouldCopy, detail) }
+        for (key, isReplacement) in lacking {
             var request = chain.material()
-            request.name = key.name
-            _ = try kms.store(certificate: request, replacing: false)
+            request.name = key
+            _ = try kms.store(certificate: request, replacing: isReplacement)
         }
-        return Outcome(.copied, "stored with its key")
+        return Outcome(.copied, detail ?? "stored with its key")
     }
 }

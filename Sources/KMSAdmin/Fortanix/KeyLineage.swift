@@ -34,6 +34,16 @@ struct KeyLineage {
     /// All versions of a key, including the key itself, the oldest first.
     func versions(of key: Sobject) -> [Sobject] { sorted(rotations.reachable(from: [key.keyID.text])) }
 
+    /// The versions that a key has replaced, as far as their links lead.
+    func predecessors(of key: Sobject) -> [Sobject] {
+        var found: [Sobject] = []
+        var seen: Set<String> = [key.keyID.text]
+        while let id = (found.last ?? key).links?.replaced, seen.insert(id).inserted, let older = objects[id] {
+            found.append(older)
+        }
+        return found
+    }
+
     /// Other objects that may be versions, because two missing neighbors cut the links. They had the same name, or fit
     /// the other side of a gap.
     func possibleVersions(besides versions: [Sobject]) -> [Sobject] {

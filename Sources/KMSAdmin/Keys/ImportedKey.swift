@@ -1,6 +1,7 @@
 import CommandSupport
 import FortanixAPI
 import FoundationEssentials
+import KMSChains
 import KMSSupport
 import OpenSSLCrypto
 
@@ -9,6 +10,8 @@ package struct ImportedKey {
     /// Type, size and value.
     package var material = SobjectRequest()
     package var isPrivate = false
+    /// The SubjectPublicKeyInfo, comparable with `Sobject.publicKeyInfo`.
+    package private(set) var publicKeyInfo: [UInt8] = []
     /// Its own certificate.
     package var certificate: Certificate?
     /// What the user should know of the rest.
@@ -23,6 +26,7 @@ package struct ImportedKey {
                 certificate = try file.chain(of: key, in: context).first
             } else if let info = file.publicKeys.first {
                 set(try PublicKey(subjectPublicKeyInfo: info, in: context).kind(), Secret(info))
+                publicKeyInfo = PublicKey.normalized(info, in: context)
             }
         } catch {
             throw CommandFailure(
@@ -42,6 +46,7 @@ package struct ImportedKey {
         let key = try found.privateKey(in: context)
         guard key.isConsistent() else { throw CryptoError("the components of the private key are inconsistent") }
         isPrivate = true
+        publicKeyInfo = PublicKey.normalized(try key.subjectPublicKeyInfo(), in: context)
         set(key.kind, try key.der())
         guard found.isForPSSOnly else { return }
         var options = RSAOptions()

@@ -38,8 +38,14 @@ package enum KeyChange: Equatable {
 package struct KeyTarget {
     package var id: String
     package var name: String
+    /// Whether the change has an effect on it, as far as the KMS tells.
+    package var isAltered: Bool
 
-    package init(id: String, name: String) { (self.id, self.name) = (id, name) }
+    package init(id: String, name: String, isAltered: Bool = true) {
+        self.id = id
+        self.name = name
+        self.isAltered = isAltered
+    }
 
     package var label: String { id == name ? id : "\(name) (\(id))" }
 }

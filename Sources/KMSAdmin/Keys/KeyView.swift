@@ -127,6 +127,16 @@ package struct KeyView: Encodable {
         return never_exportable.map { $0 ? "never" : "no, but it was" }
     }
 
+    /// The view of a site's key, whose file kmsctl writes and NGINX names already.
+    package var withoutReferences: KeyView {
+        var view: KeyView = self
+        view.reference_command = nil
+        view.nginx_reference = nil
+        view.nginx = nil
+        view.nginx_store = nil
+        return view
+    }
+
     package var text: String {
         Table.list([
             ("Name", name),

@@ -26,9 +26,12 @@ package struct ServerApps {
 
     package init(_ name: String, _ client: AdminClient) throws { self.init(name, among: try Self.apps(client), client) }
 
-    package static func all(_ client: AdminClient) throws -> [ServerApps] {
+    /// - Parameter others: the names of further apps, such as those that have reported.
+    package static func all(_ client: AdminClient, including others: Set<String> = []) throws -> [ServerApps] {
         let apps = try apps(client)
-        return apps.keys.sorted().map { ServerApps($0, among: apps, client) }.filter(\.exists)
+        return apps.keys.sorted().map { ServerApps($0, among: apps, client) }.filter {
+            $0.exists || others.contains($0.name)
+        }
     }
 
     private static func apps(_ client: AdminClient) throws -> [String: App] {

@@ -58,7 +58,7 @@ extension OpenBaoTransit {
         _ = try wrappingKey(doing: doing)
     }
 
-    private func wrappingKey(doing: String) throws(BackendError) -> OpenBaoWrappingKey {
+    func wrappingKey(doing: String) throws(BackendError) -> OpenBaoWrappingKey {
         try call(
             "wrapping_key", method: .get, as: OpenBaoWrappingKey.self, doing: doing,
             deadline: Deadline(milliseconds: 60_000))
@@ -76,7 +76,7 @@ extension OpenBaoTransit {
     }
 
     /// A new AES key by OAEP, and the key by that one.
-    private static func wrap(
+    static func wrap(
         _ value: Secret, _ type: OpenBaoKeyType, for recipient: String, in context: LibraryContext
     ) throws -> [UInt8] {
         let isPair = type.type.isAsymmetric

@@ -14,10 +14,13 @@ package struct TLSProbe: Hashable {
     package struct Failure: Error {
         package let reason: String
         package let isConnected: Bool
+        /// Whether the connection failed or timed out, so that another handshake would too.
+        let isUnresponsive: Bool
 
-        package init(reason: String, isConnected: Bool = true) {
+        package init(reason: String, isConnected: Bool = true, isTimeout: Bool = false) {
             self.reason = reason
             self.isConnected = isConnected
+            isUnresponsive = isTimeout || !isConnected
         }
     }
 
@@ -40,6 +43,18 @@ package struct TLSProbe: Hashable {
     func certificates(like expected: Certificate) throws(Failure) -> [Certificate] {
         if let found = try? handshake(Self.algorithms(of: expected)) { return found }
         // The server may still have a certificate with another type of key.
+        return try handshake(nil)
+    }
+
+    /// Like `certificates(like:)`, but it waits only once for a server that does not respond.
+    func certificates(ofRemoteSiteWith expected: Certificate?) throws(Failure) -> [Certificate] {
+        if let algorithms = expected.flatMap(Self.algorithms) {
+            do {
+                return try handshake(algorithms)
+            } catch {
+                if error.isUnresponsive { throw error }
+            }
+        }
         return try handshake(nil)
     }
 
@@ -67,8 +82,10 @@ package struct TLSProbe: Hashable {
         ERR_clear_error()
         defer { ERR_clear_error() }
         guard SSL_connect(ssl) == 1 else {
+            let isTimeout: Bool = errno == EAGAIN && ERR_peek_last_error() == 0
             throw Failure(
-                reason: ERR_reason_error_string(ERR_peek_last_error()).map { String(cString: $0) } ?? Self.systemError)
+                reason: ERR_reason_error_string(ERR_peek_last_error()).map { String(cString: $0) } ?? Self.systemError,
+                isTimeout: isTimeout)
         }
         defer { SSL_shutdown(ssl) }
         let stack = SSL_get_peer_cert_chain(ssl)

@@ -175,7 +175,11 @@ private struct Findings {
                     .unreachable, cause, remedy: "See NGINX's error log, and the other steps of `kmsctl doctor`.")
             )
         case .served, .unknown, .stopped, .unused:
-            return seen.flaw.map { finding(.invalid, .data, "clients reject the chain: \($0.message)", $0.remedy) }
+            return seen.flaw.map { flaw in
+                // An import into the KMS does not reach every kind of site.
+                let remedy: String = flaw.cause == .expired ? newCertificateRemedy : flaw.remedy
+                return finding(.invalid, .data, "clients reject the chain: \(flaw.message)", remedy)
+            }
         }
     }
 

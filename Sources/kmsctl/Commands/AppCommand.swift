@@ -32,6 +32,7 @@ struct AppCommand: ParsableCommand {
         var groups: [String]
         @Option(help: "Description of the app.")
         var description: String?
+        @OptionGroup var existing: ExistingOption
 
         func validate() throws {
             guard !groups.isEmpty else { throw ValidationError("Specify at least one --group.") }
@@ -40,7 +41,14 @@ struct AppCommand: ParsableCommand {
         func run() throws {
             let client = try AdminClient.connect(options)
             defer { client.close() }
-            let grants = try GroupPermissions(try groups.map { try grant($0, client) }, current: [], client)
+            let wanted: [PermissionGrant] = try groups.map { try grant($0, client) }
+            let old: App? = try existing.object("app", name, find: { try client.withPermissions(client.app(name)) }) {
+                [
+                    "groups and permissions": try hasExactly(wanted, $0, client), "state": $0.enabled,
+                    "description": description == nil || description == $0.description,
+                ]
+            }
+            let grants = try GroupPermissions(wanted, current: [], client)
             var request = AppRequest(name: name)
             request.description = description
             request.interface = "PKCS11"
@@ -48,10 +56,28 @@ struct AppCommand: ParsableCommand {
             request.modGroups = grants.modified
             request.defaultGroup = grants.firstGroup
             request.secretSize = AppCommand.secretSize
-            let app = try client.send(
-                .post, "/sys/v1/apps", body: request, doing: "creating app \"\(name)\"", as: App.self)
-            try Output.show(AppView(app, nil), asJSON: options.json) {
-                "App \(app.name) has id \(app.appID). Get its API key: kmsctl app show-key \(app.name) --output FILE."
+            let app =
+                try old
+                ?? client.send(
+                    .post, "/sys/v1/apps", body: request, doing: "creating app \"\(name)\"", as: App.self)
+            try Output.show(AppView(app, nil), changed: old == nil, asJSON: options.json) {
+                "App \(app.name) \(old == nil ? "" : "exists, and ")has id \(app.appID). Get its API key: kmsctl app show-key \(app.name) --output FILE."
+            }
+        }
+
+        private func hasExactly(_ grants: [PermissionGrant], _ app: App, _ client: AdminClient) throws -> Bool {
+            let ids: [String] = try grants.map { try client.groupID($0.group) }
+            guard case .permissions(let granted) = app.groups, Set(granted.keys) == Set(ids),
+                app.defaultGroup == ids.first
+            else { return false }
+            return Dictionary(grouping: zip(ids, grants), by: \.0).allSatisfy { id, entries in
+                let actual: Set<String> = Set(granted[id] ?? [])
+                let lists: [[String]] = entries.compactMap(\.1.permissions)
+                // Each KMS has its own list of all permissions, and these are in every one.
+                guard lists.count == entries.count else {
+                    return actual.isSuperset(of: ["SIGN", "VERIFY", "ENCRYPT", "DECRYPT", "WRAPKEY", "EXPORT"])
+                }
+                return actual == Set(lists.joined())
             }
         }
 

@@ -10,7 +10,9 @@ extension AppCommand {
     fileprivate static func settings(of app: App, _ client: AdminClient) throws -> String {
         var current: App = try client.withPermissions(app)
         current.lastusedAt = nil
-        if case .permissions(let grants) = current.groups { current.groups = .permissions(grants.mapValues { $0.sorted() }) }
+        if case .permissions(let grants) = current.groups {
+            current.groups = .permissions(grants.mapValues { $0.sorted() })
+        }
         return try Output.compact(current)
     }
 

@@ -56,9 +56,11 @@ struct CertificateCommand: ParsableCommand {
                 throw CommandFailure(.refused, "the certificate in \(file) is revoked", remedy: "Request a new one.")
             }
             guard site.site == nil, subject.store.chainFile == nil else { return try store(new, for: subject) }
-            let view = try options.withKeyManager { kms -> KeyView in
+            let (view, isChanged) = try options.withKeyManager { kms -> (KeyView, Bool) in
                 if replace { try checkReplacement(by: new, kms) }
-                var material = try admitted(new, replacing: current(kms)).material()
+                let next: CertificateChain = try admitted(new, replacing: current(kms))
+                if replace, let same = try storedObject(with: next, kms) { return (kms.view(same), false) }
+                var material = next.material()
                 material.keyOps = management.adding(to: [.verify])
                 // A replacement stays in its group.
                 let keepsGroup = try replace && object.group == nil && kms.existing(name)?.groupID != nil
@@ -72,7 +74,8 @@ struct CertificateCommand: ParsableCommand {
                     Output.note(
                         "warning: \(mismatch(key)). Import the key's certificate with --replace --allow-downgrade")
                 }
-                return kms.view(stored)
+                noteRenewal(of: next)
+                return (kms.view(stored), true)
             }
             let facts = CertificateFacts(der: certificate.der)
             if let objection = facts?.objection { Output.note("the certificate \(objection)") }
@@ -83,16 +86,51 @@ struct CertificateCommand: ParsableCommand {
                 Output.note(
                     "\(file) also holds a private key, which was not imported" + (canImportKey(content) ? hint : ""))
             }
-            try Output.show(view, asJSON: options.json) { view.text }
+            try Output.show(view, changed: isChanged, asJSON: options.json) {
+                isChanged ? view.text : Output.printable("\(name) is unchanged: it already has this chain.")
+            }
+        }
+
+        /// The object that already has this chain and the requested properties. Another copy would push the earlier
+        /// certificates out of the history.
+        private func storedObject(with chain: CertificateChain, _ kms: any KeyManager) throws -> Sobject? {
+            guard let client = kms as? AdminClient else {
+                guard kms.certificateName(ofKey: name) == name, isStored(chain, as: try kms.chain(ofKey: name), at: nil)
+                else { return nil }
+                return try kms.certificateObjects(name).first
+            }
+            guard let old = try client.existing(name).map(client.withValue), old.isUsable,
+                isStored(chain, as: try? client.chain(in: old), at: old.createdAt?.seconds)
+            else { return nil }
+            let id: String? = object.request(SobjectRequest(), name: name).customMetadata?[PKCS11Metadata.id]
+            let hasID: Bool = id == nil || id == old.customMetadata?[PKCS11Metadata.id]
+            let hasDescription: Bool = object.description == nil || object.description == old.description
+            let isInGroup: Bool = try object.group.map { try client.groupID($0) == old.groupID } ?? true
+            return hasID && hasDescription && isInGroup ? old : nil
+        }
+
+        /// With --allow-downgrade, the stored chain must also have that decision, and not only an inherited one.
+        private func isStored(_ chain: CertificateChain, as old: CertificateChain?, at time: Int64?) -> Bool {
+            guard let old, old.der == chain.der else { return false }
+            let earliest: Int64 = (time ?? old.validity.lowerBound) - 60
+            return !downgrade.allowDowngrade || old.notes.downgradeAllowedAt ?? .min >= earliest
+        }
+
+        private func noteRenewal(of chain: CertificateChain) {
+            guard chain.notes.site?.renewal == .renewer, !options.json else { return }
+            let names: String = chain.names.map(\.text.shellWord).joined(separator: " ")
+            Output.note(
+                "the group's renewer replaces this certificate when it is due. To supply the next one yourself, run"
+                    + " `kmsctl site add \(names) --csr FILE`")
         }
 
         /// Stores the chain of a site or of a chain file.
         private func store(_ new: CertificateChain, for subject: CertificateSubject) throws {
             let path = subject.store.chainFile
             if let path, !replace, site.site == nil, !PrivateFile.isMissingOrEmpty(path) {
-                throw CommandFailure(.refused, "\(path) exists", remedy: "Use --replace.")
+                throw CommandFailure(.refused, "\(path) exists", cause: .refusal(.nameTaken), remedy: "Use --replace.")
             }
-            try subject.withKMS(.write) { kms in
+            let isChanged: Bool = try subject.withKMS(.write) { kms in
                 guard path != nil || kms.certificateName(ofKey: subject.key) != nil else {
                     throw CommandFailure(
                         .refused, "kmsctl stores no certificates in this KMS",
@@ -103,13 +141,16 @@ struct CertificateCommand: ParsableCommand {
                 let old =
                     path == nil ? try subject.source.read(subject.key, kms) : try? subject.source.read(subject.key, kms)
                 let chain = try admitted(new, replacing: old)
-                // Another copy would push the earlier certificates out of the history.
-                if path != nil || chain.der != old?.der {
-                    try subject.store.write(chain, name: subject.key, key: key, kms)
-                }
+                let isChanged: Bool = !isStored(chain, as: old, at: nil)
+                // Writing a chain file also repairs it, and adds nothing to its history.
+                if path != nil || isChanged { try subject.store.write(chain, name: subject.key, key: key, kms) }
+                if isChanged { noteRenewal(of: chain) }
+                return isChanged
             }
-            try Output.show(path.map { ["output": $0] } ?? ["key": subject.key], asJSON: options.json) {
-                "Wrote the chain to \(path ?? "the KMS")."
+            let result: [String: String] = path.map { ["output": $0] } ?? ["key": subject.key]
+            try Output.show(result, changed: isChanged, asJSON: options.json) {
+                isChanged
+                    ? "Wrote the chain to \(path ?? "the KMS")." : "The chain in \(path ?? "the KMS") is unchanged."
             }
             try subject.deploy(allowsDowngrade: downgrade.allowDowngrade)
         }

@@ -20,6 +20,7 @@ struct GroupCommand: ParsableCommand {
         var name: String
         @Option(help: "Description of the group.")
         var description: String?
+        @OptionGroup var existing: ExistingOption
 
         func run() throws {
             let client = try AdminClient.connect(options)
@@ -27,10 +28,17 @@ struct GroupCommand: ParsableCommand {
             var request = GroupRequest()
             request.name = name
             request.description = description
-            let group = try client.send(
-                .post, "/sys/v1/groups", body: request,
-                doing: "creating group \"\(name)\"", as: GroupResponse.self)
-            try Output.show(GroupView(group), asJSON: options.json) { "Group \(group.name) has id \(group.groupID)." }
+            let old: GroupResponse? = try existing.object("group", name, find: { try client.group(named: name) }) {
+                ["description": description == nil || description == $0.description]
+            }
+            let group =
+                try old
+                ?? client.send(
+                    .post, "/sys/v1/groups", body: request,
+                    doing: "creating group \"\(name)\"", as: GroupResponse.self)
+            try Output.show(GroupView(group), changed: old == nil, asJSON: options.json) {
+                "Group \(group.name) \(old == nil ? "" : "exists, and ")has id \(group.groupID)."
+            }
         }
     }
 

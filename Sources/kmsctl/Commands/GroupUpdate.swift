@@ -47,7 +47,8 @@ extension GroupCommand {
         func run() throws {
             let client = try AdminClient.connect(options)
             defer { client.close() }
-            let id = try client.groupID(name)
+            let before: GroupResponse = try client.group(named: name)
+            let id: String = before.groupID
             var request = GroupRequest()
             request.description = description
             if !approvers.isEmpty {
@@ -59,7 +60,10 @@ extension GroupCommand {
             let group = try client.send(
                 .patch, "/sys/v1/groups/\(AdminClient.escaped(id))", body: request, doing: "changing group \"\(name)\"",
                 as: GroupResponse.self)
-            try Output.show(GroupView(group), asJSON: options.json) { "Changed \(group.name)." }
+            let isChanged: Bool = try Output.compact(GroupView(before)) != Output.compact(GroupView(group))
+            try Output.show(GroupView(group), changed: isChanged, asJSON: options.json) {
+                isChanged ? "Changed \(group.name)." : "\(group.name) is unchanged."
+            }
             client.warnOfAssignedPasswords(group, options)
         }
     }

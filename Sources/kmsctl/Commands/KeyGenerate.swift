@@ -95,6 +95,7 @@ struct KeyGenerate: ParsableCommand {
     @OptionGroup var padding: PaddingOption
     @OptionGroup var operations: OperationOptions
     @OptionGroup var object: ObjectOptions
+    @OptionGroup var existing: ExistingOption
 
     func validate() throws {
         if type == .ec, size != nil { throw ValidationError("--size does not apply to --type ec; use --curve.") }
@@ -117,9 +118,11 @@ struct KeyGenerate: ParsableCommand {
         request.ellipticCurve = type == .ec ? (curve ?? .p256).wire : type.curve
         request.keyOps = operations.ofKey(type.object, request.ellipticCurve, isPrivate: true)
         try padding.apply(to: &request)
-        let key = try options.withKeyManager {
-            $0.view(try $0.generate(try $0.request(object.request(request, name: name), group: object.group)))
+        request = object.request(request, name: name)
+        let (key, isNew) = try options.withKeyManager { kms -> (KeyView, Bool) in
+            let old: Sobject? = try existing.key(request, group: object.group, in: kms)
+            return (kms.view(try old ?? kms.generate(try kms.request(request, group: object.group))), old == nil)
         }
-        try Output.show(key, asJSON: options.json) { key.text }
+        try Output.show(key, changed: isNew, asJSON: options.json) { key.text }
     }
 }

@@ -41,6 +41,7 @@ struct KeyImport: ParsableCommand {
     @OptionGroup var padding: PaddingOption
     @OptionGroup var operations: OperationOptions
     @OptionGroup var object: ObjectOptions
+    @OptionGroup var existing: ExistingOption
 
     func validate() throws {
         if hex != nil, type == nil {
@@ -48,6 +49,9 @@ struct KeyImport: ParsableCommand {
         }
         if type != nil, passphraseFile != nil {
             throw ValidationError("--passphrase-file is for encrypted private keys, not for --type.")
+        }
+        if type != nil, existing.ifNotExists {
+            throw ValidationError("--if-not-exists cannot compare a secret key, so it is not for --type.")
         }
         if type != nil, certName != nil { throw ValidationError("--cert-name is for private keys, not for --type.") }
     }
@@ -68,7 +72,15 @@ struct KeyImport: ParsableCommand {
         let certificate = try certificate(key, of: content)
         let client = try options.target(for: .keys).connect(options)
         defer { client.close() }
-        let request = try client.request(object.request(material, name: name), group: object.group)
+        material = object.request(material, name: name)
+        if let old = try existing.key(material, group: object.group, publicKey: key.publicKeyInfo, in: client) {
+            if certificate != nil {
+                Output.note("the key exists, so its certificate was not imported; see `kmsctl cert import`")
+            }
+            let view: KeyView = client.view(old)
+            return try Output.show(view, changed: false, asJSON: options.json) { view.text }
+        }
+        let request = try client.request(material, group: object.group)
         for note in key.notes { Output.note(note) }
         let defaultName = client.certificateName(ofKey: name)
         guard let certificate, let certificateName = certName ?? defaultName else {
@@ -123,7 +135,7 @@ struct KeyImport: ParsableCommand {
                     ? "the key was imported, but not the rest of \(file). Delete \(file) once the rest is safe"
                     : "the key was imported. Delete \(file) if nothing else needs it")
         }
-        try Output.show(ImportView(key: key, certificate: certificate), asJSON: options.json) {
+        try Output.show(ImportView(key: key, certificate: certificate), changed: true, asJSON: options.json) {
             [key.text, certificate?.text].compactMap(\.self).joined(separator: "\n\n")
         }
     }

@@ -1,6 +1,7 @@
 import ArgumentParser
 import CommandSupport
 import KMSAdmin
+import KMSSupport
 
 extension KeyCommand {
     struct Reference: ParsableCommand {
@@ -23,6 +24,12 @@ extension KeyCommand {
         var name: String
         @OptionGroup var place: OutputOption
 
+        /// Returns nil for a pipe or a device, which cannot be read back.
+        private static func content(of path: String) throws -> [UInt8]? {
+            guard case .file(let file) = try PrivateFile.place(of: path) else { return nil }
+            return try? GivenFile(path: file).bytes
+        }
+
         func run() throws {
             try place.check()
             let key = try options.withKeyManager { $0.view(try $0.key(name)) }
@@ -38,8 +45,11 @@ extension KeyCommand {
                 return try Output.show(["pem": pem], asJSON: options.json) { String(pem.dropLast()) }
             }
             try PrivateFile.checkContent(of: file, isOnly: "a key reference", labels: ["PKCS#11 PROVIDER URI"])
+            let old: [UInt8]? = try Self.content(of: file)
             try PrivateFile.write(Array(pem.utf8), to: file)
-            try Output.show(["output": file], asJSON: options.json) { "\(file) refers to the key \(key.name ?? name)." }
+            try Output.show(["output": file], changed: old != Array(pem.utf8), asJSON: options.json) {
+                "\(file) refers to the key \(key.name ?? name)."
+            }
         }
     }
 }

@@ -41,8 +41,11 @@ extension KeyCommand {
 
         func run() throws {
             try key.options.withKeyManager { kms in
-                try versions.run(.disable, keys: [key.name], in: kms, key.options) {
-                    try prompt.confirm("Disable", $0, in: kms)
+                try versions.run(.disable, keys: [key.name], in: kms, key.options) { keys in
+                    if !key.options.json || prompt.isShown {
+                        keys.compactMap { (kms as? AdminClient)?.serversNotice(of: $0) }.forEach(Output.note)
+                    }
+                    try prompt.confirm("Disable", keys, in: kms)
                 }
             }
         }
@@ -73,17 +76,22 @@ extension KeyCommand {
         @OptionGroup var prompt: Prompt
 
         func run() throws {
-            let view = try key.options.withKeyManager { kms in
+            let (view, steps) = try key.options.withKeyManager { kms -> (KeyView, String?) in
                 if prompt.isShown {
                     let target = KeyTarget(id: try kms.key(key.name).keyID.text, name: key.name)
                     try prompt.confirm("Rotate", [target], in: kms)
                 }
-                return kms.view(try kms.rotate(key: key.name))
+                let view: KeyView = kms.view(try kms.rotate(key: key.name))
+                let needsAdvice: Bool = view.isPrivate && !key.options.json
+                return (view, needsAdvice ? kms.stepsAfterRotation(ofKey: view.name ?? key.name) : nil)
             }
-            try Output.show(view, asJSON: key.options.json) { view.text }
+            try Output.show(view, changed: true, asJSON: key.options.json) {
+                steps == nil ? view.text : view.withoutReferences.text
+            }
             guard view.isPrivate, !key.options.json else { return }
             Output.note(
-                "the new key needs its own certificate: run `kmsctl cert renew` or `kmsctl cert request`. An adopted site with renewal needs no further step"
+                steps
+                    ?? "the new key needs its own certificate: run `kmsctl cert renew` or `kmsctl cert request`. An adopted site with renewal needs no further step"
             )
         }
     }
@@ -109,6 +117,10 @@ extension KeyCommand {
             defer { client.close() }
             let change = KeyChange.revoke(isCompromised: compromised)
             try versions.run(change, keys: [key.name], in: client, key.options) { keys in
+                if !yes || !key.options.json {
+                    // A failed lookup must not hold up a revocation.
+                    keys.compactMap { try? client.deletionNotice(of: $0) }.forEach(Output.note)
+                }
                 let names = keys.map(\.name).joined(separator: ", ")
                 if !yes { try Confirmation(verb: "revoke").ask("Revoke key \(names) permanently?") }
             }

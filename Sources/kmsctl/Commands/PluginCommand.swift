@@ -52,7 +52,7 @@ struct PluginCommand: ParsableCommand {
             request.description = description
             let plugin = try client.send(
                 .post, "/sys/v1/plugins", body: request, doing: "installing plugin \"\(name)\"", as: Plugin.self)
-            try Output.show(PluginView(plugin, nil), asJSON: options.json) {
+            try Output.show(PluginView(plugin, nil), changed: true, asJSON: options.json) {
                 "Plugin \(plugin.name) has id \(plugin.pluginID). Run it: kmsctl plugin invoke NAME --input FILE."
             }
         }

@@ -13,7 +13,7 @@ struct ServerCommand: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
             commandName: "server", abstract: "Give web servers access to kmsd or Fortanix DSM.",
-            subcommands: [Add.self, List.self, Remove.self])
+            subcommands: [Add.self, ServerList.self, Remove.self])
     }
 
     struct Add: ParsableCommand {
@@ -30,7 +30,8 @@ struct ServerCommand: ParsableCommand {
         var name: String
         @Option(
             help: ArgumentHelp(
-                "Group for its keys. Servers of the same sites share one. Default: NAME, unless that group is in use.", valueName: "name"),
+                "Group for its keys. Servers of the same sites share one. Default: NAME, unless that group is in use.",
+                valueName: "name"),
             transform: ObjectName.parse)
         var group: String?
         @Option(help: ArgumentHelp("File to write, or - for standard output. Default: NAME.kms.", valueName: "file"))
@@ -44,7 +45,8 @@ struct ServerCommand: ParsableCommand {
                 "How long the file can import keys, up to 30d. Default: 1d with kmsd, 1h with DSM.",
                 valueName: "duration"))
         var validFor: DurationOption?
-        @Flag(help: "Use an existing app of this name that this command did not create. Its API key goes into the file.")
+        @Flag(
+            help: "Use an existing app of this name that this command did not create. Its API key goes into the file.")
         var reuseApp: Bool = false
 
         private struct Result: Encodable {
@@ -134,45 +136,6 @@ struct ServerCommand: ParsableCommand {
             else { return }
             throw CommandFailure(
                 .input, "\(path) exists, and is not this server's file", remedy: "Specify another one with --output.")
-        }
-    }
-
-    struct List: ParsableCommand {
-        static var configuration: CommandConfiguration { CommandConfiguration(abstract: "List the web servers.") }
-
-        @OptionGroup var options: ConnectionOptions
-
-        private struct Row: Encodable {
-            let name: String
-            let groups: [GroupReference]
-            let enabled: Bool
-            let last_used: String?
-            let import_until: String?
-        }
-
-        func run() throws {
-            let client = try AdminClient.connect(options)
-            defer { client.close() }
-            let rows = try ServerApps.all(client).map { server in
-                var expiry: String? = "unknown"
-                // An auditor cannot read credentials.
-                do { expiry = try server.importExpiry()?.rfc3339 } catch let failure as CommandFailure
-                    where failure.isRefusal
-                {}
-                return Row(
-                    name: server.name, groups: server.signing?.groups.ids.map { GroupReference($0, client) } ?? [],
-                    enabled: server.signing?.enabled == true, last_used: server.signing?.lastusedAt?.asLastUse,
-                    import_until: expiry)
-            }
-            try Output.show(rows, asJSON: options.json) {
-                var table = Table("NAME", "GROUPS", "ENABLED", "LAST USED", "CAN IMPORT UNTIL")
-                for row in rows {
-                    table.add(
-                        row.name, GroupReference.list(row.groups), row.enabled ? "yes" : "no", row.last_used,
-                        row.import_until)
-                }
-                return table.text(empty: "There is no server. Add one: kmsctl server add NAME.")
-            }
         }
     }
 

@@ -7,7 +7,7 @@ struct SiteCommand: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
             commandName: "site", abstract: "Manage the sites that the KMS holds for a group of web servers.",
-            subcommands: [SiteAdd.self, SiteRotate.self, SiteRemove.self])
+            subcommands: [SiteAdd.self, SiteListCommand.self, SiteRotate.self, SiteRemove.self])
     }
 }
 

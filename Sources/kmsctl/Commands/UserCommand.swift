@@ -54,7 +54,7 @@ struct UserCommand: ParsableCommand {
             let user = try client.send(
                 .post, isInvitation ? "/sys/v1/users/invite" : "/sys/v1/users", body: request,
                 doing: "creating user \"\(email)\"", as: User.self)
-            try Output.show(UserView(user, nil), asJSON: options.json) {
+            try Output.show(UserView(user, nil), changed: true, asJSON: options.json) {
                 "User \(user.userEmail) has id \(user.userID)."
                     + (isInvitation ? " The user must accept the invitation that the KMS sends." : "")
             }
@@ -132,7 +132,10 @@ struct UserCommand: ParsableCommand {
             let changed = try client.send(
                 .patch, "/sys/v1/users/\(AdminClient.escaped(found.userID))", body: request,
                 doing: "changing user \"\(found.userEmail)\"", as: User.self)
-            try Output.show(UserView(changed, nil), asJSON: options.json) { "Changed \(changed.userEmail)." }
+            let isChanged: Bool = try Output.compact(UserView(found, nil)) != Output.compact(UserView(changed, nil))
+            try Output.show(UserView(changed, nil), changed: isChanged, asJSON: options.json) {
+                isChanged ? "Changed \(changed.userEmail)." : "\(changed.userEmail) is unchanged."
+            }
         }
     }
 

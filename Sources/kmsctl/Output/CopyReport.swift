@@ -19,8 +19,8 @@ struct CopyReport {
         }
         var row = ["name": item.object.name, "status": outcome.status.rawValue, "detail": outcome.detail]
         if let id = outcome.requestID { row["request_id"] = id }
-        if item.isReplaced, item.name != item.object.name { row["to_name"] = item.name }
-        try Output.line(row)
+        if item.isReplaced, item.name != item.object.name { row["to_name"] = outcome.name ?? item.name }
+        try Output.line(Changed(result: row, changed: outcome.status == .copied))
     }
 
     /// Fails if an object failed or waits for approval.

@@ -26,7 +26,9 @@ struct KeyChangeReport {
     func print(_ result: KeyChangeResult) throws {
         for (index, (key, object)) in result.changed.enumerated() {
             let isLast = index == result.changed.count - 1
-            let row = Row(fields: fields(key, object), remaining: isLast ? result.remaining : [])
+            let row = Row(
+                fields: Changed(result: fields(key, object), changed: key.isAltered),
+                remaining: isLast ? result.remaining : [])
             if asJSON, asLines {
                 try Output.line(row)
             } else {

@@ -20,7 +20,7 @@ pytestmark = pytest.mark.slow
 TOUR = """
 login --user admin@localhost --password-file {admin_password} --account Test --code-file {password}
 group create shop --description d
-group create other
+group create other --if-not-exists
 group list
 group update shop --description e --no-approval
 user create invited@x --role member --group shop=auditor
@@ -33,6 +33,7 @@ user update invited@x --remove-group other --enable-login
 password --user invited@x --password-file {password}
 password --current-password-file {admin_password} --password-file {admin_password}
 app create till --group shop=SIGN --description d
+app create till --group shop=SIGN --if-not-exists
 app list
 server add web1 --group sites --output {folder}/web1.kms --valid-for 2h --server-endpoint https://kms.example.com
 server add till --reuse-app --output {folder}/till.kms
@@ -43,16 +44,17 @@ app update till --group other --remove-group shop --address any --enable-login
 app show-key till --output {folder}/api-key
 app reset-key till --keep-old 1h --output {folder}/api-key
 key generate a --type rsa --size 2048 --operations SIGN,DECRYPT --exportable --manageable --group shop
-key generate b --type ec --curve P-384 --group shop --id 01 --description d
+key generate b --type ec --curve P-384 --group shop --id 01 --description d --if-not-exists
 key import c --file {folder}/ca.pfx --passphrase-file {password} --cert-name c-cert --group shop --id 02 --description d
 key import d --type aes --hex --file {folder}/hex --operations ENCRYPT --exportable --manageable --group shop
 key generate pss --type rsa --padding pss --group shop
-key import pkcs1 --file {folder}/rsa.pem --padding pkcs1 --group shop
+key import pkcs1 --file {folder}/rsa.pem --padding pkcs1 --group shop --if-not-exists
 key import e --type hmac --no-hex --file {folder}/hex --group shop
 cert import f --file {folder}/ca.pfx --passphrase-file {password} --manageable --group shop --id 02 --description d
 cert import f --file {folder}/ca.pem --replace --allow-downgrade --state {folder}
 cert import c --file {folder}/ca.pem --replace --chain-file {folder}/chain.crt
 cert request b --domain a.example --output {folder}/csr
+site list --group shop
 key disable a --yes --all-versions
 key enable a --all-versions
 key rotate a --yes
@@ -93,6 +95,8 @@ ELSEWHERE += ("renewer", "site add", "site rotate", "site remove")
 ELSEWHERE += tuple(f"cert {verb} {option}" for verb in ("import", "request") for option in ("--site", "--nginx-conf"))
 # backends/test_full_doctor.py has the provider that these need.
 ELSEWHERE += ("doctor --full", "doctor --report", "doctor --scratch")
+# This contacts the web servers, and not the KMS.
+ELSEWHERE += ("site list --connect",)
 # This needs a terminal, and has its own test.
 ELSEWHERE += ("login --enroll-totp",)
 COMMON = {"--endpoint", "--ca-file", "--api-key-file", "--slot", "--timeout", "--json", "--version", "--help"}

@@ -56,7 +56,7 @@ def test_generate(admin, kms, name, arguments, kind, size, curve, operations):
     assert set(key["key_ops"]) == operations and key["never_exportable"] and not key["public_only"]
     assert ("pub_key" in key) == (kind == "EC") == ("nginx" in key)
     assert key["pkcs11_uri"].endswith(";type=private" if kind == "EC" else ";type=secret-key")
-    assert admin.done("key", "show", name, "--json").json == key
+    assert admin.done("key", "show", name, "--json").json | {"changed": True} == key
     text = admin.done("key", "show", name).out
     assert f"{kind} {curve or size}" in text
     row = next(line for line in admin.done("key", "list").out.splitlines() if line.startswith(name))

@@ -119,10 +119,11 @@ def test_generate(admin, kms, name, arguments, size, curve):
     text = admin.done("key", "show", key["kid"]).out
     assert key["nginx_store"] == f'ssl_certificate_key "store:{key["pkcs11_uri"]}";'
     assert all(key[what] in text for what in ("name", "kid", "pkcs11_uri", "nginx", "nginx_store"))
-    assert admin.done("key", "show", name, "--json").json == key
+    assert admin.done("key", "show", name, "--json").json | {"changed": True} == key
     assert name in admin.done("key", "list").out
     assert key in admin.done("key", "list", "--json").json
-    assert admin.done("key", "delete", name, "--yes", "--json").json == {"kid": key["kid"], "name": name, "deleted": True}
+    deleted = {"kid": key["kid"], "name": name, "deleted": True, "changed": True}
+    assert admin.done("key", "delete", name, "--yes", "--json").json == deleted
     assert admin("key", "show", key["kid"]).code == 5
 
 
@@ -165,7 +166,7 @@ def test_names_that_need_quoting(admin, kms, name):
     strange = f'{name} ä;"&=+%/?#'
     key = admin.done("key", "generate", strange, "--type", "ec", "--group", kms.group, "--json").json
     assert key["name"] == strange
-    assert admin.done("key", "show", strange, "--json").json == key
+    assert admin.done("key", "show", strange, "--json").json | {"changed": True} == key
     assert key["nginx"].startswith('ssl_certificate_key "engine:pkcs11:pkcs11:token=')
     assert '"' not in key["pkcs11_uri"] and "object=" + name in key["pkcs11_uri"]
     admin.done("audit", "--object", strange)
@@ -200,7 +201,7 @@ def test_key_file_that_names_a_key(admin, kms, name, tmp_path):
         ("UTF8STRING", f'{key["pkcs11_uri"]}?x-public-key={key["pub_key"]}')]  # fmt: skip
     assert admin.done("key", "reference", key["kid"], "--json").json == {"pem": reference.out}
     file = tmp_path / "web.key"
-    assert admin.done("key", "reference", key["kid"], "--output", file, "--json").json == {"output": str(file)}
+    assert admin.done("key", "reference", key["kid"], "--output", file, "--json").json["output"] == str(file)
     assert file.read_text() == reference.out and file.stat().st_mode & 0o777 == 0o600
     admin.done("key", "reference", key["kid"], "--output", file)
     private = kms.rsa_private_key.read_text()

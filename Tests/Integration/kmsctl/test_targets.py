@@ -49,6 +49,7 @@ COMMANDS = {
     "app delete": "a --yes",
     "server add": "s --output {folder}/s.kms",
     "server list": "",
+    "site list": "",
     "server remove": "s --yes",
     "renewer setup": "--group g --acme-email a@localhost --acme-server https://127.0.0.1:1/dir --state {folder}/renewer",
     "renewer remove": "--group g --yes --state {folder}/renewer",

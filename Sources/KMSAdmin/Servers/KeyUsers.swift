@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import FortanixAPI
+import KMSChains
+import KMSFleet
+import KMSModel
+import KMSSupport
+import OpenSSLCrypto
+
+extension AdminClient {
+    /// Names the servers that have reported a certificate of this key version; nil if there are none.
+    ///
+    /// It never fails, because an incident must not wait for reports.
+    package func serversNotice(of key: KeyTarget) -> String? {
+        guard (try? isKmsd()) == true, let object = try? info(SobjectDescriptor(kid: key.id)), object.isPrivateKey,
+            let info = object.publicKeyInfo, let hash = try? Digest.hash(info, .sha256, in: ToolContext.get()),
+            let servings = try? servings(ofKey: object.originalName)
+        else { return nil }
+        let digest: String = String(decoding: Hex.encode(hash), as: UTF8.self)
+        let users: [String] = servings.filter { $0.site.publicKey == digest }.map(\.title).unique
+        guard !users.isEmpty else { return nil }
+        return "these servers still use \"\(key.name)\", and their handshakes will fail: \(Output.firstFew(users))"
+    }
+
+    /// What one host has reported for each site.
+    package func servings(of server: FleetTable.Server) throws -> [FleetTable.Serving] {
+        guard let host = server.host else { return [] }
+        let query: String = "?app_id=\(Self.escaped(server.app_id))&host=\(Self.escaped(host))"
+        return try get(
+            FleetTable.servingsPath + query, doing: "reading the server's report", as: [FleetTable.Serving].self)
+    }
+}
+
+extension FleetTable.Serving {
+    /// The server's name, with its host if that says more.
+    package var title: String { host == server || host.hasPrefix(server + ".") ? server : "\(server) (\(host))" }
+}
+
+extension KeyManager {
+    /// What follows the rotation of a site's key; nil if the key is no site.
+    package func stepsAfterRotation(ofKey name: String) -> String? {
+        let record: SiteRecord? = certificateName(ofKey: name) == nil ? nil : (try? chain(ofKey: name))?.notes.site
+        let servings: [FleetTable.Serving] = (try? servings(ofKey: name)) ?? []
+        guard record != nil || !servings.isEmpty else { return nil }
+        let key: String = name.shellWord
+        let next: String =
+            switch record?.renewal {
+            case .renewer?: "The renewer orders that at its next run, and each server follows at its next sync."
+            case .server?: "\(record?.adoptedBy ?? "Its server") orders that at its next sync."
+            case nil where servings.allSatisfy({ $0.site.hasOwnCertificate == true }):
+                "`kmsctl nginx status` on \(Output.firstFew(servings.map(\.title).unique)) shows the next step."
+            case .manual?, nil:
+                "Give your CA the output of `kmsctl cert request \(key)`, and store the certificate with"
+                    + " `kmsctl cert import --site \(key) --file FILE`. Each server follows at its next sync."
+            }
+        return "the site uses the old key until the new one has a certificate. \(next)"
+            + " Keep the old key until `kmsctl site list \(key)` shows the new certificate on every server"
+    }
+}

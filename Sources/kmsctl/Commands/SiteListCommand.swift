@@ -1,0 +1,151 @@
+// SPDX-License-Identifier: Apache-2.0
+import ArgumentParser
+import CommandSupport
+import KMSAdmin
+import KMSFleet
+import KMSNginx
+import KMSSites
+
+struct SiteListCommand: ParsableCommand {
+    static var configuration: CommandConfiguration {
+        CommandConfiguration(
+            commandName: "list", abstract: "List the sites with their certificates, and who serves what.",
+            discussion: """
+                kmsd knows the servers from their reports. With another KMS, name them with --connect. The command \
+                fails if a site has a problem, or if a server is stale, failing or silent.
+                """)
+    }
+
+    @OptionGroup var options: ConnectionOptions
+    @Argument(help: ArgumentHelp("Server names or keys of the sites to show with each server.", valueName: "name"))
+    var names: [String] = []
+    @Option(help: "List only this group's sites.")
+    var group: String?
+    @Option(
+        help: ArgumentHelp(
+            "Make a handshake for each site with this server, instead of using reports. Can be repeated.",
+            valueName: "host[:port]"))
+    var connect: [String] = []
+
+    private struct Row: Encodable {
+        let key: String
+        let names: [String]
+        let group: String?
+        let serial: String?
+        let not_after: String?
+        let served_not_after: String?
+        let renewal: String?
+        let servers: FleetTable.Counts
+        let behind: [String]
+        let problem: String?
+        let needs_attention: Bool
+        let servings: [ServingRow]?
+
+        init(_ site: FleetTable.Site, servings: [FleetTable.Serving]?) {
+            let counts: FleetTable.Counts = site.servers
+            // The stored chain of a site that its server renews is outdated.
+            let isStoredCurrent: Bool = site.effective_not_after == site.not_after
+            key = site.key
+            names = site.names
+            group = site.group
+            serial = isStoredCurrent ? site.serial : nil
+            not_after = FleetText.time(site.effective_not_after)
+            served_not_after = FleetText.time(site.served_not_after)
+            renewal = site.renewal
+            servers = counts
+            behind = site.behind
+            problem = site.problem
+            needs_attention = site.problem != nil || counts.stale > 0 || counts.failing > 0 || counts.silent > 0
+            self.servings = servings?.map(ServingRow.init)
+        }
+
+        var title: String { names.first ?? key }
+    }
+
+    private typealias Findings = (rows: [Row], servers: [FleetTable.Server], hasServers: Bool)
+
+    func validate() throws {
+        guard connect.allSatisfy({ FleetProbe($0) != nil }) else {
+            throw ValidationError(
+                "--connect must have the form HOST or HOST:PORT, as in web1:443 or [2001:db8::1]:443.")
+        }
+    }
+
+    func run() throws {
+        let found: Findings = try options.withKeyManager(find)
+        try Output.show(found.rows, asJSON: options.json) { text(found) }
+        let troubled: [String] = serverProblems(found.servers)
+        if options.json { troubled.forEach(Output.note) }
+        guard found.rows.contains(where: \.needs_attention) || !troubled.isEmpty else { return }
+        throw ExitCode(CommandFailure.Code.data.exit.command.status)
+    }
+
+    private func find(_ kms: any KeyManager) throws -> Findings {
+        let groupID: String? = try group.map { name in
+            guard let client = kms as? AdminClient else {
+                throw CommandFailure(.input, "this KMS has no groups", remedy: "Omit --group.")
+            }
+            return try client.groupID(name)
+        }
+        if connect.isEmpty, let table = try kms.readableFleet(ofGroup: groupID, asJSON: options.json) {
+            guard !names.isEmpty else { return (table.sites.map { Row($0, servings: nil) }, table.servers, true) }
+            return (try chosen(table.sites).map { Row($0, servings: try kms.servings(ofKey: $0.key)) }, [], true)
+        }
+        guard kms.certificateName(ofKey: "") != nil || (!names.isEmpty && !connect.isEmpty) else {
+            throw CommandFailure(
+                .input, "kmsctl stores no certificates in this KMS, so it knows no sites",
+                remedy: "Specify server names and servers: kmsctl site list NAME --connect HOST.")
+        }
+        let survey: FleetSurvey = try FleetSurvey(
+            kms, groupID: groupID, names: names, servers: connect.compactMap(FleetProbe.init))
+        let servings: [String: [FleetTable.Serving]] = survey.servings
+        let rows: [Row] = survey.table.sites.map { Row($0, servings: servings[$0.key]) }
+        return (rows, survey.table.servers, !connect.isEmpty)
+    }
+
+    private func chosen(_ sites: [FleetTable.Site]) throws -> [FleetTable.Site] {
+        var keys: Set<String> = []
+        for name in names {
+            let matches: [FleetTable.Site] = sites.filter { FleetTable.isSite($0.key, $0.names, named: name) }
+            guard !matches.isEmpty else { throw FleetTable.noSite(name) }
+            keys.formUnion(matches.map(\.key))
+        }
+        return sites.filter { keys.contains($0.key) }
+    }
+
+    /// What concerns a whole server, and no single site.
+    private func serverProblems(_ servers: [FleetTable.Server]) -> [String] {
+        servers.compactMap { server in
+            let silence: String =
+                FleetText.time(server.last_report).map { "its last report is from \($0)" } ?? "it has never reported"
+            let isReportOld: Bool = server.is_silent && connect.isEmpty
+            return (isReportOld ? silence : server.problem).map { "\(server.title): \($0)" }
+        }
+    }
+
+    private func text(_ found: Findings) -> String {
+        var table: Table = Table("SITE", "KEY", "GROUP", "SERIAL", "EXPIRES", "RENEWED BY", "SERVERS")
+        var sitesByProblem: [String: [String]] = [:]
+        for row in found.rows {
+            table.add(
+                row.title, row.key, row.group, row.serial, FleetText.day(row.not_after), row.renewal,
+                FleetText.summary(row.servers))
+            let behind: String? = row.behind.isEmpty ? nil : "not current on " + row.behind.joined(separator: ", ")
+            for case let problem? in [row.problem, behind] { sitesByProblem[problem, default: []].append(row.title) }
+        }
+        var lines: [String] = sitesByProblem.map { "\(Output.firstFew($0.value)): \($0.key)" }.sorted()
+        lines += serverProblems(found.servers)
+        if names.isEmpty, connect.isEmpty, found.rows.contains(where: { !$0.behind.isEmpty }) {
+            lines.append("`kmsctl site list NAME` shows each server of a site.")
+        }
+        let unknown: [String] = found.servers.filter { $0.role == .server && $0.last_report == nil }.map(\.name)
+        if !unknown.isEmpty { lines.append("These servers have never reported: \(Output.firstFew(unknown)).") }
+        if !found.hasServers, !found.rows.isEmpty { lines.append("To see what the servers serve, add --connect HOST.") }
+        let details: [ServingRow] = found.rows.flatMap { $0.servings ?? [] }.filter {
+            !names.isEmpty || $0.standing == .stale || $0.standing == .failing
+        }
+        let notes: String = lines.map { "\n" + Output.printable($0) }.joined()
+        return table.text(empty: "There is no site. Add one: kmsctl site add NAME.") + ServingRow.text(details)
+            + (notes.isEmpty ? "" : "\n" + notes)
+    }
+}
