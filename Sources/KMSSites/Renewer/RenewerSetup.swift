@@ -89,11 +89,11 @@ package struct RenewerSetup {
         variables.merge(old?.variables ?? [:]) { new, _ in new }
         return RenewerSettings(
             group: group, groupID: found?.group.groupID ?? "", connection: SavedConnection(client.target), email: email,
-            acmeServer: options.acmeServer ?? old?.acmeServer ?? LegoOptions.letsEncrypt,
+            acmeServer: options.acmeServer ?? old?.acmeServer ?? found?.record?.acmeServer ?? LegoOptions.letsEncrypt,
             httpPort: options.httpPort ?? old?.httpPort ?? found?.record?.httpPort ?? 80,
             legoOptions: options.legoOptions ?? old?.legoOptions ?? [],
             variables: variables.filter { !$0.value.isEmpty },
-            account: old?.account ?? "", formerAccounts: old?.formerAccounts ?? [])
+            account: old?.account ?? found?.record?.thumbprint ?? "", formerAccounts: old?.formerAccounts ?? [])
     }
 
     /// Returns whether this machine takes the group from another one. The renewer is whoever has the account's key.

@@ -116,8 +116,8 @@ struct CertificateRenew: ParsableCommand {
         if !options.json { renewal.onRotation = { Output.note("rotated \"\(key)\"; the old key stays usable") } }
         try report.run(metrics: "kms_renewal", key: key, asJSON: options.json, chain: { renewal.current }) {
             let isRenewed = try renewal.run()
-            // The deployment makes this check afterwards.
-            if !subject.isServedHere {
+            // The deployment makes this check afterwards. A renewer's machine has no slot.
+            if !subject.isServedHere, subject.groupRenewer == nil {
                 try FallbackSlot(of: options.target(for: .keys).slot, options)?.check(renewal.current, ofKey: key)
             }
             return RunReport.Event(name: isRenewed ? "renewed" : "unchanged")

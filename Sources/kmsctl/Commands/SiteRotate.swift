@@ -14,7 +14,7 @@ struct SiteRotate: ParsableCommand {
         CommandConfiguration(
             commandName: "rotate", abstract: "Give a site a new key and certificate.",
             discussion: """
-                The old key signs until 30 days after its certificate expires. With --compromised, kmsctl instead waits \
+                The old key of an ACME site signs until 30 days after its certificate expires. With --compromised, kmsctl instead waits \
                 until the web servers report the new certificate, and then revokes all earlier versions of the key \
                 and their certificates. Run that on the renewer's machine. A repeat resumes it.
                 """)

@@ -136,7 +136,7 @@ struct CertificateSubject {
     /// Connects with the credential of the command line, of the renewal unit, or of the module.
     func connect(_ access: Access) throws -> any KeyManager {
         if let stored { return try stored.fleet.kms() }
-        if let groupRenewer { return try groupRenewer.session.get() }
+        if let groupRenewer, options.apiKeyFile == nil { return try groupRenewer.session.get() }
         guard let site else { return try options.connect(for: .keys) }
         var options = options
         if let unit = try site.unitOptions {

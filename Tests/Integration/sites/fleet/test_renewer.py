@@ -1,5 +1,6 @@
 """`kmsctl renewer`, with kmsd, lego and Pebble."""
 
+import dataclasses
 import json
 import shutil
 import stat
@@ -115,6 +116,36 @@ def test_an_idle_run_asks_the_ca_about_few_sites(host, size):
         host.renew()
     responses.clear()
     assert len(json.loads(host.renew("--json"))["sites"]) == count and responses == []
+
+
+def test_only_the_state_directory_is_written_to(host):
+    """As in a pod with a read-only root file system."""
+    host.state.mkdir()
+    script = f"""#!/bin/sh -e
+        mount --rbind /tmp /tmp && mount --rbind /run /run && mount --bind {host.state} {host.state}
+        for path in / /tmp /run; do mount -o remount,bind,ro $path; done
+        for path in /etc /var/lib /tmp /run {host.folder}; do test ! -w $path; done
+        exec {host.binaries.kmsctl} "$@"
+    """
+    inside = written(host.folder / "inside", script.encode())
+    wrapper = written(host.folder / "kmsctl", f'#!/bin/sh\nexec unshare -m sh -e {inside} "$@"\n'.encode())
+    wrapper.chmod(0o755)
+    host.binaries = dataclasses.replace(host.binaries, kmsctl=wrapper)
+    host.setup()
+    host.site("add", "www.example.com")
+    assert "renewed" in host.renew("--site", "www.example.com", "--force")
+    assert len(list(host.state.iterdir())) == 1
+
+
+def test_damaged_settings_stop_only_their_group(host):
+    first = host.setup(group="broken")
+    (settings,) = host.state.glob("*/renewer.json")
+    settings.write_bytes(settings.read_bytes()[:100])
+    host.setup()
+    host.adopt("www.example.com", days_left=10)
+    output = host.renew(code=2)
+    assert f"{settings} is damaged" in output and "www.example.com: renewed" in output
+    assert host.setup(group="broken")["thumbprint"] == first["thumbprint"] and host.renew() == ""
 
 
 def test_two_groups_and_removal(host):
