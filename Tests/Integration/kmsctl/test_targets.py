@@ -51,7 +51,7 @@ COMMANDS = {
     "server list": "",
     "site list": "",
     "server remove": "s --yes",
-    "renewer setup": "--group g --acme-email a@localhost --acme-server https://127.0.0.1:1/dir --state {folder}/renewer",
+    "renewer setup": "--group g --acme-email a@b --acme-server https://127.0.0.1:1/dir --state {folder}/renewer",
     "renewer remove": "--group g --yes --state {folder}/renewer",
     "site add": "a.example --state {folder}/renewer",
     "site rotate": "a.example --state {folder}/renewer",

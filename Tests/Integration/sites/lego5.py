@@ -50,7 +50,17 @@ def change_account(given: dict, path: Path) -> int:
     keys = path / "accounts" / given["server"].split("/")[2].replace(":", "_") / given["email"] / "keys"
     keys.mkdir(parents=True)
     shutil.copy(given["private_key"], keys / f"{given['email']}.key")
-    words = ["--server", given["server"], "--email", given["email"], "--accept-tos", "--http", "--csr", "missing", "run"]
+    words = [
+        "--server",
+        given["server"],
+        "--email",
+        given["email"],
+        "--accept-tos",
+        "--http",
+        "--csr",
+        "missing",
+        "run",
+    ]
     subprocess.run([LEGO4, "--path", path, *words], capture_output=True)
     return 0 if (keys.parent / "account.json").exists() else 1
 
