@@ -2777,6 +2777,10 @@ components:
               servers: { $ref: '#/components/schemas/StandingCounts' }
               behind: { type: array, items: { type: string }, description: Up to five servers that are not current }
               problem: { type: string }
+              problem_kinds:
+                type: array
+                description: What `problem` describes
+                items: { type: string, enum: [no-renewer, renewer-silent, unshared-renewal, renewal-failed, damaged-chain, placeholder, expiry] }
         servers:
           type: array
           description: One item for each host, and for each server or renewer that has never reported

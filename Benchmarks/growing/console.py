@@ -37,6 +37,10 @@ def whole_page(place: Callable[[Log], str]) -> Callable[[Stage], float]:
     return lambda stage: sum(stage.answer(path) for path in requests(stage, place(stage.log)))
 
 
+def fleet_page(place: str) -> Callable[[Stage], float]:
+    return lambda stage: sum(stage.answer(path) for path in requests(stage, place))
+
+
 PAGES: dict[str, Callable[[Log], str]] = {
     "overview": lambda log: "overview",
     "security objects": lambda log: "keys",
@@ -59,4 +63,7 @@ PAGES: dict[str, Callable[[Log], str]] = {
 
 MEASURES: list[Measure] = [
     Measure(f"Console: {what}", "objects", whole_page(place), " ms", 300) for what, place in PAGES.items()
+] + [
+    Measure(f"Fleet: the console's {what}", "reported sites", fleet_page(place), " ms", 2_000)
+    for what, place in {"overview": "overview", "sites and servers": "fleet"}.items()
 ]

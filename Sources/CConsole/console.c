@@ -103,6 +103,18 @@ static const unsigned char audit_fold_js[] = {
 static const unsigned char audit_totals_js[] = {
 #embed "Files/audit/totals.js"
 };
+static const unsigned char fleet_cells_js[] = {
+#embed "Files/fleet/cells.js"
+};
+static const unsigned char fleet_paging_js[] = {
+#embed "Files/fleet/paging.js"
+};
+static const unsigned char fleet_reports_js[] = {
+#embed "Files/fleet/reports.js"
+};
+static const unsigned char fleet_trouble_js[] = {
+#embed "Files/fleet/trouble.js"
+};
 static const unsigned char keys_certify_js[] = {
 #embed "Files/keys/certify.js"
 };
@@ -124,6 +136,12 @@ static const unsigned char keys_retire_js[] = {
 static const unsigned char keys_scope_js[] = {
 #embed "Files/keys/scope.js"
 };
+static const unsigned char keys_site_js[] = {
+#embed "Files/keys/site.js"
+};
+static const unsigned char keys_siterotation_js[] = {
+#embed "Files/keys/siterotation.js"
+};
 static const unsigned char keys_versions_js[] = {
 #embed "Files/keys/versions.js"
 };
@@ -138,6 +156,9 @@ static const unsigned char pages_apps_js[] = {
 };
 static const unsigned char pages_audit_js[] = {
 #embed "Files/pages/audit.js"
+};
+static const unsigned char pages_fleet_js[] = {
+#embed "Files/pages/fleet.js"
 };
 static const unsigned char pages_group_js[] = {
 #embed "Files/pages/group.js"
@@ -160,8 +181,14 @@ static const unsigned char pages_overview_js[] = {
 static const unsigned char pages_plugins_js[] = {
 #embed "Files/pages/plugins.js"
 };
+static const unsigned char pages_server_js[] = {
+#embed "Files/pages/server.js"
+};
 static const unsigned char pages_signin_js[] = {
 #embed "Files/pages/signin.js"
+};
+static const unsigned char pages_site_js[] = {
+#embed "Files/pages/site.js"
 };
 static const unsigned char pages_users_js[] = {
 #embed "Files/pages/users.js"
@@ -203,6 +230,10 @@ static const struct console_file files[] = {
     FILE("audit/changes.js", audit_changes_js),
     FILE("audit/fold.js", audit_fold_js),
     FILE("audit/totals.js", audit_totals_js),
+    FILE("fleet/cells.js", fleet_cells_js),
+    FILE("fleet/paging.js", fleet_paging_js),
+    FILE("fleet/reports.js", fleet_reports_js),
+    FILE("fleet/trouble.js", fleet_trouble_js),
     FILE("keys/certify.js", keys_certify_js),
     FILE("keys/chain.js", keys_chain_js),
     FILE("keys/lastuse.js", keys_lastuse_js),
@@ -210,11 +241,14 @@ static const struct console_file files[] = {
     FILE("keys/nginx.js", keys_nginx_js),
     FILE("keys/retire.js", keys_retire_js),
     FILE("keys/scope.js", keys_scope_js),
+    FILE("keys/site.js", keys_site_js),
+    FILE("keys/siterotation.js", keys_siterotation_js),
     FILE("keys/versions.js", keys_versions_js),
     FILE("pages/app.js", pages_app_js),
     FILE("pages/approvals.js", pages_approvals_js),
     FILE("pages/apps.js", pages_apps_js),
     FILE("pages/audit.js", pages_audit_js),
+    FILE("pages/fleet.js", pages_fleet_js),
     FILE("pages/group.js", pages_group_js),
     FILE("pages/groups.js", pages_groups_js),
     FILE("pages/key.js", pages_key_js),
@@ -222,7 +256,9 @@ static const struct console_file files[] = {
     FILE("pages/newkey.js", pages_newkey_js),
     FILE("pages/overview.js", pages_overview_js),
     FILE("pages/plugins.js", pages_plugins_js),
+    FILE("pages/server.js", pages_server_js),
     FILE("pages/signin.js", pages_signin_js),
+    FILE("pages/site.js", pages_site_js),
     FILE("pages/users.js", pages_users_js),
 };
 

@@ -15,6 +15,16 @@ package struct FleetTable: Codable, Sendable {
     }
 
     package struct Site: Codable, Sendable {
+        package enum ProblemKind: String {
+            case noRenewer = "no-renewer"
+            case renewerSilent = "renewer-silent"
+            case unsharedRenewal = "unshared-renewal"
+            case renewalFailed = "renewal-failed"
+            case damagedChain = "damaged-chain"
+            case placeholder
+            case expiry
+        }
+
         package var key: String
         package var group_id: String?
         package var group: String?
@@ -34,6 +44,8 @@ package struct FleetTable: Codable, Sendable {
         package var behind: [String] = []
         /// What needs attention apart from the servers, such as a failed renewal.
         package var problem: String?
+        /// The values of `ProblemKind` that `problem` describes.
+        package var problem_kinds: [String]?
 
         package init(key: String) { self.key = key }
     }

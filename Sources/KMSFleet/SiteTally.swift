@@ -14,6 +14,8 @@ struct SiteTally {
         let title: String
     }
 
+    private typealias Problem = (kind: FleetTable.Site.ProblemKind, text: String)
+
     private static var maxServersNamed: Int { 5 }
 
     let key: FleetInventory.Key
@@ -98,30 +100,32 @@ struct SiteTally {
         row.renewal = key.chain?.renewal?.rawValue
         row.servers = counts
         row.behind = behind
-        let problems: [String] = [renewalProblem(renewer), certificateProblem(at: now)].compactMap(\.self)
-        row.problem = problems.isEmpty ? nil : problems.joined(separator: "; ")
+        let problems: [Problem] = [renewalProblem(renewer), certificateProblem(at: now)].compactMap(\.self)
+        row.problem = problems.isEmpty ? nil : problems.map(\.text).joined(separator: "; ")
+        row.problem_kinds = problems.isEmpty ? nil : problems.map(\.kind.rawValue)
         return row
     }
 
-    private func renewalProblem(_ renewer: RenewerState) -> String? {
+    private func renewalProblem(_ renewer: RenewerState) -> Problem? {
         let serverCount: Int = counts.current + counts.stale + counts.failing + counts.silent
         switch (key.chain?.renewal, renewer) {
-        case (.renewer, .missing): return "its group has no renewer"
-        case (.renewer, .silent): return "the renewer has stopped reporting"
+        case (.renewer, .missing): return (.noRenewer, "its group has no renewer")
+        case (.renewer, .silent): return (.renewerSilent, "the renewer has stopped reporting")
         case (.server, _) where hasFollower || serverCount > 1:
-            return "\(key.chain?.adoptedBy ?? "one server") renews it only for itself, but other servers serve it too"
-        default: return renewalFailure.map { "the renewal failed: \($0)" }
+            let adopter: String = key.chain?.adoptedBy ?? "one server"
+            return (.unsharedRenewal, "\(adopter) renews it only for itself, but other servers serve it too")
+        default: return renewalFailure.map { (.renewalFailed, "the renewal failed: \($0)") }
         }
     }
 
-    private func certificateProblem(at now: Int64) -> String? {
-        if case .damaged = key.stored { return "the stored chain cannot be read" }
-        if key.chain?.isPlaceholder == true { return "it is waiting for its first certificate" }
+    private func certificateProblem(at now: Int64) -> Problem? {
+        if case .damaged = key.stored { return (.damagedChain, "the stored chain cannot be read") }
+        if key.chain?.isPlaceholder == true { return (.placeholder, "it is waiting for its first certificate") }
         guard let expiry = validity?.upperBound, isOverdue(at: now) else { return nil }
         let time: String = Timestamp(seconds: expiry).rfc3339
-        if expiry < now { return "the certificate expired on \(time)" }
+        if expiry < now { return (.expiry, "the certificate expired on \(time)") }
         let isAutomatic: Bool = key.chain?.renewal == .renewer || key.chain?.renewal == .server
-        return "the certificate \(isAutomatic ? "is overdue for renewal, and " : "")expires on \(time)"
+        return (.expiry, "the certificate \(isAutomatic ? "is overdue for renewal, and " : "")expires on \(time)")
     }
 }
 

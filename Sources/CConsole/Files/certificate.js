@@ -46,7 +46,7 @@ export async function keyIdentifier(der) {
 export const pem = (label, content) => `-----BEGIN ${label}-----\n${content.match(/.{1,64}/g)?.join("\n")}\n-----END ${label}-----\n`;
 
 /** @param {Uint8Array} content */
-const hex = (content) => Array.from(content, (byte) => byte.toString(16).padStart(2, "0")).join("");
+export const hex = (content) => Array.from(content, (byte) => byte.toString(16).padStart(2, "0")).join("");
 
 /** @param {Element} element */
 function text({ tag, content }) {

@@ -66,6 +66,7 @@ export function s(tag, properties = {}, ...children) {
 const shapes = {
   overview: "M4 4h7v9H4zM14 4h6v5h-6zM14 12h6v8h-6zM4 16h7v4H4z",
   keys: "M12.5 15.5a4 4 0 1 1-8 0 4 4 0 0 1 8 0zM11.4 12.6 20 4M16.5 7.5l3 3",
+  fleet: "M4 4.5h16v6H4zM4 13.5h16v6H4zM7.5 7.5h.01M7.5 16.5h.01M12 7.5h4.5M12 16.5h4.5",
   apps: "M4 5h16v14H4zM8 10l2.5 2.2L8 14.5M13 15h3.5",
   groups: "M3.5 18.5v-13h6l2 2.5h9v10.5z",
   users: "M9 11a3.5 3.5 0 1 0 0-7 3.5 3.5 0 0 0 0 7zM3 20c0-3.6 2.4-6 6-6s6 2.4 6 6M16 4.4a3.5 3.5 0 0 1 0 6.2M18 14.6c2 .9 3 2.8 3 5.4",

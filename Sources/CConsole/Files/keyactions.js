@@ -8,8 +8,10 @@ import { h } from "./dom.js";
 import { keyFile } from "./keyfile.js";
 import { canRequest, keysOf } from "./keys/certify.js";
 import { chainIn } from "./keys/chain.js";
-import { lastUse } from "./keys/lastuse.js";
+import { dependents } from "./keys/lastuse.js";
 import { canRevoke, deleteNow, destroy, noun, revoke, scheduleDeletion, toggle } from "./keys/retire.js";
+import { siteOf } from "./keys/site.js";
+import { explainSiteRotation } from "./keys/siterotation.js";
 import { keyName, versionName } from "./keys/versions.js";
 import { field, notify, segments } from "./parts.js";
 import { isKeyPair } from "./pages/keys.js";
@@ -61,6 +63,8 @@ export function actions(object, again) {
  * @param {SecurityObject} object
  */
 async function rotate(object) {
+  const renewal = object.obj_type !== "CERTIFICATE" && (await siteOf(object))?.renewal;
+  if (renewal) return explainSiteRotation(object, renewal);
   const file = keyFile();
   const chain = chainIn(file);
   file.expect(object.obj_type);
@@ -68,7 +72,7 @@ async function rotate(object) {
   let isImport = Boolean(onlyImport) || ["SECRET", "OPAQUE"].includes(object.obj_type);
   file.element.hidden = !isImport;
   dialog(`Rotate “${object.name}”`, [
-    await lastUse(object),
+    await dependents(object),
     h("p", {}, "Rotation creates a new object with this name and renames the old one. Clients that select it by name use the new object after a restart or reload.",
       isKeyPair(object.obj_type) && " Key references keep using the old one."),
     isKeyPair(object.obj_type) && !onlyImport ? h("p", {}, h("strong", {}, "A new key needs a new certificate."),

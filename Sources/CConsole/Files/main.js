@@ -15,6 +15,7 @@ import { app } from "./pages/app.js";
 import { apps } from "./pages/apps.js";
 import { approvals } from "./pages/approvals.js";
 import { audit } from "./pages/audit.js";
+import { fleet } from "./pages/fleet.js";
 import { group } from "./pages/group.js";
 import { groups } from "./pages/groups.js";
 import { key } from "./pages/key.js";
@@ -22,7 +23,9 @@ import { keys } from "./pages/keys.js";
 import { newKey } from "./pages/newkey.js";
 import { overview } from "./pages/overview.js";
 import { plugins } from "./pages/plugins.js";
+import { server } from "./pages/server.js";
 import { signIn } from "./pages/signin.js";
+import { site } from "./pages/site.js";
 import { users } from "./pages/users.js";
 
 /**
@@ -39,6 +42,9 @@ import { users } from "./pages/users.js";
  */
 const pages = [
   { path: "overview", show: overview, title: "Overview", icon: "overview" },
+  { path: "fleet", show: fleet, title: "Sites & Servers", icon: "fleet" },
+  { path: "fleet/site", show: site },
+  { path: "fleet/server", show: server },
   { path: "keys", show: keys, title: "Security Objects", icon: "keys" },
   { path: "keys/new", show: newKey },
   { path: "keys/*", show: key },

@@ -55,10 +55,11 @@ export const badge = (text, kind = "plain") => h("span", { class: `badge ${kind}
 
 /**
  * A warning at the top of a page, with the button that resolves it.
- * @param {string} text
+ * @param {Child} text
  * @param {Child} [action]
+ * @param {"warn" | "bad"} [kind]
  */
-export const banner = (text, action) => h("div", { class: "banner warn" }, h("p", {}, text), action);
+export const banner = (text, action, kind = "warn") => h("div", { class: `banner ${kind}` }, h("p", {}, text), action);
 
 /** Loads the current page again, after a change. */
 export const reloadPage = () => { dispatchEvent(new HashChangeEvent("hashchange")); };

@@ -8,6 +8,7 @@ import { keyFile } from "../keyfile.js";
 import { code, field, notify, reloadPage } from "../parts.js";
 import { isKeyPair } from "../pages/keys.js";
 import { chainIn } from "./chain.js";
+import { siteOf } from "./site.js";
 import { otherVersions } from "./versions.js";
 
 /** @typedef {import("../pages/keys.js").SecurityObject} SecurityObject */
@@ -102,6 +103,7 @@ export const renewalField = (checked) => h("fieldset", { class: "field" }, h("le
 /** @param {SecurityObject} key */
 export async function importCertificate(key) {
   const previous = (await previousCertificate(key))?.object;
+  const site = await siteOf(key);
   const file = keyFile();
   const chain = chainIn(file);
   // A replacement keeps the operations of the current certificate.
@@ -120,7 +122,8 @@ export async function importCertificate(key) {
     const operations = ["VERIFY", "EXPORT", ...form.getAll("uses")];
     if (replaced) await ask("POST", "/crypto/v1/keys/rekey", { body: { ...body, deactivate_rotated_key: true } });
     else await ask("PUT", "/crypto/v1/keys", { body: { ...body, group_id: key.group_id, key_ops: operations } });
-    notify("The certificate was imported. Next, install it on your web servers.");
+    const isFollowed = site?.renewal && replaced?.name === `${key.name}-cert`;
+    notify(`The certificate was imported. ${isFollowed ? "The web servers install it at their next sync." : "Next, install it on your web servers."}`);
     reloadPage();
   } });
 }

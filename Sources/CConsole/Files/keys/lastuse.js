@@ -3,6 +3,7 @@ import { ask } from "../api.js";
 import { time, when } from "../dates.js";
 import { h } from "../dom.js";
 import { name } from "../parts.js";
+import { serversUsing } from "./site.js";
 
 /** @typedef {import("../pages/keys.js").SecurityObject} SecurityObject */
 /** @typedef {{ app?: string, name?: string, lastused_at: string }} Caller */
@@ -40,10 +41,16 @@ export const usedBy = (caller) => h("span", {}, when(time(caller.lastused_at)), 
   caller.app ? h("a", { href: `#/apps/${caller.app}` }, name(caller.name)) : name(caller.name ?? "a deleted or hidden app or user"));
 
 /**
- * The part of a confirmation that shows who depends on a key. Use within the last week is highlighted.
+ * The part of a confirmation that shows who depends on a key.
  * @param {SecurityObject} object
  */
-export async function lastUse(object) {
+export const dependents = async (object) => h("div", { class: "fields" }, ...await Promise.all([serversUsing(object), lastUse(object)]));
+
+/**
+ * Use within the last week is highlighted.
+ * @param {SecurityObject} object
+ */
+async function lastUse(object) {
   const [last, ...earlier] = await callers(object);
   if (!last) {
     const isPublic = object.obj_type === "CERTIFICATE" || object.public_only;

@@ -3,8 +3,10 @@
 import { utf8 } from "../api.js";
 import { h, icon } from "../dom.js";
 import { save } from "../export.js";
+import { siteAddress } from "../fleet/reports.js";
 import { code, panel, tabs } from "../parts.js";
 import { keyNames, percentEncoded } from "./names.js";
+import { keyName } from "./versions.js";
 
 /** @typedef {import("../pages/keys.js").SecurityObject} SecurityObject */
 
@@ -17,6 +19,19 @@ function paddingDirectives({ rsa }) {
   if (!padding) return [];
   if (!padding.PSS) return ["ssl_conf_command SignatureAlgorithms RSA+SHA256;", "ssl_protocols TLSv1.2;"];
   return [`ssl_conf_command SignatureAlgorithms rsa_pss_rsae_${padding.PSS.mgf?.mgf1?.hash?.match(/^\w+$/)?.[0].toLowerCase() ?? "sha256"};`];
+}
+
+/**
+ * A site has one file for both directives, whatever its key's version.
+ * @param {SecurityObject} key
+ */
+export function sitePanel(key) {
+  const path = `/etc/nginx/kms/${keyName(key)}.pem`;
+  const file = /^[\w./-]+$/.test(path) ? path : `"${path.replace(/["\\]/g, "\\$&")}"`;
+  return panel("NGINX configuration",
+    h("p", {}, "This key belongs to a site. Add these lines to the server block; ", h("code", {}, "kmsctl nginx sync"), " writes the file, and keeps it current."),
+    code([`ssl_certificate     ${file};`, `ssl_certificate_key ${file};`, ...paddingDirectives(key)].join("\n"), "Copy nginx configuration"),
+    h("a", { href: siteAddress(keyName(key)) }, "View the site and its servers"));
 }
 
 /** @param {SecurityObject} key */

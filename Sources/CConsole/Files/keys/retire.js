@@ -4,7 +4,7 @@ import { exact, time } from "../dates.js";
 import { deletion, dialog } from "../dialog.js";
 import { h } from "../dom.js";
 import { field, notify, select } from "../parts.js";
-import { lastUse } from "./lastuse.js";
+import { dependents } from "./lastuse.js";
 import { stillUsable, versionScope } from "./scope.js";
 import { otherVersions, versionName } from "./versions.js";
 
@@ -30,7 +30,7 @@ async function setEnabled(object, enabled, changed) {
 async function disable(object, changed) {
   const scope = await versionScope(object, "Disable", (one) => one.enabled && one.state !== "Destroyed");
   dialog(`Disable “${versionName(object)}”?`, [
-    await lastUse(object), h("p", {}, "Clients that use it will fail immediately. You can enable it again at any time."), scope.element,
+    await dependents(object), h("p", {}, "Clients that use it will fail immediately. You can enable it again at any time."), scope.element,
   ], { action: "Disable", danger: true, async submit() {
     notify(`${await scope.apply((one) => ask("PATCH", path(one), { body: { enabled: false } }))} is disabled.`);
     changed();
@@ -44,7 +44,7 @@ export const canRevoke = ({ state = "Active" }) => !["Destroyed", "Compromised"]
 export async function revoke(object, changed) {
   const scope = await versionScope(object, "Revoke", canRevoke);
   dialog(`Revoke “${versionName(object)}”?`, [
-    await lastUse(object),
+    await dependents(object),
     h("p", {}, object.obj_type === "CERTIFICATE" ? "This deactivates the certificate in the KMS. Clients trust it until it expires or your CA revokes it."
       : "A revoked key can no longer sign or encrypt. It can still verify and decrypt."),
     field("Reason", select({ name: "code" }, [["Superseded", "Superseded"], ["CessationOfOperation", "No longer needed"],
@@ -80,7 +80,7 @@ export async function scheduleDeletion(object, changed) {
   const scope = await versionScope(object, "Delete", (one) => !one.scheduled_deletion);
   let scheduled = object;
   dialog(`Delete “${versionName(object)}”?`, [
-    await lastUse(object),
+    await dependents(object),
     h("p", {}, "It will be disabled immediately, so clients that use it will fail. You can restore it until the waiting period ends.",
       " After that, it is deleted permanently."),
     field("Waiting period in days", h("input", { name: "days", type: "number", min: 1, max: 365, value: 7, required: true })),
@@ -98,7 +98,7 @@ export async function scheduleDeletion(object, changed) {
  * The notice before a step that cannot be undone. Such a step applies to one version.
  * @param {SecurityObject} object
  */
-const finalNotice = async (object) => h("div", { class: "fields" }, await lastUse(object), stillUsable(await otherVersions(object)));
+const finalNotice = async (object) => h("div", { class: "fields" }, await dependents(object), stillUsable(await otherVersions(object)));
 
 /** @param {SecurityObject} object */
 export const deleteNow = async (object) => deletion({

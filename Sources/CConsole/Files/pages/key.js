@@ -9,9 +9,10 @@ import { save } from "../export.js";
 import { actions } from "../keyactions.js";
 import { canRequest, certificateOf, createCSR, importCertificate, previousCertificate } from "../keys/certify.js";
 import { callers, usedBy } from "../keys/lastuse.js";
-import { nginxPanel } from "../keys/nginx.js";
+import { nginxPanel, sitePanel } from "../keys/nginx.js";
 import { deletionTime } from "../keys/retire.js";
 import { stillUsable } from "../keys/scope.js";
+import { siteExpiryNote, siteOf } from "../keys/site.js";
 import { family, isOlder, isUsable, keyName, otherVersions, versionDate, versionName } from "../keys/versions.js";
 import { backTo, badge, banner, facts, heading, later, name, panel, reloadPage, view } from "../parts.js";
 import { mayChange } from "../session.js";
@@ -20,6 +21,7 @@ import { latest } from "./audit.js";
 import { ending, isKeyPair, kind, state } from "./keys.js";
 
 /** @typedef {import("./keys.js").SecurityObject} SecurityObject */
+/** @typedef {import("../fleet/reports.js").Site} Site */
 
 /** @param {SecurityObject} object */
 const isPrivate = ({ obj_type: type, public_only: isPublic, state: now }) =>
@@ -46,10 +48,11 @@ async function ownCertificate(object) {
   return isPrivate(object) ? certificateOf(object) : null;
 }
 
-/** @param {SecurityObject} object */
-async function details(object) {
+/** @param {SecurityObject} object @param {Site} [site] */
+async function details(object, site) {
   const [group, links, own, [last]] = await Promise.all([ask("GET", `/sys/v1/groups/${object.group_id}`), related(object), ownCertificate(object).catch(() => null),
     callers(object)]);
+  const note = own && siteExpiryNote(own.object, [site]);
   return facts([
     ["Type", kind(object)],
     ["Last used", last ? usedBy(last) : when(null, "never")],
@@ -59,7 +62,7 @@ async function details(object) {
     ["Expires", object.deactivation_date ? when(time(object.deactivation_date)) : null],
     ["Certificate", own && h("span", {}, own.object === object ? `${own.subject}, issued by ${own.issuer}, `
       : h("span", {}, h("a", { href: `#/keys/${own.object.kid}` }, name(versionName(own.object))), ", "),
-    own.end > new Date() ? "expires " : "expired ", ending(own.end))],
+    ...(note ? [site?.serial && "expiry: ", note] : [own.end > new Date() ? "expires " : "expired ", ending(own.end)]))],
     ["DNS names", own?.names.length ? own.names.join(", ") : null],
     ...links,
     ["Created", when(time(object.created_at))],
@@ -80,8 +83,9 @@ function publicPart(object) {
 /**
  * The versions and certificates of the object's key; false if there is only the object itself.
  * @param {SecurityObject} object
+ * @param {Site} [site]
  */
-async function history(object) {
+async function history(object, site) {
   const { versions, certificates } = await family(object);
   /** @param {string} title @param {SecurityObject[]} objects */
   function table(title, objects) {
@@ -93,7 +97,7 @@ async function history(object) {
         h(one.kid === object.kid ? "strong" : "a", { href: one.kid !== object.kid && `#/keys/${one.kid}` }, versionDate(one)),
         h("small", { class: "detail" }, name(keyName(one)), !isOlder(one) && ", current")) },
       { title: "State", cell: state },
-      { title: hasExpiry ? "Expires" : "Last used", cell: date },
+      { title: hasExpiry ? "Expires" : "Last used", cell: (one) => siteExpiryNote(one, [site]) ?? date(one) },
     ], objects, ""));
   }
   return versions.length + certificates.length > 1 && h("div", { class: "columns history" },
@@ -105,7 +109,9 @@ export async function key({ id, query, note }) {
   const path = `/crypto/v1/keys/${id}`;
   /** @type {SecurityObject} */
   const object = await ask("GET", path);
-  const nginx = isPrivate(object) && await nginxPanel(object);
+  // The page's actions must remain available without the reports.
+  const site = await siteOf(object).catch(() => undefined);
+  const nginx = isPrivate(object) && (site?.renewal ? sitePanel(object) : await nginxPanel(object));
   const canCertify = mayChange() && canRequest(object);
   if (canCertify && query.get("next") === "csr") {
     note({ next: null });
@@ -120,11 +126,11 @@ export async function key({ id, query, note }) {
     previous && base64(previous.publicKey) !== object.pub_key
       && banner(`This key has no certificate yet: “${previous.object.name}” belongs to an older version. Create a CSR, then import the certificate.`),
     h("div", { class: "columns" },
-      panel("Details", later(async () => details(await ask("GET", path)), "lines"), h("div", { class: "actions" }, publicPart(object),
+      panel("Details", later(async () => details(await ask("GET", path), site), "lines"), h("div", { class: "actions" }, publicPart(object),
         actionButton(canCertify && { title: "Create CSR", act: () => createCSR(object) }, { class: "small" }),
         actionButton(canCertify && { title: "Import certificate", act: () => importCertificate(object) }, { class: "small" }))),
       panel("Usage", use(`${id}/key`, "Usage of this key"))),
-    later(() => history(object), "optional"),
+    later(() => history(object, site), "optional"),
     nginx,
     panel("Latest events", later(() => latest({ object_id: id }, "No events yet."), "lines"),
       h("a", { href: `#/audit?object=${id}` }, "View all events")));

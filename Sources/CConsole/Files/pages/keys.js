@@ -8,6 +8,7 @@ import { h, icon } from "../dom.js";
 import { exportMenu } from "../export.js";
 import { lastUseCell, unusedFilter, unusedFor } from "../keys/lastuse.js";
 import { canRevoke, revoke, scheduleDeletion, toggle } from "../keys/retire.js";
+import { siteExpiryNote, sitesOfChains } from "../keys/site.js";
 import { isOlder, isUsable, keyName, objectsWithIds, versionDate, versionName } from "../keys/versions.js";
 import { badge, emptyPage, heading, name, view } from "../parts.js";
 import { mayChange } from "../session.js";
@@ -83,8 +84,14 @@ export function endOf(object) {
 /** Days before the end in which there is something to do. */
 const soon = 30;
 
+/**
+ * Whether an expiry is near or past.
+ * @param {Date | null} end
+ */
+export const isDue = (end) => end !== null && end < new Date(Date.now() + soon * 86_400_000);
+
 /** @param {Date | null} end */
-const isSoon = (end) => end !== null && end > new Date() && end < new Date(Date.now() + soon * 86_400_000);
+const isSoon = (end) => isDue(end) && Number(end) > Date.now();
 
 /** `filter` of all that ends so soon, also of certificates that say it themselves. */
 export function endingSoon() {
@@ -142,8 +149,9 @@ async function loadRows(wanted) {
   // The state of a stopped key must not hide an older version that still works.
   const hidden = (/** @type {SecurityObject} */ object) => (isUsable(object) ? [] : object.folded?.versions.slice(1) ?? []);
   const usable = new Set((await objectsWithIds(items.flatMap(hidden))).filter(isUsable).map(({ kid }) => kid));
+  const sites = await sitesOfChains(items).catch(() => []);
   return { total, note: fold ? ", not counting the versions and certificates inside a key" : "",
-    items: items.map((object) => ({ ...object, hasUsableVersion: hidden(object).some((kid) => usable.has(kid)) })) };
+    items: items.map((object) => ({ ...object, sites, hasUsableVersion: hidden(object).some((kid) => usable.has(kid)) })) };
 }
 
 /** @param {SecurityObject} object */
@@ -163,8 +171,10 @@ function expiryOf(object) {
   return certified && !(own && own < certified) ? { end: certified, leaf } : { end: own };
 }
 
-/** @param {SecurityObject} object */
+/** @param {SecurityObject & { sites: import("../fleet/reports.js").Site[] }} object */
 function expiryCell(object) {
+  const note = siteExpiryNote(object, object.sites);
+  if (note) return note;
   const { end, leaf } = expiryOf(object);
   return h("span", { class: leaf && isUsable(object) && Number(end) < Date.now() && "expired" }, ending(end), leaf && h("span", { class: "quiet" }, " (",
     h("a", { href: `#/keys/${leaf.kid}` }, leaf.key === object.kid ? "certificate" : "older version's certificate"), ")"));

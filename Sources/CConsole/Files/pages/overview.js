@@ -4,6 +4,8 @@ import { ask, page } from "../api.js";
 import { use } from "../chart.js";
 import { when } from "../dates.js";
 import { h } from "../dom.js";
+import { awaitsCertificate, hasOutdatedChain, siteAddress, siteExpiry, siteTitle } from "../fleet/reports.js";
+import { findings, watchFleet } from "../fleet/trouble.js";
 import { foldedKeys, keyName, versionName } from "../keys/versions.js";
 import { search } from "../log.js";
 import { badge, banner, emptyPage, heading, later, name, panel, view } from "../parts.js";
@@ -12,7 +14,9 @@ import { user } from "../session.js";
 import { totpReminder, totpStatus } from "../totp.js";
 import { waiting } from "./approvals.js";
 import { records } from "./audit.js";
-import { endingSoon, endOf } from "./keys.js";
+import { endingSoon, endOf, isDue } from "./keys.js";
+
+/** @typedef {import("../fleet/reports.js").Fleet} Fleet */
 
 const number = new Intl.NumberFormat("en");
 
@@ -68,11 +72,31 @@ async function busiest() {
     h("span", {}, number.format(count)), h("meter", { min: 0, max: all[0][1], value: count, "aria-hidden": "true" }))));
 }
 
-/** @param {import("./keys.js").SecurityObject[]} objects */
-function nextToEnd(objects) {
-  if (objects.length === 0) return h("p", { class: "quiet" }, "No keys or certificates expire within 30 days.");
-  return h("ul", { class: "ranking" }, ...objects.map((object) => h("li", {},
-    h("a", { href: `#/keys/${object.kid}` }, name(versionName(object))), h("span", { class: "badge warn" }, when(endOf(object))))));
+/**
+ * The sites with a served certificate that expires soon or has expired.
+ * @param {Fleet | null} fleet
+ */
+const dueSites = (fleet) => fleet?.sites.filter((site) => site.served_not_after !== undefined && isDue(siteExpiry(site))) ?? [];
+
+/**
+ * @param {import("./keys.js").SecurityObject[]} objects
+ * @param {Fleet | null} fleet  null if it could not be loaded
+ */
+function nextToEnd(objects, fleet) {
+  const sites = dueSites(fleet);
+  const misleading = fleet?.sites.filter((site) => awaitsCertificate(site) || hasOutdatedChain(site)) ?? [];
+  const omitted = new Set([...sites, ...misleading].map(({ key }) => `${key}-cert`));
+  const all = [
+    ...sites.map((site) => ({ title: siteTitle(site), href: siteAddress(site.key), end: siteExpiry(site) })),
+    ...objects.filter((object) => !omitted.has(object.name))
+      .map((object) => ({ title: versionName(object), href: `#/keys/${object.kid}`, end: endOf(object) })),
+  ].sort((a, b) => Number(a.end) - Number(b.end)).slice(0, 5);
+  if (all.length === 0) {
+    return h("p", { class: "quiet" }, fleet && findings(fleet).length === 0 ? "No keys or certificates expire within 30 days."
+      : "No expiry is known for the next 30 days, but sites or servers need attention.");
+  }
+  return h("ul", { class: "ranking" }, ...all.map(({ title, href, end }) => h("li", {},
+    h("a", { href }, name(title)), h("span", { class: `badge ${Number(end) < Date.now() ? "bad" : "warn"}` }, when(end)))));
 }
 
 async function refused() {
@@ -83,11 +107,16 @@ async function refused() {
   return records(some, archived ?? "No requests were denied.", await namesOf(actors));
 }
 
-/** Version and health of the KMS, in its own words. */
-async function health() {
-  const [{ version }, problem] = await Promise.all([ask("GET", "/sys/v1/version"),
-    ask("GET", "/sys/v1/health/ready").then(() => null, (error) => /** @type {Error} */ (error).message)]);
-  return h("p", { class: "quiet health" }, `kmsd ${version}`, problem ? badge("Not ready", "bad") : badge("Healthy", "good"), problem);
+/**
+ * Version and health of the KMS, in its own words. It is healthy only if its sites and servers are.
+ * @param {Promise<Fleet | null>} reports
+ */
+async function health(reports) {
+  const [{ version }, problem, fleet] = await Promise.all([ask("GET", "/sys/v1/version"),
+    ask("GET", "/sys/v1/health/ready").then(() => null, (error) => /** @type {Error} */ (error).message), reports]);
+  const severity = fleet ? findings(fleet).at(0)?.trouble.severity : "warn";
+  const state = problem ? badge("Not ready", "bad") : severity ? badge("Needs attention", severity) : badge("Healthy", "good");
+  return h("p", { class: "quiet health" }, `kmsd ${version}`, state, problem);
 }
 
 /** @param {import("../main.js").Place} _place */
@@ -98,9 +127,12 @@ export async function overview(_place) {
   }
   /** @param {number} limit @param {object} filter @param {string} [sort] */
   const objects = (limit, filter, sort) => ask("GET", "/crypto/v1/keys", { query: { with_metadata: true, limit, sort, filter } });
+  const { summary, table } = watchFleet();
+  // The summary shows the error.
+  const reports = () => table().catch(() => null);
   const figures = Promise.all([objects(5, endingSoon(), "ends"), objects(0, { state: "Compromised" }),
     page("/sys/v1/apps", { limit: 0 }), ask("GET", `/sys/v1/accounts/${user()?.account}/usage`), waiting(), objects(0, { pending_deletion: true }),
-    totpStatus()]);
+    totpStatus(), reports()]);
   // The panels do not wait for the figures.
   const panels = h("div", { class: "halves" },
     panel("Key usage", use("groups", "Usage of all keys"), h("a", { href: "#/audit?what=use&time=day" }, "Totals by key and app")),
@@ -108,18 +140,22 @@ export async function overview(_place) {
       h("a", { href: "#/keys?unused=30&sort=lastused_at:asc" }, "Unused keys"), h("a", { href: "#/apps?unused=30&sort=lastused_at:asc" }, "Unused apps"))),
     panel("Denied requests, last 24 hours", later(refused, "lines"),
       h("a", { href: "#/audit?outcome=refused&time=day" }, "All denied requests")),
-    panel("Expiring soon", later(async () => nextToEnd((await figures)[0].items), "lines")));
-  const state = later(health);
-  const [soon, { metadata: { total_count: total, filtered_count: compromised } }, apps, usage, votes, scheduled, totp] = await figures;
+    panel("Expiring soon", later(async () => nextToEnd((await figures)[0].items, await reports()), "lines")));
+  const state = later(() => health(reports()));
+  const [soon, { metadata: { total_count: total, filtered_count: compromised } }, apps, usage, votes, scheduled, totp, fleet] = await figures;
   const pending = scheduled.metadata.filtered_count;
-  return view(heading("Overview", state), totpReminder(totp),
+  const expiring = soon.metadata.filtered_count;
+  const served = dueSites(fleet).length;
+  return view(heading("Overview", state), summary, totpReminder(totp),
     pending > 0 && banner(`${number.format(pending)} security ${pending === 1 ? "object is" : "objects are"} scheduled for deletion.`,
       h("a", { class: "button small", href: "#/keys?state=pending" }, "Review deletions")),
     steps({ apps: apps.total, objects: total, isUsed: usage.num_operations > 0 }),
     h("div", { class: "figures" },
       figure(total, ["security object", "security objects"], "#/keys"),
       figure(apps.total, ["app", "apps"], "#/apps"),
-      figure(soon.metadata.filtered_count, ["expires within 30 days", "expire within 30 days"], "#/keys?state=ending", "warn"),
+      served > 0 && figure(served, ["site with under 30 days left", "sites with under 30 days left"], "#/fleet?sort=expiry:asc", "warn"),
+      // A zero would contradict the sites' figure.
+      (expiring > 0 || served === 0) && figure(expiring, ["expires within 30 days", "expire within 30 days"], "#/keys?state=ending", "warn"),
       figure(compromised, ["compromised", "compromised"], "#/keys?state=Compromised", "bad"),
       figure(votes, ["request to review", "requests to review"], "#/approvals", "warn")),
     panels);

@@ -13,6 +13,7 @@ from certificates import Authority, make_rsa_key, public_half
 from clients.browser import Visitor, chromium
 from kms import KMS, Binaries, running_kms
 from kmsd_checks.people import Person
+from kmsd_checks.troubled_fleet import troubled_fleet
 
 ROOT = Path(__file__).resolve().parents[4]
 PLACE = ROOT / "docs/console"
@@ -111,6 +112,13 @@ def main(build: Path):
                 visitor.page.mouse.move(0, 0)
                 file = PLACE / f"{re.split('[/?]', place)[0]}.webp"
                 save(browser, visitor.page.screenshot(animations="disabled"), file)
+            visitor.close()
+        with troubled_fleet(kms, Path(name)):
+            visitor = Visitor(browser, kms, viewport={"width": 1280, "height": 800})
+            visitor.sign_in()
+            visitor.go("fleet", "Sites & Servers")
+            visitor.page.mouse.move(0, 0)
+            save(browser, visitor.page.screenshot(animations="disabled"), PLACE / "fleet.webp")
             visitor.close()
 
 

@@ -23,14 +23,14 @@ PAGES = {
 
 
 @pytest.mark.parametrize("theme", ["light", "dark"])
-def test_axe_finds_nothing(browser, kms, theme):
+def test_axe_finds_nothing(browser, kms, troubled, theme):
     visitor = Visitor(browser, kms, color_scheme=theme, reduced_motion="reduce")
     page = visitor.page
     page.goto(visitor.url)
     expect(page.get_by_label("Email")).to_be_focused()
     found = {"sign in": findings(page)}
     visitor.sign_in()
-    for place, title in PAGES.items():
+    for place, title in (PAGES | troubled.pages()).items():
         visitor.go(place, title)
         visitor.complete()
         found[place] = findings(page)
@@ -55,10 +55,10 @@ def test_axe_finds_nothing(browser, kms, theme):
 
 # 640 pixels are 1280 at a zoom of 200 %.
 @pytest.mark.parametrize("width", [360, 640, 2560])
-def test_nothing_is_cut_off(browser, kms, width):
+def test_nothing_is_cut_off(browser, kms, troubled, width):
     visitor = Visitor(browser, kms, viewport={"width": width, "height": 720})
     visitor.sign_in()
-    for place, title in PAGES.items():
+    for place, title in (PAGES | troubled.pages()).items():
         visitor.go(place, title)
         visitor.complete()
         root = "document.documentElement"

@@ -3,9 +3,12 @@
 import csv
 import io
 import json
+from contextlib import closing
 
 import pytest
 from playwright.sync_api import expect
+
+from backends.reported_fleet import ReportedFleet
 
 pytestmark = pytest.mark.slow
 
@@ -67,3 +70,39 @@ def test_names_stay_text_in_files(visitor, named):
     assert {row["group"] for row in rows} == {NAMES[0]}
     records = [json.loads(line) for line in saved("JSON").splitlines()]
     assert sorted(record["name"] for record in records) == sorted(NAMES)
+
+
+@pytest.mark.parametrize("width", [360, 1280])
+def test_reports_stay_text(visitor, kms, width):
+    page = visitor.page
+    page.set_viewport_size({"width": width, "height": 720})
+
+    def expect_text(text: str):
+        visitor.complete()
+        expect(page.locator("main").get_by_text(text).locator("visible=true").first).to_be_visible()
+        assert page.locator("main img, dialog img").count() == 0
+        frames = "[document.documentElement, ...document.querySelectorAll('.table, dialog')]"
+        assert page.evaluate(f"{frames}.every((one) => one.scrollWidth <= one.clientWidth)"), page.url
+
+    with closing(ReportedFleet(kms, f"reports {width}")) as fleet:
+        site = fleet.add_site(f"{width}.example.com", chain=None)
+        server = fleet.add_server(f"server {width}")
+        for text in (*NAMES, "a&host=b#c?d"):
+            claims = dict.fromkeys(("name", "serial", "state", "cause", "public_key"), text)
+            claims |= {"failure": True, "not_after": 253_402_300_799}
+            entries = [site.entry(**claims), site.entry(key=text, **claims)]
+            server.report(entries, host=text, version=text, problem=text)
+            visitor.go(f"fleet?show=servers&group={fleet.group_id}", "Sites & Servers")
+            expect_text(text)
+            page.get_by_role("row").filter(has_text=text).get_by_role("link").click()
+            expect(page.locator("main h1")).to_have_text(server.name)
+            expect_text(text)
+            page.locator("tbody a").click()
+            expect(page.get_by_role("heading", name="Servers")).to_be_visible()
+            expect_text(text)
+        visitor.go(f"fleet?group={fleet.group_id}", "Sites & Servers")
+        expect_text(NAMES[0])
+        visitor.go(f"keys/{fleet.admin('POST', '/crypto/v1/keys/info', {'name': site.key})['kid']}", site.key)
+        visitor.click("Disable")
+        expect(page.get_by_role("dialog")).to_contain_text(NAMES[0])
+        expect_text(site.key)

@@ -20,14 +20,15 @@ PAGES = {
 
 
 @pytest.mark.parametrize("role", ["ACCOUNTAUDITOR", "ACCOUNTMEMBER"])
-def test_every_page_opens_without_a_refusal(browser, kms, role):
+def test_every_page_opens_without_a_refusal(browser, kms, troubled, role):
     """Pages ask for nothing that the role must not read, and offer nothing that it must not do."""
     web = kms.ask("GET", "/sys/v1/groups?name=web")[0]["group_id"]
-    person = Person(kms, role, {web: ["GROUPAUDITOR"]} if role == "ACCOUNTMEMBER" else None)
+    groups = {group: ["GROUPAUDITOR"] for group in (web, troubled.group_id)}
+    person = Person(kms, role, groups if role == "ACCOUNTMEMBER" else None)
     visitor = Visitor(browser, kms)
     visitor.sign_in(person.email)
     page = visitor.page
-    for place, title in PAGES.items():
+    for place, title in (PAGES | troubled.pages()).items():
         visitor.go(place, title)
         visitor.complete()
         expect(page.locator("main .problem:not(:empty)")).to_have_count(0)
@@ -37,4 +38,15 @@ def test_every_page_opens_without_a_refusal(browser, kms, role):
     expect(page.locator("main h1")).to_have_text("web")
     visitor.complete()
     expect(page.get_by_role("row", name=person.email)).to_have_count(1 if role == "ACCOUNTMEMBER" else 0)
+    visitor.close()
+
+
+def test_a_member_sees_no_servers_of_other_groups(browser, kms, troubled):
+    web = kms.ask("GET", "/sys/v1/groups?name=web")[0]["group_id"]
+    visitor = Visitor(browser, kms)
+    visitor.sign_in(Person(kms, "ACCOUNTMEMBER", {web: ["GROUPAUDITOR"]}).email)
+    expect(visitor.page.locator(".health .badge")).to_have_text("Healthy")
+    for place, title in troubled.pages().items():
+        visitor.go(place, "Not found" if place.startswith("fleet/") else title)
+        expect(visitor.page.locator("main")).not_to_contain_text("web3")
     visitor.close()

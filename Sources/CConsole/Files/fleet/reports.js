@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: Apache-2.0
+// Who serves what, as kmsd has judged it (FleetTable.swift). Every text comes from a server's report, and is untrusted.
+import { ask } from "../api.js";
+
+/** @typedef {"current" | "stale" | "failing" | "silent"} Standing */
+/** @typedef {Record<Standing, number>} Counts */
+
+/**
+ * @typedef {object} Site
+ * @property {string} key
+ * @property {string} [group_id]
+ * @property {string} [group]
+ * @property {string[]} names
+ * @property {string} [serial]
+ * @property {number} [not_after]
+ * @property {number} [served_not_after]
+ * @property {number} [effective_not_after]
+ * @property {string} [renewal]
+ * @property {Counts} servers
+ * @property {string} [problem]
+ * @property {string[]} [problem_kinds]
+ */
+
+/**
+ * @typedef {object} Server
+ * @property {string} name
+ * @property {string} app_id
+ * @property {"server" | "renewer"} role
+ * @property {string} [group_id]
+ * @property {string} [group]
+ * @property {string} [host]
+ * @property {string} [version]
+ * @property {number} [last_report]
+ * @property {boolean} is_silent
+ * @property {Counts} sites
+ * @property {number} [not_after]
+ * @property {string} [problem]
+ * @property {Standing} [alert]
+ */
+
+/**
+ * @typedef {object} Serving
+ * @property {string} server
+ * @property {string} host
+ * @property {number} last_report
+ * @property {Standing} standing
+ * @property {{ key: string, name: string, serial?: string, not_after?: number, public_key?: string, state: string, cause?: string }} site
+ */
+
+/** @typedef {{ sites: Site[], servers: Server[] }} Fleet */
+
+/**
+ * @param {string} [group]  its ID; by default all that the reader sees
+ * @returns {Promise<Fleet>}
+ */
+export const fleetTable = (group) => ask("GET", "/sys/v1/fleet", { query: { group_id: group } });
+
+/**
+ * @param {{ key: string } | { app_id: string, host?: string }} query
+ * @returns {Promise<Serving[]>}
+ */
+export const servings = (query) => ask("GET", "/sys/v1/fleet/servings", { query });
+
+/** @param {number | undefined} seconds */
+export const reportedTime = (seconds) => (seconds === undefined ? null : new Date(seconds * 1000));
+
+/**
+ * @param {Site} site
+ * @param {string} kind  a value of `FleetTable.Site.ProblemKind`
+ */
+export const hasProblem = (site, kind) => site.problem_kinds?.includes(kind) ?? false;
+
+/** @param {Site} site */
+export const awaitsCertificate = (site) => hasProblem(site, "placeholder");
+
+/**
+ * Whether its servers have certificates of their own, so that the stored chain says nothing about its expiry.
+ * @param {Site} site
+ */
+export const hasOutdatedChain = (site) => Boolean(site.serial) && site.effective_not_after !== site.not_after;
+
+/**
+ * The earliest expiry that matters. A stale server's can be earlier than the site's own.
+ * @param {Site} site
+ */
+export function siteExpiry({ effective_not_after: effective, served_not_after: served }) {
+  return reportedTime(effective === undefined ? served : Math.min(effective, served ?? effective));
+}
+
+/** @param {Site} site */
+export const siteTitle = (site) => site.names[0] ?? site.key;
+
+/** @param {string} key */
+export const siteAddress = (key) => `#/fleet/site?${new URLSearchParams({ key })}`;
+
+/**
+ * Clones share an app, so the host selects one of them.
+ * @param {Server} server
+ */
+export const serverAddress = ({ app_id: app, host = "" }) => `#/fleet/server?${new URLSearchParams({ app, host })}`;

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+// A key as a site: its row in the table of who serves what, and the servers that use it.
+import { ask } from "../api.js";
+import { bytes, hex } from "../certificate.js";
+import { h } from "../dom.js";
+import { expiry } from "../fleet/cells.js";
+import { awaitsCertificate, fleetTable, hasOutdatedChain, reportedTime, servings, siteAddress } from "../fleet/reports.js";
+import { name } from "../parts.js";
+import { isUsable, keyName } from "./versions.js";
+
+/** @typedef {import("../pages/keys.js").SecurityObject} SecurityObject */
+
+const maxNamedServers = 10;
+const chainSuffix = "-cert";
+
+/** @param {SecurityObject} object */
+const isPrivateKey = (object) => Boolean(object.pub_key) && !object.public_only && object.obj_type !== "CERTIFICATE";
+
+/** @param {SecurityObject} object */
+const isChain = (object) => object.obj_type === "CERTIFICATE" && object.name.endsWith(chainSuffix) && isUsable(object);
+
+/**
+ * The rows of the sites whose stored chains are among the objects. It asks kmsd only if there can be any.
+ * @param {SecurityObject[]} objects
+ */
+export async function sitesOfChains(objects) {
+  const chains = objects.filter(isChain);
+  const names = new Set(chains.map((chain) => chain.name));
+  const sites = chains.length ? (await fleetTable(chains.length === 1 ? chains[0].group_id : undefined)).sites : [];
+  return sites.filter(({ key }) => names.has(key + chainSuffix));
+}
+
+/**
+ * The row of the site that a key, any of its versions, or a stored chain belongs to. It has a `renewal` if kmsctl manages the site.
+ * @param {SecurityObject} object
+ */
+export async function siteOf(object) {
+  const query = { obj_type: "CERTIFICATE", name: keyName(object) + chainSuffix };
+  return (await sitesOfChains(isPrivateKey(object) ? await ask("GET", "/crypto/v1/keys", { query }) : [object])).at(0);
+}
+
+/**
+ * What to show instead of the expiry of a placeholder or of an outdated chain; undefined for any other object.
+ * @param {SecurityObject} object
+ * @param {(import("../fleet/reports.js").Site | undefined)[]} sites
+ */
+export function siteExpiryNote(object, sites) {
+  const site = isChain(object) && sites.find((one) => one && one.key + chainSuffix === object.name);
+  if (!site || !(awaitsCertificate(site) || hasOutdatedChain(site))) return undefined;
+  const served = reportedTime(site.effective_not_after);
+  return served ? h("span", {}, expiry(served), " (served certificate)") : h("span", { class: "quiet" }, "placeholder");
+}
+
+/**
+ * @param {string} claim
+ * @param {import("../fleet/reports.js").Serving[]} users
+ */
+function serverNames(claim, users) {
+  const clones = (/** @type {string} */ app) => users.filter(({ server }) => server === app).length;
+  const named = users.slice(0, maxNamedServers).flatMap(({ server, host, standing }, index) =>
+    [index > 0 && ", ", name(clones(server) > 1 ? `${server} on ${host}` : server), standing === "silent" && " (silent)"]);
+  return users.length > 0 && h("li", {}, h("strong", {}, `${users.length} ${users.length === 1 ? "server uses" : "servers use"} ${claim}: `),
+    ...named, users.length > maxNamedServers && `, and ${users.length - maxNamedServers} more`);
+}
+
+/**
+ * The part of a confirmation that names the servers whose last report has this key; false if there are none.
+ * @param {SecurityObject} key
+ */
+export async function serversUsing(key) {
+  if (!isPrivateKey(key)) return false;
+  try {
+    const digest = hex(new Uint8Array(await crypto.subtle.digest("SHA-256", bytes(key.pub_key ?? ""))));
+    const users = await servings({ key: keyName(key) });
+    const own = users.filter(({ site }) => site.public_key === digest);
+    const unknown = users.filter(({ site }) => !site.public_key);
+    return users.length > 0 && h("div", { class: `banner users ${own.length + unknown.length ? "warn" : ""}` }, h("ul", { class: "plain-list" },
+      serverNames("this version", own), serverNames("another version", users.filter(({ site }) => site.public_key && site.public_key !== digest)),
+      serverNames("an unknown version", unknown),
+      h("li", {}, h("a", { href: siteAddress(keyName(key)) }, "View the site"))));
+  } catch (error) {
+    // A key must remain revocable without the reports.
+    return h("p", { class: "banner warn" }, `Could not check which servers use this key: ${/** @type {Error} */ (error).message}`);
+  }
+}
