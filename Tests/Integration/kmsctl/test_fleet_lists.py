@@ -91,6 +91,17 @@ def test_the_steps_for_a_bought_certificate(admin, group):
     assert serial(bought) in admin.done(*show).out
 
 
+@reports
+def test_a_bought_certificate_replaces_a_placeholder(admin, fleet, tmp_path):
+    (site,) = add(fleet, renewal="manual", chain="placeholder")
+    waiting = admin("site", "list", site.key)
+    assert waiting.code == 2 and "waiting for its first certificate" in waiting.out
+    bought = fleet.issue(site)
+    file = written(tmp_path / "bought.pem", bought.public_bytes(Encoding.PEM))
+    admin.done("cert", "import", "--site", site.names[0], "--file", file)
+    assert serial(bought) in admin.done("site", "list", site.key).out
+
+
 class TLSServers(ExitStack):
     """Each server selects its certificate by SNI, and counts its connections."""
 

@@ -32,7 +32,7 @@ def test_delete_group(admin, kms, name):
     assert refused.code == 1 and "in use by 1 security object(s)" in refused.err
     admin.done("key", "delete", name, "--yes")
     deleted = admin.done("group", "delete", name, "--yes", "--json").json
-    assert deleted == {"group_id": group, "name": name, "deleted": True}
+    assert deleted == {"group_id": group, "name": name, "deleted": True, "changed": True}
     assert admin("group", "delete", name, "--yes").code == 5
 
 
@@ -119,7 +119,7 @@ def test_generate(admin, kms, name, arguments, size, curve):
     text = admin.done("key", "show", key["kid"]).out
     assert key["nginx_store"] == f'ssl_certificate_key "store:{key["pkcs11_uri"]}";'
     assert all(key[what] in text for what in ("name", "kid", "pkcs11_uri", "nginx", "nginx_store"))
-    assert admin.done("key", "show", name, "--json").json | {"changed": True} == key
+    assert key.pop("changed") and admin.done("key", "show", name, "--json").json == key
     assert name in admin.done("key", "list").out
     assert key in admin.done("key", "list", "--json").json
     deleted = {"kid": key["kid"], "name": name, "deleted": True, "changed": True}
