@@ -27,7 +27,9 @@ def test_a_group_in_use_must_be_named(add, admin, group, tmp_path):
     refused = add(shop)
     assert refused.code == 1 and group.own("key") in refused.err and not (tmp_path / f"{shop}.kms").exists()
     result = add(shop, "--group", shop, "--json").json
-    assert result.items() >= {"group": shop, "group_created": False, "keys": [group.own("key")], "changed": True}.items()
+    assert (
+        result.items() >= {"group": shop, "group_created": False, "keys": [group.own("key")], "changed": True}.items()
+    )
     assert add(shop, "--json").json["changed"] is False
     assert f'"{shop}", with the keys {group.own("key")}' in add(shop).out
 
@@ -73,7 +75,9 @@ def test_stopping_a_server_stops_its_file(admin, kms, group, stop):
     assert logs_in(kms, file["setup_api_key"])
     assert f"{file['server']}-setup" in admin.done("app", *stop.split(), file["server"]).all
     assert not logs_in(kms, file["api_key"]) and not logs_in(kms, file["setup_api_key"])
-    assert file["server"] not in [row["name"] for row in admin.done("server", "list", "--json").json if "import_until" in row]
+    assert file["server"] not in [
+        row["name"] for row in admin.done("server", "list", "--json").json if "import_until" in row
+    ]
 
 
 def test_the_advice_after_a_break_in_never_enables_the_stolen_key(add, admin, kms, group, tmp_path):
