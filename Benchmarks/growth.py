@@ -3,6 +3,7 @@
 
 import argparse
 import importlib.util
+import math
 import sys
 import tempfile
 from contextlib import ExitStack
@@ -19,6 +20,8 @@ EXPORTABLE_KEYS = [250, 1_000]
 SITES = [100, 1_000]
 # The last list has 9.6 MB.
 TABLE_ENTRIES = [50_000, 500_000]
+# Servers × sites: 100 × 500, and 200 × 1,000.
+REPORTED_SITES = [50_000, 200_000]
 RECORDS = [100_000, 1_000_000]
 # For the console, which shows all at once: an app and a group for every ten objects, and a hundred records for each.
 OBJECTS = [1_000, 10_000]
@@ -63,6 +66,9 @@ def fill(stage: Stage, of: str, size: int) -> None:
     elif of == "entries":
         stage.adopt_sites(1, name=f"table{size}")
         stage.table_entries = size
+    elif of == "reported sites":
+        servers = max(1, math.isqrt(size // 5))
+        stage.report_sites(servers, size // servers)
     elif of == "records":
         stage.log.fill(size)
     else:
@@ -103,6 +109,7 @@ def main() -> int:
             ("exportable keys", EXPORTABLE_KEYS, min(options.keys, EXPORTABLE_KEYS[-1])),
             ("sites", SITES, min(options.keys, SITES[-1])),
             ("entries", TABLE_ENTRIES, min(5 * options.keys, TABLE_ENTRIES[-1])),
+            ("reported sites", REPORTED_SITES, min(2 * options.keys, REPORTED_SITES[-1])),
             ("records", RECORDS, options.records),
             ("objects", OBJECTS, min(options.keys, options.records // 100)),
         ]:

@@ -5,6 +5,7 @@ import math
 import os
 import statistics
 import subprocess
+import sys
 import time
 from collections.abc import Callable
 from contextlib import ExitStack
@@ -17,23 +18,31 @@ from resource_usage import cpu_seconds
 from servers import HTTPS, PASSWORD, Failure, Kmsd
 from table import number
 
+# The benchmarks' own module `backends` hides that folder's name.
+sys.path.append(str(Path(__file__).resolve().parents[2] / "Tests" / "Integration" / "support" / "backends"))
+from reported_fleet import ReportedFleet, Reporter  # noqa: E402
+
 
 class Stage:
     """A KMS with many keys or records, kmsctl as its administrator, and the module."""
 
     def __init__(self, kms: Kmsd, kmsctl: Path, module: Path, directory: Path):
         self.kms, self.module, self.directory = kms, module, directory
-        self.admin: HTTPS = kms.administrator()
         self._log: Log | None = None
         self.kmsctl_program = kmsctl
         self.servers = ExitStack()
         self.table_entries = 0
+        self.reporters: list[Reporter] = []
         self._environment = os.environ | {
             "KMSCTL_ENDPOINT": f"https://127.0.0.1:{kms.port}",
             "KMSCTL_CA_FILE": str(kms.ca_file),
             "KMSCTL_SESSION": str(directory / "session.json"),
             "KMSCTL_PASSWORD": PASSWORD,
         }
+        self.log_in()
+
+    def log_in(self) -> None:
+        self.admin: HTTPS = self.kms.administrator()
         self.kmsctl("login", "--user", "admin@localhost")
 
     @property
@@ -57,6 +66,20 @@ class Stage:
         self.kmsctl("server", "add", name, "--output", file)
         self.web = self.servers.enter_context(AdoptedServer(self.kmsctl_program, self.module, self.directory / name))
         self.web.adopt(count, file)
+
+    def report_sites(self, servers: int, sites: int) -> None:
+        """Grows `fleet` to that size. Each server reports all sites, and one of them with a failure of its own."""
+        if not self.reporters:
+            self.fleet = ReportedFleet(self.kms)
+            self._renewer = self.fleet.add_renewer()
+        for number in range(len(self.fleet.sites), sites):
+            self.fleet.add_site(f"site{number}.example.com", f"www.site{number}.example.com")
+        self.reporters += [self.fleet.add_server(f"web{number}") for number in range(len(self.reporters), servers)]
+        entries = [site.entry() for site in self.fleet.sites]
+        self._renewer.report(entries)
+        for number, server in enumerate(self.reporters):
+            failed = entries[number] | {"state": "not-served", "failure": True, "cause": server.name}
+            server.report([*entries[:number], failed, *entries[number + 1 :]])
 
     def server_cpu(self, work: Callable[[], object]) -> float:
         """Seconds of CPU time that kmsd takes for something. What it did before is over by then."""
@@ -82,7 +105,7 @@ def elapsed(work: Callable[[], object]) -> float:
 class Measure:
     what: str
     of: str
-    """`keys`, `exportable keys`, `records`, `sites`, `entries` or `objects`: what there are more and more of."""
+    """`keys`, `exportable keys`, `records`, `sites`, `entries`, `reported sites` or `objects`: what there are more and more of."""
     work: Callable[[Stage], float]
     unit: str = " s"
     most: float | None = None

@@ -57,7 +57,7 @@ package final class KMSCore: Sendable {
             flusher: WALFlusher(database: pool.path, blocking: blocking, storage: storage), logger: logger)
         sessions = Sessions(in: engine.context)
         guardedGroups = try pool.read { db in try GuardedGroups(db) }
-        fleet = try Fleet(databaseAt: pool.path, context: engine.context)
+        fleet = try Fleet(databaseAt: pool.path)
         self.blocking = blocking
         throttle = LoginThrottle(rules: limits.login, now: throttleClock)
         var codeRules = limits.login

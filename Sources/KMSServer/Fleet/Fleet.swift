@@ -4,13 +4,12 @@ internal import KMSFleet
 internal import KMSModel
 internal import KMSStore
 internal import KMSSupport
-internal import OpenSSLCrypto
 
 /// The reports of web servers and renewers. They are kept in memory, and `FleetWatch` saves them.
 final class Fleet: Sendable {
     /// A connection with its own thread. Tables are built there one at a time, so they hold up no other request.
     let database: DatabaseQueue
-    let reader: FleetReader
+    let reader: FleetReader = FleetReader()
     let saved: Locked<SavedReports>
     /// What `FleetWatch` has found last; nil before its first run.
     let summary = Locked<FleetSummary?>(nil)
@@ -19,9 +18,8 @@ final class Fleet: Sendable {
     private let ledger: Locked<ReportLedger>
     private let outages: [FleetClock.Outage]
 
-    init(databaseAt path: String, context: LibraryContext) throws {
+    init(databaseAt path: String) throws {
         database = try KMSDatabase.openForReading(path)
-        reader = FleetReader(context: context)
         let (saved, ledger) = try database.read { db in try SavedReports.load(at: Timestamp.now.seconds, in: db) }
         self.saved = Locked(saved)
         self.ledger = Locked(ledger)

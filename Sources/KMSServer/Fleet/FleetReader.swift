@@ -21,11 +21,11 @@ final class FleetReader: Sendable {
         let chain: FleetInventory.StoredChain
     }
 
-    private let context: LibraryContext
+    /// Without its cache, OpenSSL would parse the certificates of each chain several times.
+    private static let context = Result { try LibraryContext(cachesCertificates: true) }
+
     /// By account and object ID.
     private let parsed = Locked<[String: [String: Parsed]]>([:])
-
-    init(context: LibraryContext) { self.context = context }
 
     func contents(of account: String, reports: [ReceivedReport], in db: Database) throws -> Contents {
         var contents = Contents()
@@ -58,6 +58,7 @@ final class FleetReader: Sendable {
     private func parse(
         _ row: FleetStore.ChainRow, account: String, in db: Database
     ) throws -> FleetInventory.StoredChain {
+        let context: LibraryContext = try Self.context.get()
         guard let object = try KeyStore.find(kid: row.kid, account: account, in: db)?.object,
             let chain = try? CertificateChain(value: object.value, metadata: object.customMetadata, in: context)
         else { return .damaged }

@@ -41,8 +41,10 @@ struct FleetWatch: Sendable {
     /// Records when kmsd stopped, and the times of the last reports.
     func stop() async { try? await save(isFinal: true) }
 
-    func summary() async throws -> FleetSummary {
+    /// Returns nil until the saved reports are judged, so that no scrape waits while all chains are parsed.
+    func summary() async throws -> FleetSummary? {
         if let known = fleet.summary.withLock({ $0 }) { return known }
+        guard fleet.currentLedger(at: fleet.clock).reports.isEmpty else { return nil }
         let found: FleetSummary = try await findings().summary
         fleet.summary.withLock { $0 = $0 ?? found }
         return found

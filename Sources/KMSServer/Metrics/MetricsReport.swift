@@ -10,9 +10,10 @@ struct MetricsReport {
     func text() async throws -> String {
         var out = Exposition()
         addServer(to: &out)
-        let fleet = try await FleetWatch(core: core).summary()
-        try await addStoredCertificates(to: &out, servedStarts: fleet.servedStarts)
-        fleet.write(to: &out)
+        if let fleet = try await FleetWatch(core: core).summary() {
+            try await addStoredCertificates(to: &out, servedStarts: fleet.servedStarts)
+            fleet.write(to: &out)
+        }
         addRequests(to: &out)
         addConnections(to: &out)
         try await addCore(to: &out)
