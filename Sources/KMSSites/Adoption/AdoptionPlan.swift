@@ -256,7 +256,7 @@ struct AdoptionPlan {
         if file == nginx.file(stem + ".pem"), known[stem] == nil { return stem }
         let host =
             member.use.serverNames.first { HostName.parse($0) != nil } ?? member.pair.chain.names.first?.text ?? ""
-        let base = HostName.keyName(for: host.isEmpty ? member.use.directive.file.fileName : host)
+        let base = HostName.keyName(for: host)
         while true {
             let count = (suffixes[base] ?? 0) + 1
             suffixes[base] = count

@@ -18,7 +18,7 @@ from services.custom_nginx import PAGE
 from services.data_center import DataCenter, network
 from tls_material import DAY, NOW, make_ca
 
-pytestmark = [pytest.mark.slow, pytest.mark.soak]
+pytestmark = [pytest.mark.slow, pytest.mark.soak, pytest.mark.timeout(1800)]
 
 SHOP = "shop.example.com"
 SITE = f'server {{\n listen 80;\n server_name {HOST};\n location / {{ return 200 "{PAGE}"; }}\n}}\n'

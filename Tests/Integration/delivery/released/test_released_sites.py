@@ -86,3 +86,22 @@ def test_doctor_shows_the_way_to_both_certificate_lines(web):
     web.pair(BOUGHT)
     web.nginx.reload()
     assert web.uses_kms(BOUGHT) and "[original-replaced]" in web("sync", code=2)
+
+
+@pytest.mark.slow
+def test_the_sites_are_handed_to_a_renewer(web, pebble, tmp_path):
+    def admin(*arguments):
+        web.kms.run_kmsctl(*arguments, LEGO_CA_CERTIFICATES=str(pebble.ca_file), SSL_CERT_FILE=web.env["SSL_CERT_FILE"])
+
+    state, old = f"--state={tmp_path}/renewer", web.served(RENEWED)
+    account = ("--acme-email=admin@example.com", f"--acme-server=https://127.0.0.1:{pebble.port}/dir")
+    admin("renewer", "setup", "--group=web1", *account, f"--http-port={pebble.challenge_port}", state, "--no-timer")
+    assert "new file from `kmsctl server add`" in web.adopt(web.file, "--no-timer")
+    admin("server", "add", "web1", "--output", web.file)
+    with web.traffic():
+        web.adopt(web.file, "--no-timer")
+        assert web.served(RENEWED) == old and web("sync") == "" and not renewal_record(web).exists()
+        admin("renewer", "run", state, "--site", RENEWED, "--force")
+        assert "certificate deployed" in web("sync")
+    assert web.served(RENEWED) != old and web.uses_kms(BOUGHT) and pebble.issued() == 1
+    assert {"app-aserracorp-com-cert", "shop-example-com-cert"} <= {key["name"] for key in web.kms.json("key", "list")}

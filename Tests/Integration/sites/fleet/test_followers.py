@@ -2,6 +2,7 @@
 
 import json
 import shutil
+import tomllib
 import uuid
 
 import pytest
@@ -117,6 +118,25 @@ def test_a_server_without_any_site(group, bought):
     second.port = second.http_port
     second.add_site(files=(FILE, FILE))
     assert "certificate deployed" in second("sync") and second.served() == bought.served()
+
+
+def test_no_credential_of_a_server_changes_what_the_others_serve(group, bought):
+    values = tomllib.loads(group.add_server().enroll("--group", group.name).read_text())
+    (key,) = group.keys()
+    kids = [group.kms.json("key", "show", name)["kid"] for name in (key, f"{key}-cert")]
+    record = {"host": "x", "thumbprint": "A" * 43, "acmeServer": group.directory, "usesDNS": False, "httpPort": 80}
+    forged = {"name": f"{group.name}-renewer", "obj_type": "OPAQUE", "value": "AA=="}
+    forged["custom_metadata"] = {"kms-renewer": json.dumps(record)}
+    for name, creation in (("api_key", 403), ("setup_api_key", 201)):
+        credential = f"Basic {values[name]}"
+        assert group.kms.send("POST", "/crypto/v1/keys/rekey", {"name": key, "obj_type": "EC"}, credential)[0] == 403
+        for kid in kids:
+            assert group.kms.send("PATCH", f"/crypto/v1/keys/{kid}", {"enabled": False}, credential)[0] == 403
+            assert group.kms.send("DELETE", f"/crypto/v1/keys/{kid}", None, credential)[0] == 403
+        assert group.kms.send("PUT", "/crypto/v1/keys", forged, credential)[0] == creation
+    include = bought.root / "kms/acme-challenge.inc"
+    bought.redirect.write_text(bought.redirect.read_text().replace("{", f"{{ include {include};", 1))
+    assert bought("sync") == "" and "A" * 43 not in include.read_text()
 
 
 @pytest.mark.slow
