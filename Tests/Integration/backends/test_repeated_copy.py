@@ -5,10 +5,10 @@ import json
 import pytest
 from cryptography import x509
 from managed import Manager, full_access
-from stored_sites import SiteGroup
 
 from kms import toml
 from processes import clean_environment, output_of, run
+from stored_sites import SiteGroup
 from tls_material import DAY, NOW, written
 
 pytestmark = [pytest.mark.slow, pytest.mark.parametrize("backend", ["fortanix", "openbao"], indirect=True)]
