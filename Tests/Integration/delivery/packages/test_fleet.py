@@ -196,10 +196,19 @@ def test_a_bought_certificate_and_a_rollback(center):
 
 
 def test_a_compromised_key(center):
+    (old,) = serials(center, SHOP)
+    center.kms.shell(step("kmsctl site rotate shop.example.com --compromised") + " --yes")
+    (new,) = serials(center, SHOP)
+    assert new != old and center.pebble.status(int(old, 16))["Status"] == "Revoked"
+
+
+def test_a_compromised_key_that_certbot_has_used(center):
+    """Pebble lets only certbot's own account revoke its certificate, so that step is left."""
     (old,) = serials(center)
-    center.kms.shell(step("kmsctl site rotate shop.example.com --compromised", HOST) + " --yes")
-    assert old not in serials(center) and len(serials(center)) == 1
-    assert center.pebble.status(int(old, 16))["Status"] == "Revoked"
+    command = step("kmsctl site rotate shop.example.com --compromised", HOST)
+    assert "certbot revoke" in center.kms.shell(f"! {command} --yes")
+    (new,) = serials(center)
+    assert new != old and center.pebble.status(int(old, 16))["Status"] == "Revoked"
 
 
 def test_the_playbook(center, tmp_path):
