@@ -136,7 +136,9 @@ def test_a_renewal_is_one_order(center):
     new = wait_for_all(center, HOST, other_than=old)
     assert center.pebble.issued() == issued + 1
     for listing in step("kmsctl site list").splitlines():
-        wait_until(lambda listing=listing: "stale" not in center.kms.shell(listing + " || :"), "the reports", interval=1)
+        wait_until(
+            lambda listing=listing: "stale" not in center.kms.shell(listing + " || :"), "the reports", interval=1
+        )
     assert new in center.kms.shell("kmsctl site list")
 
 
@@ -147,7 +149,9 @@ def test_a_fourth_server_without_any_key_file(center):
     web.machine.write("/etc/nginx/conf.d/site.conf", re.sub(r"(?m)^.*/etc/letsencrypt/.*\n", "", text))
     join(center, web)
     # NGINX gets a lost file before its start.
-    web.shell("systemctl stop kms-nginx-sync.timer kms-nginx-sync; rm /etc/nginx/kms/*.{pem,inc}; systemctl start nginx")
+    web.shell(
+        "systemctl stop kms-nginx-sync.timer kms-nginx-sync; rm /etc/nginx/kms/*.{pem,inc}; systemctl start nginx"
+    )
     center.balance(web)
     web.shell("systemctl start kms-nginx-sync.timer")
     hurry(web)
@@ -218,10 +222,14 @@ def test_the_playbook(center, tmp_path):
     folder = shutil.copytree(ROOT / "pkcs11-conf/ansible", tmp_path / "ansible")
     # In place of SSH, this enters the machine whose process ID is the host's address.
     ssh = tmp_path / "ssh"
-    ssh.write_text('#!/bin/bash\nHOME=/root exec nsenter --all --root --wdns=/root --target "${@: -2:1}" sh -c "${@: -1}"\n')
+    ssh.write_text(
+        '#!/bin/bash\nHOME=/root exec nsenter --all --root --wdns=/root --target "${@: -2:1}" sh -c "${@: -1}"\n'
+    )
     ssh.chmod(0o755)
     lines = {name: f"{name} ansible_host={web.machine.pid}\n" for name, web in center.servers.items()}
-    (folder / "hosts").write_text(f"[renewer]\nkms ansible_host={center.kms.machine.pid}\n[web]\n{''.join(lines.values())}")
+    (folder / "hosts").write_text(
+        f"[renewer]\nkms ansible_host={center.kms.machine.pid}\n[web]\n{''.join(lines.values())}"
+    )
     environment = clean_environment(
         HOME=str(tmp_path),
         LC_ALL="C.UTF-8",
@@ -230,10 +238,14 @@ def test_the_playbook(center, tmp_path):
         ANSIBLE_SSH_TRANSFER_METHOD="piped",
         ANSIBLE_PIPELINING="true",
     )
-    variables = json.dumps({"acme_server": center.directory, "ansible_become": False, "ansible_python_interpreter": "/usr/bin/python3"})
+    variables = json.dumps(
+        {"acme_server": center.directory, "ansible_become": False, "ansible_python_interpreter": "/usr/bin/python3"}
+    )
     command = [*step("ansible-playbook").split(), "--extra-vars", variables]
     new = center.servers["web5"]
     new.machine.write("/etc/systemd/system/kms-nginx-sync.timer.d/test.conf", FAST_TIMER)
     run(*command, cwd=folder, env=environment, timeout=900, input=b"")
     wait_for_all(center, "docs.example.com")
-    assert set(re.findall(r"changed=(\d+)", output_of(run(*command, cwd=folder, env=environment, timeout=900, input=b"")))) == {"0"}
+    assert set(
+        re.findall(r"changed=(\d+)", output_of(run(*command, cwd=folder, env=environment, timeout=900, input=b"")))
+    ) == {"0"}

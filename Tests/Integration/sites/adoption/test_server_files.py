@@ -42,7 +42,7 @@ def test_after_the_setup_the_file_only_signs(web):
     assert "kmsctl server add" in web.adopt(code=1)
     web.adopt(web.enroll())
     assert credentials(web)[0] == signing and web.uses_kms("b.test")
-    assert len(web.kms.json("server", "remove", web.name, "--yes")["remaining_keys"]) == 4
+    assert len(web.kms.json("server", "remove", web.name, "--yes")["remaining_keys"]) == 2
     assert status(web, signing) == 401 and not row(web)
 
 

@@ -146,7 +146,9 @@ def test_a_clone_takes_its_own_identity(group, bought):
     assert "A clone needs its own host name" in bought.adopt(file, code=2)
     rename = ["unshare", "--uts", "sh", "-c", 'hostname clone && exec "$@"', "-"]
     run(*rename, *bought.command("sync"), env=bought.env)
-    assert f'This server is "{other.name}"' in output_of(run(*rename, *bought.command("adopt", "--yes", file), env=bought.env))
+    assert f'This server is "{other.name}"' in output_of(
+        run(*rename, *bought.command("adopt", "--yes", file), env=bought.env)
+    )
     group.admin("server", "remove", bought.name, "--yes")
     assert bought.uses_kms()
 
@@ -192,7 +194,9 @@ def test_what_a_server_answers(group, renewed):
 @pytest.mark.slow
 def test_a_template_without_the_include_and_with_captures(group, renewed):
     listener = f"listen {renewed.address}:{group.pebble.challenge_port};"
-    renewed.redirect.write_text(f"server {{\n {listener}\n server_name ~^(\\w+)\\.(.+)$;\n return 301 https://$2/$1;\n}}\n")
+    renewed.redirect.write_text(
+        f"server {{\n {listener}\n server_name ~^(\\w+)\\.(.+)$;\n return 301 https://$2/$1;\n}}\n"
+    )
     renewed.nginx.reload()
     assert "lacks `include" in renewed.status()["cause"]
     assert "add the line there too" in renewed("sync")

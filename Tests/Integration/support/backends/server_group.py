@@ -89,7 +89,9 @@ class ServerGroup(ExitStack):
         members = " ".join(f"server {address}:{port} max_fails=0;" for address in ADDRESSES)
         proxy = "location / { proxy_pass http://web; proxy_set_header Host $host; }"
         listeners = f"listen 127.0.0.1:{port}; listen 127.0.0.1:{balancer.port};"
-        self.enter_context(balancer.configure(http_block(f"upstream web {{ {members} }} server {{ {listeners} {proxy} }}")))
+        self.enter_context(
+            balancer.configure(http_block(f"upstream web {{ {members} }} server {{ {listeners} {proxy} }}"))
+        )
 
     def ask(self, web: Host, token: str = TOKEN, host: str = HOST) -> tuple[int, str, str]:
         """The status, the content type or the redirect's target, and the body of a challenge."""

@@ -1,13 +1,14 @@
 """Bare Debian machines in one network: kmsd's machine, with a load balancer and Pebble, and web servers."""
 
 import json
+import socket
 import urllib.request
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 from clients.tls_client import both_versions, connect
 from isolated_host import IsolatedHost
-from processes import Service, clean_environment, is_listening, run, wait_until
+from processes import Service, clean_environment, is_listening, wait_until
 from reader import Operator
 from services.bare_server import bare_server, put_packages
 from services.pebble import Pebble
@@ -31,7 +32,9 @@ class DataCenter(ExitStack):
     def __enter__(self):
         try:
             self.kms = self._boot("kms")
-            self.kms.shell(f"ip link add name lan type bridge; ip address add {KMS_ADDRESS}/24 dev lan; ip link set lan up")
+            self.kms.shell(
+                f"ip link add name lan type bridge; ip address add {KMS_ADDRESS}/24 dev lan; ip link set lan up"
+            )
             with network(self.kms):
                 self.pebble = self.enter_context(Pebble(self.folder / "pebble", 80, reuses_authorizations=False))
             self._trust_pebble(self.kms)
@@ -96,8 +99,10 @@ class DataCenter(ExitStack):
     def balance(self, web: Operator, state: str = "ready"):
         """With "maint", the server gets no new connection."""
         commands = "; ".join(f"set server web{port}/{web.name} state {state}" for port in (80, 443))
-        client = "import socket, sys; s = socket.socket(socket.AF_UNIX); s.connect(sys.argv[1]); s.send(sys.argv[2].encode()); print(s.makefile().read())"
-        assert run("python3", "-c", client, self.folder / "balancer", commands + "\n").stdout.strip() == b""
+        with socket.socket(socket.AF_UNIX) as control:
+            control.connect(str(self.folder / "balancer"))
+            control.sendall(commands.encode() + b"\n")
+            assert control.makefile().read().strip() == ""
 
     @contextmanager
     def resolving_to(self, web: Operator):

@@ -15,7 +15,12 @@ class Pebble:
     """It validates HTTP challenges at `challenge_port`. Usable with `with`."""
 
     def __init__(
-        self, folder: Path, challenge_port: int | None = None, lifetime: int = 47 * 86_400, program="pebble", eab=None,
+        self,
+        folder: Path,
+        challenge_port: int | None = None,
+        lifetime: int = 47 * 86_400,
+        program="pebble",
+        eab=None,
         reuses_authorizations: bool = True,
     ):
         """With `eab`, a MAC key for each key identifier, it requires external account binding."""
@@ -40,7 +45,9 @@ class Pebble:
             "externalAccountMACKeys": eab or {},
         }
         (folder / "pebble.json").write_text(json.dumps({"pebble": settings}))
-        env = clean_environment(PEBBLE_VA_NOSLEEP="1", PEBBLE_WFE_NONCEREJECT="0", PEBBLE_AUTHZREUSE="100" if reuses_authorizations else "0")
+        env = clean_environment(
+            PEBBLE_VA_NOSLEEP="1", PEBBLE_WFE_NONCEREJECT="0", PEBBLE_AUTHZREUSE="100" if reuses_authorizations else "0"
+        )
         self.dns, self.dns_management = f"127.0.0.1:{dns}", f"127.0.0.1:{free_port()}"
         unused = ["-http01=", "-https01=", "-tlsalpn01=", "-defaultIPv6="]
         names = ["pebble-challtestsrv", "-dns01", self.dns, "-management", self.dns_management, *unused]
