@@ -68,7 +68,7 @@ class Stage:
         self.web.adopt(count, file)
 
     def report_sites(self, servers: int, sites: int) -> None:
-        """Grows `fleet` to that size. Each server reports all sites, and one of them with a failure of its own."""
+        """Grows `fleet` to that size. Each server reports all sites, and one of them with a warning of its own."""
         if not self.reporters:
             self.fleet = ReportedFleet(self.kms)
             self._renewer = self.fleet.add_renewer()
@@ -78,8 +78,8 @@ class Stage:
         entries = [site.entry() for site in self.fleet.sites]
         self._renewer.report(entries)
         for number, server in enumerate(self.reporters):
-            failed = entries[number] | {"state": "not-served", "failure": True, "cause": server.name}
-            server.report([*entries[:number], failed, *entries[number + 1 :]])
+            own = entries[number] | {"state": "unscheduled", "cause": server.name}
+            server.report([*entries[:number], own, *entries[number + 1 :]])
 
     def server_cpu(self, work: Callable[[], object]) -> float:
         """Seconds of CPU time that kmsd takes for something. What it did before is over by then."""
