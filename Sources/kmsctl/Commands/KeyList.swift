@@ -2,7 +2,6 @@ import ArgumentParser
 import CommandSupport
 import FortanixAPI
 import KMSAdmin
-import KMSChains
 import KMSClient
 import KMSModel
 
@@ -37,10 +36,7 @@ struct KeyList: ParsableCommand {
 
     /// Adds to each key the expiry of its certificate.
     private static func views(_ objects: [Sobject], _ kms: any KeyManager) -> [KeyView] {
-        let chains = objects.filter(\.isUsable).compactMap(\.certificate).compactMap {
-            try? CertificateChain($0, candidates: [])
-        }
-        let expiries = Dictionary(chains.map { ($0.publicKeyInfo, $0.expiry) }, uniquingKeysWith: max)
+        let expiries = kms.certificateExpiries(among: objects)
         return objects.map { object in
             var view = kms.view(object)
             let expiry = object.objType == .certificate ? nil : object.pubKey.flatMap { expiries[Array($0)] }

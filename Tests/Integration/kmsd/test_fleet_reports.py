@@ -2,12 +2,13 @@
 
 import json
 from contextlib import closing
+from datetime import datetime
 
 import pytest
 from backends.reported_fleet import DAY, REPORT, SERVINGS, TABLE, ReportedFleet, expiry, serial
 from kmsd_api import sum_metric
 from kmsd_checks.fake_clock import Clock
-from processes import run, wait_until
+from processes import clean_environment, run, wait_until
 
 MINUTE = 60
 PASSWORD = "correct horse battery staple"
@@ -323,6 +324,24 @@ def test_backup_has_the_reports(timed, new_kms, tmp_path):
     restored.start()
     with closing(restored.user_session(kms.admin, kms.password)) as admin:
         assert admin.expect(200, "GET", TABLE).json() == timed.table()
+
+
+def test_key_list_shows_the_served_expiry(fleet, quiet_server, binaries, tmp_path):
+    single = fleet.add_site("self.example.com", renewal="server", adopted_by="self", age_days=88)
+    central, new = fleet.add_site("central.example.com"), fleet.add_site("waiting.example.com", chain="placeholder")
+    renewed = fleet.issue(single, age_days=1)
+    fleet.add_server("self").report([single.entry(renewed, own_certificate=True), central.entry(), new.entry()])
+    environment = clean_environment(
+        KMSCTL_ENDPOINT=quiet_server.url, KMSCTL_CA_FILE=str(quiet_server.ca_file),
+        KMSCTL_SESSION=str(tmp_path / "session.json"), KMSCTL_PASSWORD=quiet_server.password,
+    )  # fmt: skip
+    run(binaries.kmsctl, "login", "--user", quiet_server.admin, env=environment)
+    listed = run(binaries.kmsctl, "key", "list", "--group", fleet.group, "--json", env=environment).stdout
+    shown = {row["name"]: row["certificate_not_after"] for row in json.loads(listed) if row.get("certificate_not_after")}
+    assert {name: datetime.fromisoformat(time).timestamp() for name, time in shown.items()} == {
+        single.key: expiry(renewed),
+        central.key: expiry(central.certificate),
+    }
 
 
 @pytest.mark.slow
