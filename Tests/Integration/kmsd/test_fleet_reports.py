@@ -50,7 +50,9 @@ def metric(fleet, name: str) -> int:
 
 def wait_for_states(fleet, family: str, **expected):
     def found():
-        lines = [line for line in fleet.admin("GET", "/metrics").splitlines() if line.startswith(f"kmsd_fleet_{family}")]
+        lines = [
+            line for line in fleet.admin("GET", "/metrics").splitlines() if line.startswith(f"kmsd_fleet_{family}")
+        ]
         return {line.split('"')[1]: int(line.split()[1]) for line in lines if not line.endswith(" 0")}
 
     wait_until(lambda: found() == expected, f"{family} are {expected}")
@@ -134,7 +136,9 @@ def test_readers_see_only_their_groups(fleet, quiet_server):
             assert reader.ask("GET", TABLE).json() == fleet.table()
             assert reader.ask("GET", f"{TABLE}?group_id={other.group_id}").json() == {"sites": [], "servers": []}
             assert reader.ask("GET", f"{SERVINGS}?key={hidden.key}").json() == []
-            assert [row["site"] for row in reader.ask("GET", f"{SERVINGS}?app_id={web.app_id}").json()] == [site.entry()]
+            assert [row["site"] for row in reader.ask("GET", f"{SERVINGS}?app_id={web.app_id}").json()] == [
+                site.entry()
+            ]
             assert reader.ask("GET", SERVINGS).status == 400
         assert user.ask("PUT", REPORT, web.body()).status == 403
     for path in (TABLE, f"{SERVINGS}?key={site.key}", f"{SERVINGS}?app_id={web.app_id}"):
@@ -337,7 +341,9 @@ def test_key_list_shows_the_served_expiry(fleet, quiet_server, binaries, tmp_pat
     )  # fmt: skip
     run(binaries.kmsctl, "login", "--user", quiet_server.admin, env=environment)
     listed = run(binaries.kmsctl, "key", "list", "--group", fleet.group, "--json", env=environment).stdout
-    shown = {row["name"]: row["certificate_not_after"] for row in json.loads(listed) if row.get("certificate_not_after")}
+    shown = {
+        row["name"]: row["certificate_not_after"] for row in json.loads(listed) if row.get("certificate_not_after")
+    }
     assert {name: datetime.fromisoformat(time).timestamp() for name, time in shown.items()} == {
         single.key: expiry(renewed),
         central.key: expiry(central.certificate),

@@ -1,12 +1,12 @@
 """A group in kmsd with stored sites, and simulated web servers and a renewer that report through the API.
 
-    fleet = ReportedFleet(kms, "web")        # any running KmsdProcess; `now=kms_clock.now` with a fake clock
-    shop = fleet.add_site("shop.example.com")
-    web1, renewer = fleet.add_server("web1"), fleet.add_renewer()
-    web1.report(), renewer.report()          # all sites, with their stored certificates
-    old = fleet.renew(shop)
-    web1.report([shop.entry(old)])           # web1 is stale
-    web1.report([shop.entry(state="not-served", failure=True, cause="...")], host="pod-2")
+fleet = ReportedFleet(kms, "web")        # any running KmsdProcess; `now=kms_clock.now` with a fake clock
+shop = fleet.add_site("shop.example.com")
+web1, renewer = fleet.add_server("web1"), fleet.add_renewer()
+web1.report(), renewer.report()          # all sites, with their stored certificates
+old = fleet.renew(shop)
+web1.report([shop.entry(old)])           # web1 is stale
+web1.report([shop.entry(state="not-served", failure=True, cause="...")], host="pod-2")
 """
 
 import base64
