@@ -72,14 +72,14 @@ class Stage:
         if not self.reporters:
             self.fleet = ReportedFleet(self.kms)
             self._renewer = self.fleet.add_renewer()
-        for number in range(len(self.fleet.sites), sites):
-            self.fleet.add_site(f"site{number}.example.com", f"www.site{number}.example.com")
-        self.reporters += [self.fleet.add_server(f"web{number}") for number in range(len(self.reporters), servers)]
+        for index in range(len(self.fleet.sites), sites):
+            self.fleet.add_site(f"site{index}.example.com", f"www.site{index}.example.com")
+        self.reporters += [self.fleet.add_server(f"web{index}") for index in range(len(self.reporters), servers)]
         entries = [site.entry() for site in self.fleet.sites]
         self._renewer.report(entries)
-        for number, server in enumerate(self.reporters):
-            own = entries[number] | {"state": "unscheduled", "cause": server.name}
-            server.report([*entries[:number], own, *entries[number + 1 :]])
+        for index, server in enumerate(self.reporters):
+            own = entries[index] | {"state": "unscheduled", "cause": server.name}
+            server.report([*entries[:index], own, *entries[index + 1 :]])
 
     def server_cpu(self, work: Callable[[], object]) -> float:
         """Seconds of CPU time that kmsd takes for something. What it did before is over by then."""
@@ -105,7 +105,7 @@ def elapsed(work: Callable[[], object]) -> float:
 class Measure:
     what: str
     of: str
-    """`keys`, `exportable keys`, `records`, `sites`, `entries`, `reported sites` or `objects`: what there are more and more of."""
+    """What grows: `keys`, `exportable keys`, `records`, `sites`, `entries`, `reported sites` or `objects`."""
     work: Callable[[Stage], float]
     unit: str = " s"
     most: float | None = None

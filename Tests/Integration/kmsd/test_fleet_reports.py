@@ -5,6 +5,7 @@ from contextlib import closing
 from datetime import datetime
 
 import pytest
+
 from backends.reported_fleet import DAY, REPORT, SERVINGS, TABLE, ReportedFleet, expiry, serial
 from kmsd_api import sum_metric
 from kmsd_checks.fake_clock import Clock

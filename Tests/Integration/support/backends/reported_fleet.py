@@ -14,7 +14,7 @@ import hashlib
 import json
 import time
 from dataclasses import dataclass
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
@@ -120,7 +120,7 @@ class ReportedFleet:
         rest.expect(200, "POST", "/sys/v1/session/select_account", {"acct_id": account})
 
     def admin(self, method: str, path: str, body=None):
-        """The JSON of an administrator's successful request. It logs in again after a restart or a jump of the clock."""
+        """The JSON of an administrator's successful request. It logs in again if the session has ended."""
         try:
             answer = self._admin.ask(method, path, body)
         except OSError:
@@ -181,8 +181,8 @@ class ReportedFleet:
         return (
             x509.CertificateBuilder().subject_name(subject).issuer_name(issuer).public_key(public_key)
             .serial_number(x509.random_serial_number()).add_extension(extension, critical=False)
-            .not_valid_before(datetime.fromtimestamp(start, timezone.utc))
-            .not_valid_after(datetime.fromtimestamp(start + int(days * DAY), timezone.utc))
+            .not_valid_before(datetime.fromtimestamp(start, UTC))
+            .not_valid_after(datetime.fromtimestamp(start + int(days * DAY), UTC))
             .sign(signer, hashes.SHA256())
         )  # fmt: skip
 
