@@ -23,6 +23,9 @@ configMapGenerator:
       - KMS_PKCS11_AUTH=kubernetes
       - KMS_PKCS11_JWT_FILE=/etc/kms-pkcs11/token
       - KMS_NGINX_SITES=www-example-com
+      - KMS_NGINX_POLL_SECONDS=60
+      - ACME_EMAIL=admin@example.com
+      - ACME_SERVER=https://acme-v02.api.letsencrypt.org/directory
   - name: kms-ca
     files: [ca.pem]
   - name: nginx

@@ -39,6 +39,8 @@ spec:
           # A new pod gets traffic only after it has signed. It waits for 115 days before a restart.
           startupProbe:
             exec: {command: [healthy, sign]}
+            # The first sync, after 10 seconds, lets it answer the CA's challenges.
+            initialDelaySeconds: 15
             periodSeconds: 10
             timeoutSeconds: 30
             failureThreshold: 1000000

@@ -1,4 +1,4 @@
-# Renews the certificate by ACME, and stores it in the KMS. The NGINX pods fetch it from there.
+# Renews all sites by ACME, and stores their chains in the KMS. The NGINX pods answer the challenges, and fetch the chains.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -10,16 +10,16 @@ kind: CronJob
 metadata:
   name: renewal
 spec:
-  schedule: "17 * * * *"
+  schedule: "*/5 * * * *"
   concurrencyPolicy: Forbid
   jobTemplate:
     spec:
       backoffLimit: 0
       activeDeadlineSeconds: 1800
       template:
-        metadata:
-          labels: {app: renewal}
         spec:
+          # The KMS records this name, so it must not change with each run.
+          hostname: renewal
           serviceAccountName: renewal
           enableServiceLinks: false
           restartPolicy: Never
@@ -36,8 +36,16 @@ spec:
                 - configMapRef: {name: kms}
               env:
                 - {name: KMS_PKCS11_AUTH_ROLE, value: renewal}
-              args: [kmsctl, cert, renew, www-example-com, --new-key, --state=/var/lib/kms-renew/state, --,
-                     --email=admin@example.com, --accept-tos, --http, "--http.port=:8402"]
+                - {name: KMS_NGINX_SITES, value: ""}
+              # A repeated setup changes nothing. --sync-wait must exceed KMS_NGINX_POLL_SECONDS.
+              args:
+                - sh
+                - -ec
+                - |
+                  state=/var/lib/kms-renew/renewer
+                  kmsctl renewer setup --group web --state $state --no-timer --http-port 8080 --sync-wait 2m \
+                      --acme-email "$ACME_EMAIL" --acme-server "$ACME_SERVER"
+                  exec kmsctl renewer run --state $state
               resources:
                 requests: {cpu: 100m, memory: 128Mi}
               securityContext:
@@ -59,16 +67,6 @@ spec:
                   - serviceAccountToken: {path: token, audience: kms, expirationSeconds: 3600}
             - name: state
               persistentVolumeClaim: {claimName: renewal}
----
-apiVersion: v1
-kind: Service
-metadata:
-  name: renewal
-spec:
-  selector: {app: renewal}
-  publishNotReadyAddresses: true
-  ports:
-    - port: 8402
 ---
 # It keeps the ACME account, and the record of failed orders.
 apiVersion: v1

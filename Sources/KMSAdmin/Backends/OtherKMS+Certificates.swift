@@ -61,7 +61,7 @@ extension OtherKMS {
         return stored
     }
 
-    private func set(_ chain: CertificateChain, of key: Sobject) throws {
+    func set(_ chain: CertificateChain, of key: Sobject) throws {
         try administer { try $0.setCertificates(chain.der, notes: chain.notesText, of: key.keyID, deadline: deadline) }
     }
 

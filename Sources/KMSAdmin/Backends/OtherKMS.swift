@@ -44,6 +44,8 @@ package final class OtherKMS {
     package var hasFixedAlgorithms: Bool { backend.capabilities.contains(.fixedAlgorithms) }
     package var hasPagedInventory: Bool { false }
 
+    package func forgetResponses() { last = nil }
+
     package func inventory() throws -> [Sobject] { try objects() }
 
     package func view(_ key: Sobject) -> KeyView {

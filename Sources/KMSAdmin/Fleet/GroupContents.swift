@@ -65,10 +65,8 @@ extension KeyManager {
             let found = objects.compactMap { object in RenewerRecord(object).map { (object.groupID, $0) } }
             return Dictionary(found) { first, _ in first }
         }
-        guard certificateName(ofKey: RenewerRecord.transitKey) != nil else { return [:] }
         do {
-            return try RenewerRecord(text: chain(ofKey: RenewerRecord.transitKey)?.notes.renewer).map { [nil: $0] }
-                ?? [:]
+            return try soleRenewer().map { [nil: $0] } ?? [:]
         } catch let failure as CommandFailure where !failure.endsRun {
             // A policy can name single keys.
             return [:]

@@ -8,10 +8,10 @@ import KMSSupport
 import KMSTransport
 
 /// A group's renewer in kmsd or DSM: its app, and the object with its record.
-package struct RenewerRegistration {
-    package let group: GroupResponse
-    package let name: String
-    package private(set) var app: App?
+struct RenewerRegistration: RenewerEntry {
+    private let group: GroupResponse
+    private let name: String
+    private var app: App?
     private var object: Sobject?
     private let client: AdminClient
 
@@ -19,7 +19,7 @@ package struct RenewerRegistration {
     private static var permissions: [String] { ["SIGN", "CREATE_SOBJECTS", "ROTATE_SOBJECTS", "REVOKE_SOBJECTS"] }
 
     /// Returns nil if there is no such group.
-    package static func find(group name: String, _ client: AdminClient) throws -> RenewerRegistration? {
+    static func find(group name: String, _ client: AdminClient) throws -> RenewerRegistration? {
         guard case .user = client.identity else {
             throw CommandFailure(
                 .refused, "only a user can change a renewer, because web servers trust no app with that",
@@ -34,7 +34,7 @@ package struct RenewerRegistration {
         return try RenewerRegistration(group, client)
     }
 
-    package static func create(group name: String, _ client: AdminClient) throws -> RenewerRegistration {
+    static func create(group name: String, _ client: AdminClient) throws -> RenewerRegistration {
         let body: [String: String] = ["name": name, "description": "Created by kmsctl renewer setup"]
         return try RenewerRegistration(
             client.send(.post, "/sys/v1/groups", body: body, doing: "creating the group", as: GroupResponse.self),
@@ -64,12 +64,14 @@ package struct RenewerRegistration {
         }
     }
 
-    package var exists: Bool { app != nil || object != nil }
+    var groupName: String { group.name }
+    var groupID: String? { group.groupID }
+    var identity: String? { name }
+    var exists: Bool { app != nil || object != nil }
 
-    package var record: RenewerRecord? { RenewerRecord(text: object?.customMetadata?[RenewerRecord.field]) }
+    var record: RenewerRecord? { RenewerRecord(text: object?.customMetadata?[RenewerRecord.field]) }
 
-    /// Fails if an administrator has stopped the app.
-    package func checkApp() throws {
+    func checkIdentity() throws {
         guard let app else { return }
         guard app.enabled else {
             throw CommandFailure(
@@ -85,16 +87,16 @@ package struct RenewerRegistration {
             remedy: "Run: kmsctl app update \(name.shellWord) --group \(grant.shellWord)")
     }
 
-    /// Creates the app. An earlier one is deleted, which ends its API key, its sessions and its reports.
-    package mutating func replaceApp() throws {
-        try deleteApp()
-        app = try client.createApp(name, type: ServerAppType.renewer, grant: [group.groupID: Self.permissions])
+    /// Deleting the earlier app ends its API key, its sessions and its reports.
+    mutating func credential(replacing: Bool) throws -> Secret? {
+        if replacing || app == nil {
+            try deleteApp()
+            app = try client.createApp(name, type: ServerAppType.renewer, grant: [group.groupID: Self.permissions])
+        }
+        return try app.map(client.apiKey)
     }
 
-    package func apiKey() throws -> Secret? { try app.map(client.apiKey) }
-
-    /// Returns whether the stored record was another one.
-    package func publish(_ new: RenewerRecord) throws -> Bool {
+    func publish(_ new: RenewerRecord) throws -> Bool {
         guard new != record || object?.enabled != true else { return false }
         var request: SobjectRequest = SobjectRequest()
         request.customMetadata = [RenewerRecord.field: try Output.compact(new)]
@@ -113,10 +115,20 @@ package struct RenewerRegistration {
         return true
     }
 
-    package func remove() throws {
+    func remove() throws {
         try deleteApp()
         if let object { try client.send(.delete, client.path(of: object), doing: "deleting \"\(name)\"") }
     }
 
     private func deleteApp() throws { if let app { try client.delete(app) } }
+}
+
+extension AdminClient {
+    package func renewerEntry(ofGroup name: String) throws -> (any RenewerEntry)? {
+        try RenewerRegistration.find(group: name, self)
+    }
+
+    package func newRenewerEntry(ofGroup name: String) throws -> any RenewerEntry {
+        try RenewerRegistration.create(group: name, self)
+    }
 }

@@ -11,7 +11,7 @@ import KMSSupport
 package typealias Connect = () throws -> any KeyManager
 
 /// A KMS of any kind. Its functions throw `CommandFailure`.
-package protocol KeyManager: AnyObject {
+package protocol KeyManager: AnyObject, RenewerDirectory {
     /// - Throws: `CommandFailure` with the code `notFound` when there is none of this name.
     func key(_ name: String) throws -> Sobject
 
@@ -22,6 +22,9 @@ package protocol KeyManager: AnyObject {
 
     /// Whether several steps use this session, so that `closing` leaves it open.
     var isShared: Bool { get set }
+
+    /// Makes the next lookup ask the KMS again, for a command that waits for another machine.
+    func forgetResponses()
 
     /// Every visible object, with its public key or certificate.
     func inventory() throws -> [Sobject]
@@ -138,6 +141,8 @@ extension KeyManager {
     package func servings(ofKey name: String) throws -> [FleetTable.Serving]? { nil }
 
     package func lastBackup() throws -> Timestamp? { nil }
+
+    package func forgetResponses() {}
 
     /// Runs `body`, and then ends the session.
     package func closing<Result>(_ body: (any KeyManager) throws -> Result) throws -> Result {

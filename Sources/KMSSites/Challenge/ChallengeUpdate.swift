@@ -10,6 +10,14 @@ import OpenSSLCrypto
 
 /// Makes NGINX answer the HTTP challenges of the group's renewer, for exactly the names that it manages.
 struct ChallengeUpdate {
+    /// What one slot shows of its renewers.
+    private struct Group {
+        let renewers: [String?: RenewerRecord]
+        let sites: [StoredSite]
+        /// Whether a name that these sites lack can be removed.
+        let isComplete: Bool
+    }
+
     private let observer: Observer
     private var nginx: LocalNginx { observer.inventory.nginx }
     private var challenge: HTTPChallenge { observer.challenge }
@@ -31,13 +39,13 @@ struct ChallengeUpdate {
     func run() throws -> [String: ServerReport.Challenges] {
         var renewers: [RenewerRecord] = []
         var sites: [(site: StoredSite, renewer: RenewerRecord)] = []
+        var partlyRead: [RenewerRecord] = []
         for slot in observer.groupSlots {
-            guard let own = try? slot.renewers() else { return [:] }
-            guard !own.isEmpty else { continue }
-            guard let contents = try? slot.contents() else { return [:] }
-            renewers += own.values
-            sites += contents.sites.filter { $0.record?.usesHTTPChallenge == true }.compactMap { site in
-                contents.renewer(ofGroup: site.groupID).map { (site, $0) }
+            guard let group = try? group(in: slot) else { return [:] }
+            renewers += group.renewers.values
+            if !group.isComplete { partlyRead += group.renewers.values }
+            sites += group.sites.filter { $0.record?.usesHTTPChallenge == true }.compactMap { site in
+                group.renewers[site.groupID].map { (site, $0) }
             }
         }
         guard !renewers.isEmpty || !challenge.installed.nameDirectories.isEmpty else { return [:] }
@@ -62,9 +70,29 @@ struct ChallengeUpdate {
                 return !receivers.isEmpty && (challenge.canEdit || receivers.allSatisfy(challenge.isIncluded))
             }
         }
+        for renewer in partlyRead {
+            let others = Set(renewers.map(\.thumbprint)).subtracting([renewer.thumbprint])
+            names[renewer.thumbprint, default: []].formUnion(challenge.names(exceptOf: others))
+        }
         try challenge.setNames(names)
         try updateConfiguration(renewers, blocks: challenge.canEdit ? blocks : [])
         return result
+    }
+
+    /// Without a listing, only this server's own sites count, and only as far as this run has read them anyway.
+    private func group(in slot: SlotView) throws -> Group {
+        if try slot.isListed() {
+            let renewers = try slot.renewers()
+            return Group(renewers: renewers, sites: renewers.isEmpty ? [] : try slot.contents().sites, isComplete: true)
+        }
+        let own = observer.inventory.sites.filter {
+            $0.isManaged && $0.store != nil && $0.store?.chainFile == nil && observer.slot(of: $0) === slot
+        }
+        let sites = slot.readSites
+        let isComplete = slot.readKeys.isSuperset(of: own.compactMap(\.key))
+        let mayKeepNames = !isComplete && !challenge.installed.nameDirectories.isEmpty
+        let needsRenewer = mayKeepNames || sites.contains { $0.record?.usesHTTPChallenge == true }
+        return Group(renewers: needsRenewer ? try slot.renewers() : [:], sites: sites, isComplete: isComplete)
     }
 
     private func namesWithOtherCertificates(besides followed: [Site]) -> Set<String> {

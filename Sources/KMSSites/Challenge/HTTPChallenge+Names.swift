@@ -26,6 +26,11 @@ extension HTTPChallenge {
         rmdir(namesRoot)
     }
 
+    /// The names that it answers now, except those of these thumbprints.
+    func names(exceptOf others: Set<String>) -> [String] {
+        Self.entries(of: namesRoot).filter { !others.contains($0) }.flatMap { Self.entries(of: "\(namesRoot)/\($0)") }
+    }
+
     /// Lets another ACME client answer for these names again; nil for all.
     func removeNames(_ names: [String]?) throws {
         let thumbprints = names == nil ? [] : Self.entries(of: namesRoot)

@@ -74,7 +74,10 @@ package final class FleetAccess {
         return own.count == 1 ? own.first?.settings.groupID : nil
     }
 
-    func chain(of site: StoredSite) throws -> CertificateChain { try ChainStore(file: nil).current(site.key, kms()) }
+    func chain(of site: StoredSite) throws -> CertificateChain {
+        try kms().forgetResponses()
+        return try ChainStore(file: nil).current(site.key, kms())
+    }
 
     /// Stores the site's current chain again with a changed record, and returns whether that differed.
     @discardableResult

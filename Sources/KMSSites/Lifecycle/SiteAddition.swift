@@ -63,10 +63,12 @@ package struct SiteAddition {
     }
 
     private func groupID(_ name: String?) throws -> String? {
+        var object: SobjectRequest = SobjectRequest()
+        object.objType = .certificate
         // The renewer's app may not list groups.
-        fleet.actsAsRenewer
+        return fleet.actsAsRenewer
             ? fleet.onlyLocalGroup ?? fleet.contents.onlyRenewersGroup
-            : try fleet.kms().request(SobjectRequest(), group: name).groupID
+            : try fleet.kms().request(object, group: name).groupID
     }
 
     private func defaultGroup() throws -> String? {
@@ -85,6 +87,9 @@ package struct SiteAddition {
     }
 
     private func checkNames(key: String, group: String?, isNew: Bool) throws {
+        guard key != RenewerRecord.transitKey else {
+            throw CommandFailure(.input, "the key name \"\(key)\" is reserved", remedy: "Choose another with --key.")
+        }
         let own: StoredSite? = fleet.contents.sites.first { $0.key == key }
         for site in fleet.contents.sites where site.groupID == group && site.key != key {
             let isTaken: (String) -> Bool = { site.hasName($0) && (isNew || own?.hasName($0) != true) }

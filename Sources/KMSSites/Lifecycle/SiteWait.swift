@@ -4,6 +4,7 @@ import Glibc
 import KMSAdmin
 import KMSChains
 import KMSFleet
+import KMSModel
 import KMSSupport
 
 /// How a `site` command waits for other machines, and gets a certificate from the renewer.
@@ -54,8 +55,15 @@ package struct SiteWait {
         }
         guard !isDone(chain) || ordersIfDue else { return chain }
         if !isForced, chain.notes.site?.usesHTTPChallenge == true {
+            let start: Int64 = Timestamp.now.seconds
             let late: String? = try until {
-                let servers: [String] = try renewer.servers().unready(
+                let group: GroupServers = try renewer.servers()
+                guard group.hasReports else {
+                    let isSynced: Bool = Timestamp.now.seconds - start > renewer.syncWait
+                    if isSynced || !renewer.needsSync(for: chain.siteNames, after: chain) { return nil }
+                    return "\(Output.duration(seconds: renewer.syncWait)) for the web servers' next sync"
+                }
+                let servers: [String] = group.unready(
                     for: chain.siteNames, after: chain, thumbprint: renewer.settings.account)
                 guard !servers.isEmpty else { return nil }
                 return

@@ -43,8 +43,10 @@ package final class Renewal {
     package var onRotation: () -> Void = {}
     /// The KMS's clock, which is asked if the CA's is unknown.
     package var kmsTime: () -> Int64? = { nil }
-    /// The web servers that would not answer the CA's challenges for these names yet.
-    var unreadyServers: (_ names: [AlternativeName], _ current: CertificateChain?) throws -> [String] = { _, _ in [] }
+    /// The web servers that would not answer the CA's challenges for these names yet, and how long to wait for them.
+    var serverWait: ([AlternativeName], _ current: CertificateChain?) throws -> (servers: [String], seconds: Int64)? = {
+        _, _ in nil
+    }
     /// The stored chain, once it is known.
     package private(set) var current: CertificateChain?
     package var server: String { acme.server }
@@ -52,8 +54,6 @@ package final class Renewal {
 
     /// How long a replaced key outlives its certificate, in seconds.
     static var grace: Int64 { 30 * 86_400 }
-    /// How long an order waits for web servers, in seconds. A false report must not stop renewals.
-    private static var maxServerWait: Int64 { 1_800 }
     private static var clockRemedy: String { "Synchronize the clock with NTP (timedatectl set-ntp true)." }
 
     package init(
@@ -204,6 +204,7 @@ package final class Renewal {
         let settings = try RenewalState.digest(acme.settings + options.names.map(\.text))
         if record.settings != settings {
             (record.settings, record.lastOrder, record.backoff) = (settings, nil, OrderBackoff())
+            record.waitingSince = nil
         }
         var key = key
         let issued = try pending(for: key) ?? obtain(for: &key)
@@ -273,12 +274,11 @@ package final class Renewal {
 
     /// An order that the web servers cannot validate would only count against the CA's limits.
     private func waitForServers() throws {
-        let servers: [String] = try unreadyServers(options.names, current)
-        guard !servers.isEmpty else { return }
+        guard let (servers, seconds) = try serverWait(options.names, current) else { return }
         let start: Int64 = record.waitingSince ?? rules.now
         record.waitingSince = start
         try state.write(record)
-        if (rules.now - Self.maxServerWait...rules.now + 60).contains(start) { throw ServersNotReady(servers: servers) }
+        if (rules.now - seconds...rules.now + 60).contains(start) { throw ServersNotReady(servers: servers) }
     }
 
     private func waiting(for pause: OrderBackoff.Pause) -> CommandFailure {

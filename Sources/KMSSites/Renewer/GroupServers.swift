@@ -7,11 +7,15 @@ import KMSFleet
 /// A group's web servers, as they last reported.
 struct GroupServers {
     private var servers: [FleetTable.Server] = []
+    /// Whether the KMS keeps reports.
+    private(set) var hasReports: Bool = false
 
     init() {}
 
     init(ofGroup id: String?, _ kms: any KeyManager) throws {
-        servers = try kms.fleet(ofGroup: id)?.servers.filter { $0.role == .server } ?? []
+        let table: FleetTable? = try kms.fleet(ofGroup: id)
+        hasReports = table != nil
+        servers = table?.servers.filter { $0.role == .server } ?? []
     }
 
     private var live: [FleetTable.Server] { servers.filter { $0.last_report != nil && !$0.is_silent } }

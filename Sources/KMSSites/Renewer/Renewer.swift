@@ -20,18 +20,22 @@ package final class Renewer {
     private let siteVariables: SiteVariables = SiteVariables(of: .renewer)
     private lazy var rules: Result<CertificateRules, any Error> = Result { try CertificateRules() }
 
+    /// How long an order waits for reports, in seconds. A false one must not stop renewals.
+    private static var maxServerWait: Int64 { 1_800 }
+
     package init(_ folder: RenewerFolder, _ options: ConnectionOptions) throws {
         let settings: RenewerSettings = try folder.settings()
         let shared: [String: String] = (try? siteVariables.variables(ofSite: "", hosts: [])) ?? [:]
-        let target: Target = try settings.connection.target(
-            key: folder.apiKey(), variables: settings.environment(with: shared))
+        let target: Target =
+            try settings.slot.map { try options.asModule(slot: $0).target(for: .module) }
+            ?? settings.connection.target(key: folder.apiKey(), variables: settings.environment(with: shared))
         self.folder = folder
         self.settings = settings
         self.target = target
         session = SharedSession {
             do {
                 return try target.connect(options)
-            } catch var failure as CommandFailure where failure.code == .unauthenticated {
+            } catch var failure as CommandFailure where failure.code == .unauthenticated && settings.slot == nil {
                 failure.message = "the KMS rejects the renewer of \"\(settings.group)\": \(failure.message)"
                 failure.remedy =
                     "Run `kmsctl renewer setup --group \(settings.group.shellWord)` again. If another machine is the renewer now, delete \(folder.path)."
@@ -59,6 +63,16 @@ package final class Renewer {
     /// The web servers, as they last reported; none if the KMS keeps no reports.
     func servers() throws -> GroupServers { try GroupServers(ofGroup: settings.groupID, session.get()) }
 
+    /// Without reports, the seconds after which every web server has synced. The default outlasts their timer.
+    var syncWait: Int64 { settings.syncWait ?? 360 }
+
+    /// Whether an order needs what the web servers may not have seen yet: a new name, or a new account.
+    func needsSync(for names: [String], after chain: CertificateChain?) -> Bool {
+        let served: [String] = chain?.isPlaceholder == false ? chain?.names.map(\.text) ?? [] : []
+        let hasNewAccount: Bool = settings.accountTime ?? .min > Timestamp.now.seconds - max(syncWait, 0)
+        return syncWait > 0 && (hasNewAccount || !Set(served).isSuperset(of: names))
+    }
+
     /// - Parameter waitsForServers: whether `Renewal.run` may throw `ServersNotReady`.
     package func withRenewal<Value>(
         ofKey key: String, _ options: Renewal.Options = .init(), isTest: Bool = false, waitsForServers: Bool = false,
@@ -73,8 +87,14 @@ package final class Renewer {
             state: try state(ofKey: key), rules: try rules.get(), connect: session.get)
         renewal.kmsTime = target.serverTime
         if usesHTTP, waitsForServers {
-            renewal.unreadyServers = { [self] names, current in
-                try servers().unready(for: names.map(\.text), after: current, thumbprint: settings.account)
+            renewal.serverWait = { [self] names, current in
+                let servers: GroupServers = try servers()
+                let names: [String] = names.map(\.text)
+                guard servers.hasReports else {
+                    return needsSync(for: names, after: current) ? (["the web servers' next sync"], syncWait) : nil
+                }
+                let unready: [String] = servers.unready(for: names, after: current, thumbprint: settings.account)
+                return unready.isEmpty ? nil : (unready, Self.maxServerWait)
             }
         }
         do {

@@ -8,8 +8,11 @@ import KMSSupport
 /// What `renewer setup` saves for one group.
 package struct RenewerSettings: Codable, Equatable {
     package var group: String
-    package var groupID: String
+    /// Nil if the KMS has no groups.
+    package var groupID: String?
     var connection: SavedConnection
+    /// The module's slot whose settings and credential it uses; nil if it has its own API key.
+    var slot: String?
     var email: String
     package var acmeServer: String
     var httpPort: UInt16
@@ -20,6 +23,10 @@ package struct RenewerSettings: Codable, Equatable {
     package var account: String
     /// The accounts that it has replaced, the newest first. They only revoke their certificates.
     var formerAccounts: [String]
+    /// When the account was generated, in seconds since 1970.
+    var accountTime: Int64?
+    /// Without reports, the seconds after which every web server has synced; nil for the default.
+    var syncWait: Int64?
 }
 
 /// One group's directory on the renewer's machine. It has the settings, the API key, the accounts and the renewals' state.

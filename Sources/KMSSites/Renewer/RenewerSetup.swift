@@ -4,7 +4,9 @@ import FortanixAPI
 import FoundationEssentials
 import KMSAdmin
 import KMSChains
+import KMSClient
 import KMSFleet
+import KMSModel
 import KMSSupport
 import KMSTransport
 
@@ -17,6 +19,7 @@ package struct RenewerSetup {
         package var email: String?
         package var acmeServer: String?
         package var httpPort: UInt16?
+        package var syncWait: Int64?
         package var legoOptions: [String]?
         package var usesTimer: Bool = true
         /// Whether another machine may lose the group.
@@ -28,7 +31,7 @@ package struct RenewerSetup {
 
     package struct Result {
         package let settings: RenewerSettings
-        package let app: String
+        package let app: String?
         package let isChanged: Bool
         package let hasNewGroup: Bool
         /// Whether the web servers have another account's thumbprint until their next sync.
@@ -37,43 +40,53 @@ package struct RenewerSetup {
 
     private let group: String
     private let state: String?
-    private let client: AdminClient
+    private let kms: any KeyManager
+    private let target: Target
     private let connection: ConnectionOptions
-    private let found: RenewerRegistration?
+    private let found: (any RenewerEntry)?
     private let folder: RenewerFolder
 
-    package init(group: String, state: String?, _ client: AdminClient, _ connection: ConnectionOptions) throws {
+    package init(group: String, state: String?, _ kms: any KeyManager, _ connection: ConnectionOptions) throws {
         self.state = state
-        self.client = client
+        self.kms = kms
         self.connection = connection
-        found = try RenewerRegistration.find(group: group, client)
-        self.group = found?.group.name ?? group
-        folder = try RenewerFolder(group: self.group, id: found?.group.groupID, state: state)
+        target = try connection.target(for: .keys)
+        found = try kms.renewerEntry(ofGroup: group)
+        self.group = found?.groupName ?? group
+        folder = try RenewerFolder(group: self.group, id: found?.groupID, state: state)
     }
 
     package func run(_ options: Options) throws -> Result {
         let old: RenewerSettings? = try? folder.settings()
         var settings: RenewerSettings = try merged(options, into: old)
         let isTakeover: Bool = try checkOwner(old, options)
-        if !isTakeover, !options.needsNewAccount { try found?.checkApp() }
+        if !isTakeover, !options.needsNewAccount { try found?.checkIdentity() }
+        if options.usesTimer, moduleSlot != nil {
+            throw CommandFailure(
+                .input, "the timer would lack this command's credential, and kmsctl creates none in this KMS",
+                remedy:
+                    "Add --no-timer, and run `\(RenewerTimer.command(state: state))` every five minutes, with the same settings and variables."
+            )
+        }
         if options.usesTimer { try RenewerTimer.checkAvailable(state: state, variables: settings.variables) }
         try checkCA(settings)
         return try folder.whileLocked {
-            var registration: RenewerRegistration = try found ?? .create(group: group, client)
-            settings.groupID = registration.group.groupID
+            var entry: any RenewerEntry = try found ?? kms.newRenewerEntry(ofGroup: group)
+            settings.groupID = entry.groupID
             let isFresh: Bool = isTakeover || options.needsNewAccount || !folder.hasAccount(settings.account)
-            if isFresh || registration.app == nil { try registration.replaceApp() }
+            let credential: Secret? = try entry.credential(replacing: isFresh)
             if isFresh {
                 settings.formerAccounts = ([settings.account] + settings.formerAccounts).filter(folder.hasAccount)
                 settings.account = try ACMEAccount.generate(inState: folder.path).id
+                settings.accountTime = Timestamp.now.seconds
             }
-            var changes: [Bool] = [try registration.apiKey().map(folder.save) ?? false, try folder.save(settings)]
+            var changes: [Bool] = [try credential.map(folder.save) ?? false, try folder.save(settings)]
             let renewer: Renewer = try Renewer(folder, connection)
             _ = try renewer.session.get()
-            changes.append(try registration.publish(record(for: settings)))
+            changes.append(try entry.publish(record(for: settings)))
             if options.usesTimer { changes.append(try RenewerTimer.enable()) }
             return Result(
-                settings: settings, app: registration.name, isChanged: changes.contains(true),
+                settings: settings, app: entry.identity, isChanged: changes.contains(true),
                 hasNewGroup: found == nil,
                 replacesAccount: found?.record.map { $0.thumbprint != settings.account } ?? false)
         }
@@ -88,19 +101,28 @@ package struct RenewerSetup {
         var variables: [String: String] = SiteRenewal.savedVariables()
         variables.merge(old?.variables ?? [:]) { new, _ in new }
         return RenewerSettings(
-            group: group, groupID: found?.group.groupID ?? "", connection: SavedConnection(client.target), email: email,
+            group: group, groupID: found?.groupID, connection: SavedConnection(target), slot: moduleSlot, email: email,
             acmeServer: options.acmeServer ?? old?.acmeServer ?? found?.record?.acmeServer ?? LegoOptions.letsEncrypt,
             httpPort: options.httpPort ?? old?.httpPort ?? found?.record?.httpPort ?? 80,
             legoOptions: options.legoOptions ?? old?.legoOptions ?? [],
             variables: variables.filter { !$0.value.isEmpty },
-            account: old?.account ?? found?.record?.thumbprint ?? "", formerAccounts: old?.formerAccounts ?? [])
+            account: old?.account ?? found?.record?.thumbprint ?? "", formerAccounts: old?.formerAccounts ?? [],
+            accountTime: old?.accountTime, syncWait: options.syncWait ?? old?.syncWait)
+    }
+
+    /// The slot whose credential the renewer uses, if it gets none of its own.
+    private var moduleSlot: String? { found != nil && found?.identity == nil ? target.slot.label : nil }
+
+    /// The folder can belong to a group of that name in another KMS.
+    private func isOfThisKMS(_ settings: RenewerSettings) -> Bool {
+        let hasSameGroup: Bool = settings.groupID != nil && settings.groupID == found?.groupID
+        let hasSameAddress: Bool = settings.connection.endpoint == target.endpoint.text && settings.slot == moduleSlot
+        return hasSameGroup || hasSameAddress || settings.account == found?.record?.thumbprint
     }
 
     /// Returns whether this machine takes the group from another one. The renewer is whoever has the account's key.
     private func checkOwner(_ old: RenewerSettings?, _ options: Options) throws -> Bool {
-        if let old, old.groupID != found?.group.groupID, old.connection.endpoint != client.target.endpoint.text,
-            !options.replaces
-        {
+        if let old, !isOfThisKMS(old), !options.replaces {
             throw CommandFailure(
                 .refused, "this machine renews a group \"\(group)\" of another KMS, \(old.connection.endpoint)",
                 remedy: "To end that, add --replace. To renew both, use another --state.")
@@ -114,7 +136,7 @@ package struct RenewerSetup {
                     remedy: "Restore it from a backup, or add --new-account.")
                 : CommandFailure(
                     .refused, "the group \"\(group)\" already has a renewer, on \(record.host)",
-                    remedy: "To move it to this machine, add --replace. That ends the other one's API key.")
+                    remedy: "To move it to this machine, add --replace. The other one then renews nothing.")
         }
         return true
     }
@@ -138,17 +160,17 @@ package struct RenewerSetup {
     /// Whether the KMS's renewer is another machine, whose files stay.
     package var otherHost: String? { found?.record.flatMap { folder.hasAccount($0.thumbprint) ? nil : $0.host } }
 
-    /// The folder can belong to a group of that name in another KMS.
     private var hasOwnFolder: Bool {
         guard let settings = try? folder.settings() else { return folder.isSetUp }
-        return settings.groupID == found?.group.groupID || settings.connection.endpoint == client.target.endpoint.text
+        return isOfThisKMS(settings)
     }
 
     /// The sites that nothing renews without it.
     package func dependentSites() throws -> [String] {
-        guard let id = found?.group.groupID, otherHost != nil || found?.record != nil else { return [] }
-        return try GroupContents(client).sites.filter { $0.groupID == id && $0.record?.renewal == .renewer }.map(
-            \.title)
+        guard let found, found.record != nil else { return [] }
+        return try GroupContents(kms).sites.filter { $0.groupID == found.groupID && $0.record?.renewal == .renewer }
+            .map(
+                \.title)
     }
 
     package func remove() throws {

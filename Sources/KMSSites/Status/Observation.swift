@@ -80,7 +80,9 @@ package struct Observation {
     var nginxOption: String = ""
     var defect: Defect?
     package var installed: CertificateChain?
-    var hasPlaceholder: Bool = false
+    /// The public key of the placeholder in its file.
+    var placeholderKey: [UInt8]?
+    var hasPlaceholder: Bool { placeholderKey != nil }
     /// Whether a deployment was interrupted, or the file's key reference is not the one that kmsctl would write.
     var needsRewrite: Bool = false
     /// Why clients reject the installed chain, and a server name that it is not for.

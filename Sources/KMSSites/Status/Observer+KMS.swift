@@ -46,7 +46,12 @@ extension Observer {
 
     private func readRenewer(ofGroup id: String?, in slot: SlotView, into seen: inout Observation) throws {
         guard let chain = seen.storedChain, let record = seen.record, record.renewal == .renewer else { return }
-        seen.renewer = try slot.renewers()[id]
+        do {
+            seen.renewer = try slot.renewers()[id]
+        } catch let failure as CommandFailure where !failure.endsRun {
+            // A policy can name single keys.
+            if record.usesHTTPChallenge { seen.challengeGap = failure }
+        }
         guard let renewer = seen.renewer, record.usesHTTPChallenge else { return }
         seen.challengeGap = challenge.gap(for: chain.siteNames, of: renewer)
     }

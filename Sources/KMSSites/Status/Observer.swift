@@ -146,7 +146,7 @@ package final class Observer {
         do {
             if site.isManaged { try Deployment.checkContent(of: site.keyFile) }
             let found = try PrivateFile.isMissingOrEmpty(site.certificateFile) ? nil : chain(in: site.certificateFile)
-            seen.hasPlaceholder = found?.isPlaceholder == true
+            if found?.isPlaceholder == true { seen.placeholderKey = found?.publicKeyInfo }
             guard let chain = found, !seen.hasPlaceholder else { return seen.defect = .missing(site.certificateFile) }
             seen.installed = chain
             guard site.isManaged else { return }

@@ -83,8 +83,10 @@ extension Observation {
 
     /// The stored chain, unless the site has a better one from its original file, or the chain is another site's.
     func followedChain(of site: Site) -> CertificateChain? {
-        // A placeholder only lets NGINX start.
-        if storedChain?.isPlaceholder == true { return installed == nil && !hasPlaceholder ? storedChain : nil }
+        // A placeholder only lets NGINX start. A container's own one may have no key, and then passes no health check.
+        if let chain = storedChain, chain.isPlaceholder {
+            return installed == nil && placeholderKey != chain.publicKeyInfo ? chain : nil
+        }
         guard site.followsOnlyNewerChains, let chain = storedChain else { return storedChain }
         guard let installed else {
             let hasOwnNames = site.hosts.isEmpty || chain.names.overlap(site.hosts.map(AlternativeName.dns))

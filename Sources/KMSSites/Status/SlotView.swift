@@ -20,13 +20,16 @@ final class SlotView {
     private var outage: CommandFailure?
     private lazy var listing: Result<Listing?, any Error> = Result { try list() }
     private lazy var knownRenewers: Result<[String?: RenewerRecord], any Error> = Result {
-        try listing.get().map { try kms().renewers(among: $0.objects) } ?? [:]
+        guard let listing = try listing.get() else { return try kms().soleRenewer().map { [nil: $0] } ?? [:] }
+        return try kms().renewers(among: listing.objects)
     }
     private lazy var knownContents: Result<GroupContents, any Error> = Result {
         try GroupContents(kms(), objects: listing.get()?.objects, known: chains)
     }
     /// The stored chains that were parsed, by key.
     private var chains: [String: CertificateChain] = [:]
+    /// Without a listing, the keys whose chain this run has read or found missing.
+    private(set) var readKeys: Set<String> = []
 
     init(_ session: SharedSession, fallback: FallbackSlot?) {
         self.session = session
@@ -66,8 +69,10 @@ final class SlotView {
     }
 
     func object(_ name: String) throws -> Sobject? {
-        guard let listing = try listing.get() else { return try kms().existing(name) }
-        return listing.byName[name]
+        if let listing = try listing.get() { return listing.byName[name] }
+        let object = try kms().existing(name)
+        if object == nil { readKeys.insert(name) }
+        return object
     }
 
     /// The key with which NGINX signs for this chain.
@@ -82,7 +87,11 @@ final class SlotView {
     /// - Parameter installed: saves parsing the same chain again.
     func chain(of name: String, installed: CertificateChain?) throws -> CertificateChain? {
         guard let certificateName = try kms().certificateName(ofKey: name) else { return nil }
-        guard try isListed() else { return try kms().chain(ofKey: name) }
+        guard try isListed() else {
+            chains[name] = try kms().chain(ofKey: name)
+            readKeys.insert(name)
+            return chains[name]
+        }
         guard let object = try object(certificateName), object.isUsable else { return nil }
         // Some versions of DSM list no values.
         guard let value = object.value else { return try kms().chain(ofKey: name) }
@@ -95,6 +104,9 @@ final class SlotView {
 
     /// The renewers by the ID of their group.
     func renewers() throws -> [String?: RenewerRecord] { try knownRenewers.get() }
+
+    /// The sites whose chains this run has read. They cost no further request.
+    var readSites: [StoredSite] { chains.map { StoredSite(key: $0.key, groupID: nil, chain: $0.value, storedAt: nil) } }
 
     func contents() throws -> GroupContents { try knownContents.get() }
 }

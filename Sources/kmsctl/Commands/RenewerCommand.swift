@@ -34,6 +34,8 @@ struct RenewerCommand: ParsableCommand {
                     service. A repeat updates the options that it names, and keeps the others. For example:
 
                       kmsctl renewer setup --group web --acme-email admin@example.com
+
+                    With OpenBao or Vault, it uses the module's credential instead, and needs --no-timer.
                     """)
         }
 
@@ -51,6 +53,11 @@ struct RenewerCommand: ParsableCommand {
             help: ArgumentHelp(
                 "The web servers' port at which the CA's HTTP challenges arrive. Default: 80.", valueName: "port"))
         var httpPort: UInt16?
+        @Option(
+            help: ArgumentHelp(
+                "If the KMS keeps no reports: how long a new name or account waits for the web servers' sync. Default: 6m.",
+                valueName: "duration"))
+        var syncWait: DurationOption?
         @OptionGroup var directory: RenewerStateOption
         @Flag(help: "Do not enable the systemd timer. Run `kmsctl renewer run` from cron instead.")
         var noTimer: Bool = false
@@ -66,14 +73,14 @@ struct RenewerCommand: ParsableCommand {
 
         private struct Result: Encodable {
             let group: String
-            let app: String
+            let app: String?
             let thumbprint: String
             let acme_server: String
             let group_created: Bool
         }
 
         func validate() throws {
-            let own: [String] = ["--group", "--http-port", "--replace", "--new-account", "--json"]
+            let own: [String] = ["--group", "--http-port", "--sync-wait", "--replace", "--new-account", "--json"]
             try ACMEArguments.validate(email: acmeEmail, server: acmeServer, lego: legoOptions, own: own)
             guard try !LegoOptions(legoOptions).servesChallenge else {
                 throw ValidationError("Omit lego's --http and --tls options: the web servers answer HTTP challenges.")
@@ -87,13 +94,14 @@ struct RenewerCommand: ParsableCommand {
             settings.email = acmeEmail
             settings.acmeServer = acmeServer
             settings.httpPort = httpPort
+            settings.syncWait = syncWait?.seconds
             settings.legoOptions = Environment.arguments.contains("--") ? legoOptions : nil
             settings.usesTimer = !noTimer
             settings.replaces = replace
             settings.needsNewAccount = newAccount
-            let client: AdminClient = try AdminClient.connect(options)
-            defer { client.close() }
-            let done: RenewerSetup.Result = try RenewerSetup(group: group, state: directory.state, client, options)
+            let kms: any KeyManager = try options.connect(for: .keys)
+            defer { kms.close() }
+            let done: RenewerSetup.Result = try RenewerSetup(group: group, state: directory.state, kms, options)
                 .run(settings)
             let result: Result = Result(
                 group: done.settings.group, app: done.app, thumbprint: done.settings.account,
@@ -113,10 +121,13 @@ struct RenewerCommand: ParsableCommand {
                 noTimer
                     ? "Run `\(RenewerTimer.command(state: directory.state))` every five minutes."
                     : "\(RenewerTimer.name) checks them every five minutes.")
-            lines.append(
-                done.replacesAccount
-                    ? "The old API key has ended. Each web server follows the new ACME account at its next sync."
-                    : "To add a web server, run: kmsctl server add NAME --group \(group.shellWord)")
+            let following: String = "Each web server follows the new ACME account at its next sync."
+            switch (done.replacesAccount, done.app) {
+            case (true, nil): lines.append(following)
+            case (true, _): lines.append("The old API key has ended. " + following)
+            case (false, nil): lines.append("To add a site, run: kmsctl site add NAME")
+            case (false, _): lines.append("To add a web server, run: kmsctl server add NAME --group \(group.shellWord)")
+            }
             return lines
         }
     }
@@ -139,9 +150,9 @@ struct RenewerCommand: ParsableCommand {
         }
 
         func run() throws {
-            let client: AdminClient = try AdminClient.connect(options)
-            defer { client.close() }
-            let setup: RenewerSetup = try RenewerSetup(group: group, state: directory.state, client, options)
+            let kms: any KeyManager = try options.connect(for: .keys)
+            defer { kms.close() }
+            let setup: RenewerSetup = try RenewerSetup(group: group, state: directory.state, kms, options)
             let exists: Bool = setup.exists
             let host: String? = setup.otherHost
             let sites: [String] = try setup.dependentSites()

@@ -43,6 +43,7 @@ RUN ln -s /usr/lib/kms-pkcs11/kms_openssl.so "$(openssl info -enginesdir)/cloudh
  && install -d -m 1777 /run \
  && install -d -m 0777 /run/kms /run/nginx /run/tls /run/tls/private \
  && echo 'listen 443 ssl http2;' >/run/kms/listen.conf \
+ && touch /run/tls/acme-challenge.inc \
  && ln -s /run/tls /etc/pki/nginx \
  && ln -s /run/kms /opt/cloudhsm/etc \
  && ln -s /etc/ssl/certs/ca-certificates.crt /run/kms/authorities.crt \

@@ -80,6 +80,10 @@ umask 022
 # The image leaves them open for any user. Workers must not change what a master process reads as root.
 [ "$(id -u)" != 0 ] || chmod go-w /run/kms /run/nginx /run/tls /run/tls/private 2>/dev/null || :
 
+# NGINX needs the file that it includes, also without KMS_NGINX_SITES. The image's own one may belong to another user.
+challenges=/run/tls/acme-challenge.inc
+[ -s $challenges ] || (rm -f $challenges && : >$challenges) 2>/dev/null || :
+
 authorities=/run/kms/customerCA.crt
 [ -z "${CLUSTER_CERT:-}" ] || store CLUSTER_CERT $authorities 'the CA certificate of the KMS'
 if [ -e $authorities ]; then

@@ -110,7 +110,7 @@ class RenewerHost(ExitStack):
         """Returns the JSON result, or else the error. The web servers follow the account."""
         result = self.result(
             "renewer", "setup", "--group", group, "--acme-email", "admin@example.com", "--acme-server", self.directory,
-            "--state", state or self.state, "--no-timer", "--json", *options,
+            "--state", state or self.state, "--no-timer", "--sync-wait", "0s", "--json", *options,
             code=code, env=self.env | {"LEGO_CA_CERTIFICATES": str(self.pebble.ca_file)},
         )  # fmt: skip
         if code:
