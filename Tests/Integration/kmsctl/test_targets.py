@@ -98,7 +98,8 @@ OFFLINE_COMMANDS = {"config check", "help", "nginx remove"}
 OFFLINE_COMMANDS |= {"nginx adopt", "nginx check", "nginx status", "nginx sync", "nginx delete-key-files"}
 # It has only the endpoint and the credential that `renewer setup` has saved.
 OFFLINE_COMMANDS |= {"renewer run"}
-FOR_EVERY_BACKEND = {name for name in COMMANDS if name.startswith(("key", "cert", "agent", "doctor", "site", "renewer"))}
+FOR_EVERY_BACKEND = {name for name in COMMANDS if name.startswith(("key", "cert", "agent", "doctor", "site"))}
+FOR_EVERY_BACKEND |= {"renewer setup", "renewer remove"}
 FOR_EVERY_BACKEND -= {"key revoke", "key restore", "key copy"}
 NEED_A_LOGIN = {"logout", "password"}
 BACKENDS = {"fortanix": {}, "openbao": {}, "aws": {"region": "eu-central-1"}}
