@@ -94,7 +94,7 @@ class Kubernetes:
         (container,) = pod["containers"]
         assert container["securityContext"]["readOnlyRootFilesystem"]
         variables = self.get("configmap", container["envFrom"][0]["configMapRef"]["name"])["data"]
-        variables |= {one["name"]: one["value"] for one in container["env"]}
+        variables |= {one["name"]: one.get("value", "") for one in container["env"]}
         words = [f"--name={name}", "--network=host", "--user={runAsUser}:{runAsGroup}".format(**pod["securityContext"])]
         words += ["--read-only", "--read-only-tmpfs=false", "--cap-drop=all", "--security-opt=no-new-privileges"]
         words += ["--passwd=false", *(f"--env={key}={value}" for key, value in variables.items())]
