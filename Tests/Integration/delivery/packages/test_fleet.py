@@ -45,7 +45,8 @@ def center(root, debs, tmp_path_factory):
             printf '[Service]\\nEnvironment=KMSD_LISTEN=0.0.0.0:8443\\n' >/etc/systemd/system/kmsd.service.d/listen.conf
             systemctl daemon-reload
             systemctl enable --now kmsd
-            kmsctl login --user admin@localhost --endpoint https://kms.example.com:8443 --ca-file /var/lib/kmsd/data/ca.pem
+            kmsctl login --user admin@localhost --endpoint https://kms.example.com:8443 \
+                --ca-file /var/lib/kmsd/data/ca.pem
         """)
         yield center
 
