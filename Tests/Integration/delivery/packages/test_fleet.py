@@ -204,7 +204,7 @@ def test_a_compromised_key(center):
     (old,) = serials(center, SHOP)
     center.kms.shell(step("kmsctl site rotate shop.example.com --compromised") + " --yes")
     (new,) = serials(center, SHOP)
-    assert new != old and center.pebble.status(int(old, 16))["Status"] == "Revoked"
+    assert new != old and center.is_revoked(old)
 
 
 def test_a_compromised_key_that_certbot_has_used(center):
@@ -213,7 +213,7 @@ def test_a_compromised_key_that_certbot_has_used(center):
     command = step("kmsctl site rotate shop.example.com --compromised", HOST)
     assert "certbot revoke" in center.kms.shell(f"! {command} --yes")
     (new,) = serials(center)
-    assert new != old and center.pebble.status(int(old, 16))["Status"] == "Revoked"
+    assert new != old and center.is_revoked(old)
 
 
 def test_the_playbook(center, tmp_path):

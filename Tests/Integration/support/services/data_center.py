@@ -122,3 +122,7 @@ class DataCenter(ExitStack):
     def serial(self, web: Operator, name: str, context=None) -> str:
         with network(web), connect(443, context or both_versions(self.pebble.root)[1], name) as connection:
             return connection.getpeercert()["serialNumber"]
+
+    def is_revoked(self, serial: str) -> bool:
+        with network(self.kms):
+            return self.pebble.status(int(serial, 16))["Status"] == "Revoked"
