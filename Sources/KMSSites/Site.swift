@@ -82,7 +82,7 @@ package struct Site {
         (entry?.edits ?? []).filter { !$0.isOfKey && $0.target == certificateFile.fileName }
     }
 
-    /// Whether the stored chain replaces the installed one only if it is newer, or if the store has had both.
+    /// Whether the stored chain replaces the installed one only if it is newer, or was chosen on purpose.
     var followsOnlyNewerChains: Bool {
         if case .joined = origin { true } else { entry != nil && !isRenewedBySync }
     }

@@ -96,6 +96,11 @@ package final class Adoption: SiteChange {
             report.notes.append(
                 "The renewer on \(renewer.host) renews this group, so --acme-email and its options are ignored.")
         }
+        if let file = access.file, access.settings?.isReplacement == false, !access.hasImportCredential {
+            Output.note(
+                "warning: the file of \"\(file.name)\" is used or has expired. Unless this machine replaces that server, give it its own file, or their reports can hide each other"
+            )
+        }
         if isEmpty, let idle = plan.idleRenewalOption { throw idle }
         guard !plan.items.isEmpty else { return }
         report.notes.append(

@@ -31,8 +31,9 @@ struct ModuleSettings {
 
     var description: String {
         "The connection to \(file.endpoints[0]) \(isReplacement ? "replaces the one in" : "is added to") \(Self.path)."
-            + (isReplacement ? " This server is \"\(file.name)\"." : "")
     }
+
+    var identity: String { "This server is \"\(file.name)\"." }
 
     /// The record for `--undo`.
     func record(after earlier: SiteList.Connection?) -> SiteList.Connection {

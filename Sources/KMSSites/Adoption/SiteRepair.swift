@@ -106,6 +106,7 @@ final class SiteRepair {
 
     private static var ownFileRemedy: String {
         "Use this server's own file, or repeat `kmsctl server add` with the --group of its keys."
+            + " To move the server to another group, first run `kmsctl nginx adopt --undo`."
     }
 
     /// A site with a chain file was renewed here, and needs --acme-email instead.
@@ -137,7 +138,7 @@ final class SiteRepair {
         let moduleLine = module.map { "\(nginx.path) gets the line `load_module \($0);`." }
         let snippet = lacksSnippet ? "\(nginx.file(NginxConfiguration.challengeFileName)) is written." : nil
         let timer = needsTimer ? "\(SyncTimer.name) is enabled." : nil
-        return [settings?.description, moduleLine, snippet, timer].compactMap(\.self)
+        return [settings?.description, settings?.identity, moduleLine, snippet, timer].compactMap(\.self)
     }
 
     var entries: [SiteReport.Entry] {
@@ -169,10 +170,16 @@ final class SiteRepair {
             } else {
                 status.observation.probe == nil ? "" : " The KMS signs its handshakes."
             }
+        let source =
+            if case .joined = status.site.origin {
+                "It follows the group's site."
+            } else {
+                "It already uses a key reference or an engine."
+            }
         return SiteReport.Entry(
             site: status.site.title, state: failure != nil ? .failed : isRepaired ? .repaired : .unchanged,
             key: status.site.key,
-            details: [failure?.sentence ?? "It already uses a key reference or an engine." + proof])
+            details: [failure?.sentence ?? source + proof])
     }
 
     // MARK: The repair

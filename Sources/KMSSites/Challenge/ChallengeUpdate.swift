@@ -117,7 +117,11 @@ struct ChallengeUpdate {
             try editor.apply(in: transaction)
             try transaction.testAndReload(nginx)
         }
-        for line in additions { Output.note("\(line) If a template writes that file, add the line there too") }
+        if !additions.isEmpty {
+            Output.note(
+                "added `\(challenge.directive)` to \(Output.firstFew(editor.files)). If a template writes that file, add the line there too"
+            )
+        }
         try observer.refresh()
     }
 }

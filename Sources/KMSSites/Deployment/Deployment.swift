@@ -235,9 +235,7 @@ package final class Deployment {
     }
 
     private func isAllowed(_ stored: CertificateChain, over old: CertificateChain) -> Bool {
-        // The clocks of the CA and of the operator's machine can differ.
-        allowsDowngrade || old.expiry < rules.now
-            || stored.notes.downgradeAllowedAt ?? .min >= old.validity.lowerBound - 3_600
+        allowsDowngrade || old.expiry < rules.now || stored.allowsDowngrade(from: old)
     }
 
     private func downgrade(from old: ServedCheck.Predecessor, to new: CertificateChain) -> ChainProblem? {

@@ -99,7 +99,12 @@ package struct SiteAddition {
                 remedy: "Omit that name. To add names to that site, list \(site.title) first, and omit --key.")
         }
         if let damaged = fleet.contents.damaged.first(where: { $0.key == key }) { throw damaged.failure }
-        guard isNew, let own else { return }
+        // A placeholder's names can be corrected.
+        let isOtherSite: Bool =
+            own.map { site in
+                !site.chain.isPlaceholder && !options.names.contains { site.hasName($0.text) }
+            } ?? false
+        guard isNew || isOtherSite, let own else { return }
         throw CommandFailure(
             .refused,
             "the key \"\(key)\" belongs to the site \(own.title)" + (own.groupID == group ? "" : " in another group"),

@@ -89,7 +89,9 @@ extension Observer {
 
     /// A deployment leaves out an expired cross-certificate.
     private func asServed(_ chain: CertificateChain) -> CertificateChain {
-        Replacement(of: nil, by: chain, rules: host.rules).chain
+        var served = Replacement(of: nil, by: chain, rules: host.rules).chain
+        served.notes = chain.notes
+        return served
     }
 
     private func readKeys(

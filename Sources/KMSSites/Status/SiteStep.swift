@@ -93,7 +93,14 @@ extension Observation {
             return hasOwnNames || site.needsStoredChain ? chain : nil
         }
         let isNeeded = !isUsable(installed) && isUsable(chain) && chain.names.overlap(installed.names)
-        return !hasOlderStoredChain || wasStored(installed) || isNeeded ? chain : nil
+        return !hasOlderStoredChain || isChosen(chain, over: installed) || isNeeded ? chain : nil
+    }
+
+    /// Whether a chain that was issued earlier has replaced the installed one on purpose. An old file has not.
+    private func isChosen(_ chain: CertificateChain, over installed: CertificateChain) -> Bool {
+        let isOperatorsChoice = chain.notes.isRestored == true || chain.allowsDowngrade(from: installed)
+        let hasNewKey = chain.publicKeyInfo != installed.publicKeyInfo && chain.publicKeyInfo == keys?.newest
+        return wasStored(installed) && (isOperatorsChoice || hasNewKey || chain.expiry > installed.expiry)
     }
 
     private func deploymentStep(for site: Site) -> SiteStep? {
@@ -137,6 +144,11 @@ extension CertificateChain {
         guard leaf.der != installed.leaf.der else { return false }
         let isNewer = (validity.lowerBound, expiry) >= (installed.validity.lowerBound, installed.expiry)
         return isNewer && names.overlap(installed.names)
+    }
+
+    /// Whether an operator has allowed a downgrade since `old` was issued. The CA's clock can differ from the operator's.
+    func allowsDowngrade(from old: CertificateChain) -> Bool {
+        notes.downgradeAllowedAt ?? .min >= old.validity.lowerBound - 3_600
     }
 
     /// Like `supersedes`, but the same dates are not enough.

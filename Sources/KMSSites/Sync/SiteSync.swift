@@ -83,6 +83,7 @@ package final class SiteSync {
             if outcomes[index].site.isRenewedBySync { updateStore(index) }
         }
         try updateNginx()
+        try unloadRemovedSites()
         let challenges = options.coversGroup ? updateChallenges() : nil
         try save()
         if let challenges {
@@ -224,6 +225,17 @@ package final class SiteSync {
         where outcomes[index].status.observation.served.cause != nil {
             observeAgain(index)
         }
+    }
+
+    /// A joined site leaves the report with its `server` block. So NGINX must not go on serving it.
+    private func unloadRemovedSites() throws {
+        let nginx = observer.inventory.nginx
+        let removed = observer.record.files(besides: observer.inventory.sites).filter {
+            nginx.owns($0) && $0.hasSuffix(".pem") && PrivateFile.exists($0)
+        }
+        guard !removed.isEmpty, nginx.isRunning else { return }
+        try nginx.excludingAgents { try Transaction(nginx.server).testAndReload(nginx) }
+        Output.note("NGINX was reloaded, because no server block uses \(Output.firstFew(removed.sorted())) anymore")
     }
 
     private func updateChallenges() -> [String: ServerReport.Challenges] {

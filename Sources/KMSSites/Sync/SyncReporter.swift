@@ -41,8 +41,11 @@ struct SyncReporter {
     private func row(_ status: SiteStatus) -> ServerReport.Site {
         let site = status.site
         let seen = status.observation
+        // Its serial shows that the server is stale once the site has a certificate.
+        let placeholder = seen.hasPlaceholder ? try? observer.chain(in: site.certificateFile) : nil
         var row = ServerReport.Site(
-            key: site.key ?? site.name, name: site.title, chain: seen.servedChain, state: status.state.rawValue,
+            key: site.key ?? site.name, name: site.title, chain: seen.servedChain ?? placeholder,
+            state: status.state.rawValue,
             isFailure: status.severity == .failure, cause: status.problem?.message)
         let hasOwnFile = site.store?.chainFile != nil || (site.servesOriginal && !site.needsStoredChain)
         if hasOwnFile { row.hasOwnCertificate = true }

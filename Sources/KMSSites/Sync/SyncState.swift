@@ -48,6 +48,9 @@ struct SyncState: Codable {
         }
     }
 
+    /// The files of the last run's sites that none of these has.
+    func files(besides current: [Site]) -> Set<String> { Set(sites.keys).subtracting(current.map(\.certificateFile)) }
+
     subscript(site: Site) -> Entry {
         get { (site.isManaged ? sites[site.certificateFile] : nil) ?? Entry() }
         set { sites[site.certificateFile] = newValue }

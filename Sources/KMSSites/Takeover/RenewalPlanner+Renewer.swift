@@ -10,8 +10,10 @@ extension RenewalPlanner {
     /// Whether a program renews the certificate, or the operator asks for that.
     func needsRenewer(_ group: CertificateGroup, _ client: OtherACMEClient?, current: SiteRenewal?) -> Bool {
         let isAsked = options.acmeServer != nil && !options.sites.isEmpty
-        let isRenewed = stored.site(for: group)?.record?.renewal == .renewer
-        return client != nil || current != nil || isAsked || isRenewed || group.chain.seemsToRenewAutomatically
+        let renewal = stored.site(for: group)?.record?.renewal
+        let isAdoptedAsBought = renewal == .manual && !group.hasKeyFile
+        let seemsAutomatic = group.chain.seemsToRenewAutomatically && !isAdoptedAsBought
+        return client != nil || current != nil || isAsked || renewal == .renewer || seemsAutomatic
     }
 
     /// - Parameter current: this server's own renewal, which the renewer takes over.

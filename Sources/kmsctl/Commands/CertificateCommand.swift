@@ -156,7 +156,15 @@ struct CertificateCommand: ParsableCommand {
         }
 
         private func admitted(_ new: CertificateChain, replacing old: CertificateChain?) throws -> CertificateChain {
-            try CertificateRules().admit(new, replacing: old, allowsDowngrade: downgrade.allowDowngrade)
+            let missing = old?.isPlaceholder == true ? old?.names.notCovered(by: new.names) ?? [] : []
+            guard missing.isEmpty || downgrade.allowDowngrade else {
+                throw CommandFailure(
+                    .refused, "the certificate lacks \(missing.text), which the site was added for; nothing was stored",
+                    remedy:
+                        "Use a certificate with all of the site's names. If the change is intended, add --allow-downgrade."
+                )
+            }
+            return try CertificateRules().admit(new, replacing: old, allowsDowngrade: downgrade.allowDowngrade)
         }
 
         /// The chain that the import supersedes. The first one of a new key version does so without --replace.

@@ -40,6 +40,9 @@ struct CertificateRollback: ParsableCommand {
             }
             if old.isPlaceholder { throw refusal("it is a placeholder, which no client accepts") }
             if try subject.revocations.isRevoked(old) { throw refusal("it is revoked") }
+            if current?.notes.site?.compromise?.publicKey == old.publicKeyDigest {
+                throw refusal("its key is compromised", or: "finish `kmsctl site rotate --compromised`")
+            }
             guard let key = try kms.version(ofKey: name, for: old), key.canSign else {
                 throw refusal(
                     "its key is not an active version of \"\(name)\"",

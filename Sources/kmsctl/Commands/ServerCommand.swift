@@ -126,7 +126,7 @@ struct ServerCommand: ParsableCommand {
             Output.note(
                 "there was no group \"\(created.name)\", so it was created. Existing groups: \(Output.firstFew(others))."
                     + " To share the keys of one, run `kmsctl server remove \(name.shellWord)`, and add the server"
-                    + " with that --group")
+                    + " with that --group before you adopt it")
         }
 
         private func checkPlace(_ path: String) throws {

@@ -84,6 +84,8 @@ struct SiteRemove: ParsableCommand {
         guard !force else { return Output.note("handshakes for \(name) will fail on \(Output.firstFew(users))") }
         throw CommandFailure(
             .refused, "these servers still use \(name): \(Output.firstFew(users))",
-            remedy: "Remove its server block there, and run `kmsctl nginx sync`. To remove it anyway, add --force.")
+            remedy:
+                "Remove its server block there, and run `kmsctl nginx sync`, or `kmsctl nginx remove` where the site was adopted. To remove it anyway, add --force."
+        )
     }
 }

@@ -189,14 +189,13 @@ def test_a_bought_certificate_and_a_rollback(center):
     add_block(center, name)
     served = [None]
     for hours in (2, 1):
-        holder = type("Key", (), {"public_key": staticmethod(request.public_key)})
-        center.kms.machine.write("/root/shop.crt", pem(ca.issue(name, holder, NOW - DAY / 24 * hours, NOW + 200 * DAY)))
+        center.kms.machine.write("/root/shop.crt", pem(ca.issue(name, request, NOW - DAY / 24 * hours, NOW + 200 * DAY)))
         center.kms.shell(step("kmsctl cert import --site", name))
         served.append(wait_for_all(center, name, served[-1], client))
     center.kms.shell(step("kmsctl cert rollback --site", name))
     assert wait_for_all(center, name, served[2], client) == served[1]
     for web in center.servers.values():
-        web.shell(f"rm /etc/nginx/conf.d/{name}.conf; systemctl reload nginx; kmsctl nginx sync")
+        web.shell(f"rm /etc/nginx/conf.d/{name}.conf; kmsctl nginx sync")
     center.kms.shell(step("kmsctl site remove", name) + " --yes")
 
 

@@ -6,6 +6,7 @@ import tomllib
 import uuid
 
 import pytest
+from cryptography import x509
 from fleet import backends
 from managed import pem
 from server_group import TOKEN, ServerGroup
@@ -230,7 +231,30 @@ def test_a_new_site_whose_block_comes_first(group, renewed):
     assert "placeholder deployed" in renewed("sync") and renewed("sync") == ""
     assert "[awaiting-certificate]" in renewed("status")
     assert "/etc/nginx/" + file in group.admin(*add)
+    assert "stale" in group.admin("site", "list", name, code=2)
     assert "certificate deployed" in renewed("sync") and renewed.uses_kms(name)
+    assert "belongs to the site" in group.admin(*add[:2], "other.example.com", *add[3:], "--key", file[4:-4], code=1)
+    (renewed.root / "sites" / name).unlink()
+    assert "NGINX was reloaded" in renewed("sync") and renewed("sync") == ""
+    group.admin("site", "remove", name, "--yes")
+
+
+@pytest.mark.slow
+def test_no_rollback_to_a_key_that_is_being_replaced(group, renewed):
+    group.admin("site", "rotate", *group.keys(), group.state, "--compromised", "--yes", "--wait", "1s", code=3)
+    assert "its key is compromised" in group.admin("cert", "rollback", renewed.sites()[0]["key"], code=1)
+
+
+def test_a_first_certificate_needs_the_names_of_its_site(group, bought):
+    name, request = f"new-{uuid.uuid4().hex[:8]}.example.com", group.folder / "request.csr"
+    group.admin("site", "add", name, "--group", group.name, "--csr", request)
+    key = x509.load_pem_x509_csr(request.read_bytes())
+    wrong = written(group.folder / "wrong.crt", pem(bought.ca.issue("other.example.com", key)))
+    assert f"lacks {name}" in group.admin("cert", "import", "--site", name, "--file", wrong, code=1)
+
+
+def test_a_used_file_on_another_machine(group, bought):
+    assert "is used or has expired" in group.add_empty_server(bought).adopt(bought.file, "--no-timer")
 
 
 @pytest.mark.slow
