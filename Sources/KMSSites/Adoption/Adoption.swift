@@ -61,7 +61,7 @@ package final class Adoption: SiteChange {
         try eachItem("looking up keys") { item in
             let existing = try importer.existing(item)
             if existing == nil { _ = try access.importing.get() }
-            let isTaken = existing == nil && importer.hasOtherKey(named: item.site.key)
+            let isTaken = try existing == nil && importer.hasOtherKey(than: item)
             let newName = isTaken ? try importer.names(for: item.site)[1] : item.site.key
             var details = [
                 existing?.name.map { "Use the key \"\($0)\" in the KMS." } ?? "Import the key as \"\(newName)\"."

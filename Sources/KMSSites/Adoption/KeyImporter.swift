@@ -17,6 +17,9 @@ final class KeyImporter {
     private var byPublicKey: [[UInt8]: Sobject] = [:]
     private var listedNames: Set<String?> = []
     private var isListed: Bool = false
+    private lazy var certificates: [String?: Sobject] = Dictionary(
+        inventory.filter { isListed && $0.objType == .certificate }.map { ($0.name, $0) }
+    ) { first, _ in first }
     private(set) var importCount: Int = 0
     private(set) var inventory: [Sobject] = []
     /// Whether the group must have only one key for the same names.
@@ -38,7 +41,17 @@ final class KeyImporter {
     }
 
     /// Whether the listing shows that the name is taken. A key that this server cannot see may have it too.
-    func hasOtherKey(named name: String) -> Bool { listedNames.contains(name) }
+    func hasOtherKey(than item: AdoptionPlan.Item) throws -> Bool {
+        try listedNames.contains(item.site.key) || hasOtherChain(than: item)
+    }
+
+    /// A deleted key can have left its chain, which must not become the chain of another key.
+    private func hasOtherChain(than item: AdoptionPlan.Item) throws -> Bool {
+        guard let object = try certificates[access.signing.get().certificateName(ofKey: item.site.key)] else {
+            return false
+        }
+        return (try? CertificateChain(value: object.value, metadata: nil))?.publicKeyInfo != item.chain.publicKeyInfo
+    }
 
     /// The second name is for a KMS in which another key has the first.
     func names(for site: SiteList.Entry) throws -> [String] {
@@ -93,7 +106,9 @@ final class KeyImporter {
         guard let member = item.members.first(where: { $0.pair.key.content != nil }),
             let content = member.pair.key.content
         else { throw CommandFailure.keyMismatch }
-        return try create(content, from: member.use.directive.value, names: names(for: item.site))
+        let isLeftOver = try !listedNames.contains(item.site.key) && hasOtherChain(than: item)
+        let names = try names(for: item.site).dropFirst(isLeftOver ? 1 : 0)
+        return try create(content, from: member.use.directive.value, names: Array(names))
     }
 
     /// - Parameter names: the key's name, and optionally one for the case that it is taken.

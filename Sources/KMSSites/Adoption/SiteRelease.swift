@@ -4,6 +4,7 @@ import FoundationEssentials
 import Glibc
 import KMSAdmin
 import KMSChains
+import KMSClient
 import KMSModel
 import KMSNginx
 import KMSSupport
@@ -193,6 +194,12 @@ package final class SiteRelease: SiteChange {
         }
     }
 
+    /// The keys whose stored chain is an object of its own.
+    private var keysWithChain: Set<String> {
+        let slots = ((try? ModuleSettings.load().slots) ?? []).filter(\.hasFortanixAPI).map(\.label)
+        return Set(sites.filter { $0.record != nil && $0.hasCombinedFile && slots.contains($0.slot) }.map(\.key))
+    }
+
     package func apply() throws {
         guard !isEmpty else { return }
         var handshakes = SiteHandshakes(nginx, blocks: servers)
@@ -205,6 +212,7 @@ package final class SiteRelease: SiteChange {
             }
         }
         try challenge.removeNames(answersRenewer ? sites.flatMap(\.hosts) : nil)
+        let keysWithChain = self.keysWithChain
         let kept = purpose == .undo ? try keepChains() : []
         let remaining = try deleteFiles()
         report = SiteReport(
@@ -219,9 +227,10 @@ package final class SiteRelease: SiteChange {
             report.notes.append("NGINX still uses the key \"\(key)\". See `kmsctl nginx status`.")
         }
         let keys = sites.map(\.key).unique.filter { !others.contains($0) }
+        let objects = keys.flatMap { keysWithChain.contains($0) ? [$0, $0 + "-cert"] : [$0] }
         if !keys.isEmpty {
             report.notes.append("The keys stay in the KMS. If no other server uses them, run as the administrator:")
-            report.notes.append("  kmsctl key delete --all-versions " + keys.map(\.shellWord).joined(separator: " "))
+            report.notes.append("  kmsctl key delete --all-versions " + objects.map(\.shellWord).joined(separator: " "))
         }
         let originals = sites.flatMap {
             $0.edits.map(\.source) + $0.disabledFiles.map { $0 + OtherACMEClient.disabledSuffix }

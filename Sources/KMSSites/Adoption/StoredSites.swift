@@ -17,6 +17,8 @@ final class StoredSites {
     private var byName: [AlternativeName: [StoredSite]] = [:]
     /// The name of each key by the public keys of its versions.
     private var keyNames: [[UInt8]: String] = [:]
+    /// The keys that are gone, but whose chain is left.
+    private var leftovers: Set<String> = []
 
     /// Whether a server without any site has a reason to join.
     var isFleet: Bool { renewer != nil || !byKey.isEmpty }
@@ -35,6 +37,12 @@ final class StoredSites {
             byKey[site.key] = site
             for name in site.chain.names { byName[name, default: []].append(site) }
         }
+        let suffix = kms.certificateName(ofKey: "") ?? ""
+        for case let name? in objects.filter({ $0.objType == .certificate }).map(\.name)
+        where isListed && name.hasSuffix(suffix) {
+            leftovers.insert(String(name.dropLast(suffix.count)))
+        }
+        leftovers.subtract(byKey.keys)
         for key in objects where key.isPrivateKey {
             if let publicKey = key.publicKeyInfo { keyNames[publicKey] = key.originalName }
         }
@@ -57,6 +65,7 @@ final class StoredSites {
         guard let entry = site.entry, site.store != nil, let installed, isListed, byKey[entry.key] == nil else {
             return nil
         }
+        guard !leftovers.contains(entry.key) else { return nil }
         // Another server may renew a site of an earlier release, and then has the current chain.
         let bought = installed.seemsToRenewAutomatically ? nil : SiteRecord(.manual)
         let record = entry.record ?? entry.renewal?.record ?? bought
@@ -70,6 +79,8 @@ final class StoredSites {
     /// Stores the chain beside the key, unless that has one.
     func add(_ chain: CertificateChain, record: SiteRecord, to key: Sobject) throws {
         guard storesChains, byKey[key.originalName] == nil else { return }
+        // The renewer needs its record, so the KMS's refusal is then the result.
+        if leftovers.contains(key.originalName), record.renewal != .renewer { return }
         if !isListed, try access.signing.get().chain(ofKey: key.originalName) != nil { return }
         var chain = chain
         chain.notes.site = record

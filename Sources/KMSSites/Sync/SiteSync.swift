@@ -83,7 +83,7 @@ package final class SiteSync {
             if outcomes[index].site.isRenewedBySync { updateStore(index) }
         }
         try updateNginx()
-        try unloadRemovedSites()
+        unloadRemovedSites()
         let challenges = options.coversGroup ? updateChallenges() : nil
         try save()
         if let challenges {
@@ -228,14 +228,23 @@ package final class SiteSync {
     }
 
     /// A joined site leaves the report with its `server` block. So NGINX must not go on serving it.
-    private func unloadRemovedSites() throws {
+    private func unloadRemovedSites() {
         let nginx = observer.inventory.nginx
-        let removed = observer.record.files(besides: observer.inventory.sites).filter {
+        let own = Set(observer.inventory.sites.map { nginx.file($0.name + ".pem") })
+        let removed = observer.record.files(besides: observer.inventory.sites).subtracting(own).filter {
             nginx.owns($0) && $0.hasSuffix(".pem") && PrivateFile.exists($0)
         }
         guard !removed.isEmpty, nginx.isRunning else { return }
-        try nginx.excludingAgents { try Transaction(nginx.server).testAndReload(nginx) }
-        Output.note("NGINX was reloaded, because no server block uses \(Output.firstFew(removed.sorted())) anymore")
+        let files = Output.firstFew(removed.sorted())
+        do {
+            try nginx.excludingAgents { try Transaction(nginx.server).testAndReload(nginx) }
+            Output.note("NGINX was reloaded, because no server block uses \(files) anymore")
+        } catch {
+            let cause = CommandFailure(error)
+            failure = CommandFailure(
+                cause.code, "NGINX may still serve \(files), which no server block uses: \(cause.message)",
+                remedy: [cause.remedy, "Then reload NGINX."].compactMap(\.self).joined(separator: " "))
+        }
     }
 
     private func updateChallenges() -> [String: ServerReport.Challenges] {

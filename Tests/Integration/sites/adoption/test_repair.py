@@ -108,3 +108,21 @@ def test_an_option_without_effect(web, pebble):
     for _ in range(2):
         web.adopt(*options)
     assert "name it with --site" in web.adopt(*options, "--acme-email=other@example.com", code=2)
+
+
+def test_the_advice_deletes_the_chain_too(web):
+    advice = web.adopt("--undo").partition("kmsctl key delete ")[2].splitlines()[0]
+    web.kms.run_kmsctl("key", "delete", "--yes", *advice.split())
+    assert web.kms.json("key", "list", "--group", web.name) == []
+
+
+def test_a_new_key_gets_no_chain_of_a_deleted_one(web):
+    web.add_site(name := f"{web.name}.test")
+    web.nginx.reload()
+    web.adopt(web.enroll())
+    web.adopt("--undo", "--site", name)
+    web.kms.run_kmsctl("key", "delete", "--yes", old := name.replace(".", "-"))
+    web.pair(name)
+    web.nginx.reload()
+    web.adopt(web.enroll())
+    assert old not in web.keys() and web.uses_kms(name) and web("sync") == ""
