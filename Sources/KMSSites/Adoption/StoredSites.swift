@@ -4,6 +4,7 @@ import FortanixAPI
 import KMSAdmin
 import KMSChains
 import KMSFleet
+import KMSModel
 import KMSNginx
 import OpenSSLCrypto
 
