@@ -73,7 +73,7 @@ class Front:
                     status, content = front.rewrite(body, status, content)
                 self.wfile.write(b"HTTP/1.1 %d X\r\nContent-Length: %d\r\n\r\n%s" % (status, len(content), content))
 
-            do_POST = do_PATCH = do_GET
+            do_POST = do_PUT = do_PATCH = do_GET
 
         return Handler
 

@@ -189,7 +189,9 @@ def test_a_bought_certificate_and_a_rollback(center):
     add_block(center, name)
     served = [None]
     for hours in (2, 1):
-        center.kms.machine.write("/root/shop.crt", pem(ca.issue(name, request, NOW - DAY / 24 * hours, NOW + 200 * DAY)))
+        center.kms.machine.write(
+            "/root/shop.crt", pem(ca.issue(name, request, NOW - DAY / 24 * hours, NOW + 200 * DAY))
+        )
         center.kms.shell(step("kmsctl cert import --site", name))
         served.append(wait_for_all(center, name, served[-1], client))
     center.kms.shell(step("kmsctl cert rollback --site", name))
