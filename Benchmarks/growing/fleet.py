@@ -4,6 +4,7 @@ import json
 import statistics
 import threading
 import time
+from collections.abc import Callable
 
 from growing.measure import Measure, Stage, elapsed
 
@@ -49,7 +50,7 @@ def slowest_signature(stage: Stage) -> float:
     signer = stage.kms.administrator()
     reader = threading.Thread(target=lambda: stage.answer(TABLE))
     reader.start()
-    times = []
+    times: list[float] = []
     while not times or reader.is_alive():
         times.append(elapsed(lambda: signer.send("POST", "/crypto/v1/sign", request)))
     return max(times) * 1000
@@ -62,7 +63,7 @@ def command(*arguments: str) -> Measure:
     return Measure(f"Fleet: `kmsctl {' '.join(arguments)}`", OF, work, most=2)
 
 
-def route(what: str, path, most: float = 2_000) -> Measure:
+def route(what: str, path: Callable[[Stage], str], most: float = 2_000) -> Measure:
     return Measure(f"Fleet: {what}", OF, lambda stage: stage.answer(path(stage)), " ms", most)
 
 
