@@ -16,7 +16,7 @@ struct TransitRenewer: RenewerEntry {
     private(set) var record: RenewerRecord?
     private let kms: OtherKMS
     private let key: Sobject?
-    /// Whether somebody uses that name for a key with a real certificate.
+    /// Whether a key with a real certificate has that name.
     private var isForeign: Bool = false
 
     private static var keyName: String { RenewerRecord.transitKey }

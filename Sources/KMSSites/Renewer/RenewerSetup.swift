@@ -120,7 +120,7 @@ package struct RenewerSetup {
         return hasSameGroup || hasSameAddress || settings.account == found?.record?.thumbprint
     }
 
-    /// Returns whether this machine takes the group from another one. The renewer is whoever has the account's key.
+    /// Returns whether this machine takes the group from another one. The account's key identifies the renewer.
     private func checkOwner(_ old: RenewerSettings?, _ options: Options) throws -> Bool {
         if let old, !isOfThisKMS(old), !options.replaces {
             throw CommandFailure(
