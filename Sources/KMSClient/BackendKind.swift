@@ -41,6 +41,11 @@ protocol BackendKind {
 
     /// A request that every node answers without a credential.
     static var healthRequest: HTTPRequest { get }
+
+    /// The slot and the least privileges of a web server.
+    ///
+    /// - Parameter slot: the administrator's own.
+    static func accessDocuments(server: String, group: String, _ slot: Configuration.Slot) -> [AccessDocument]
 }
 
 extension BackendKind {
@@ -57,6 +62,8 @@ extension BackendKind {
     static var invalidCredential: String { "AKIAINVALIDCREDENTIAL:invalid" }
 
     static func principal(of credential: Secret) -> String? { nil }
+
+    static func accessDocuments(server: String, group: String, _ slot: Configuration.Slot) -> [AccessDocument] { [] }
 }
 
 /// A variable with the value of a key.
