@@ -8,8 +8,11 @@ import KMSTransport
 extension AdminClient {
     func createApp(_ name: String, type: String, grant: [String: [String]]) throws -> App {
         var request = AppRequest(name: name)
-        (request.appType, request.interface, request.secretSize) = (type, "PKCS11", 64)
-        (request.addGroups, request.defaultGroup) = (.permissions(grant), grant.keys.first)
+        request.appType = type
+        request.interface = "PKCS11"
+        request.secretSize = 64
+        request.addGroups = .permissions(grant)
+        request.defaultGroup = grant.keys.first
         return try send(.post, "/sys/v1/apps", body: request, doing: "creating app \"\(name)\"", as: App.self)
     }
 

@@ -8,7 +8,9 @@ import KMSTransport
 
 /// In kmsd and Fortanix DSM, a certificate is an object of its own, and a rotation links the new object to the old one.
 extension AdminClient {
-    package func certificateName(ofKey name: String) -> String? { name + "-cert" }
+    package static func certificateName(ofKey name: String) -> String { name + "-cert" }
+
+    package func certificateName(ofKey name: String) -> String? { Self.certificateName(ofKey: name) }
 
     package func store(certificate: SobjectRequest, replacing: Bool) throws -> Sobject {
         var request = certificate

@@ -16,6 +16,9 @@ extension Sobject {
 
     package var keyID: KeyID { KeyID(kid ?? "") }
 
+    /// The same form as `CertificateChain.publicKeyDigest`.
+    package func publicKeyDigest() throws -> String { try (publicKeyInfo ?? []).sha256 }
+
     package func descriptor(_ name: String) -> SobjectDescriptor {
         kid.map { SobjectDescriptor(kid: $0) } ?? .init(name: name)
     }

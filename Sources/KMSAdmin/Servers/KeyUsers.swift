@@ -4,8 +4,6 @@ import FortanixAPI
 import KMSChains
 import KMSFleet
 import KMSModel
-import KMSSupport
-import OpenSSLCrypto
 
 extension AdminClient {
     /// Names the servers that have reported a certificate of this key version; nil if there are none.
@@ -13,10 +11,8 @@ extension AdminClient {
     /// It never fails, because an incident must not wait for reports.
     package func serversNotice(of key: KeyTarget) -> String? {
         guard (try? isKmsd()) == true, let object = try? info(SobjectDescriptor(kid: key.id)), object.isPrivateKey,
-            let info = object.publicKeyInfo, let hash = try? Digest.hash(info, .sha256, in: ToolContext.get()),
-            let servings = try? servings(ofKey: object.originalName)
+            let digest = try? object.publicKeyDigest(), let servings = try? servings(ofKey: object.originalName)
         else { return nil }
-        let digest: String = String(decoding: Hex.encode(hash), as: UTF8.self)
         let users: [String] = servings.filter { $0.site.publicKey == digest }.map(\.title).unique
         guard !users.isEmpty else { return nil }
         return "these servers still use \"\(key.name)\", and their handshakes will fail: \(Output.firstFew(users))"

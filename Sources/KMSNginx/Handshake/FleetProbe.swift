@@ -45,7 +45,7 @@ package struct FleetProbe {
         for target in targets {
             do throws(TLSProbe.Failure) {
                 let probe: TLSProbe = TLSProbe(socket, serverName: target.serverName)
-                let sent: [Certificate] = try probe.certificates(ofRemoteSiteWith: target.stored?.leaf)
+                let sent: [Certificate] = try probe.certificates(like: target.stored?.leaf)
                 guard let chain = try? CertificateChain(sent[0], candidates: sent) else {
                     throw TLSProbe.Failure(reason: "the server's chain cannot be read")
                 }

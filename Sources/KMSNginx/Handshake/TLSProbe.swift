@@ -40,14 +40,7 @@ package struct TLSProbe: Hashable {
     /// Returns the certificates as they were sent. There is at least one.
     ///
     /// - Parameter expected: selects among the RSA and EC certificates of one server.
-    func certificates(like expected: Certificate) throws(Failure) -> [Certificate] {
-        if let found = try? handshake(Self.algorithms(of: expected)) { return found }
-        // The server may still have a certificate with another type of key.
-        return try handshake(nil)
-    }
-
-    /// Like `certificates(like:)`, but it waits only once for a server that does not respond.
-    func certificates(ofRemoteSiteWith expected: Certificate?) throws(Failure) -> [Certificate] {
+    func certificates(like expected: Certificate?) throws(Failure) -> [Certificate] {
         if let algorithms = expected.flatMap(Self.algorithms) {
             do {
                 return try handshake(algorithms)
@@ -55,6 +48,7 @@ package struct TLSProbe: Hashable {
                 if error.isUnresponsive { throw error }
             }
         }
+        // The server may still have a certificate with another type of key.
         return try handshake(nil)
     }
 

@@ -265,11 +265,3 @@ struct AdoptionPlan {
         }
     }
 }
-
-extension [UInt8] {
-    var sha256: String {
-        get throws {
-            String(decoding: Hex.encode(try Digest.hash(self, .sha256, in: ToolContext.get())), as: UTF8.self)
-        }
-    }
-}

@@ -227,7 +227,7 @@ package final class SiteRelease: SiteChange {
             report.notes.append("NGINX still uses the key \"\(key)\". See `kmsctl nginx status`.")
         }
         let keys = sites.map(\.key).unique.filter { !others.contains($0) }
-        let objects = keys.flatMap { keysWithChain.contains($0) ? [$0, $0 + "-cert"] : [$0] }
+        let objects = keys.flatMap { keysWithChain.contains($0) ? [$0, AdminClient.certificateName(ofKey: $0)] : [$0] }
         if !keys.isEmpty {
             report.notes.append("The keys stay in the KMS. If no other server uses them, run as the administrator:")
             report.notes.append("  kmsctl key delete --all-versions " + objects.map(\.shellWord).joined(separator: " "))

@@ -156,8 +156,8 @@ package final class Lego: ACMEClient {
         }
     }
 
-    /// lego 4 registers a key that it finds without an account file. lego 5 would replace that key, so it registers one
-    /// of its own, and then changes the account's key.
+    /// lego 4 registers a key that it finds without an account file. lego 5 would replace that key, so it registers a
+    /// temporary key, and then rolls the account over to the imported one.
     private func register(
         _ account: ACMEAccount, _ options: LegoOptions, in directory: String,
         thenRun arguments: (LegoOptions) -> [String]

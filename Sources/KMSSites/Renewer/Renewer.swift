@@ -194,11 +194,3 @@ extension SiteRenewal {
         return variables
     }
 }
-
-extension Sobject {
-    /// The same form as `CertificateChain.publicKeyDigest`.
-    func publicKeyDigest() throws -> String {
-        String(
-            decoding: Hex.encode(try Digest.hash(publicKeyInfo ?? [], .sha256, in: ToolContext.get())), as: UTF8.self)
-    }
-}

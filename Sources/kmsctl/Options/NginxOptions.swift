@@ -61,7 +61,7 @@ struct SiteChangeOptions: ParsableArguments {
                 try change.apply()
             }
             var report = change.report
-            report.changed = report.changed || (hasChanges && !dryRun)
+            report.changed = hasChanges && !dryRun
             try Output.show(report, asJSON: asJSON) {
                 change.report.text + (dryRun ? "\nThis was a dry run, so nothing was changed." : "")
             }
