@@ -34,6 +34,9 @@ package protocol KeyAdministration: Sendable {
     /// Generates a version that takes over the key's name. Older versions stay usable.
     func rotate(wholeKey: String, deadline: Deadline) throws(BackendError) -> KeyDescription
 
+    /// The keys of a listing that approach a size limit of the KMS. It sends no request.
+    func sizeWarnings(for objects: [KeyDescription]) -> [KeySizeWarning]
+
     /// Stops this version and all older ones from signing.
     func retire(through version: KeyID, deadline: Deadline) throws(BackendError)
 
@@ -43,6 +46,20 @@ package protocol KeyAdministration: Sendable {
     func setCertificates(_ chain: [[UInt8]], notes: String?, of version: KeyID, deadline: Deadline) throws(BackendError)
 }
 
+package struct KeySizeWarning: Sendable {
+    package let key: String
+    package let detail: String
+    package let remedy: String
+
+    package init(key: String, detail: String, remedy: String) {
+        self.key = key
+        self.detail = detail
+        self.remedy = remedy
+    }
+}
+
 extension KeyAdministration {
+    package func sizeWarnings(for objects: [KeyDescription]) -> [KeySizeWarning] { [] }
+
     package func versionStates(of name: String, deadline: Deadline) -> [(id: String, isEnabled: Bool)] { [] }
 }

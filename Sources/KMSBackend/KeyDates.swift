@@ -2,8 +2,8 @@
 internal import KMSModel
 
 extension KeyDescription {
-    /// When the key stops signing, in seconds since the epoch.
-    package var lastSeconds: Int64? { renewedUntil == .max ? nil : renewedUntil ?? endSeconds }
+    /// When the key stops signing, in seconds since the epoch. The date of a revocation is no expiry.
+    package var lastSeconds: Int64? { hasFinalState || renewedUntil == .max ? nil : renewedUntil ?? endSeconds }
 
     package var hasExpired: Bool { lastSeconds ?? .max < Timestamp.now.seconds }
 

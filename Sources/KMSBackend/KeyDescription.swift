@@ -41,6 +41,8 @@ package struct KeyDescription: Sendable, Hashable {
     package var endSeconds: Int64?
     /// A later version with the same key pair signs in its place until then; `Int64.max` if that never expires.
     package var renewedUntil: Int64?
+    /// The KMS has deactivated the key permanently, so that a later expiry date would not help.
+    package var hasFinalState: Bool = false
     /// The key whose name this one took in a rotation, if the KMS links them.
     package var predecessor: KeyID?
 

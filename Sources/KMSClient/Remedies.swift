@@ -18,6 +18,14 @@ package struct Remedies: Sendable {
     package var hiding: String
     /// No sentence: what logs in where the slot has no `api_key`.
     package var keylessCredential = "credentials from the environment"
+    /// What replaces a credential that others could read.
+    package var exposedCredential: String = "Then replace the credential where it was issued."
+    /// Advice without its final period for nodes with different keys; nil if a node cannot be an outdated copy.
+    package var outdatedNode: String?
+    /// A clause that says how long a stopped key may still sign; nil if it stops immediately.
+    package var lateStop: String?
+    /// Whether advice can name `kmsctl key rotate`.
+    package var offersRotation: Bool = true
 }
 
 extension Configuration.Slot {

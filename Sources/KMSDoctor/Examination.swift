@@ -7,14 +7,15 @@ import KMSNginx
 extension Diagnosis {
     /// Runs all steps, in order. Without `keys`, it tests every signing key.
     package mutating func examine(
-        _ options: ConnectionOptions, keys: [String], keyFiles: [String], nginxConfiguration: String?
+        _ options: ConnectionOptions, keys: [String], keyFiles: [String], nginxConfiguration: String?,
+        hasScratch: Bool = false
     ) {
         let nginx = Result { () throws(NginxConfiguration.Failure) in
             try NginxSetup(path: nginxConfiguration, options: options)
         }
         let setup = try? nginx.get()
         references = ReferenceFile.all(keyFiles: keyFiles, nginx: setup)
-        walk(options, keys: keys, nginx: setup)
+        walk(options, keys: keys, nginx: setup, hasScratch: hasScratch)
         openSSL(isOptional: setup?.keys.contains { $0.kind.isOwnFile } ?? false)
         self.keyFiles()
         referenceAlgorithms()
@@ -28,7 +29,7 @@ extension Diagnosis {
         seLinux()
     }
 
-    private mutating func walk(_ options: ConnectionOptions, keys: [String], nginx: NginxSetup?) {
+    private mutating func walk(_ options: ConnectionOptions, keys: [String], nginx: NginxSetup?, hasScratch: Bool) {
         let plan = run(.configuration) { () throws(CommandFailure) in
             let plan = try DoctorPlan(options)
             return (plan, plan.notes.joined(separator: "; "))
@@ -38,6 +39,9 @@ extension Diagnosis {
             return
         }
         targets = plan.targets
+        if hasScratch {
+            scratchSlot = targets.count == 1 ? targets.first?.slot.label : (try? options.target(for: .keys))?.slot.label
+        }
         for warning in plan.warnings {
             warn(.configuration, slot: nil, subject: warning.variable, warning.detail, remedy: warning.remedy)
         }

@@ -19,7 +19,7 @@ func operationEntry(
                 (try? library.slot(session.slotID))?.counters.count(.signErrors)
             }
             guard !error.isLogged, let refusal else { throw error }
-            let label = key.flatMap { try? session.token.object($0).label }
+            let label = key.flatMap { try? session.token.object($0).title }
             let line = "\(name)\(label.map { " with key \"\($0)\"" } ?? ""): \(refusal.text)"
             if refusal.mayBeProbe { session.token.notices.probe(line) } else { Log.error(line) }
             throw error

@@ -43,7 +43,7 @@ package final class Fallback: Sendable {
         }
         if isRefused(key.publicKeyInfo, key.token) {
             Log.error(
-                "key \"\(key.object.label)\" does not use the fallback: its KMS refused the key or the credential before this outage"
+                "key \"\(key.object.title)\" does not use the fallback: its KMS refused the key or the credential before this outage"
             )
         } else {
             do {
@@ -63,7 +63,7 @@ package final class Fallback: Sendable {
     /// Asks the slot's own KMS. Returns nil after an outage, unless nothing else is left.
     private func ask(_ request: SignatureRequest, _ key: KeyInUse, isLastResort: Bool) throws(CKError) -> [UInt8]? {
         try key.token.perform(
-            "C_Sign with key \"\(key.object.label)\"", .signature, on: request.key, using: key.mechanism,
+            "C_Sign with key \"\(key.object.title)\"", .signature, on: request.key, using: key.mechanism,
             sending: request.input.count
         ) {
             (backend, usual) throws(BackendError) in

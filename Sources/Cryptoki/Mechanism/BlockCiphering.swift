@@ -218,7 +218,7 @@ final class BlockCiphering: Ciphering, @unchecked Sendable {
     }
 
     private var what: String {
-        "\(direction == .encrypt ? "C_Encrypt" : "C_Decrypt") with key \"\(key.object.label)\""
+        "\(direction == .encrypt ? "C_Encrypt" : "C_Decrypt") with key \"\(key.object.title)\""
     }
 
     private var invalid: CK_RV { direction == .encrypt ? CKR_DATA_INVALID : CKR_ENCRYPTED_DATA_INVALID }

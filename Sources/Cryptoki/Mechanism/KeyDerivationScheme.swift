@@ -29,7 +29,7 @@ extension KeyDerivationScheme {
             name: nil, type: .secret, operations: [.export, .deriveKey], isTransient: true)
         specification.bits = length * 8
         let value = try key.token.perform(
-            "C_DeriveKey with key \"\(key.object.label)\"", .operation(invalid: CKR_MECHANISM_PARAM_INVALID),
+            "C_DeriveKey with key \"\(key.object.title)\"", .operation(invalid: CKR_MECHANISM_PARAM_INVALID),
             on: key.object.keyID, using: key.mechanism
         ) { (backend, deadline) throws(BackendError) in
             let derived = try derive(specification, backend, deadline)

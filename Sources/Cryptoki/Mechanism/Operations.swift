@@ -73,7 +73,7 @@ struct KeyInUse: Sendable {
 
     func sign(_ input: [UInt8], _ scheme: SignatureRequest.Scheme) throws(CKError) -> [UInt8] {
         try token.perform(
-            "C_Sign with key \"\(object.label)\"", .signature, on: object.keyID, using: mechanism, sending: input.count
+            "C_Sign with key \"\(object.title)\"", .signature, on: object.keyID, using: mechanism, sending: input.count
         ) { (backend, deadline) throws(BackendError) in
             try send(SignatureRequest(input, scheme, key: object.keyID), to: backend, deadline: deadline)
         }
@@ -98,13 +98,13 @@ struct KeyInUse: Sendable {
 
     func mac(_ message: [UInt8], _ algorithm: MACAlgorithm) throws(CKError) -> [UInt8] {
         let mac = try token.perform(
-            "C_Sign with key \"\(object.label)\"", .signature, on: object.keyID, using: mechanism,
+            "C_Sign with key \"\(object.title)\"", .signature, on: object.keyID, using: mechanism,
             sending: message.count
         ) { (backend, deadline) throws(BackendError) in
             try backend.mac(message, with: algorithm, key: object.keyID, deadline: deadline)
         }
         guard mac.count == algorithm.length(keyType: facts.type) else {
-            Log.error("C_Sign with key \"\(object.label)\": the KMS's MAC has the wrong length, \(mac.count) bytes")
+            Log.error("C_Sign with key \"\(object.title)\": the KMS's MAC has the wrong length, \(mac.count) bytes")
             throw CKError(CKR_DEVICE_ERROR)
         }
         return mac
@@ -112,7 +112,7 @@ struct KeyInUse: Sendable {
 
     func verifyMAC(_ mac: [UInt8], of message: [UInt8], _ algorithm: MACAlgorithm) throws(CKError) -> Bool {
         try token.perform(
-            "C_Verify with key \"\(object.label)\"", .operation(invalid: CKR_DATA_INVALID), on: object.keyID,
+            "C_Verify with key \"\(object.title)\"", .operation(invalid: CKR_DATA_INVALID), on: object.keyID,
             using: mechanism,
             sending: message.count
         ) { (backend, deadline) throws(BackendError) in
@@ -122,7 +122,7 @@ struct KeyInUse: Sendable {
 
     func encrypt(_ plaintext: Secret, _ cipher: Cipher) throws(CKError) -> Ciphertext {
         try token.perform(
-            "C_Encrypt with key \"\(object.label)\"", .operation(invalid: CKR_DATA_INVALID), on: object.keyID,
+            "C_Encrypt with key \"\(object.title)\"", .operation(invalid: CKR_DATA_INVALID), on: object.keyID,
             using: mechanism,
             sending: plaintext.count
         ) { (backend, deadline) throws(BackendError) in
@@ -132,7 +132,7 @@ struct KeyInUse: Sendable {
 
     func decrypt(_ ciphertext: Ciphertext, _ cipher: Cipher) throws(CKError) -> Secret {
         try token.perform(
-            "C_Decrypt with key \"\(object.label)\"", .operation(invalid: CKR_ENCRYPTED_DATA_INVALID),
+            "C_Decrypt with key \"\(object.title)\"", .operation(invalid: CKR_ENCRYPTED_DATA_INVALID),
             on: object.keyID, using: mechanism, sending: ciphertext.bytes.count
         ) { (backend, deadline) throws(BackendError) in
             try backend.decrypt(ciphertext, with: cipher, key: object.keyID, deadline: deadline)
@@ -157,7 +157,8 @@ struct KeyInUse: Sendable {
         else {
             return
         }
-        throw CKError(CKR_MECHANISM_INVALID, obstacle).advising(binding.remedy(for: scheme))
+        let advice: [String?] = [binding.remedy(for: scheme), AlgorithmChoice.remedy(for: scheme, of: binding)]
+        throw CKError(CKR_MECHANISM_INVALID, obstacle).advising(advice.compactMap(\.self).joined(separator: " "))
     }
 
     private func refuse(_ obstacle: (any Backend) -> String?) throws(CKError) {

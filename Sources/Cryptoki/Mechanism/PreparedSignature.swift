@@ -61,7 +61,7 @@ enum PreparedSignature {
             return try verify(signature, with: publicKey)
         }
         return try key.token.perform(
-            "verification with key \"\(key.object.label)\" (\(obstacle))", .signature, on: key.object.keyID,
+            "verification with key \"\(key.object.title)\" (\(obstacle))", .signature, on: key.object.keyID,
             using: key.mechanism
         ) {
             (backend, deadline) throws(BackendError) in

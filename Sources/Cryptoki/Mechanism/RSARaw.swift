@@ -80,6 +80,6 @@ extension KeyInUse {
             token.backend.capabilities.contains(.decryptRSARaw)
             ? ". To allow this, add DECRYPT to the key's operations and RAW_DECRYPT to its encryption policy:"
                 + " the KMS then runs RSA without padding" : ""
-        Log.error("key \"\(object.label)\": \(reason)\(remedy)")
+        Log.error("key \"\(object.title)\": \(reason)\(remedy)")
     }
 }

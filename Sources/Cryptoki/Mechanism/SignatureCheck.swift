@@ -19,12 +19,12 @@ struct SignatureCheck: Sendable {
                 (try? key.publicKey())?.obstacle != nil
                 ? "use a newer OpenSSL" : "if this machine's OpenSSL rejects SHA-1, use another hash, allow it there"
             Log.error(
-                "C_Sign with key \"\(key.object.label)\": the KMS's signature cannot be checked (\(error.name)) and is not "
+                "C_Sign with key \"\(key.object.title)\": the KMS's signature cannot be checked (\(error.name)) and is not "
                     + "returned; \(remedy), or set verify_signatures = \"off\"")
             throw CKError(CKR_DEVICE_ERROR)
         }
         Log.error(
-            "C_Sign with key \"\(key.object.label)\": the KMS's signature does not match this key and "
+            "C_Sign with key \"\(key.object.title)\": the KMS's signature does not match this key and "
                 + "this data, and is not returned to the program")
         throw CKError(CKR_DEVICE_ERROR)
     }

@@ -30,6 +30,14 @@ enum AlgorithmChoice {
             scheme, hashes.count == 1 ? hashes.first : scheme == .pkcs1 ? nil : .sha256)
     }
 
+    /// How a program that creates its own keys gets one for this signature scheme; nil if the setting does not help.
+    static func remedy(for wanted: AlgorithmBinding.Scheme, of binding: AlgorithmBinding) -> String? {
+        let needsOtherPadding: Bool = wanted == .pkcs1 || (wanted == .pss && binding.scheme == .pkcs1)
+        guard needsOtherPadding, binding.signingAlgorithm != nil else { return nil }
+        return "If the program creates its own keys, set rsa_padding = \"\(wanted == .pss ? "pss" : "raw-pkcs1")\""
+            + " in the slot, and create a new key."
+    }
+
     private static func binding(of mechanism: CK_MECHANISM_TYPE) -> AlgorithmBinding? {
         switch mechanism {
         case CKM_RSA_PKCS: return AlgorithmBinding(.pkcs1, nil)

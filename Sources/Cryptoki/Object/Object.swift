@@ -63,6 +63,9 @@ package final class Object: Sendable {
 
     package var label: String { attributes.value(CKA_LABEL).map { String(decoding: $0, as: UTF8.self) } ?? "" }
 
+    /// The name in the log. A program can create a key without a label.
+    var title: String { label.isEmpty ? keyID.description : label }
+
     /// The same object under a session's roof: an alias of a key that stays where it is.
     func with(handle: CK_OBJECT_HANDLE, session: CK_SESSION_HANDLE?, attributes: AttributeSet) -> Object {
         Object(

@@ -140,7 +140,7 @@ package final class KeyLoader: Sendable {
         } catch {
             guard let error = error as? BackendError else { return false }
             token.login.noteFailure(error)
-            Log.warning("a test signature with the key \"\(object.label)\" failed: \(error.message)")
+            Log.warning("a test signature with the key \"\(object.title)\" failed: \(error.message)")
             return error.kind == .forbidden
         }
     }

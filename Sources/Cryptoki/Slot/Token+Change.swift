@@ -29,7 +29,7 @@ extension Token {
                     attributes: AttributeChange.apply(template, to: object)))
             return
         }
-        var description = try perform("C_SetAttributeValue on \"\(object.label)\"", .management, on: object.keyID) {
+        var description = try perform("C_SetAttributeValue on \"\(object.title)\"", .management, on: object.keyID) {
             (backend, deadline) throws(BackendError) in
             var description = try backend.describe(object.keyID, deadline: deadline)
             let before = description
@@ -78,11 +78,11 @@ extension Token {
         guard !object.isToken || owner.isReadWrite else { throw CKError(CKR_SESSION_READ_ONLY) }
         guard object.attributes.flag(CKA_DESTROYABLE) else {
             notices.probe(
-                "C_DestroyObject of \"\(object.label)\": the object is not destroyable. Use `kmsctl key delete`.")
+                "C_DestroyObject of \"\(object.title)\": the object is not destroyable. Use `kmsctl key delete`.")
             throw CKError(CKR_ACTION_PROHIBITED, CKA_DESTROYABLE, "is not set")
         }
         guard object.isToken else { return forget { $0.handle == handle } }
-        try perform("C_DestroyObject of \"\(object.label)\"", .management, on: object.keyID) {
+        try perform("C_DestroyObject of \"\(object.title)\"", .management, on: object.keyID) {
             (backend, deadline) throws(BackendError) in
             try destroy(object, backend, deadline)
         }
@@ -200,7 +200,7 @@ extension Token {
     }
 
     func describe(_ object: Object) throws(CKError) -> KeyDescription {
-        try perform("looking up \"\(object.label)\"", .management, on: object.keyID) {
+        try perform("looking up \"\(object.title)\"", .management, on: object.keyID) {
             (backend, deadline) throws(BackendError) in
             try backend.describe(object.keyID, deadline: deadline)
         }

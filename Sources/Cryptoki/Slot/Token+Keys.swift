@@ -34,14 +34,14 @@ extension Token {
         else { return }
         let current = rereading ? store.recheck(object, login: login) : object
         guard let notice = KeyDescription.expiryNotice(current.key?.lastSeconds) else { return }
-        Log.warning("key \"\(object.label)\" \(notice), and does not sign after that. \(KeyDescription.expiryRemedy)")
+        Log.warning("key \"\(object.title)\" \(notice), and does not sign after that. \(KeyDescription.expiryRemedy)")
     }
 
     // MARK: Values
 
     /// The value of an object that may be read.
     func value(of object: Object) throws(CKError) -> Secret {
-        try perform("the value of \"\(object.label)\"", .management, on: object.keyID) {
+        try perform("the value of \"\(object.title)\"", .management, on: object.keyID) {
             (backend, deadline) throws(BackendError) in
             try backend.export(object.keyID, deadline: deadline)
         }
@@ -72,7 +72,7 @@ extension Object {
             )
         }
         if let obstacle = key.obstacle(to: usage) {
-            Log.error("key \"\(label)\" cannot be used: \(obstacle)" + Refusal.suffix(mechanism, nil))
+            Log.error("key \"\(title)\" cannot be used: \(obstacle)" + Refusal.suffix(mechanism, nil))
             throw CKError(CKR_KEY_FUNCTION_NOT_PERMITTED).logged
         }
         guard allowedMechanisms?.contains(mechanism) ?? true else {

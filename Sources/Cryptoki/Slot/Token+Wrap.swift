@@ -60,7 +60,7 @@ extension Token {
         let areLocal = subject.keyID.kind == .local && wrapping.keyID.kind == .local
         guard areLocal || cipher.hasOneHash else { return try wrapHere(subject, wrapping, cipher) }
         return try perform(
-            "C_WrapKey of \"\(subject.label)\"", .operation(invalid: CKR_KEY_NOT_WRAPPABLE),
+            "C_WrapKey of \"\(subject.title)\"", .operation(invalid: CKR_KEY_NOT_WRAPPABLE),
             on: areLocal ? subject.keyID : nil
         ) { (backend, deadline) throws(BackendError) in
             guard !areLocal else {

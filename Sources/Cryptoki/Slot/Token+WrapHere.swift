@@ -13,7 +13,7 @@ extension Token {
         }
         if subject.keyID.kind != .local {
             guard case .exported = subject.attributes[CKA_VALUE] else {
-                Log.error("C_WrapKey of \"\(subject.label)\", which only the KMS may read: \(cipher.reason)")
+                Log.error("C_WrapKey of \"\(subject.title)\", which only the KMS may read: \(cipher.reason)")
                 throw CKError(CKR_MECHANISM_PARAM_INVALID)
             }
         }

@@ -76,8 +76,20 @@ extension OtherKMS {
     }
 
     package func chains(ofKey name: String) throws -> [CertificateChain] {
-        try versions(name).reversed().prefix(FortanixDSM.maxPredecessors + 1).flatMap {
-            try chain(of: $0, near: name)?.history ?? []
+        try chains(ofKey: name, maxVersions: FortanixDSM.maxPredecessors + 1)
+    }
+
+    package func allChains(ofKey name: String) throws -> [CertificateChain] {
+        try chains(ofKey: name, maxVersions: .max)
+    }
+
+    private func chains(ofKey name: String, maxVersions: Int) throws -> [CertificateChain] {
+        // The ID of a certificate is that of its key version, and its place in the chain.
+        let certificates: [String: [Sobject]] = Dictionary(grouping: try objects(near: name)) {
+            $0.keyID.text.split(separator: "/").dropLast().joined(separator: "/")
+        }
+        return try versions(name).reversed().prefix(maxVersions).flatMap {
+            try Self.chain(in: certificates[$0.keyID.text] ?? [])?.history ?? []
         }
     }
 
@@ -110,8 +122,11 @@ extension OtherKMS {
     }
 
     private func chain(of key: Sobject, near name: String) throws -> CertificateChain? {
-        let all = try objects(near: name).filter { $0.kid?.hasPrefix("\(key.keyID.text)/") == true }
-        return try all.first.map {
+        try Self.chain(in: objects(near: name).filter { $0.kid?.hasPrefix("\(key.keyID.text)/") == true })
+    }
+
+    private static func chain(in all: [Sobject]) throws -> CertificateChain? {
+        try all.first.map {
             try CertificateChain(
                 value: $0.value, metadata: $0.customMetadata, candidates: all.compactMap(\.certificate))
         }

@@ -111,6 +111,7 @@ package final class OtherKMS {
             if error.kind != .forbidden, !error.isOutage { failure.remedy = error.remedy }
             if error.kind == .forbidden { failure.cause = .denied }
             if error.kind == .unsupported { failure.cause = .unsupported }
+            if error.kind == .conflict { failure.cause = .refusal(.nameTaken) }
             throw failure
         }
     }
@@ -120,19 +121,10 @@ package final class OtherKMS {
     /// - Parameter enough: with so many no further page is read.
     private func descriptions(near label: String?, enough: Int = .max) throws -> [KeyDescription] {
         if let last, last.label == label { return last.keys }
-        var keys: [KeyDescription] = []
-        var page: PageToken?
-        let overlay = ObjectOverlay(backend, of: slot, context: try ToolContext.get(), keys: slotKeys)
+        let objects: SlotObjects = SlotObjects(backend, of: slot, keys: slotKeys, context: try ToolContext.get())
+        let keys: [KeyDescription]
         do {
-            repeat {
-                let query = KeyQuery(label: label)
-                let answer =
-                    if let overlay { try overlay.listKeys(matching: query, page: page, deadline: deadline) } else {
-                        try slotKeys.list(matching: query, page: page, deadline: deadline)
-                    }
-                keys += answer.keys.filter { !ObjectOverlay.isLocal($0) }
-                page = answer.next
-            } while page != nil && keys.count < enough
+            keys = try objects.list(near: label, enough: enough, deadline: deadline)
         } catch {
             throw CommandFailure(error, slot, remedy: \.listing)
         }

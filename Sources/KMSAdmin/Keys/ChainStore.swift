@@ -33,13 +33,23 @@ package struct ChainStore {
             .notFound,
             "the key \"\(key)\" has no active certificate"
                 + (chainFile.map { ": \($0) does not exist" } ?? " in \"\(kms.certificateName(ofKey: key) ?? key)\""),
-            remedy: "Store one with `kmsctl cert renew` or `kmsctl cert import`.")
+            remedy: "Store one with `kmsctl cert renew` or `kmsctl cert import`"
+                + (chainFile == nil ? "." : ", and the same --chain-file."))
     }
 
     /// The current and the earlier chains, the newest first. A rollback does not change the order.
     package func history(_ key: String, _ kms: any KeyManager) throws -> [CertificateChain] {
         let current = try read(key, kms)
         return try Self.distinct(chainFile == nil ? kms.chains(ofKey: key) : current?.history ?? [])
+    }
+
+    /// The stored chain with this serial number, however old it is.
+    package func chain(serial: String, _ key: String, _ kms: any KeyManager) throws -> CertificateChain? {
+        let wanted: Substring = serial.uppercased().filter { $0 != ":" }.drop { $0 == "0" }
+        func matches(_ chain: CertificateChain) -> Bool { chain.serial.drop { $0 == "0" } == wanted }
+        if let current = try read(key, kms), matches(current) { return current }
+        if let recent = try history(key, kms).first(where: matches) { return recent }
+        return chainFile == nil ? try kms.allChains(ofKey: key).first(where: matches) : nil
     }
 
     /// Keeps the oldest place of each chain in a history.

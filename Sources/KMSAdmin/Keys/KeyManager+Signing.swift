@@ -14,12 +14,15 @@ extension KeyManager {
                 .refused, "\"\(name)\" is not a private key that permits signing", remedy: remedies.notForSigning)
         }
         guard key.isUsable else {
-            throw CommandFailure(
-                .refused, "\"\(name)\" is disabled or not active",
-                remedy: key.enabled
-                    ? "Replace it with `kmsctl key rotate`."
-                    : "Enable it with `kmsctl key enable`. If its deletion is pending in kmsd, use `kmsctl key restore`."
-            )
+            let remedy: String =
+                if key.scheduledDeletion != nil {
+                    "Cancel its deletion with `kmsctl key restore \(name.shellWord)`."
+                } else if !key.enabled {
+                    "Enable it with `kmsctl key enable \(name.shellWord)`."
+                } else {
+                    "To replace it, \(remedies.newKey(for: name))."
+                }
+            throw CommandFailure(.refused, "\"\(name)\" is disabled or not active", remedy: remedy)
         }
         return key
     }

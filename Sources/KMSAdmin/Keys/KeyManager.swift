@@ -83,8 +83,11 @@ package protocol KeyManager: AnyObject, RenewerDirectory {
     /// The current chain of a key or of an earlier version of it; nil if there is none.
     func chain(ofKey name: String) throws -> CertificateChain?
 
-    /// The current and the earlier chains of a key, the newest first. A rollback can repeat one.
+    /// The current and the last few chains of a key, the newest first. A rollback can repeat one.
     func chains(ofKey name: String) throws -> [CertificateChain]
+
+    /// Every stored chain of a key, in any order and with repetitions. It can take a listing of all objects.
+    func allChains(ofKey name: String) throws -> [CertificateChain]
 
     /// The version of a key that the chain certifies.
     func version(ofKey name: String, for chain: CertificateChain) throws -> Sobject?
@@ -143,6 +146,15 @@ extension KeyManager {
     package func lastBackup() throws -> Timestamp? { nil }
 
     package func forgetResponses() {}
+
+    package func allChains(ofKey name: String) throws -> [CertificateChain] {
+        let objectName: String? = certificateName(ofKey: name)
+        let listed: [CertificateChain] = try inventory()
+            .filter { $0.objType == .certificate && $0.originalName == objectName }
+            .compactMap { try? CertificateChain(value: $0.value, metadata: $0.customMetadata) }
+        // Some versions of DSM list no values.
+        return try chains(ofKey: name) + listed
+    }
 
     /// Runs `body`, and then ends the session.
     package func closing<Result>(_ body: (any KeyManager) throws -> Result) throws -> Result {

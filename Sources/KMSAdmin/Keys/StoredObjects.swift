@@ -18,7 +18,7 @@ extension KeyManager {
         } catch let failure as CommandFailure where failure.code == .notFound {
             throw CommandFailure(
                 .notFound, "the KMS has no object \"\(name)\", or the app has no access to it", cause: .unseen(name),
-                remedy: "Check the name (kmsctl key list), and that the app is in the object's group.")
+                remedy: remedies.unseenKey)
         }
         let state = object.state ?? .active
         let remedy = "Make it usable again, or specify another object for the host."

@@ -143,7 +143,7 @@ enum AWS: BackendKind {
             signing: "Check that the IAM policy and the key policy allow kms:Sign.",
             notForSigning: "Use a key with the key usage SIGN_VERIFY.",
             export: "AWS KMS does not export private keys; agents need a key in another KMS.",
-            hiding: "Leave it out of the role's policy.")
+            hiding: "Leave it out of the role's policy.", offersRotation: false)
     }
 
     static var healthRequest: HTTPRequest {

@@ -60,8 +60,7 @@ extension AzureKeyVault {
         body.add("key_ops", current.key.key_ops ?? [])
         let start = current.attributes?.created.map { max(0, $0) }
         let lifetime = old.endSeconds.flatMap { end in start.flatMap { end > $0 ? min(end - $0, 1 << 32) : nil } }
-        // An ID or a label of a program stays with its own key pair.
-        try add(AzureTags.tags(for: [:], keeping: current.tags), lifetime: lifetime, to: &body)
+        try add(AzureTags.tags(after: current.tags), lifetime: lifetime, to: &body)
         return try create(name, old.curve, bits: old.bits, body, deadline)
     }
 

@@ -60,16 +60,21 @@ final class AzureKeyVault: VersionedBackend {
     func listVersions(of name: String, _ deadline: Deadline) throws(BackendError) -> [(
         id: KeyVersion, isEnabled: Bool, end: Int64
     )] {
-        var items: [AzureList.Item] = []
-        var page: PageToken?
-        repeat {
-            let response = try list("keys/\(name)/versions", page: page, deadline)
-            items += response.items
-            page = response.next
-        } while page != nil
+        let items: [AzureList.Item] = try listAll("keys/\(name)/versions", deadline)
         return items.sorted { $0.attributes?.created ?? 0 < $1.attributes?.created ?? 0 }.compactMap { item in
             KeyVersion(azureID: item.kid).map { ($0, item.attributes?.enabled ?? true, item.attributes?.exp ?? .max) }
         }
+    }
+
+    func listAll(_ resource: String, _ deadline: Deadline) throws(BackendError) -> [AzureList.Item] {
+        var items: [AzureList.Item] = []
+        var page: PageToken?
+        repeat {
+            let response = try list(resource, page: page, deadline)
+            items += response.items
+            page = response.next
+        } while page != nil
+        return items
     }
 
     /// Pages can be short or empty. Only a missing link ends the list.

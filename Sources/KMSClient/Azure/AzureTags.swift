@@ -8,6 +8,21 @@ internal import KMSTransport
 enum AzureTags {
     static var prefix: String { "pkcs11-" }
 
+    /// The list of keys has only the tags of each newest version. This one says that an older version has an ID or label.
+    static var historyMarker: String { "kms-pkcs11-older-ids" }
+
+    /// Whether a program has given a version an ID or a label.
+    static func identify(_ tags: [String: String]?) -> Bool {
+        tags?[prefix + "id"] != nil || tags?[prefix + "label"] != nil
+    }
+
+    /// The tags of the version that follows one with `old`. An ID or a label stays with its own key pair.
+    static func tags(after old: [String: String]?) throws(BackendError) -> [String: String] {
+        var next: [String: String] = try tags(for: [:], keeping: old)
+        if identify(old) { next[historyMarker] = "true" }
+        return next
+    }
+
     static func attributes(in tags: [String: String]?) -> [String: [UInt8]] {
         var attributes: [String: [UInt8]] = [:]
         for (name, value) in tags ?? [:] where name.hasPrefix(prefix) {
@@ -39,17 +54,21 @@ enum AzureTags {
 extension AzureKeyVault {
     var storesAttributes: Bool { true }
 
-    /// The list of keys has the tags of each newest version.
     func names(taggedFor query: KeyQuery, deadline: Deadline) throws(BackendError) -> [String] {
         let (name, value) = query.storedID.map { ("id", $0) } ?? ("label", Array((query.label ?? "").utf8))
-        var (names, page): ([String], PageToken?) = ([], nil)
-        repeat {
-            let response = try list("keys", page: page, deadline)
-            names += response.items.filter { AzureTags.attributes(in: $0.tags)[name] == value }.compactMap {
-                KeyVersion(azureID: $0.kid)?.name
+        func matches(_ item: AzureList.Item) -> Bool { AzureTags.attributes(in: item.tags)[name] == value }
+        var names: [String] = []
+        for item in try listAll("keys", deadline) {
+            guard let key = KeyVersion(azureID: item.kid)?.name else { continue }
+            var versions: [AzureList.Item] = [item]
+            if !matches(item), item.tags?[AzureTags.historyMarker] != nil {
+                versions =
+                    try BackendError.ignoring(.notFound, .forbidden) { () throws(BackendError) in
+                        try listAll("keys/\(key)/versions", deadline)
+                    } ?? []
             }
-            page = response.next
-        } while page != nil
+            if versions.contains(where: matches) { names.append(key) }
+        }
         return names
     }
 
@@ -63,10 +82,28 @@ extension AzureKeyVault {
         var attributes = changes.attributes ?? AzureTags.attributes(in: old)
         if let name = changes.name { attributes["label"] = Array(name.utf8) }
         if attributes["id"] == Array(key.text.utf8) { attributes["id"] = nil }
-        var body = JSONText()
-        body.add("tags", raw: try WireJSON.encode(AzureTags.tags(for: attributes, keeping: old)))
-        let call = KMSCall(method: .patch, path: Self.path("keys/\(key.text)"), doing: "update \(key)")
-        let changed = try description(of: session.call(call, fields: body, deadline: deadline))
+        let tags: [String: String] = try AzureTags.tags(for: attributes, keeping: old)
+        if AzureTags.identify(tags) { try markHistory(above: id(of: key), deadline) }
+        let changed = try description(of: setTags(tags, of: id(of: key), deadline))
         return labelled([changed]).first ?? changed
+    }
+
+    /// Keeps a version findable by its tags if it is not the newest.
+    private func markHistory(above version: KeyVersion, _ deadline: Deadline) throws(BackendError) {
+        let newest: AzureKey = try key(version.name, deadline)
+        var tags: [String: String] = newest.tags ?? [:]
+        guard let id = KeyVersion(azureID: newest.key.kid), id != version, newest.managed != true,
+            tags.updateValue("true", forKey: AzureTags.historyMarker) == nil
+        else { return }
+        _ = try setTags(tags, of: id, deadline)
+    }
+
+    private func setTags(_ tags: [String: String], of version: KeyVersion, _ deadline: Deadline) throws(BackendError)
+        -> AzureKey
+    {
+        var body: JSONText = JSONText()
+        body.add("tags", raw: try WireJSON.encode(tags))
+        let call = KMSCall(method: .patch, path: Self.path("keys/\(version.text)"), doing: "update \(version.text)")
+        return try session.call(call, fields: body, deadline: deadline)
     }
 }

@@ -56,7 +56,9 @@ enum Fortanix: BackendKind {
             signing: "Check the key's operations and policy, and the app's permissions in its group.",
             export: "Import or generate it with --exportable.",
             hiding: "Keep it in a group that this app is not in.",
-            keylessCredential: "app's certificate")
+            keylessCredential: "app's certificate",
+            exposedCredential: "Then replace the credential: `kmsctl app reset-key NAME` for an API key.",
+            outdatedNode: "New keys and revocations do not reach a restored copy of kmsd. Refresh the copy")
     }
 
     static var healthRequest: HTTPRequest {

@@ -28,6 +28,7 @@ extension KeyDescription {
         attributes = FortanixMetadata.decode(sobject.customMetadata)
         startSeconds = sobject.activationDate?.seconds
         endSeconds = sobject.deactivationDate?.seconds
+        hasFinalState = state == .deactivated || state == .compromised
         predecessor = sobject.links?.replaced.map { KeyID($0) }
     }
 }

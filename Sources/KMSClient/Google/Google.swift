@@ -18,6 +18,10 @@ enum Google: BackendKind {
                 "protection_level",
                 .choice { (slot, level: GoogleSettings.Level) in slot[GoogleSettings.self].level = level },
                 standard: "\"software\""),
+            ConfigurationKey(
+                "rsa_padding",
+                .choice { (slot, padding: GoogleSettings.Padding) in slot[GoogleSettings.self].padding = padding },
+                standard: "\"pss\""),
         ]
     }
 
@@ -89,7 +93,8 @@ enum Google: BackendKind {
             signing: "Grant roles/cloudkms.signerVerifier on the key.",
             notForSigning: "Use a key with the purpose ASYMMETRIC_SIGN.",
             export: "Cloud KMS does not export private keys; agents need a key in another KMS.",
-            hiding: "Leave it out of the keys setting.")
+            hiding: "Leave it out of the keys setting.",
+            lateStop: "Google can let a disabled or deleted version sign for about a minute, and rarely for hours")
     }
 
     static var healthRequest: HTTPRequest {
@@ -102,8 +107,23 @@ enum Google: BackendKind {
 struct GoogleSettings: BackendSettings {
     enum Level: String, CaseIterable { case software, hsm }
 
+    enum Padding: String, CaseIterable {
+        case pss, pkcs1
+        case rawPKCS1 = "raw-pkcs1"
+
+        var binding: AlgorithmBinding {
+            switch self {
+            case .pss: AlgorithmBinding(.pss, .sha256)
+            case .pkcs1: AlgorithmBinding(.pkcs1, .sha256)
+            case .rawPKCS1: .rawPKCS1
+            }
+        }
+    }
+
     var ring: String = ""
     var level: Level = .software
+    /// The padding of a new RSA signing key whose request names none. TLS 1.3 needs PSS.
+    var padding: Padding = .pss
     var source: (any TokenSource)?
     var quotaProject: String?
 

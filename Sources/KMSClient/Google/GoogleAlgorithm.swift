@@ -65,10 +65,12 @@ struct GoogleAlgorithm {
         return found
     }
 
-    /// The algorithm of a new key. RSA defaults to PSS, which TLS 1.3 needs, unless the key only decrypts.
-    static func chosen(for key: KeySpecification) throws(BackendError) -> GoogleAlgorithm {
+    /// The algorithm of a new key. RSA defaults to `padding`, unless the key only decrypts.
+    static func chosen(for key: KeySpecification, padding: GoogleSettings.Padding) throws(BackendError)
+        -> GoogleAlgorithm
+    {
         let decrypts = key.operations.contains(.decrypt) && !key.operations.contains(.sign)
-        let wanted = key.binding ?? AlgorithmBinding(decrypts ? .oaep : .pss, .sha256)
+        let wanted = key.binding ?? (decrypts ? AlgorithmBinding(.oaep, .sha256) : padding.binding)
         let found = all.first { row in
             guard row.type == (key.type == .secret ? .hmac : key.type), row.curve == key.curve,
                 row.curve != nil || row.bits == key.bits

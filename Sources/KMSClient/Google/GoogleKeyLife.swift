@@ -13,7 +13,7 @@ extension GoogleKMS {
             throw BackendError(
                 .unsupported, "Google has secp256k1 only for HSM keys", remedy: "Set protection_level = \"hsm\".")
         }
-        return try GoogleAlgorithm.chosen(for: key)
+        return try GoogleAlgorithm.chosen(for: key, padding: settings.padding)
     }
 
     func check(_ specification: KeySpecification) throws(BackendError) {

@@ -57,7 +57,9 @@ struct OpenBaoDialect: Dialect {
     }
 
     func remedy(for response: HTTPResponse) -> String? {
-        guard message(in: response.body)?.contains("unknown key type") == true else { return nil }
+        let text: String = message(in: response.body) ?? ""
+        if OpenBaoKeySize.isExceeded(text) { return OpenBaoKeySize.remedy(forKey: "NAME", path) }
+        guard text.contains("unknown key type") else { return nil }
         return "This server lacks the key type. For ML-DSA, use a current version of OpenBao."
     }
 

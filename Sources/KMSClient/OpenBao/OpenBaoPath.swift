@@ -27,6 +27,11 @@ struct OpenBaoPath: Sendable {
         String(decoding: PercentCoding.decode(String(mount.dropFirst(root.count))) ?? [], as: UTF8.self) + path
     }
 
+    /// A path of the secrets engine with its namespace, as the `bao` command takes it.
+    func inRootNamespace(_ path: String) -> String {
+        String(decoding: PercentCoding.decode(String(mount.dropFirst("/v1/".count))) ?? [], as: UTF8.self) + path
+    }
+
     /// Slashes stay.
     private static func encode(_ path: String) -> String {
         path.split(separator: "/").map { PercentCoding.encode($0.utf8) }.joined(separator: "/")

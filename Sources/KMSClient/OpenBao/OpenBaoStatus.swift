@@ -26,7 +26,7 @@ extension OpenBao {
         let reason = text.hasPrefix("1 error occurred:") ? text.dropFirst(17).drop { !$0.isLetter } : text
         let isRefusal = ["crypto/", "requested ", "unsupported ", "refusing ", "input must be ", "message too long"]
             .contains { reason.hasPrefix($0) }
-        return isRefusal ? 400 : 500
+        return isRefusal || OpenBaoKeySize.isExceeded(error) ? 400 : 500
     }
 
     static var malformedToken: String { "failed to look up namespace from the token" }

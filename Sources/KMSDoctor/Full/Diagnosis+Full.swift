@@ -12,20 +12,45 @@ import OpenSSLCrypto
 extension Diagnosis {
     /// Without `names`, it tests one key of each type. It follows `examine`.
     package mutating func examineFully(_ options: ConnectionOptions, keys names: [String]) {
-        for target in targets {
+        for target in targets where !(needsScratchKey && target.slot.label == scratchSlot) {
             var types: Set<String> = []
             let keys = (signingKeys[target.slot.label] ?? []).reversed().filter {
                 names.isEmpty
                     ? types.insert("\($0.type) \($0.bits ?? 0) \($0.curve?.rawValue ?? "") \($0.binding?.name ?? "")")
                         .inserted : names.contains(where: $0.isCalled)
             }
-            guard !keys.isEmpty, let connection = try? Connection(target.slot) else {
-                skip(.mechanism, slot: target.slot.label, "not tried: the slot has shown no key that signs")
-                continue
-            }
-            requests(keys, target, RecordingTransport(connection.transport))
-            for key in keys { programs(key, target, options) }
+            examineFully(keys, of: target, options)
         }
+    }
+
+    /// Tests a slot without signing keys with the scratch key, as the module sees it.
+    mutating func examineFully(scratchKey id: KeyID, _ options: ConnectionOptions) {
+        guard needsScratchKey, let target = targets.first(where: { $0.slot.label == scratchSlot }) else { return }
+        let slot: Configuration.Slot = target.slot
+        var keys: [KeyDescription] = []
+        attempt(.signature, id.text, in: slot) {
+            let backend: any Backend = try Connection(slot).backend
+            defer { backend.signOut(deadline: Deadline(milliseconds: 1_000)) }
+            try backend.authenticate(target.credential.appSecret(), deadline: slot.deadline)
+            let key: KeyDescription
+            do throws(BackendError) {
+                key = try backend.describe(id, deadline: slot.deadline)
+            } catch {
+                throw CommandFailure(error, slot, remedy: \.unseenKey)
+            }
+            try Self.signOnce(key, backend, slot)
+            keys = [key]
+            return "\(key.name): verified with its public key"
+        }
+        examineFully(keys, of: target, options)
+    }
+
+    private mutating func examineFully(_ keys: [KeyDescription], of target: Target, _ options: ConnectionOptions) {
+        guard !keys.isEmpty, let connection = try? Connection(target.slot) else {
+            return skip(.mechanism, slot: target.slot.label, "not tried: the slot has shown no key that signs")
+        }
+        requests(keys, target, RecordingTransport(connection.transport))
+        for key in keys { programs(key, target, options) }
     }
 
     /// Runs a step whose body returns its result as text.

@@ -13,115 +13,89 @@ extension Diagnosis {
     /// Takes new keys through their life. It changes and deletes only the keys that it has created.
     package mutating func examineScratch(_ name: String, _ options: ConnectionOptions) {
         guard let slot = (try? options.target(for: .keys))?.slot ?? targets.first?.slot else { return }
-        var prepared: (kms: any KeyManager, requests: [SobjectRequest])?
+        var prepared: (keys: ScratchKeys, requests: [SobjectRequest])?
         attempt(.scratch, "names", in: slot) {
-            let kms = try options.connect(for: .keys)
-            prepared = (kms, try [name, name + "-import"].map { try Self.request(for: $0, in: kms) })
+            guard slot.keys.isEmpty || slot.hasFortanixAPI else {
+                throw CommandFailure(
+                    .input, "the slot's keys setting would hide the new keys", remedy: "Use a configuration without it."
+                )
+            }
+            let keys: ScratchKeys = ScratchKeys(kms: try options.connect(for: .keys), timeout: options.timeout)
+            prepared = (keys, try [name, name + "-import"].map(keys.request))
             return "no usable key has the name \(name) or \(name)-import"
         }
-        guard let (kms, requests) = prepared else { return }
+        guard let (keys, requests) = prepared else { return }
+        let kms: any KeyManager = keys.kms
         defer { kms.close() }
-        if (kms as? OtherKMS)?.backend.administration?.storesCertificates == false {
-            Output.note(
-                "the cloud may bill up to three new key versions for a month, and keeps the names \(name) and \(name)-import taken"
-            )
+        if kms.certificateName(ofKey: name) == nil {
+            Output.note("the cloud may bill up to three new key versions for a month, and keeps their names taken")
         }
         var created: [Sobject] = []
-        func step(_ verb: String, _ key: String? = nil, _ body: () throws -> Void) {
+        /// Runs one step, and then warns if a key that it has stopped still signs.
+        func step(_ verb: String, _ body: () throws -> (key: Sobject, delay: String?)) {
+            var delay: String?
             attempt(.scratch, verb, in: slot) {
                 do {
-                    try body()
+                    let result: (key: Sobject, delay: String?) = try body()
+                    delay = result.delay
+                    return "\(result.key.name ?? name): \(verb)"
                 } catch var failure as CommandFailure {
                     failure.message = "\(verb): \(failure.message)"
                     if failure.cause == .unsupported { failure.cause = .notApplicable }
                     throw failure
                 }
-                return "\(key ?? name): \(verb)"
             }
+            guard let delay else { return }
+            warn(.scratch, slot: slot.label, subject: verb, delay, remedy: "To wait longer, raise --timeout.")
         }
         step("generate") {
-            created.append(try kms.generate(requests[0]))
-            try Self.expect(created[0], signs: true, kms)
+            let key: Sobject = try keys.create(requests[0], with: kms.generate)
+            created.append(key)
+            try keys.expectSignature(of: key)
+            return (key, nil)
         }
         if let key = created.first {
+            examineFully(scratchKey: key.keyID, options)
             step("disable and enable") {
-                try Self.change(.disable, name, kms)
-                let refusal = Result { try Self.expect(key, signs: false, kms) }
-                try Self.change(.enable, name, kms)
-                try refusal.get()
-                try Self.expect(key, signs: true, kms)
+                try keys.change(.disable, key)
+                let delay: Result<String?, any Error> = Result { try keys.expectRefusal(of: key) }
+                try keys.change(.enable, key)
+                _ = try delay.get()
+                try keys.expectSignature(of: key)
+                return (key, try delay.get())
             }
             step("rotate") {
-                let new = try kms.rotate(key: name)
+                let new = try kms.rotate(key: key.name ?? "")
                 guard new.pubKey != key.pubKey else { throw Self.surprise("the new version has the old public key") }
-                for version in [new, key] { try Self.expect(version, signs: true, kms) }
+                for version in [new, key] { try keys.expectSignature(of: version) }
+                return (key, nil)
             }
         }
-        step("import", requests[1].name) {
+        step("import") {
             var request = requests[1]
             let own = try PrivateKey.generateEC(.nistP256, in: ToolContext.get())
             request.value = try own.der().withBytes { Data($0) }
-            let key = try kms.create(request)
+            let key: Sobject = try keys.create(request, with: kms.create)
             created.append(key)
             guard try key.publicKeyInfo == own.subjectPublicKeyInfo() else {
                 throw Self.surprise("the imported key has another public key")
             }
-            try Self.expect(key, signs: true, kms)
+            try keys.expectSignature(of: key)
+            return (key, nil)
         }
-        for key in created {
-            step("delete", key.name) {
+        // The KMS gets all deletions first, so that their delays overlap.
+        let deletions: [Result<Void, any Error>] = created.map { key in Result { try keys.change(.delete, key) } }
+        for (key, deletion) in zip(created, deletions) {
+            step("delete") {
                 do {
-                    try Self.change(.delete, key.name ?? "", kms)
+                    try deletion.get()
                 } catch var failure as CommandFailure {
                     failure.remedy =
                         "Delete it yourself: kmsctl key delete --all-versions \((key.name ?? "").shellWord)"
                     throw failure
                 }
-                try Self.expect(key, signs: false, kms)
+                return (key, try keys.expectRefusal(of: key))
             }
-        }
-    }
-
-    private static func request(for name: String, in kms: any KeyManager) throws -> SobjectRequest {
-        guard (kms as? OtherKMS)?.slot.keys.isEmpty != false else {
-            throw CommandFailure(
-                .input, "the slot's keys setting would hide the new keys", remedy: "Use a configuration without it.")
-        }
-        guard try kms.existing(name) == nil else {
-            throw CommandFailure(
-                .refused, "the key \"\(name)\" already exists, and was not touched",
-                remedy: "Give --scratch a new name.")
-        }
-        var request = SobjectRequest()
-        (request.name, request.objType, request.ellipticCurve) = (name, .ec, .nistP256)
-        request.keyOps = kms is OtherKMS ? [.sign, .verify] : [.sign, .verify, .appManageable]
-        return try kms.request(request, group: nil)
-    }
-
-    private static func change(_ change: KeyChange, _ name: String, _ kms: any KeyManager) throws {
-        for target in try kms.plans(for: change, keys: [name], allVersions: true).flatMap(\.targets) {
-            _ = try kms.apply(change, to: target)
-        }
-    }
-
-    /// A cloud can take a while to apply a change.
-    private static func expect(_ key: Sobject, signs: Bool, _ kms: any KeyManager) throws {
-        let limit = (kms as? OtherKMS)?.deadline ?? Deadline(milliseconds: 5_000)
-        while true {
-            var refusal: CommandFailure?
-            do {
-                try kms.testSignature(with: key)
-            } catch let failure as CommandFailure where failure.code != .unreachable {
-                refusal = failure
-            }
-            if signs == (refusal == nil) { return }
-            guard !limit.isOver else {
-                throw refusal
-                    ?? CommandFailure(
-                        .refused, "the key still signs",
-                        remedy: "If this KMS is slow to apply changes, raise --timeout.")
-            }
-            Gate.pause(milliseconds: 500)
         }
     }
 }

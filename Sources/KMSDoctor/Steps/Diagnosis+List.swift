@@ -33,6 +33,31 @@ extension Diagnosis {
         }
     }
 
+    /// Adds the keys to which programs have given one of the `wanted` labels, under that label.
+    static func addingLabelled(
+        _ wanted: [String], to listed: [KeyDescription], _ slot: Configuration.Slot, _ backend: any Backend
+    ) -> [KeyDescription] {
+        var keys: [KeyDescription] = listed
+        for label in wanted where !keys.contains(where: { $0.isCalled(label) }) {
+            guard let key = signingKey(labelled: label, slot, backend) else { continue }
+            keys.removeAll { $0.id == key.id && !wanted.contains(where: $0.isCalled) }
+            keys.append(key)
+        }
+        return keys
+    }
+
+    /// It never fails, because the caller reports a key that stays missing.
+    private static func signingKey(labelled label: String, _ slot: Configuration.Slot, _ backend: any Backend)
+        -> KeyDescription?
+    {
+        let keys: SlotKeys = SlotKeys(backend, of: slot) { _ in }
+        let found: [KeyDescription]? = try? SlotObjects(backend, of: slot, keys: keys, context: ToolContext.get())
+            .list(near: label, deadline: slot.deadline)
+        var key: KeyDescription? = found?.first { $0.label == Array(label.utf8) && $0.signs }
+        key?.name = label
+        return key
+    }
+
     /// False with `--key` at a KMS that lists only names. A listing would read each key there, even those that the policy
     /// denies.
     static func listsAll(_ slot: Configuration.Slot, _ backend: any Backend, wanted: [String]) -> Bool {
@@ -75,7 +100,14 @@ extension Diagnosis {
                 } catch {
                     let failure = CommandFailure(error, slot, remedy: areRequired ? \.namedKey : \.unseenKey)
                     guard error.concernsOneKey else { throw failure }
-                    failures.append((name, failure))
+                    // A program's label need not be a valid name in the KMS.
+                    if !areRequired, error.cause == .invalidKeyName,
+                        let key = Self.signingKey(labelled: name, slot, backend)
+                    {
+                        keys.append(key)
+                    } else {
+                        failures.append((name, failure))
+                    }
                 }
             }
             var seen: Set<KeyID> = []

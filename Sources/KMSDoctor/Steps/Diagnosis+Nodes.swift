@@ -44,9 +44,11 @@ extension Diagnosis {
 
     private mutating func compare(_ first: Node, _ other: Node, of settings: Configuration.Slot) {
         let slot = settings.label
-        let remedy =
-            "New keys and revocations do not reach a restored copy of kmsd. Refresh the copy"
-            + (settings.endpointChoice == .firstHealthy ? "." : ", and set endpoint_choice = \"first_healthy\".")
+        let choice: String =
+            settings.endpointChoice == .firstHealthy ? "." : ", and set endpoint_choice = \"first_healthy\"."
+        let remedy: String =
+            settings.remedies.outdatedNode.map { $0 + choice }
+            ?? "Check that all endpoints belong to the same KMS, and that its replication works."
         let detail: String
         switch (first.state, other.state) {
         case (.loginFailed, .loggedIn): detail = "the login succeeds at \(other.endpoint), but not at \(first.endpoint)"

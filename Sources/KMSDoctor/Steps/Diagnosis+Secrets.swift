@@ -21,8 +21,8 @@ extension Diagnosis {
             for path in nginx.paths { search.add(path, .other) }
             for value in nginx.keys { search.add(nginx.resolve(value), .keyReference) }
         }
+        let reset: String = " " + (targets.first?.slot ?? Configuration.Slot()).remedies.exposedCredential
         for finding in search.findings {
-            let reset = " Then replace the credential: `kmsctl app reset-key NAME` for an API key."
             let remedy =
                 if finding.isInUnitEnvironment {
                     "Put the credential into a file with mode 0600, and set the variable to file:/path." + reset

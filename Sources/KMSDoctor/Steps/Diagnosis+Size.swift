@@ -1,6 +1,7 @@
+import KMSBackend
 import KMSClient
 
-// How many keys a program has to wait for when it starts.
+// How many keys a program has to wait for when it starts, and how large each one is.
 
 extension Diagnosis {
     /// - Parameter count: the keys that the app sees.
@@ -9,5 +10,11 @@ extension Diagnosis {
         warn(
             .list, slot: label, subject: nil, "NGINX and openssl read all \(count) keys each time they start",
             remedy: ListingAdvice.remedy + ".")
+    }
+
+    mutating func keySizes(_ keys: [KeyDescription], slot label: String, _ backend: any Backend) {
+        for warning in backend.administration?.sizeWarnings(for: keys) ?? [] {
+            warn(.list, slot: label, subject: warning.key, warning.detail, remedy: warning.remedy)
+        }
     }
 }

@@ -28,16 +28,18 @@ extension Diagnosis {
         if let warning = backend.loginReport?.warning {
             warn(.authentication, slot: label, subject: nil, warning.detail, remedy: warning.remedy)
         }
-        guard let keys = list(slot, backend, wanted: names) else {
+        guard let listed = list(slot, backend, wanted: names) else {
             skipToken([.signature], label)
             return .loggedIn(nil)
         }
+        let keys: [KeyDescription] = Self.addingLabelled(names, to: listed, slot, backend)
         signingKeys[label] = keys.filter(\.signs)
         for notice in slot.keys.compactMap(keys.spellingNotice) {
             warn(.list, slot: label, subject: nil, notice, remedy: "Use that spelling everywhere.")
         }
         objectDirectory(of: slot, backend)
         size(keys.count, slot: label)
+        keySizes(listed, slot: label, backend)
         strangersToEngine(keys, slot)
         if let warning = keys.unsupportedKeysWarning {
             warn(
@@ -83,7 +85,7 @@ extension Diagnosis {
                 slot.keys.isEmpty
                     ? $0.signs
                     : $0.isSigningKey
-                        && (!$0.hasExpired || slot.keys.map(backend.shortName).contains(where: $0.isCalled))
+                        && (!$0.hasEnded || slot.keys.map(backend.shortName).contains(where: $0.isCalled))
             }
             : keys.filter { names.contains(where: $0.isCalled) && !$0.isCertificate }
         for name in names where !wanted.contains(where: { $0.isCalled(name) }) {
@@ -109,6 +111,11 @@ extension Diagnosis {
             }
         }
         if names.isEmpty, steps.suffix(wanted.count).allSatisfy({ $0.state == .skipped }) {
+            guard slot.label != scratchSlot else {
+                needsScratchKey = true
+                return skip(
+                    .signature, slot: slot.label, "the app sees no signing key yet, so the scratch key is tested")
+            }
             let _: Void? = run(.signature, slot: slot.label) { () throws(CommandFailure) in
                 throw CommandFailure(
                     .notFound, "the app sees no signing key\(slot.inKeyLocation)",
@@ -161,6 +168,8 @@ extension KeyDescription {
 
     fileprivate var isSigningKey: Bool { !isPublicOnly && operations.contains(.sign) && !algorithms.isEmpty }
 
+    fileprivate var hasEnded: Bool { hasExpired || hasFinalState }
+
     var signs: Bool { isUsable && isSigningKey }
 
     func obstacleToSigning(in slot: Configuration.Slot) -> CommandFailure? {
@@ -176,6 +185,11 @@ extension KeyDescription {
             return .init(
                 .refused, "\(name) is not active before \(Timestamp(seconds: startSeconds).rfc3339)",
                 remedy: "Wait, or change its start date in the KMS.")
+        }
+        guard !hasFinalState else {
+            return .init(
+                .refused, "\(name) is not active: it is \(state.rawValue)",
+                remedy: "That cannot be undone. To replace it, \(slot.remedies.newKey(for: name)).")
         }
         guard isUsable else {
             return .init(

@@ -46,6 +46,10 @@ package struct Diagnosis {
     var publicKeys: [String: [[UInt8]]] = [:]
     /// The keys that can sign, by the slot's label.
     var signingKeys: [String: [KeyDescription]] = [:]
+    /// The label of the slot in which `--scratch` creates its keys.
+    var scratchSlot: String?
+    /// Whether that slot has no signing key, so that the scratch key takes its place.
+    var needsScratchKey: Bool = false
     /// Called with every step as it ends.
     private let report: (Step) -> Void
     private let showsProgress: Bool

@@ -181,15 +181,9 @@ package final class SiteRotation {
         return failures
     }
 
-    /// The history has only the last few chains, but a listing has all.
     private func validCertificates() throws -> [CertificateChain] {
-        let kms: any KeyManager = try fleet.kms()
-        let name: String? = kms.certificateName(ofKey: site.key)
-        let listed: [CertificateChain] = try (kms.hasPagedInventory ? kms.inventory() : [])
-            .filter { $0.objType == .certificate && $0.originalName == name }
-            .compactMap { try? CertificateChain(value: $0.value, metadata: $0.customMetadata) }
         var seen: Set<String> = []
-        return try (kms.chains(ofKey: site.key) + listed).filter {
+        return try fleet.kms().allChains(ofKey: site.key).filter {
             $0.expiry > Timestamp.now.seconds && !$0.isSelfSigned && seen.insert($0.fingerprint).inserted
         }
     }

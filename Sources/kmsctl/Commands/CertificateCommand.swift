@@ -52,7 +52,7 @@ struct CertificateCommand: ParsableCommand {
             let certificate = chain[0]
             let new = try CertificateChain(certificate, candidates: chain)
             try new.noteBrokenLink()
-            if try subject.revocations.isRevoked(new), !downgrade.allowDowngrade {
+            if try subject.isRevoked(new), !downgrade.allowDowngrade {
                 throw CommandFailure(.refused, "the certificate in \(file) is revoked", remedy: "Request a new one.")
             }
             guard site.site == nil, subject.store.chainFile == nil else { return try store(new, for: subject) }

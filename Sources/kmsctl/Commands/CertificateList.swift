@@ -24,7 +24,6 @@ struct CertificateList: ParsableCommand {
             key: key, site, chainFile: place.chainFile, state: directory.state, options)
         let key = subject.key
         let store = subject.source
-        let state = try subject.revocations
         let local = try store.readFile().map { (ChainStore.distinct($0.history), Optional($0)) }
         let (all, current) =
             try local
@@ -33,9 +32,10 @@ struct CertificateList: ParsableCommand {
                 return (all, try all.isEmpty ? store.current(key, kms) : store.read(key, kms))
             }
         var table = Table("SERIAL", "STATE", "EXPIRES", "NAMES", "ISSUER")
-        let views = all.filter { !$0.isPlaceholder || $0.der == current?.der }.map { chain in
+        let views = try all.filter { !$0.isPlaceholder || $0.der == current?.der }.map { chain in
             var view = CertificateView(chain, key: key)
-            (view.current, view.revoked) = (chain.der == current?.der, state.isRevoked(chain) ? true : nil)
+            view.current = chain.der == current?.der
+            view.revoked = try subject.isRevoked(chain) ? true : nil
             let status = (view.current == true ? "current" : "inactive") + (view.revoked == true ? ", revoked" : "")
             table.add(view.serial, status, view.not_after, chain.names.text, view.issuer)
             return view

@@ -3,6 +3,7 @@ import ArgumentParser
 import CommandSupport
 import KMSAdmin
 import KMSChains
+import KMSClient
 import KMSSites
 
 struct CertificateRenew: ParsableCommand {
@@ -62,9 +63,10 @@ struct CertificateRenew: ParsableCommand {
             guard !newKey, subject.stateDirectory == site.stateDirectory,
                 subject.store.chainFile == site.store?.chainFile
             else {
+                let slot: Configuration.Slot = try options.asModule(slot: site.slot).target(for: .module).slot
                 throw ValidationError(
-                    "An adopted site takes neither --new-key, --state nor --chain-file. For a new key, run `kmsctl key rotate \(subject.key.shellWord)` as the administrator."
-                )
+                    "An adopted site takes neither --new-key, --state nor --chain-file. For a new key, as the"
+                        + " administrator, \(slot.remedies.newKey(for: subject.key)).")
             }
             return try subject.renewer().withRenewal(
                 of: site, settings, isTest: dryRun, connect: { try subject.connect(.write) }

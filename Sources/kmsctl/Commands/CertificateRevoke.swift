@@ -68,8 +68,8 @@ struct CertificateRevoke: ParsableCommand {
                 omitting: ["--domain", "--new-key", "--force", "--dry-run", "--metrics-file"]
             ).run()
         }
-        let (chain, current) = try subject.withKMS(.read) {
-            (try choice.chain(of: subject, $0), try subject.source.read(name, $0))
+        let (chain, current, newKey) = try subject.withKMS(.read) {
+            (try choice.chain(of: subject, $0), try subject.source.read(name, $0), $0.remedies.newKey(for: name))
         }
         let isCurrent = chain.leaf.der == current?.leaf.der
         let state = try subject.revocations
@@ -96,9 +96,9 @@ struct CertificateRevoke: ParsableCommand {
         if reason == .keyCompromise, chain.publicKeyInfo == current?.publicKeyInfo {
             let step: String =
                 subject.groupRenewer == nil
-                ? "`kmsctl key rotate \(name.shellWord)`, and renew"
-                : "`kmsctl site rotate \(name.shellWord) --compromised`"
-            Output.note("the compromised key is still in use: run \(step)")
+                ? "\(newKey), and renew"
+                : "run `kmsctl site rotate \(name.shellWord) --compromised`"
+            Output.note("the compromised key is still in use: \(step)")
         } else if isCurrent {
             Output.note("the servers still use it: run `kmsctl cert renew \(subject.selector)` now")
         }

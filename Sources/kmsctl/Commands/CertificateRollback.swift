@@ -39,7 +39,7 @@ struct CertificateRollback: ParsableCommand {
                 throw refusal(flaw.message)
             }
             if old.isPlaceholder { throw refusal("it is a placeholder, which no client accepts") }
-            if try subject.revocations.isRevoked(old) { throw refusal("it is revoked") }
+            if try subject.isRevoked(old) { throw refusal("it is revoked") }
             if current?.notes.site?.compromise?.publicKey == old.publicKeyDigest {
                 throw refusal("its key is compromised", or: "finish `kmsctl site rotate --compromised`")
             }

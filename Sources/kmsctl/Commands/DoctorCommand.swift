@@ -85,7 +85,8 @@ struct DoctorCommand: ParsableCommand {
                     String(repeating: " ", count: symbol.count + title.count + 2) + "-> " + Output.printable(remedy))
             }
         }
-        diagnosis.examine(options, keys: keys, keyFiles: keyFiles, nginxConfiguration: nginxConfiguration)
+        diagnosis.examine(
+            options, keys: keys, keyFiles: keyFiles, nginxConfiguration: nginxConfiguration, hasScratch: scratch != nil)
         if full { diagnosis.examineFully(options, keys: keys) }
         if let scratch { diagnosis.examineScratch(scratch, options) }
         if let report {

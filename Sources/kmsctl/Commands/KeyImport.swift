@@ -74,7 +74,7 @@ struct KeyImport: ParsableCommand {
         defer { client.close() }
         material = object.request(material, name: name)
         if let old = try existing.key(material, group: object.group, publicKey: key.publicKeyInfo, in: client) {
-            if certificate != nil {
+            if certificate != nil, client.certificateName(ofKey: name) != nil {
                 Output.note("the key exists, so its certificate was not imported; see `kmsctl cert import`")
             }
             let view: KeyView = client.view(old)
@@ -84,10 +84,11 @@ struct KeyImport: ParsableCommand {
         for note in key.notes { Output.note(note) }
         let defaultName = client.certificateName(ofKey: name)
         guard let certificate, let certificateName = certName ?? defaultName else {
-            if !content.certificates.isEmpty, defaultName != nil {
+            if !content.certificates.isEmpty, let defaultName {
                 Output.note(
                     "\(file) also holds \(content.certificates.count == 1 ? "a certificate" : "certificates"), which"
-                        + " this command does not import. To import: kmsctl cert import NAME --file \(file)")
+                        + " this command does not import. To import: kmsctl cert import \(defaultName.shellWord)"
+                        + " --file \(file.shellWord)")
             }
             let hasMore = content.privateKeys.count > 1 || !content.certificates.isEmpty
             return try show(client.view(client.create(request)), hasMore: hasMore)

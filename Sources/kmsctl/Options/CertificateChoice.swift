@@ -31,8 +31,8 @@ struct CertificateChoice: ParsableArguments {
         let key = subject.key
         let store = subject.source
         guard serial != nil || previous || defaultsToPrevious else { return try store.current(key, kms) }
+        if let serial, let found = try store.chain(serial: serial, key, kms) { return found }
         let (all, current) = (try store.history(key, kms), try store.read(key, kms))
-        let wanted = serial?.uppercased().filter { $0 != ":" }.drop { $0 == "0" }
         guard serial != nil || defaultsToPrevious || current?.notes.isRestored != true else {
             throw CommandFailure(
                 .input, "--previous is ambiguous after a rollback",
@@ -41,8 +41,7 @@ struct CertificateChoice: ParsableArguments {
         let earlier =
             all.filter { $0.fingerprint == current?.notes.predecessor }
             + all.drop { current != nil && $0.der != current?.der }.dropFirst().filter { !$0.isPlaceholder }
-        let matches = ([current].compactMap(\.self) + all).filter { $0.serial.drop { $0 == "0" } == wanted }
-        if let found = (serial == nil ? earlier : matches).first { return found }
+        if serial == nil, let found = earlier.first { return found }
         if all.isEmpty { _ = try store.current(key, kms) }
         let restoration = defaultsToPrevious ? " To restore a file, use `kmsctl cert import --replace`." : ""
         throw CommandFailure(

@@ -40,6 +40,8 @@ struct CertificateSubject {
     private let nginx: LocalNginx?
     private let options: ConnectionOptions
     private let siteName: String?
+    private let givenChainFile: String?
+    private let givenState: String?
 
     /// - Parameter needsCA: without lego's options, the key of an adopted site also selects that site.
     init(
@@ -48,6 +50,8 @@ struct CertificateSubject {
     ) throws {
         self.options = options
         siteName = choice.site
+        givenChainFile = chainFile
+        givenState = state
         var stored: (site: StoredSite, fleet: FleetAccess)?
         if let name = choice.site {
             // A renewal machine needs no NGINX.
@@ -118,12 +122,22 @@ struct CertificateSubject {
     }
 
     /// The arguments that select it, for advice.
-    var selector: String { siteName.map { "--site " + $0.shellWord } ?? key.shellWord }
+    var selector: String {
+        let name: String = siteName.map { "--site " + $0.shellWord } ?? key.shellWord
+        return name + (givenChainFile.map { " --chain-file " + $0.shellWord } ?? "")
+    }
 
     /// Whether sync takes part, because --site has named a site that this NGINX serves.
     var isServedHere: Bool { siteName != nil && site?.isManaged == true }
 
     var revocations: RenewalState { get throws { try RenewalState(directory: stateDirectory, key: key) } }
+
+    /// Whether this machine has revoked the chain: with this command's state, a default one, or that of a renewer.
+    func isRevoked(_ chain: CertificateChain) throws -> Bool {
+        let renewers: [RenewerFolder] = try [nil, givenState].unique.flatMap(RenewerFolder.all)
+        let directories: [String] = [stateDirectory, RenewalState.defaultDirectory] + renewers.map(\.path)
+        return try directories.contains { try RenewalState(directory: $0, key: key).isRevoked(chain) }
+    }
 
     func renewer() throws -> SiteRenewer { try SiteRenewer(SiteHost(nginx ?? .absent, nil)) }
 

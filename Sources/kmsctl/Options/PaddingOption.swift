@@ -12,7 +12,7 @@ struct PaddingOption: ParsableArguments {
 
     @Option(
         help:
-            "Allow only this signature padding for an RSA key. Default: both, or pss with Google Cloud KMS. There, only raw-pkcs1 allows every hash."
+            "Allow only this signature padding for an RSA key. Default: both, or the slot's rsa_padding with Google Cloud KMS. There, only raw-pkcs1 allows every hash."
     )
     var padding: Padding?
 

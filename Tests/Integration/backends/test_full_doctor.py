@@ -1,6 +1,7 @@
 """`kmsctl doctor --full` passes with each KMS, finds planted faults, and writes a report without names."""
 
 import json
+import math
 import re
 import time
 from pathlib import Path
@@ -68,7 +69,23 @@ def test_scratch_keys(doctor, backend, public_keys):
     skipped = {"aws": ["rotate"], "vault": ["disable and enable"]}.get(kind(backend), [])
     assert len(steps) == 7 and [step["subject"] for step in steps if step["state"] != "ok"] == skipped
     assert "was not touched" in doctor("--scratch", "p256", fails=True)[-1]["detail"]
+    # The clouds keep the names of deleted keys.
+    doctor("--key=p256", "--scratch", "trial")
     assert doctor.keys() == before
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("backend", ["google"], indirect=True)
+def test_a_late_stop_at_google_is_awaited_and_then_only_a_warning(doctor, backend, public_keys, monkeypatch):
+    def warnings(late_signatures: float, *options) -> list[dict]:
+        monkeypatch.setattr(backend.server.ring, "late_signatures", late_signatures)
+        steps = doctor("--key=p256", "--scratch=late", *options)
+        return [step for step in steps if step["step"] == "scratch" and step["state"] != "ok"]
+
+    assert warnings(2) == []
+    late = warnings(math.inf, "--timeout=2")
+    assert [step["subject"] for step in late] == ["disable and enable", "delete", "delete"]
+    assert all("still signs after 6 s" in step["detail"] for step in late)
 
 
 @pytest.mark.slow

@@ -1,8 +1,12 @@
 """The life of keys and certificates in kmsctl, with every backend."""
 
 import ipaddress
+import re
+import shlex
+import tempfile
 import uuid
 from datetime import datetime
+from pathlib import Path
 
 import pytest
 from cryptography import x509
@@ -10,6 +14,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 from managed import CLOUDS, VERSIONED, Manager, full_access, pem, supported
 
 from certificates import HOST
+from clients.reference_pem import write_reference
 from processes import output_of, run, wait_until
 from tls_material import DAY, NOW, key_der, make_ca, make_key, written
 
@@ -50,6 +55,47 @@ def test_generate_request_and_delete(kmsctl, backend, name):
         if kmsctl.kind in VERSIONED:
             assert "Choose another name" in kmsctl("key", "generate", name, "--type", "ec", code=1)
             name += "x"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("backend", ["fortanix", "openbao"], indirect=True)
+def test_a_serial_finds_a_chain_beyond_the_history(kmsctl, name):
+    kmsctl.generate(name)
+    ca, chains = make_ca(), []
+    for _ in range(11):
+        kmsctl("key", "rotate", name)
+        kmsctl.store(name, file := kmsctl.issue(name, ca, HOST))
+        chains.append(x509.load_pem_x509_certificate(file.read_bytes()))
+    assert len(kmsctl.json("cert", "list", name)) == 9
+    text = kmsctl("cert", "export", name, "--serial", f"{chains[0].serial_number:x}")
+    assert x509.load_pem_x509_certificate(text.encode()) == chains[0]
+    kmsctl("cert", "export", name, "--serial", "01", code=5)
+
+
+@pytest.mark.slow
+def test_the_advice_runs_with_this_backend(kmsctl, name, tmp_path):
+    def follow(output: str) -> str:
+        (command,) = re.findall(r"`kmsctl (.*?)`", output)
+        return kmsctl(*shlex.split(command))
+
+    kmsctl.generate(name)
+    chain = ["--chain-file", kmsctl.issue(name, make_ca(), HOST)]
+    assert "current" in follow(kmsctl("cert", "export", name, "--serial", "01", *chain, code=5))
+    # Vault cannot disable a key, and Google hides a disabled one.
+    if kmsctl.kind not in ("vault", "google"):
+        kmsctl("key", "disable", name)
+        follow(kmsctl("cert", "request", name, "--domain", HOST, code=1))
+        request(kmsctl, name)
+
+
+@pytest.mark.slow
+def test_doctor_names_reset_key_only_for_apps(kmsctl, name):
+    kmsctl.generate(name)
+    with tempfile.NamedTemporaryFile(dir="/tmp") as file:
+        write_reference(f"pkcs11:object={name}?pin-value=exposed", Path(file.name)).chmod(0o644)
+        result = run(kmsctl.program, "doctor", "--key", name, "--key-file", file.name, env=kmsctl.env, check=False)
+    text = output_of(result)
+    assert "replace the credential" in text and ("reset-key" in text) == (kmsctl.kind == "fortanix"), text
 
 
 def test_import_and_rotate(kmsctl, backend, name, tmp_path):

@@ -121,6 +121,7 @@ OTHER_SETTINGS = {
     "auth_role", "jwt_file", "deletion_days", "keys", "read_tags", "sts_endpoint", "tenant_id", "client_id",
     "client_secret", "client_certificate", "client_certificate_password", "federated_token_file", "authority_host",
     "managed_identity", "hsm_keys", "key_ring", "credentials_file", "metadata_server", "protection_level",
+    "rsa_padding",
 }  # fmt: skip
 
 

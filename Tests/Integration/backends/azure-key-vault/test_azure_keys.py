@@ -216,6 +216,23 @@ def test_generate_and_destroy(vault, slot):
 
 
 @slow
+def test_ids_and_labels_of_old_versions_stay_findable(vault, slot):
+    vault.make_key("other")
+    first = generate_pair(slot.host(), "www", {ck.CKA_ID: b"\x0a\x0b"})
+    for _ in range(2):
+        slot.kmsctl("key rotate www")
+        assert slot.host().find(id="0a0b", kind=ck.CKO_PRIVATE_KEY) == [first]
+    vault.api.calls.clear()
+    assert slot.host().find(id="0c0d", kind=ck.CKO_PRIVATE_KEY) == []
+    assert not vault.api.matching("other/versions")
+
+    old = vault.find("other")
+    vault.rotate("other")
+    (host := slot.host()).relabel(key=(key := host.key(old.id)), label="an old one")
+    assert slot.host().key("an old one") == key
+
+
+@slow
 def test_an_existing_name_gets_no_new_version(vault, slot, www, tmp_path):
     file = written(tmp_path / "new.key", key_der(generate("P-256")))
     for name, www.attributes["enabled"] in (("www", True), ("WWW", False)):

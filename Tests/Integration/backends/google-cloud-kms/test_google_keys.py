@@ -2,6 +2,7 @@
 
 import itertools
 import json
+import re
 
 import pytest
 from google_slot import HMAC, OAEP, P256, PKCS1, PSS, RAW, cached_key, refused
@@ -179,6 +180,38 @@ def test_a_template_selects_the_rsa_algorithm(google, slot):
     for number, (algorithm, attributes) in enumerate(cases):
         generate(f"k{number}", attributes)
         assert google.versions(f"k{number}")[0].fields["algorithm"] == algorithm, attributes
+
+
+@slow
+def test_a_refused_padding_names_the_key_and_the_setting(google, slot):
+    def generate(host, label: str = "", more: dict | None = None) -> int:
+        common = {ck.CKA_TOKEN: True} | ({ck.CKA_LABEL: label} if label else {})
+        templates = common | {ck.CKA_MODULUS_BITS: 2048}, common | {ck.CKA_SIGN: True} | (more or {})
+        return host.generate_pair(("RSA_PKCS_KEY_PAIR_GEN",), *templates)[1]
+
+    (objects := slot.folder / "objects").mkdir()
+    slot.configure(object_dir=str(objects))
+    key = generate(host := slot.host(), more={ck.CKA_ID: b"\1"})
+    with refused("MECHANISM_INVALID"):
+        host.sign(("SHA384_RSA_PKCS",), key, b"text")
+    (name,) = set(google.ring.collections[f"{RING}/cryptoKeys"]) - {"www"}
+    (line,) = [line for line in host.log().splitlines() if "rsa_padding" in line]
+    assert f'with key "{name}' in line
+    slot.configure(rsa_padding=re.search(r'rsa_padding = "(.*?)"', line)[1])
+    assert (host := slot.host()).sign(("SHA384_RSA_PKCS",), generate(host, "raw"), b"text")
+
+    slot.configure(rsa_padding="pkcs1")
+    generate(host := slot.host(), "default")
+    generate(host, "template", {ck.CKA_ALLOWED_MECHANISMS: [ck.CKM_RSA_PKCS_PSS]})
+    generate(host, "decrypts", {ck.CKA_SIGN: False, ck.CKA_DECRYPT: True})
+    slot.kmsctl("key", "generate", "option", "--type=rsa", "--padding=pss")
+    expected = {"raw": RAW, "default": PKCS1, "template": PSS, "decrypts": OAEP, "option": PSS}
+    assert {name: google.versions(name)[0].fields["algorithm"] for name in expected} == expected
+
+
+def test_only_a_stop_warns_of_its_delay(google, slot):
+    assert "about a minute" in slot.kmsctl("key", "disable", "www")
+    assert "about a minute" not in slot.kmsctl("key", "enable", "www")
 
 
 @slow

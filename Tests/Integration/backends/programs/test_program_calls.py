@@ -1,5 +1,6 @@
 """The calls with which programs log in, create and delete keys, and probe a token."""
 
+import json
 from contextlib import ExitStack
 
 import pytest
@@ -47,6 +48,16 @@ def test_attributes_outlive_the_process(start, token, tmp_path):
     (tmp_path / "objects/damaged.object.json").write_text("{")
     assert start(token).find(id="00ff", kind=PUBLIC) == [public]
     assert start(token).find(label="second label", kind=PRIVATE) == [private]
+
+
+@pytest.mark.slow
+def test_doctor_finds_the_label_of_a_program(binaries, start, token):
+    private = (host := start(token)).generate_pair(label="doctor's key", id="d0c0")[1]
+    for label in ("doctor's key", "renamed"):
+        host.relabel(key=private, label=label)
+        result = run(binaries.kmsctl, "doctor", "--json", "--key", label, env=token.env, check=False)
+        steps = [step for step in json.loads(result.stdout)["steps"] if step["step"] in ("list", "signature")]
+        assert [(step["state"], step.get("subject")) for step in steps] == [("ok", None), ("ok", label)], steps
 
 
 def test_the_table_of_the_manual(start, configure, backend, public_keys, authority):

@@ -1,11 +1,12 @@
 """Keys that somebody has revoked or switched off at the KMS."""
 
 import secrets
+import time
 
 import pytest
 
 from clients import openssl_program as openssl
-from processes import output_of
+from processes import output_of, wait_until
 
 
 @pytest.fixture
@@ -22,10 +23,13 @@ def sealed(own, kms):
 def test_a_revoked_key_decrypts_and_does_not_sign(own, kms, sealed, code, state):
     kid, decrypt = sealed
     kms.ask("POST", f"/crypto/v1/keys/{kid}/revoke", {"code": code, "message": "test"})
+    # The revocation sets the deactivation date. Once that is in the past, it must not count as an expiry.
+    revoked = int(time.time())
     assert own.output(*decrypt) == b"kept"
+    wait_until(lambda: int(time.time()) > revoked, "the next second")
     data = own.file("data", b"abc")
     text = own.refused("--sign", "--mechanism", "SHA256-RSA-PKCS", "--id", "01", "--input-file", data)
-    assert f"cannot be used: it is {state} at the KMS" in text
+    assert f"cannot be used: it is {state} at the KMS" in text and "expir" not in text
 
 
 def test_a_disabled_key_does_nothing(own, kms, sealed):

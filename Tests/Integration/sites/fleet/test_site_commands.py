@@ -157,6 +157,13 @@ def test_rotation_rollback_and_revocation(host, pebble):
     host(*revoke, *state)
     assert pebble.status(new.serial_number)["Status"] == "Revoked"
     assert "it is revoked" in host("cert", "rollback", *revoke[2:6], *state, code=1)
+    assert "revoked" not in host("cert", "list", KEY) and "inactive, revoked" in host("cert", "list", KEY, *state)
+    # Only this command sees the state in the default directory.
+    script = 'mount -t tmpfs none /var/lib && ln -s "$0" /var/lib/kms-renewer && exec "$@"'
+    listing = run(
+        "unshare", "-m", "sh", "-c", script, host.state, host.binaries.kmsctl, "cert", "list", KEY, env=host.env
+    )
+    assert b"inactive, revoked" in listing.stdout
 
     host("cert", "renew", "--site", WWW, "--dry-run", *state, env=host.timer_env)
     assert host.stored(KEY) == old

@@ -126,6 +126,8 @@ class Resource:
     secret: object = None
     outcome: dict | None = None
     polls: int = 0
+    # The signatures that a stopped version still creates.
+    late_signatures: float = 0
 
     def read(self) -> dict:
         if self.outcome and self.polls <= 0:
@@ -144,6 +146,8 @@ class KeyRing:
         self.page_sizes: list[int] = []
         # The reason with which imports fail.
         self.import_failure = ""
+        # The number of signatures that a version creates after it was disabled or destroyed.
+        self.late_signatures: float = 0
 
     def find(self, name: str) -> Resource:
         collection, _, last = name.rpartition("/")
@@ -192,6 +196,9 @@ class KeyRing:
         algorithm = self.find(name).fields["algorithm"]
         if not _purpose(algorithm).startswith(purpose):
             raise APIError("FAILED_PRECONDITION", f"{name} has incorrect key purpose: {_purpose(algorithm)}.")
+        if purpose == "ASYMMETRIC_SIGN" and (version := self.find(name)).late_signatures > 0:
+            version.late_signatures -= 1
+            return version.secret, algorithm
         return self._in_state(name, "ENABLED").secret, algorithm
 
     def _page(self, request, collection: str) -> dict:
@@ -263,6 +270,7 @@ class KeyRing:
     def _change_state(self, name: str, state: str) -> dict:
         version = self._in_state(name, "ENABLED", "DISABLED")
         version.fields["state"] = state
+        version.late_signatures = 0 if state == "ENABLED" else self.late_signatures
         return version.fields
 
     def CreateImportJob(self, request):

@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+import KMSBackend
+import KMSClient
+import KMSSupport
+import OpenSSLCrypto
+
+/// The objects of a slot's KMS, with the labels and IDs that programs have given them.
+package struct SlotObjects {
+    private let keys: SlotKeys
+    private let overlay: ObjectOverlay?
+
+    package init(_ backend: any Backend, of slot: Configuration.Slot, keys: SlotKeys, context: LibraryContext) {
+        self.keys = keys
+        overlay = ObjectOverlay(backend, of: slot, context: context, keys: keys)
+    }
+
+    /// - Parameters:
+    ///   - label: the KMS may also return objects with another one; nil for all objects.
+    ///   - enough: no further page is read after this many objects.
+    package func list(near label: String?, enough: Int = .max, deadline: @autoclosure () -> Deadline)
+        throws(BackendError) -> [KeyDescription]
+    {
+        let query: KeyQuery = KeyQuery(label: label)
+        var objects: [KeyDescription] = []
+        var page: PageToken?
+        repeat {
+            let response: KeyPage =
+                if let overlay { try overlay.listKeys(matching: query, page: page, deadline: deadline()) } else {
+                    try keys.list(matching: query, page: page, deadline: deadline())
+                }
+            objects += response.keys.filter { !ObjectOverlay.isLocal($0) }
+            page = response.next
+        } while page != nil && objects.count < enough
+        return objects
+    }
+}
