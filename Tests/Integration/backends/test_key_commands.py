@@ -72,19 +72,32 @@ def test_a_serial_finds_a_chain_beyond_the_history(kmsctl, name):
     kmsctl("cert", "export", name, "--serial", "01", code=5)
 
 
-@pytest.mark.slow
-def test_the_advice_runs_with_this_backend(kmsctl, name, tmp_path):
-    def follow(output: str) -> str:
-        (command,) = re.findall(r"`kmsctl (.*?)`", output)
-        return kmsctl(*shlex.split(command))
+def follow(kmsctl, output: str) -> str:
+    """Runs the only command that the output recommends."""
+    (command,) = re.findall(r"`kmsctl (.*?)`", output)
+    return kmsctl(*shlex.split(command))
 
+
+@kmsd
+@pytest.mark.slow
+@pytest.mark.kmsd_only("DSM does not schedule deletions")
+def test_the_advice_for_a_stopped_key(kmsctl, name):
+    kmsctl.generate(name)
+    for verb, *options in (["delete", "--after=1d"], ["revoke"]):
+        kmsctl("key", verb, name, "--yes", *options)
+        follow(kmsctl, kmsctl("cert", "request", name, "--domain", HOST, code=1))
+        request(kmsctl, name)
+
+
+@pytest.mark.slow
+def test_the_advice_runs_with_this_backend(kmsctl, name):
     kmsctl.generate(name)
     chain = ["--chain-file", kmsctl.issue(name, make_ca(), HOST)]
-    assert "current" in follow(kmsctl("cert", "export", name, "--serial", "01", *chain, code=5))
+    assert "current" in follow(kmsctl, kmsctl("cert", "export", name, "--serial", "01", *chain, code=5))
     # Vault cannot disable a key, and Google hides a disabled one.
     if kmsctl.kind not in ("vault", "google"):
         kmsctl("key", "disable", name)
-        follow(kmsctl("cert", "request", name, "--domain", HOST, code=1))
+        follow(kmsctl, kmsctl("cert", "request", name, "--domain", HOST, code=1))
         request(kmsctl, name)
 
 
