@@ -24,6 +24,8 @@ package struct HTTPRequest: Sendable {
     package var expectsJSON = true
     /// Whether the answer's Date and the address that it came from are of interest.
     package var isProbe = false
+    /// The lowercase name of a response header that the caller needs.
+    package var wantedHeader: String?
     /// The only node to ask, as an index of the endpoints: one attempt, without failover. nil: the transport chooses.
     package var node: Int?
 
@@ -51,6 +53,8 @@ package struct HTTPResponse: Sendable {
     package var requestID: String?
     /// The answer's Date, as the KMS wrote it, if the request is a probe.
     package var date: String?
+    /// The value of the request's `wantedHeader`.
+    package var wantedHeader: String?
     /// The numeric address that answered a probe: the host's, or the proxy's if there is one.
     package var peer: String?
     /// Where a redirect (3xx) points to, as an absolute URL. It is never followed.

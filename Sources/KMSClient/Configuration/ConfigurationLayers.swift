@@ -211,17 +211,20 @@ extension ConfigurationDocument.Value {
     /// As TOML.
     fileprivate var text: String {
         switch self {
-        case .text(let text): ConfigurationDocument.Value.quoted(text)
+        case .text(let text): ConfigurationText.quoted(text)
         case .number(let number): "\(number)"
         case .boolean(let flag): "\(flag)"
-        case .texts(let texts): "[" + texts.map(ConfigurationDocument.Value.quoted).joined(separator: ", ") + "]"
+        case .texts(let texts): "[" + texts.map(ConfigurationText.quoted).joined(separator: ", ") + "]"
         case .table(let table):
             "{ " + table.entries.map { "\($0.key) = \($0.value.text)" }.joined(separator: ", ") + " }"
         case .tables, .other: name
         }
     }
+}
 
-    private static func quoted(_ text: String) -> String {
+enum ConfigurationText {
+    /// As a TOML string.
+    static func quoted(_ text: String) -> String {
         var quoted = "\""
         for scalar in text.unicodeScalars {
             switch scalar {

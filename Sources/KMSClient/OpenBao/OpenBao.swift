@@ -103,7 +103,9 @@ enum OpenBao: BackendKind {
 
     static var remedies: Remedies {
         Remedies(
-            noCredential: "Set api_key (or auth and jwt_file) in the configuration, or pass --api-key-file.",
+            noCredential:
+                "Set api_key (or auth and jwt_file) in the configuration, or pass --api-key-file. An administrator sets"
+                + " BAO_TOKEN or VAULT_TOKEN.",
             wrongCredential:
                 "Check the credential and the settings auth, auth_mount and namespace. Omit /v1 from the endpoint.",
             unavailable: "Check the network, and run `bao status` to check that the node is unsealed and has a leader.",
@@ -134,6 +136,14 @@ enum OpenBao: BackendKind {
 
 package struct OpenBaoSettings: BackendSettings {
     package var tokenFile: String? { jwtFile?.path }
+
+    package var keyLocation: String? { mount == OpenBaoSettings().mount ? nil : "the mount \(mount)" }
+
+    /// Whether the name needs no quoting in a path, a policy or a command.
+    static func isGroupName(_ name: String) -> Bool {
+        name.utf8.count <= 200
+            && name.split(separator: "/", omittingEmptySubsequences: false).allSatisfy(OpenBaoKeyID.isName)
+    }
 
     /// How the credential becomes a token.
     package enum Way: String, Sendable, CaseIterable {
@@ -170,6 +180,26 @@ package struct OpenBaoSettings: BackendSettings {
 extension Configuration.Slot {
     /// Whether an endpoint on this machine may be `http://`, as the listener of a Vault or OpenBao agent usually is.
     package var allowsLoopbackHTTP: Bool { backend == OpenBao.name }
+
+    /// The group whose keys the slot sees, in a KMS where that is a setting and does not follow from the credential.
+    package var group: String? { backend == OpenBao.name ? self[OpenBaoSettings.self].mount : nil }
+
+    /// Does nothing if the slot has no such setting.
+    package mutating func select(group name: String) throws(ConfigurationError) {
+        guard group != nil, group != name else { return }
+        guard OpenBaoSettings.isGroupName(name) else {
+            throw ConfigurationError(
+                "\"\(name)\" cannot be the path of a Transit mount; use letters, digits and _, with -, . and / in between"
+            )
+        }
+        self[OpenBaoSettings.self].mount = name
+    }
+
+    /// Where the slot logs in, if its settings decide that.
+    package var loginPath: String? { group.map { _ in OpenBaoPath(self[OpenBaoSettings.self]).login(user: nil) } }
+
+    /// Whether the slot logs in as a machine's role, so that an administrator's token is meant for other commands.
+    package var logsInAsRole: Bool { backend == OpenBao.name && self[OpenBaoSettings.self].way != .token }
 
     /// The endpoint adds its own token to each request.
     package var hasLocalAgent: Bool { self[OpenBaoSettings.self].way == .agent }

@@ -61,9 +61,10 @@ extension OpenBaoTransit: KeyAdministration {
 
     package func rotate(wholeKey name: String, deadline: Deadline) throws(BackendError) -> KeyDescription {
         let doing = "rotate \(name)"
-        let key = try call(
-            "keys/\(name)/rotate", JSONText(), as: OpenBaoKey.self, doing: doing, isRepeatable: false,
+        let response = try write(
+            .post, path.transit("keys/\(name)/rotate"), json: JSONText().finish(), isRepeatable: false, doing: doing,
             deadline: deadline)
+        let key = try WireJSON.decode(OpenBaoAnswer<OpenBaoKey>.self, response, doing: doing).data
         let versions = descriptions(of: key, name: name, in: try libraryContext(doing: doing))
         guard let latest = versions.last(where: { $0.type != .certificate }) else {
             throw BackendError(.protocolViolation, "\(doing): the KMS response has no key")

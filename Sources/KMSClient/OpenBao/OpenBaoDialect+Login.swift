@@ -80,10 +80,12 @@ extension OpenBaoDialect {
         deadline: Deadline
     ) throws(BackendError) -> SessionToken {
         defer { request.wipeBody() }
+        request.wantedHeader = OpenBaoLastWrite.indexHeader
         var response = try session.send(request, deadline: deadline)
         defer { response.wipeBody() }
         session.noteLogin(isRefused: !response.isSuccess)
         guard response.isSuccess else { throw refusal(of: response, hiding: secret) }
+        if response.wantedHeader != nil { lastWrite.note(response) }
         let answer = try WireJSON.decode(OpenBaoLogin.self, response, doing: "login")
         guard let auth = answer.auth, let token = auth.clientToken, !token.isEmpty else {
             throw BackendError(

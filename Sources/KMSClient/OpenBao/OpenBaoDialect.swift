@@ -6,7 +6,9 @@ internal import KMSTransport
 struct OpenBaoDialect: Dialect {
     let settings: OpenBaoSettings
     let path: OpenBaoPath
-    let headers: RequestHeaders? = OpenBao.headers
+    let lastWrite: OpenBaoLastWrite
+
+    var headers: RequestHeaders? { lastWrite.headers }
 
     var way: OpenBaoSettings.Way { settings.way }
 
@@ -48,6 +50,7 @@ struct OpenBaoDialect: Dialect {
 
     func cause(of response: HTTPResponse, _ message: String) -> BackendError.Cause? {
         if message.contains("no handler") { return .unknownRoute }
+        if response.status == 403, !isSessionLost(response) { return .accessRule }
         return message.contains("does not contain a private part") ? .publicKeyOnly : nil
     }
 

@@ -83,16 +83,6 @@ extension OpenBaoTransit {
             Gate.pause(milliseconds: 20)
         }
     }
-
-    /// A request whose answer says nothing.
-    func order(
-        _ path: String, _ body: JSONText? = nil, method: HTTPRequest.Method = .post, doing: String,
-        secrets: [Secret] = [], deadline: Deadline
-    ) throws(BackendError) {
-        var request = HTTPRequest(method, self.path.transit(path), body: body?.finish())
-        defer { request.wipeBody() }
-        _ = try session.perform(&request, doing: doing, secrets: secrets, deadline: deadline)
-    }
 }
 
 extension OpenBaoKeyType {

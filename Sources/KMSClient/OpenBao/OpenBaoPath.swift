@@ -15,6 +15,9 @@ struct OpenBaoPath: Sendable {
     /// Of the secrets engine.
     func transit(_ path: String) -> String { mount + path }
 
+    /// Of any other path in the namespace.
+    func whole(_ path: String) -> String { root + OpenBaoPath.encode(path) }
+
     /// - Parameter user: whom the path names; nil: the body does.
     func login(user: String?) -> String { login + (user.map { "/" + PercentCoding.encode($0.utf8) } ?? "") }
 
@@ -23,8 +26,10 @@ struct OpenBaoPath: Sendable {
     var ownCapabilities: String { root + "sys/capabilities-self" }
 
     /// A path of the secrets engine as policies name it.
-    func inPolicy(_ path: String) -> String {
-        String(decoding: PercentCoding.decode(String(mount.dropFirst(root.count))) ?? [], as: UTF8.self) + path
+    func inPolicy(_ path: String) -> String { inPolicy(whole: mount) + path }
+
+    func inPolicy(whole path: String) -> String {
+        String(decoding: PercentCoding.decode(String(path.trimmingPrefix(root))) ?? [], as: UTF8.self)
     }
 
     /// A path of the secrets engine with its namespace, as the `bao` command takes it.

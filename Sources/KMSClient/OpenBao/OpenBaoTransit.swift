@@ -8,17 +8,33 @@ internal import OpenSSLCrypto
 package final class OpenBaoTransit: Backend {
     let session: KMSSession
     let path: OpenBaoPath
-    private let jwt: OpenBaoJWTFile?
-    package let takesUserNames: Bool
+    let settings: OpenBaoSettings
+    let lastWrite: OpenBaoLastWrite
     /// Reads keys and certificates in PEM. Made when there are some.
     private let context = Locked<LibraryContext?>(nil)
 
     package init(_ settings: OpenBaoSettings = OpenBaoSettings(), transport: any HTTPTransport) {
+        self.settings = settings
         path = OpenBaoPath(settings)
-        jwt = settings.jwtFile
-        takesUserNames = settings.way.hasUserNames
-        session = KMSSession(OpenBaoDialect(settings: settings, path: path), transport: transport)
+        lastWrite = OpenBaoLastWrite()
+        session = KMSSession(OpenBaoDialect(settings: settings, path: path, lastWrite: lastWrite), transport: transport)
     }
+
+    /// Another mount in the same session.
+    init(_ other: OpenBaoTransit, mount: String) {
+        var settings = other.settings
+        settings.mount = mount
+        self.settings = settings
+        path = OpenBaoPath(settings)
+        lastWrite = other.lastWrite
+        session = other.session
+    }
+
+    package func inGroup(_ name: String) -> any Backend { OpenBaoTransit(self, mount: name) }
+
+    package var takesUserNames: Bool { settings.way.hasUserNames }
+
+    var hasGivenToken: Bool { settings.way == .token || settings.way == .agent }
 
     package var capabilities: Capabilities {
         [
@@ -32,13 +48,19 @@ package final class OpenBaoTransit: Backend {
         try session.authenticate(credential, deadline: deadline)
     }
 
-    package func reloadCredentialFiles() { jwt?.file.reload() }
+    package func reloadCredentialFiles() { settings.jwtFile?.file.reload() }
 
     package var loginReport: LoginReport? { session.loginReport }
 
-    package func signOut(deadline: Deadline) { session.signOut(deadline: deadline) }
+    package func signOut(deadline: Deadline) {
+        awaitWrites(deadline: deadline)
+        session.signOut(deadline: deadline)
+    }
 
-    package func endSession(deadline: Deadline) { session.end(deadline: deadline) }
+    package func endSession(deadline: Deadline) {
+        awaitWrites(deadline: deadline)
+        session.end(deadline: deadline)
+    }
 
     package func health(deadline: Deadline) throws(BackendError) {
         let response = try session.send(OpenBao.healthRequest, deadline: deadline)
@@ -56,12 +78,17 @@ package final class OpenBaoTransit: Backend {
     /// What a request to `path` of the engine answers with.
     func call<Content: Decodable>(
         _ path: String, _ body: JSONText? = nil, method: HTTPRequest.Method = .post, as type: Content.Type,
-        doing: String, isRepeatable: Bool = true, secrets: [Secret] = [], deadline: Deadline
+        doing: String, secrets: [Secret] = [], deadline: Deadline
     ) throws(BackendError) -> Content {
-        let call = KMSCall(
-            method: method, path: self.path.transit(path), doing: doing, isRepeatable: isRepeatable, secrets: secrets)
-        return try session.call(
-            call, json: body?.finish() ?? [], as: OpenBaoAnswer<Content>.self, plain: { _ in nil }, deadline: deadline
-        ).data
+        let call = KMSCall(method: method, path: self.path.transit(path), doing: doing, secrets: secrets)
+        func send(_ body: JSONText?) throws(BackendError) -> Content {
+            try session.call(
+                call, json: body?.finish() ?? [], as: OpenBaoAnswer<Content>.self, plain: { _ in nil },
+                deadline: deadline
+            ).data
+        }
+        // A read often expects that a key is missing.
+        guard method != .get, lastWrite.mayBeUnseen else { return try send(body) }
+        return try outlastingLag(deadline) { () throws(BackendError) in try send(body) }
     }
 }

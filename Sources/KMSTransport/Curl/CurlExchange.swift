@@ -140,6 +140,7 @@ struct CurlExchange {
         var response = HTTPResponse(
             status: status, contentType: type.map { CurlExchange.text($0) } ?? "", body: handle.receiver.takeBody())
         if request.isProbe { (response.date, response.peer) = (handle.receiver.header("date"), peer) }
+        if let name = request.wantedHeader { response.wantedHeader = handle.receiver.header(name, maxLength: 512) }
         guard status >= 300 || isSlow(since: began) else { return response }
         response.requestID =
             handle.receiver.header("x-request-id") ?? handle.receiver.header("x-amzn-requestid")

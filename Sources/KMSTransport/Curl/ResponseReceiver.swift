@@ -72,12 +72,12 @@ final class ResponseReceiver {
     /// A header of the last answer, when it is short and printable.
     ///
     /// - Parameter name: in lower case.
-    func header(_ name: String) -> String? {
+    func header(_ name: String, maxLength: Int = 128) -> String? {
         for line in head.split(separator: UInt8(ascii: "\n")) {
             let parts = String(decoding: line, as: UTF8.self).split(separator: ":", maxSplits: 1)
             guard parts.count == 2, parts[0].lowercased() == name else { continue }
             let text = parts[1].split(whereSeparator: \.isWhitespace).joined(separator: " ")
-            let isFit = (1...128).contains(text.utf8.count) && text.utf8.allSatisfy { $0 >= 0x20 && $0 < 0x7F }
+            let isFit = (1...maxLength).contains(text.utf8.count) && text.utf8.allSatisfy { $0 >= 0x20 && $0 < 0x7F }
             return isFit ? text : nil
         }
         return nil

@@ -1,0 +1,152 @@
+// SPDX-License-Identifier: Apache-2.0
+internal import KMSModel
+internal import KMSTransport
+
+/// The names, roles and policies of one web server or renewer.
+///
+/// A group is a Transit mount, because a policy cannot combine a prefix of key names with `/import`. Each holder has an
+/// AppRole mount of its own, because deleting a role leaves its tokens valid, and disabling a mount revokes them.
+struct OpenBaoAccess {
+    let holder: RoleHolder
+
+    init(_ holder: RoleHolder) { self.holder = holder }
+
+    /// Returns nil unless kmsctl has created this auth mount.
+    init?(authMount: String, description: String) {
+        for kind in RoleHolder.Kind.allCases {
+            let prefix: String = Self.description(of: kind, group: "")
+            guard description.hasPrefix(prefix) else { continue }
+            let group: String = String(description.dropFirst(prefix.count))
+            let name: String = kind == .renewer ? group : String(authMount.trimmingPrefix("kms-server-"))
+            self.init(RoleHolder(kind, name: name, group: group))
+            if self.authMount == authMount, OpenBaoSettings.isGroupName(group) { return }
+        }
+        return nil
+    }
+
+    static var groupDescription: String { "Created by kmsctl for the keys of a group of web servers" }
+
+    var authMount: String { "kms-\(holder.kind.rawValue)-\(flatName)" }
+    var authDescription: String { Self.description(of: holder.kind, group: holder.group) }
+    /// The first line of its policies.
+    var marker: String { "# kmsctl wrote this policy for auth/\(authMount), and overwrites it.\n" }
+
+    private var flatName: String { String(holder.name.map { $0 == "/" ? "." : $0 }) }
+
+    private static func description(of kind: RoleHolder.Kind, group: String) -> String {
+        "Created by kmsctl for a \(kind.rawValue) of the group \(group)"
+    }
+
+    func rolePath(_ role: Role) -> String { "auth/\(authMount)/role/\(role.rawValue)" }
+
+    /// The servers convert the name of a policy to lower case.
+    func policyName(_ role: Role) -> String { (role == .setup ? "kms-setup-\(flatName)" : authMount).lowercased() }
+
+    /// A stolen server file gives a setup token that outlives the role, so that token is short-lived.
+    func roleFields(_ role: Role) -> [(name: String, value: String)] {
+        let lifetime: [(name: String, value: String)] =
+            role == .setup ? [("token_ttl", "5m"), ("token_max_ttl", "5m")] : [("token_ttl", "1h")]
+        return [("token_policies", policyName(role)), ("token_no_default_policy", "true"), ("token_type", "service")]
+            + lifetime
+    }
+
+    func policy(_ role: Role) -> String {
+        let keys: String = holder.group + "/keys"
+        var rules: [String] = [Self.rule(keys, "list")]
+        switch role {
+        case .signing:
+            rules += [Self.rule("\(keys)/+", "read"), Self.rule("\(holder.group)/sign/+", "update")]
+        case .setup:
+            rules += [
+                Self.rule("\(keys)/+", "read"),
+                Self.rule("\(holder.group)/wrapping_key", "read"),
+                Self.rule("\(keys)/+/import", "update"),
+                Self.rule("\(keys)/+/set-certificate", "create", "update"),
+                // The chain of this key names the ACME account that the web servers trust.
+                Self.rule("\(keys)/kms-renewer/*", "deny"),
+                Self.rule("sys/capabilities-self", "update"),
+                Self.rule(rolePath(.setup), "delete"),
+            ]
+        case .renewal:
+            // Other parameters would make a key exportable or deletable.
+            rules += [
+                Self.rule("\(keys)/+", "create", "read", "update", parameter: "type"),
+                Self.rule("\(keys)/+/config", "update", parameter: "min_encryption_version"),
+                Self.rule("\(keys)/+/rotate", "update"),
+                Self.rule("\(keys)/+/set-certificate", "create", "update"),
+                Self.rule("\(holder.group)/sign/+", "update"),
+            ]
+        }
+        rules += [
+            Self.rule("auth/token/lookup-self", "read"), Self.rule("auth/token/renew-self", "update"),
+            Self.rule("auth/token/revoke-self", "update"),
+        ]
+        return rules.map { $0 + "\n" }.joined()
+    }
+
+    private static func rule(_ path: String, _ capabilities: String..., parameter: String? = nil) -> String {
+        let list: String = "capabilities = [\(capabilities.map { "\"\($0)\"" }.joined(separator: ", "))]"
+        guard let parameter else { return "path \"\(path)\" { \(list) }" }
+        return "path \"\(path)\" {\n  \(list)\n  allowed_parameters = { \"\(parameter)\" = [] }\n}"
+    }
+
+    func settings(namespace: String?) -> [String: String] {
+        var settings: [String: String] = [
+            "backend": OpenBao.name, "mount": holder.group, "auth": "approle", "auth_mount": authMount,
+        ]
+        settings["namespace"] = namespace
+        return settings
+    }
+}
+
+extension OpenBao {
+    static func accessDocuments(server: String, group: String, _ slot: Configuration.Slot) -> [AccessDocument] {
+        let access: OpenBaoAccess = OpenBaoAccess(RoleHolder(.server, name: server, group: group))
+        var commands: [String] = [
+            "bao secrets enable -path=\(group) transit", "bao auth enable -path=\(access.authMount) approle",
+        ]
+        for role in access.holder.roles {
+            let policy: String = access.policyName(role)
+            let path: String = access.rolePath(role)
+            let fields: String = access.roleFields(role).map { "\($0.name)=\($0.value)" }.joined(separator: " ")
+            let file: String = role == .setup ? "setup-key" : "api-key"
+            commands += [
+                "bao policy write \(policy) \(policy).hcl",
+                "bao write \(path) \(fields)" + (role == .setup ? " secret_id_ttl=24h" : ""),
+                "echo \"$(bao read -field=role_id \(path)/role-id):$(bao write -f -field=secret_id \(path)/secret-id)\" >\(file)",
+            ]
+        }
+        var lines: [String] = access.settings(namespace: slot[OpenBaoSettings.self].namespace)
+            .map { "\($0.key) = \(ConfigurationText.quoted($0.value))" }.sorted()
+        lines.append("endpoints = [\(slot.endpoints.map(ConfigurationText.quoted).joined(separator: ", "))]")
+        if slot.tls.authorities != nil { lines.append("ca_certs_file = \"/etc/kms-pkcs11/ca.pem\"") }
+        lines.append("api_key = \"file:/etc/kms-pkcs11/api-key\"")
+        return policyDocuments(of: access) + [
+            AccessDocument(
+                name: "roles.sh",
+                purpose: "Run it beside the policies. Omit its first bao command if the mount exists.",
+                content: (["umask 077"] + commands).map { $0 + "\n" }.joined()),
+            AccessDocument(
+                name: "kms-pkcs11.conf",
+                purpose:
+                    "Add the other nodes, and put it into /etc/kms-pkcs11 with api-key and the CA."
+                    + " Then run `kmsctl nginx adopt --api-key-file setup-key`.",
+                content: lines.map { $0 + "\n" }.joined()),
+        ]
+    }
+
+    fileprivate static func policyDocuments(of access: OpenBaoAccess) -> [AccessDocument] {
+        access.holder.roles.map { role in
+            AccessDocument(
+                name: access.policyName(role) + ".hcl", purpose: "The policy of the role \(role.rawValue).",
+                content: access.policy(role))
+        }
+    }
+}
+
+extension Configuration.Slot {
+    /// What `kmsctl renewer setup --print` shows; empty if the slot's KMS has no policies that kmsctl writes.
+    package var renewerDocuments: [AccessDocument] {
+        group.map { OpenBao.policyDocuments(of: OpenBaoAccess(RoleHolder(.renewer, name: $0, group: $0))) } ?? []
+    }
+}

@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+internal import KMSBackend
+internal import KMSModel
+internal import KMSSupport
+internal import KMSTransport
+
+/// The requests that change something, and their effect on the following ones.
+extension OpenBaoTransit {
+    /// A write to the secrets engine whose response has no content.
+    func order(
+        _ path: String, _ body: JSONText? = nil, method: HTTPRequest.Method = .post, doing: String, deadline: Deadline
+    ) throws(BackendError) {
+        try write(method, self.path.transit(path), json: body?.finish(), doing: doing, deadline: deadline)
+    }
+
+    /// Sends a request that the leader executes.
+    ///
+    /// - Parameter path: the whole path.
+    @discardableResult
+    func write(
+        _ method: HTTPRequest.Method, _ path: String, json body: consuming [UInt8]? = nil, isRepeatable: Bool = true,
+        doing: String, deadline: Deadline
+    ) throws(BackendError) -> HTTPResponse {
+        var request: HTTPRequest = HTTPRequest(method, path, body: consume body, isRepeatable: isRepeatable)
+        defer { request.wipeBody() }
+        request.wantedHeader = OpenBaoLastWrite.indexHeader
+        do throws(BackendError) {
+            let response: HTTPResponse = try outlastingLag(deadline) { () throws(BackendError) in
+                try session.perform(&request, doing: doing, deadline: deadline)
+            }
+            lastWrite.note(response)
+            return response
+        } catch var error {
+            if error.cause == .accessRule { error.message += "; the path is \(self.path.inPolicy(whole: path))" }
+            throw error
+        }
+    }
+
+    /// Retries for a moment what a node without indexes may refuse only because it lacks the last write.
+    func outlastingLag<Value>(_ deadline: Deadline, _ body: () throws(BackendError) -> Value) throws(BackendError)
+        -> Value
+    {
+        while true {
+            do throws(BackendError) {
+                return try body()
+            } catch {
+                let mayBeLag: Bool = error.kind == .notFound || error.kind == .invalid
+                guard mayBeLag, lastWrite.mayBeUnseen, !deadline.isOver else { throw error }
+                Gate.pause(milliseconds: 50)
+            }
+        }
+    }
+
+    /// Waits until the node has this session's writes, so that the next program sees them there.
+    ///
+    /// A program that logs in needs no such wait, because the login gives it the leader's index.
+    func awaitWrites(deadline: Deadline) {
+        guard hasGivenToken, let headers = lastWrite.awaitingHeaders else { return }
+        var request: HTTPRequest = HTTPRequest(.get, path.ownToken("lookup"))
+        request.headers = headers
+        var response: HTTPResponse? = try? session.perform(&request, doing: "await the node", deadline: deadline)
+        response?.wipeBody()
+    }
+}
