@@ -41,16 +41,18 @@ extension OtherKMS {
                 .notFound, "there is no key \"\(name)\" that matches the certificate",
                 remedy: "This KMS stores a certificate with its key. Check the file and the key's name.")
         }
-        let (old, newest) = (try self.chain(of: key, near: name), try newestCertified(name))
+        let known = try chainsByVersion(name)
+        let old = try known.current() == nil ? nil : known.chain(of: key)
+        let newest = try known.newestCertified()
         guard replacing || old == nil else {
             throw CommandFailure(
                 .refused, "\"\(name)\" already has a certificate", cause: .refusal(.nameTaken), remedy: "Use --replace."
             )
         }
-        let later = try versions(name).drop { $0.kid != key.kid }.dropFirst()
+        let later = known.versions.drop { $0.kid != key.kid }.dropFirst()
         try set(chain.overwriting(old), of: key)
         // A newer version's chain cannot be deleted, so it points to the current one.
-        if replacing, var newest, later.contains(where: { $0.kid == newest.key.kid }) {
+        if try replacing || known.current() == nil, var newest, later.contains(where: { $0.kid == newest.key.kid }) {
             newest.chain.notes.replacedBy = chain.fingerprint
             try set(newest.chain, of: newest.key)
         }
@@ -68,12 +70,7 @@ extension OtherKMS {
     /// Only policies restrict a renewal here.
     package func checkRenewable(key name: String, rotates: Bool) {}
 
-    package func chain(ofKey name: String) throws -> CertificateChain? {
-        let newest = try newestCertified(name)?.chain
-        guard let wanted = newest?.notes.replacedBy else { return newest }
-        // The history matters if a second replacement was interrupted between its two requests.
-        return try newestCertified(name) { $0.history.contains { $0.fingerprint == wanted } }?.chain ?? newest
-    }
+    package func chain(ofKey name: String) throws -> CertificateChain? { try chainsByVersion(name).current() }
 
     package func chains(ofKey name: String) throws -> [CertificateChain] {
         try chains(ofKey: name, maxVersions: FortanixDSM.maxPredecessors + 1)
@@ -84,51 +81,39 @@ extension OtherKMS {
     }
 
     private func chains(ofKey name: String, maxVersions: Int) throws -> [CertificateChain] {
-        // The ID of a certificate is that of its key version, and its place in the chain.
-        let certificates: [String: [Sobject]] = Dictionary(grouping: try objects(near: name)) {
-            $0.keyID.text.split(separator: "/").dropLast().joined(separator: "/")
-        }
-        return try versions(name).reversed().prefix(maxVersions).flatMap {
-            try Self.chain(in: certificates[$0.keyID.text] ?? [])?.history ?? []
+        let known = try chainsByVersion(name)
+        return try known.versions.reversed().prefix(maxVersions).flatMap {
+            try known.chain(of: $0)?.history ?? []
         }
     }
 
-    private func newestCertified(_ name: String, where matches: (CertificateChain) -> Bool = { _ in true }) throws -> (
-        key: Sobject, chain: CertificateChain
-    )? {
-        for key in try versions(name).reversed() {
-            if let chain = try chain(of: key, near: name), matches(chain) { return (key, chain) }
-        }
-        return nil
+    package func deleteChain(ofKey name: String) throws {
+        guard var newest = try chainsByVersion(name).newestCertified() else { return }
+        newest.chain.notes.replacedBy = VersionChains.nothing
+        try set(newest.chain, of: newest.key)
+    }
+
+    package func version(before key: Sobject, named name: String) throws -> Sobject? {
+        try chainsByVersion(name).versions.prefix { $0.kid != key.kid }.last
     }
 
     package func version(ofKey name: String, for chain: CertificateChain) throws -> Sobject? {
-        try versions(name).last(where: chain.isFor) ?? existing(name).flatMap { chain.isFor($0) ? $0 : nil }
+        try chainsByVersion(name).versions.last(where: chain.isFor)
+            ?? existing(name).flatMap { chain.isFor($0) ? $0 : nil }
     }
 
     /// A version without a certificate may serve one that the KMS does not know. It is retired only with a newer one.
     package func retireVersions(ofKey name: String, grace: Int64) throws {
-        let certified = try versions(name).filter { $0.keyOps.contains(.sign) }.compactMap { key in
-            try chain(of: key, near: name).map { (key: key, expiry: $0.expiry) }
+        let known = try chainsByVersion(name)
+        let certified = try known.versions.filter { $0.keyOps.contains(.sign) }.compactMap { key in
+            try known.chain(of: key).map { (key: key, expiry: $0.expiry) }
         }
         let expired = certified.dropLast().prefix { $0.expiry + grace < Timestamp.now.seconds }
         guard let newest = expired.last?.key else { return }
         try administer { try $0.retire(through: newest.keyID, deadline: deadline) }
     }
 
-    /// The versions of a key, the oldest first.
-    private func versions(_ name: String) throws -> [Sobject] {
-        try objects(near: name).filter { $0.isPrivateKey && $0.kid?.hasPrefix(name + "/") == true }
-    }
-
-    private func chain(of key: Sobject, near name: String) throws -> CertificateChain? {
-        try Self.chain(in: objects(near: name).filter { $0.kid?.hasPrefix("\(key.keyID.text)/") == true })
-    }
-
-    private static func chain(in all: [Sobject]) throws -> CertificateChain? {
-        try all.first.map {
-            try CertificateChain(
-                value: $0.value, metadata: $0.customMetadata, candidates: all.compactMap(\.certificate))
-        }
+    func chainsByVersion(_ name: String) throws -> VersionChains {
+        VersionChains(ofKey: name, among: try objects(near: name))
     }
 }

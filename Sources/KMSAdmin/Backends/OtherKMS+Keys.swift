@@ -10,7 +10,7 @@ import KMSSupport
 extension OtherKMS: KeyManager {
     package func request(_ request: SobjectRequest, group: String?) throws -> SobjectRequest {
         let features = [
-            ("--group", group != nil), ("--description", request.description != nil),
+            ("--group", group != nil && group != slot.group), ("--description", request.description != nil),
             (
                 "--id",
                 request.customMetadata?[PKCS11Metadata.id] != nil && backend.administration?.storesAttributes != true
@@ -62,6 +62,12 @@ extension OtherKMS: KeyManager {
 
     package func plans(for change: KeyChange, keys names: [String], allVersions: Bool) throws -> [KeyChangePlan] {
         let keyName = { (text: String) in self.backend.administration?.keyName(ofVersion: text) ?? text }
+        if case .revoke = change, allVersions, certificateName(ofKey: "") != nil {
+            return try names.map { name in
+                let signing = try chainsByVersion(name).versions.filter { $0.keyOps.contains(.sign) }
+                return KeyChangePlan(targets: signing.map { KeyTarget(id: $0.keyID.text, name: $0.keyID.text) })
+            }
+        }
         var selected: Set<String> = []
         let keys = try names.map { allVersions ? keyName($0) : $0 }.map { KeyTarget(id: try wholeKey($0), name: $0) }
             .filter { selected.insert($0.id).inserted }
@@ -90,6 +96,8 @@ extension OtherKMS: KeyManager {
         case .disable, .enable:
             try administer { try $0.setEnabled(change == .enable, wholeKey: key.id, deadline: deadline) }
         case .delete: try administer { try $0.delete(wholeKey: key.id, deadline: deadline) }
+        case .revoke where backend.administration?.keyName(ofVersion: key.id) != nil:
+            try administer { try $0.retire(through: KeyID(key.id), deadline: deadline) }
         case .revoke, .scheduleDeletion, .restore:
             throw CommandFailure(.refused, "this KMS does not support the change", remedy: "Use `kmsctl key disable`.")
         }

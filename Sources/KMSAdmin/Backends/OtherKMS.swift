@@ -10,9 +10,11 @@ import KMSTransport
 /// The KMS of the module's configuration, when that speaks another API than Fortanix's: then kmsctl sees what programs
 /// see.
 package final class OtherKMS {
-    package let slot: Configuration.Slot
+    package private(set) var slot: Configuration.Slot
+    package private(set) var backend: any Backend
+    /// Whether it may create roles for other machines.
+    let isAdministrator: Bool
     private let isOnlyToken: Bool
-    private let connection: Connection
     private let seconds: Int
     package var isShared: Bool = false
     /// The last answer for a label. A key and its certificate must be of one moment: a rotation changes their names.
@@ -22,23 +24,32 @@ package final class OtherKMS {
         slot = target.slot
         isOnlyToken = target.configuredSlotCount == 1
         seconds = options.timeout
+        isAdministrator = target.isAdministrator
         do {
-            connection = try Connection(slot)
-            try connection.backend.authenticate(try target.credential.appSecret(), deadline: deadline)
+            backend = try Connection(slot).backend
+            try backend.authenticate(try target.credential.appSecret(), deadline: deadline)
         } catch let error as TransportError {
             throw CommandFailure(.input, error.message)
         } catch let error as BackendError {
             throw CommandFailure(error, target.slot, remedy: \.wrongCredential)
         }
+        // A token needs no login, which would have made this session see all earlier changes.
+        if isAdministrator { _ = backend.roleAdministration?.nodes(deadline: deadline.limited(toMilliseconds: 2_000)) }
+        if target.needsGroup { try selectOnlyGroup() }
     }
 
-    package var backend: any Backend { connection.backend }
+    /// Continues with the keys of another group.
+    func select(group name: String) throws {
+        do { try slot.select(group: name) } catch { throw CommandFailure(.input, error.description) }
+        backend = backend.roleAdministration?.inGroup(name) ?? backend
+        last = nil
+    }
 
     package var deadline: Deadline { Deadline(milliseconds: seconds * 1_000) }
 
-    private var slotKeys: SlotKeys { SlotKeys(connection.backend, of: slot) { Output.note($0) } }
+    private var slotKeys: SlotKeys { SlotKeys(backend, of: slot) { Output.note($0) } }
 
-    package func close() { connection.backend.signOut(deadline: Deadline(milliseconds: 1_000)) }
+    package func close() { backend.signOut(deadline: Deadline(milliseconds: 1_000)) }
 
     package var hasVersionIDs: Bool { backend.capabilities.contains(.versionIDs) }
     package var hasFixedAlgorithms: Bool { backend.capabilities.contains(.fixedAlgorithms) }
@@ -82,7 +93,7 @@ package final class OtherKMS {
     /// A key that has `name` only at the KMS, such as `alias/www`. The error says why a key is not listed.
     private func unlisted(_ name: String) throws -> [KeyDescription] {
         do {
-            return try connection.backend.keys(named: name, deadline: deadline)
+            return try backend.keys(named: name, deadline: deadline)
         } catch {
             throw CommandFailure(error, slot, remedy: slot.keys.isEmpty ? \.unseenKey : \.namedKey)
         }
@@ -95,7 +106,7 @@ package final class OtherKMS {
 
     package func export(_ descriptor: SobjectDescriptor) throws -> Secret {
         do {
-            return try connection.backend.export(KeyID(descriptor.kid ?? ""), deadline: deadline)
+            return try backend.export(KeyID(descriptor.kid ?? ""), deadline: deadline)
         } catch {
             throw CommandFailure(error, slot, remedy: \.export)
         }

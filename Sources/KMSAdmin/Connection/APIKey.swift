@@ -12,17 +12,21 @@ package enum APIKey {
     ///     pipe, and `-` for standard input.
     ///   - slot: whose credential it is; another KMS than Fortanix's has credentials of another form.
     package static func file(_ path: String, for slot: Configuration.Slot = Configuration.Slot()) throws -> Secret {
+        let key = try credential(inFile: path)
+        return slot.hasFortanixAPI ? try checked(key, origin: path) : key
+    }
+
+    /// The credential of any kind of KMS, from a file that kmsctl has written.
+    package static func credential(inFile path: String) throws -> Secret {
         var status = stat()
         let isFile = path != "-" && stat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFREG
         // The module has absolute paths only, and takes two slashes at the beginning for a host.
         let absolute = "/" + Target.absolute(path).drop { $0 == "/" }
         do {
-            let key =
-                isFile
+            return isFile
                 ? try CredentialSource.resolve("file:" + absolute, environment: Environment.value)
                 : try CredentialSource.credential(
                     in: try SecretInput.content(path, what: "the API key"), of: path, environment: Environment.value)
-            return slot.hasFortanixAPI ? try checked(key, origin: path) : key
         } catch let error as CredentialError {
             throw CommandFailure(
                 .input, error.description,

@@ -24,7 +24,7 @@ package struct Target {
     }
 
     /// Every connection setting, in the form that the module uses.
-    package let slot: Configuration.Slot
+    package private(set) var slot: Configuration.Slot
     /// The first of the slot's endpoints.
     package let endpoint: EndpointURL
     package let credential: Credential
@@ -35,6 +35,24 @@ package struct Target {
     /// The slots in which a PKCS#11 program finds this KMS. There is at least one.
     let tokens: [Configuration.Slot]
     package let configuredSlotCount: Int
+    /// Whether the slot comes from an administrator's variables, and not from the module's configuration.
+    package var isAdministrator: Bool = false
+    /// Whether nothing names the slot's group, so that the KMS must be asked for it.
+    var needsGroup: Bool = false
+
+    /// This target for the keys of one group. It is unchanged if the credential decides which keys it sees.
+    package func inGroup(_ name: String) throws -> Target {
+        var target: Target = self
+        do { try target.slot.select(group: name) } catch { throw CommandFailure(.input, error.description) }
+        target.needsGroup = false
+        return target
+    }
+
+    /// Whether only this machine reaches the address.
+    package static func isLoopback(_ address: String) -> Bool {
+        let host: String? = try? EndpointURL(address, allowsLoopbackHTTP: true).host
+        return ["localhost", "127.0.0.1", "::1", "[::1]"].contains(host)
+    }
 
     /// A command stays with one node, because a session may exist only there.
     package func transport() throws -> CurlTransport {

@@ -14,6 +14,10 @@ package struct TargetResolver {
         case administration
         /// The command works with every backend.
         case keys
+        /// The command manages sites or a renewer, with every backend. It may name their group.
+        case fleet(group: String?)
+        /// The command manages web servers, in whichever group.
+        case servers
         /// The user logs in, and needs no credential yet.
         case login
         /// The command acts as this user, whatever else is set.
@@ -28,13 +32,20 @@ package struct TargetResolver {
 
     private let options: ConnectionOptions
     private let purpose: Purpose
+    /// The configured slots, and then the administrator's.
     private let slots: [Configuration.Slot]
+    private let configuredSlotCount: Int
+    /// Why the administrator's variables describe no slot.
+    private var variablesFailure: CommandFailure?
     /// The position of the slot of --slot.
     private let named: Int?
     /// The last login, if it can be read.
     private let session: Result<UserSession?, CommandFailure>
     /// The value of KMSCTL_ENDPOINT, if doctor has ignored it.
     package private(set) var ignoredEndpoint: String?
+
+    /// It selects the Transit mount for an administrator's commands.
+    static var groupVariable: String { "KMSCTL_GROUP" }
 
     package init(_ options: ConnectionOptions, for purpose: Purpose) throws {
         self.options = options
@@ -45,6 +56,7 @@ package struct TargetResolver {
             case .session(let session): .success(session)
             default: Result { () throws(CommandFailure) in try UserSession.load() }
             }
+        var slots: [Configuration.Slot]
         do {
             let configuration = try Self.load(.nothing)
             slots = configuration.slots
@@ -59,7 +71,43 @@ package struct TargetResolver {
             slot.proxy = ProxySettings.fromEnvironment()
             slots = [slot]
         }
-        named = try options.slotIndex(in: slots)
+        configuredSlotCount = slots.count
+        do {
+            if purpose.acceptsAdministrator, var own = try Self.loadAdministrator(.nothing) {
+                if slots.contains(where: { $0.label == own.label }) { own.label = "administrator" }
+                slots.append(own)
+            }
+        } catch {
+            // A command for another KMS must not fail because of these variables.
+            variablesFailure = CommandFailure(.input, error.description)
+        }
+        self.slots = slots
+        do {
+            named =
+                try options.slotIndex(in: slots)
+                ?? Self.administrator(among: slots, configuredSlotCount, purpose, options, session)
+        } catch {
+            throw variablesFailure ?? error
+        }
+    }
+
+    private static func loadAdministrator(_ secrets: Configuration.Secrets) throws(ConfigurationError)
+        -> Configuration.Slot?
+    {
+        try .ofAdministrator(reading: secrets, in: try? ToolContext.get(), environment: Environment.value)
+    }
+
+    /// The position of the administrator's slot, if nothing else names a KMS, or only a web server's role.
+    private static func administrator(
+        among slots: [Configuration.Slot], _ configured: Int, _ purpose: Purpose, _ options: ConnectionOptions,
+        _ session: Result<UserSession?, CommandFailure>
+    ) -> Int? {
+        guard slots.count > configured, options.endpoint ?? options.endpointVariable == nil else { return nil }
+        let first: Configuration.Slot = slots[0]
+        if first.hasFortanixAPI, first.endpoints.isEmpty { return (try? session.get()) == nil ? configured : nil }
+        if case .keys = purpose { return nil }
+        let hasToken: Bool = first.logsInAsRole && (try? loadAdministrator(.everything))?.apiKey != nil
+        return hasToken && options.apiKeyFile == nil ? configured : nil
     }
 
     private static func load(_ secrets: Configuration.Secrets) throws(ConfigurationError) -> Configuration {
@@ -98,10 +146,16 @@ package struct TargetResolver {
         let tokens = slots.filter { $0.endpoints.contains(where: slot.endpoints.contains) }
         let own = slots[choice.index]
         let endpoint = try Self.url(slot.endpoints.first ?? "", allowsLoopbackHTTP: slot.allowsLoopbackHTTP)
-        return Target(
+        var target = Target(
             slot: slot, endpoint: endpoint, credential: credential, caFile: caFile,
             primaryEndpoint: address == nil ? own.endpoints.first : nil,
-            tokens: [own] + tokens.filter { $0.label != own.label }, configuredSlotCount: slots.count)
+            tokens: [own] + tokens.filter { $0.label != own.label }, configuredSlotCount: configuredSlotCount)
+        target.isAdministrator = choice.index >= configuredSlotCount
+        if case .fleet(let group?) = purpose { return try target.inGroup(group) }
+        guard target.isAdministrator else { return target }
+        if let group = Environment.value(Self.groupVariable) { return try target.inGroup(group) }
+        if case .servers = purpose {} else { target.needsGroup = true }
+        return target
     }
 
     private var isDiagnosis: Bool { if case .diagnosis = purpose { true } else { false } }
@@ -124,12 +178,14 @@ package struct TargetResolver {
         if let address = options.endpointVariable { return try Self.url(address).text }
         guard named == nil, slots[0].endpoints.isEmpty else { return nil }
         guard UserSession.isAccessible, let last = try session.get() else {
+            if let variablesFailure { throw variablesFailure }
             throw CommandFailure(
                 .input, "no KMS endpoint is configured",
                 remedy: "Specify --endpoint https://host:port or set KMSCTL_ENDPOINT."
                     + (isModule
                         ? " On a web server, run `kmsctl nginx adopt` with its server file."
-                        : " `kmsctl login` remembers it for later commands."))
+                        : " `kmsctl login` remembers it for later commands.")
+                    + (purpose.acceptsAdministrator ? " For OpenBao or Vault, set BAO_ADDR or VAULT_ADDR." : ""))
         }
         return try Self.url(last.endpoint).text
     }
@@ -159,7 +215,7 @@ package struct TargetResolver {
                 remedy: "To add one, \(slot.endpointRemedy).")
         }
         switch purpose {
-        case .keys, .diagnosis, .module: return
+        case .keys, .fleet, .servers, .diagnosis, .module: return
         case .administration, .login, .session, .apiKey: if slot.hasFortanixAPI { return }
         }
         throw CommandFailure(
@@ -167,8 +223,8 @@ package struct TargetResolver {
             "this command requires Fortanix DSM or kmsd, but the configured backend is \"\(slot.backend)\"",
             remedy:
                 "Use that KMS's own tool, or select a Fortanix DSM or kmsd with --slot or --endpoint. Other"
-                + " backends support doctor, config check, cert, agent deploy, agent keyval, and key"
-                + " (without revoke and --group, and only as the destination of copy).")
+                + " backends support doctor, config check, nginx, server, site, renewer, cert, agent deploy,"
+                + " agent keyval, and key (without revoke and --group, and only as the destination of copy).")
     }
 
     // MARK: Trust
@@ -226,7 +282,7 @@ package struct TargetResolver {
         case .login: return .missing(.notLoggedIn("you are not logged in"))
         case .session: return try login.map { .user($0) } ?? .missing(noCredential(for: choice))
         case .apiKey(let key): return .app(key)
-        case .administration, .keys, .diagnosis, .module: break
+        case .administration, .keys, .fleet, .servers, .diagnosis, .module: break
         }
         if let path = options.apiKeyFile { return .app(try APIKey.file(path, for: choice.slot)) }
         guard choice.slot.hasFortanixAPI else { return nil }
@@ -253,13 +309,20 @@ package struct TargetResolver {
         _ secrets: Configuration.Secrets, _ choice: SlotChoice
     ) throws(CommandFailure) -> Configuration.Slot {
         let current: [Configuration.Slot]
-        do {
-            current = try Self.load(secrets).slots
+        do throws(ConfigurationError) {
+            if choice.index < configuredSlotCount {
+                current = try Self.load(secrets).slots
+            } else {
+                let own = try Self.loadAdministrator(
+                    secrets == .all(ofSlot: choice.index) ? .everything : .clientCertificate(ofSlot: 0))
+                current = slots.dropLast() + [own].compactMap(\.self)
+            }
         } catch {
             let remedy: String =
                 "Restore the credential. For adopted sites, run `kmsctl nginx adopt FILE` with a new file from"
                 + " `kmsctl server add`."
-            let mayBeAdopted: Bool = (isModule || isDiagnosis) && choice.slot.hasFortanixAPI
+            let mayBeAdopted: Bool =
+                (isModule || isDiagnosis) && (choice.slot.hasFortanixAPI || choice.slot.logsInAsRole)
             throw CommandFailure(.input, error.description, remedy: mayBeAdopted ? remedy : nil)
         }
         // The file is read a second time, and must still pair these secrets with these endpoints.
@@ -285,6 +348,16 @@ package struct TargetResolver {
         }
         let noun = isDiagnosis ? "API key" : "credential"
         return CommandFailure(.unauthenticated, "no \(noun) is configured", remedy: choice.slot.remedies.noCredential)
+    }
+}
+
+extension TargetResolver.Purpose {
+    /// Whether the command can use the cluster that BAO_ADDR or VAULT_ADDR names.
+    fileprivate var acceptsAdministrator: Bool {
+        switch self {
+        case .keys, .fleet, .servers: true
+        case .administration, .login, .session, .apiKey, .diagnosis, .module: false
+        }
     }
 }
 

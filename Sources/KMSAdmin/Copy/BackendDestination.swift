@@ -13,15 +13,21 @@ package final class BackendDestination: CopyDestination {
     /// The keys by label. One listing replaces a search per key, which AWS KMS would answer with a listing each.
     private var keys: [String: Sobject] = [:]
 
-    package init(_ target: Target, _ options: ConnectionOptions, group: String?) throws {
-        guard group == nil else {
+    /// - Parameter isDryRun: whether a missing group stays missing.
+    package init(_ target: Target, _ options: ConnectionOptions, group: String?, isDryRun: Bool) throws {
+        guard group == nil || target.slot.group != nil else {
             throw CommandFailure(.input, "the destination has no groups", remedy: "Omit --to-group.")
         }
         guard target.slot.keys.isEmpty else {
             throw CommandFailure(
                 .input, "the keys setting hides what the destination already has", remedy: "Use a slot without it.")
         }
-        other = try OtherKMS(target, options)
+        other = try OtherKMS(group.map(target.inGroup) ?? target, options)
+        if target.isAdministrator, try other.selectedGroup() == nil {
+            Output.note("the Transit mount \(other.slot.group ?? "") \(isDryRun ? "would be" : "is") created")
+            guard !isDryRun else { return }
+            try other.createSelectedGroup()
+        }
         for key in try other.objects() where key.objType != .certificate {
             let view = other.view(key)
             keys[view.label ?? view.name ?? ""] = key

@@ -313,7 +313,7 @@ package final class KeyTransfer {
     private func decision(_ new: CertificateChain, of object: Sobject, over old: CertificateChain) throws -> ChainCopy {
         try ChainCopy(new, over: old) {
             let name: String = object.name ?? ""
-            let key: String = String(name.dropLast("-cert".count))
+            let key: String = String(name.dropLast(source.certificateName(ofKey: "")?.count ?? 0))
             return source.certificateName(ofKey: key) == name ? try source.chains(ofKey: key) : []
         }
     }

@@ -19,6 +19,7 @@ package struct GroupContents {
         let objects = try objects ?? kms.inventory()
         renewers = try kms.renewers(among: objects)
         let certificates = Dictionary(objects.filter { $0.objType == .certificate }.map { ($0.name, $0) }) { a, _ in a }
+        let versions: [String: VersionChains] = kms.hasPagedInventory ? [:] : VersionChains.all(among: objects)
         var seen: Set<String> = []
         for key in objects.filter(\.isPrivateKey) {
             guard let name = key.name, name != RenewerRecord.transitKey,
@@ -32,7 +33,8 @@ package struct GroupContents {
                 let listed =
                     try known[name]
                     ?? object?.value.map { try CertificateChain(value: $0, metadata: object?.customMetadata) }
-                guard let chain = try listed ?? kms.chain(ofKey: name) else { continue }
+                guard let chain = try listed ?? (versions[name].map { try $0.current() } ?? kms.chain(ofKey: name))
+                else { continue }
                 sites.append(
                     StoredSite(key: name, groupID: key.groupID, chain: chain, storedAt: object?.createdAt?.seconds))
             } catch let failure as CommandFailure where !failure.endsRun {

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
+import KMSClient
 import KMSFleet
 import KMSSupport
 
@@ -23,8 +24,13 @@ package protocol RenewerEntry {
 
     /// Creates the identity if it is missing, and returns its credential.
     ///
-    /// - Parameter replacing: whether an earlier credential must end.
-    mutating func credential(replacing: Bool) throws -> Secret?
+    /// - Parameters:
+    ///   - replacing: whether an earlier credential must end.
+    ///   - saved: the one that this machine has, for a KMS that shows a credential only once.
+    mutating func credential(replacing: Bool, saved: Secret?) throws -> Secret?
+
+    /// How that credential reaches the KMS.
+    func connection() throws -> SavedConnection
 
     /// Returns whether the stored record was another one.
     func publish(_ new: RenewerRecord) throws -> Bool

@@ -72,6 +72,7 @@ struct RenewerRegistration: RenewerEntry {
     var record: RenewerRecord? { RenewerRecord(text: object?.customMetadata?[RenewerRecord.field]) }
 
     func checkIdentity() throws {
+        try client.checkAPIKeysAreReadable(in: group)
         guard let app else { return }
         guard app.enabled else {
             throw CommandFailure(
@@ -88,13 +89,15 @@ struct RenewerRegistration: RenewerEntry {
     }
 
     /// Deleting the earlier app ends its API key, its sessions and its reports.
-    mutating func credential(replacing: Bool) throws -> Secret? {
+    mutating func credential(replacing: Bool, saved: Secret?) throws -> Secret? {
         if replacing || app == nil {
             try deleteApp()
             app = try client.createApp(name, type: ServerAppType.renewer, grant: [group.groupID: Self.permissions])
         }
         return try app.map(client.apiKey)
     }
+
+    func connection() -> SavedConnection { SavedConnection(client.target.slot) }
 
     func publish(_ new: RenewerRecord) throws -> Bool {
         guard new != record || object?.enabled != true else { return false }

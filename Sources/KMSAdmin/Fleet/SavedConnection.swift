@@ -4,35 +4,60 @@ import KMSClient
 import KMSSupport
 import KMSTransport
 
-/// How a command reached the KMS, for a timer that has neither its options nor its login.
+/// How to reach a KMS, for a machine or a timer that has neither this command's options nor its login.
 package struct SavedConnection: Codable, Equatable {
-    /// Only the first endpoint, because a change on a standby would be lost.
-    package let endpoint: String
-    private let authorities: String?
-    private let addsSystemAuthorities: Bool
-    private let pins: [String]
-    private let serverName: String?
+    package var endpoints: [String]
+    /// The CA certificates as PEM; nil for the system's trust store.
+    package var authorities: String?
+    var addsSystemAuthorities: Bool = false
+    var pins: [String] = []
+    var serverName: String?
+    /// Values of `Configuration.Slot.backendSettingNames`. kmsd and DSM need none.
+    var backendSettings: [String: String] = [:]
 
-    package init(_ target: Target) {
-        let tls: TLSOptions = target.slot.tls
-        endpoint = target.endpoint.text
-        authorities = tls.authorities.map { String(decoding: $0, as: UTF8.self) }
-        addsSystemAuthorities = tls.addsSystemAuthorities
-        pins = tls.pins
-        serverName = tls.serverName
+    init(endpoints: [String]) { self.endpoints = endpoints }
+
+    package init(_ slot: Configuration.Slot) {
+        endpoints = slot.endpoints
+        authorities = slot.tls.authorities.map { String(decoding: $0, as: UTF8.self) }
+        addsSystemAuthorities = slot.tls.addsSystemAuthorities
+        pins = slot.tls.pins
+        serverName = slot.tls.serverName
     }
 
-    /// - Parameter variables: the environment that selects the proxy.
-    package func target(key: Secret, variables: [String: String]) throws -> Target {
-        var slot: Configuration.Slot = Configuration.Slot()
-        slot.endpoints = [endpoint]
-        slot.proxy = ProxySettings.fromEnvironment { variables[$0] }
+    /// Whether each endpoint accepts changes. Those at a standby of kmsd would be lost.
+    package var isCluster: Bool { !backendSettings.isEmpty }
+
+    package func sharesEndpoint(with others: [String]) -> Bool { endpoints.contains(where: others.contains) }
+
+    /// The slot with these settings, and without a credential.
+    package func slot() throws -> Configuration.Slot {
+        var slot: Configuration.Slot
+        do {
+            slot = try Configuration.Slot(backendSettings: backendSettings)
+        } catch {
+            throw CommandFailure(.input, error.description)
+        }
+        slot.endpoints = endpoints
         slot.tls.authorities = authorities.map { Array($0.utf8) }
         slot.tls.addsSystemAuthorities = addsSystemAuthorities
         slot.tls.pins = pins
         slot.tls.serverName = serverName
+        return slot
+    }
+
+    /// The address in its normal form; nil if this KMS cannot have it.
+    package func endpoint(_ address: String) -> String? {
+        try? EndpointURL(address, allowsLoopbackHTTP: slot().allowsLoopbackHTTP).text
+    }
+
+    package func target(key: Secret, proxy: ProxySettings, label: String? = nil) throws -> Target {
+        var slot: Configuration.Slot = try slot()
+        slot.label = label ?? slot.label
+        slot.proxy = proxy
+        if !isCluster { slot.endpoints = Array(endpoints.prefix(1)) }
         return Target(
-            slot: slot, endpoint: try EndpointURL(endpoint), credential: .app(key), caFile: nil, primaryEndpoint: nil,
-            tokens: [slot], configuredSlotCount: 1)
+            slot: slot, endpoint: try EndpointURL(endpoints.first ?? "", allowsLoopbackHTTP: slot.allowsLoopbackHTTP),
+            credential: .app(key), caFile: nil, primaryEndpoint: nil, tokens: [slot], configuredSlotCount: 1)
     }
 }

@@ -3,6 +3,7 @@ import CommandSupport
 import FortanixAPI
 import KMSBackend
 import KMSChains
+import KMSClient
 import KMSFleet
 import KMSModel
 import KMSSupport
@@ -11,19 +12,24 @@ import KMSSupport
 ///
 /// The key is addressed directly, because the setting `keys` and a policy that forbids listing would hide it.
 struct TransitRenewer: RenewerEntry {
-    /// It names only the renewer's folder, because a mount has one renewer.
     let groupName: String
     private(set) var record: RenewerRecord?
     private let kms: OtherKMS
     private let key: Sobject?
     /// Whether a key with a real certificate has that name.
     private var isForeign: Bool = false
+    private var hasRole: Bool = false
 
     private static var keyName: String { RenewerRecord.transitKey }
 
     var groupID: String? { nil }
-    var identity: String? { nil }
-    var exists: Bool { record != nil }
+    var identity: String? { holder.map { RenewerRecord.name(ofGroup: $0.group) } }
+    var exists: Bool { record != nil || hasRole }
+
+    /// Only an administrator creates a role for it. Otherwise it uses the module's credential, as in a pod.
+    private var holder: RoleHolder? {
+        kms.isAdministrator ? RoleHolder(.renewer, name: groupName, group: groupName) : nil
+    }
 
     init(group: String, _ kms: OtherKMS) throws {
         groupName = group
@@ -41,9 +47,35 @@ struct TransitRenewer: RenewerEntry {
         record = RenewerRecord(text: chain.notes.renewer)
     }
 
-    func checkIdentity() {}
+    /// The entry for a command that changes it.
+    fileprivate static func withRole(group: String, _ kms: OtherKMS) throws -> TransitRenewer {
+        var entry: TransitRenewer = try TransitRenewer(group: group, kms)
+        if let holder = entry.holder {
+            entry.hasRole = try kms.withRoles { try $0.holders(deadline: kms.deadline) }.contains(holder)
+        }
+        return entry
+    }
 
-    func credential(replacing: Bool) -> Secret? { nil }
+    func checkIdentity() throws {
+        if let holder { try kms.withRoles { try $0.checkNames(of: holder, deadline: kms.deadline) } }
+    }
+
+    func credential(replacing: Bool, saved: Secret?) throws -> Secret? {
+        guard let holder else { return nil }
+        return try kms.withRoles { roles in
+            var kept: Secret?
+            if hasRole, !replacing, let saved,
+                try roles.accepts(saved, as: .renewal, of: holder, deadline: kms.deadline)
+            {
+                kept = saved
+            }
+            if hasRole, kept == nil { try roles.delete(holder, deadline: kms.deadline) }
+            try roles.create(holder, deadline: kms.deadline)
+            return try kept ?? roles.issue(.renewal, of: holder, seconds: nil, deadline: kms.deadline)
+        }
+    }
+
+    func connection() throws -> SavedConnection { try holder.map(kms.connection) ?? SavedConnection(kms.slot) }
 
     func publish(_ new: RenewerRecord) throws -> Bool {
         guard new != record else { return false }
@@ -52,7 +84,10 @@ struct TransitRenewer: RenewerEntry {
     }
 
     /// The key stays, so that the renewer's policy needs no permission to delete.
-    func remove() throws { if exists { try store(nil) } }
+    func remove() throws {
+        if hasRole, let holder { try kms.withRoles { try $0.delete(holder, deadline: kms.deadline) } }
+        if record != nil { try store(nil) }
+    }
 
     private func store(_ text: String?) throws {
         guard !isForeign else {
@@ -80,9 +115,16 @@ struct TransitRenewer: RenewerEntry {
 extension OtherKMS {
     private var canHoldRenewer: Bool { certificateName(ofKey: RenewerRecord.transitKey) != nil }
 
-    package func newRenewerEntry(ofGroup name: String) throws -> any RenewerEntry {
+    package func renewerEntry(ofGroup name: String) throws -> (any RenewerEntry)? {
         guard canHoldRenewer else { throw Self.lackOfCertificates }
-        return try TransitRenewer(group: name, self)
+        if isAdministrator, try selectedGroup() == nil { return nil }
+        return try TransitRenewer.withRole(group: name, self)
+    }
+
+    package func newRenewerEntry(ofGroup name: String) throws -> any RenewerEntry {
+        try withRoles { try $0.checkNames(of: RoleHolder(.renewer, name: name, group: name), deadline: deadline) }
+        try createSelectedGroup()
+        return try TransitRenewer.withRole(group: name, self)
     }
 
     package func soleRenewer() throws -> RenewerRecord? {

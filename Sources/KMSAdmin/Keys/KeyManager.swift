@@ -11,7 +11,7 @@ import KMSSupport
 package typealias Connect = () throws -> any KeyManager
 
 /// A KMS of any kind. Its functions throw `CommandFailure`.
-package protocol KeyManager: AnyObject, RenewerDirectory {
+package protocol KeyManager: AnyObject, RenewerDirectory, ServerDirectory {
     /// - Throws: `CommandFailure` with the code `notFound` when there is none of this name.
     func key(_ name: String) throws -> Sobject
 
@@ -60,6 +60,9 @@ package protocol KeyManager: AnyObject, RenewerDirectory {
     /// Finds what a change would affect and leave out. It changes nothing, so a mistyped name does no harm.
     func plans(for change: KeyChange, keys names: [String], allVersions: Bool) throws -> [KeyChangePlan]
 
+    /// Whether `KeyChange.scheduleDeletion` works.
+    func canScheduleDeletion() throws -> Bool
+
     /// What the operator should know before deleting the key.
     func deletionNotice(of key: KeyTarget) throws -> String?
 
@@ -91,6 +94,9 @@ package protocol KeyManager: AnyObject, RenewerDirectory {
 
     /// The version of a key that the chain certifies.
     func version(ofKey name: String, for chain: CertificateChain) throws -> Sobject?
+
+    /// The version that this one has replaced.
+    func version(before key: Sobject, named name: String) throws -> Sobject?
 
     /// Stops replaced versions from signing once their certificates have been expired for `grace` seconds.
     func retireVersions(ofKey name: String, grace: Int64) throws
@@ -154,6 +160,12 @@ extension KeyManager {
             .compactMap { try? CertificateChain(value: $0.value, metadata: $0.customMetadata) }
         // Some versions of DSM list no values.
         return try chains(ofKey: name) + listed
+    }
+
+    package func canScheduleDeletion() throws -> Bool { false }
+
+    package func version(before key: Sobject, named name: String) throws -> Sobject? {
+        try existing(key.links?.replaced)
     }
 
     /// Runs `body`, and then ends the session.

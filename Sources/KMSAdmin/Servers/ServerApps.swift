@@ -1,15 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import FortanixAPI
+import KMSClient
 import KMSModel
 import KMSSupport
 import KMSTransport
 
 /// A web server in kmsd or DSM: an app that can only sign, and until the setup one that can only import.
-package struct ServerApps {
+package struct ServerApps: ServerEntry {
     package let name: String
-    package private(set) var signing: App?
-    package private(set) var setup: App?
+    private var signing: App?
+    private var setup: App?
     private let client: AdminClient
     /// Every app of the account, by name.
     private let apps: [String: App]
@@ -24,10 +25,9 @@ package struct ServerApps {
         setup = apps[Self.setupName(of: name)].flatMap { $0.appType == ServerAppType.setup ? $0 : nil }
     }
 
-    package init(_ name: String, _ client: AdminClient) throws { self.init(name, among: try Self.apps(client), client) }
+    init(_ name: String, _ client: AdminClient) throws { self.init(name, among: try Self.apps(client), client) }
 
-    /// - Parameter others: the names of further apps, such as those that have reported.
-    package static func all(_ client: AdminClient, including others: Set<String> = []) throws -> [ServerApps] {
+    fileprivate static func all(_ client: AdminClient, including others: Set<String>) throws -> [ServerApps] {
         let apps = try apps(client)
         return apps.keys.sorted().map { ServerApps($0, among: apps, client) }.filter {
             $0.exists || others.contains($0.name)
@@ -40,9 +40,18 @@ package struct ServerApps {
         }
     }
 
-    package var exists: Bool { signing?.appType == ServerAppType.signing || setup != nil }
+    private var exists: Bool { signing?.appType == ServerAppType.signing || setup != nil }
 
-    /// When the server file stops allowing imports; nil if it allows none.
+    package var id: String? { exists ? (signing ?? setup)?.appID : nil }
+    package var hasCredential: Bool { signing != nil }
+    package var isRenewer: Bool { signing?.appType == ServerAppType.renewer }
+    package var isEnabled: Bool { signing?.enabled == true }
+    package var lastUse: String? { signing?.lastusedAt?.asLastUse }
+
+    package var groups: [(id: String, name: String?)] {
+        signing?.groups.ids.map { ($0, client.names.name(of: $0, in: .groups, client)) } ?? []
+    }
+
     package func importExpiry() throws -> Timestamp? {
         guard let setup, setup.enabled else { return nil }
         return try client.credential(of: setup).previousCredential.flatMap {
@@ -61,9 +70,6 @@ package struct ServerApps {
         return setup.name
     }
 
-    /// Finds or creates the server's group. It refuses to give the server anything that the operator did not choose.
-    ///
-    /// - Parameter reusesApp: whether an app that `server add` did not create may become this server.
     package func group(named chosen: String?, reusesApp: Bool) throws -> ServerGroup {
         if let signing { return try describe(try group(of: signing, chosen: chosen, reusesApp: reusesApp)) }
         let found: GroupResponse
@@ -73,20 +79,16 @@ package struct ServerApps {
             let body: [String: String] = ["name": chosen ?? name, "description": Self.groupDescription]
             let created: GroupResponse = try client.send(
                 .post, "/sys/v1/groups", body: body, doing: "creating the server's group", as: GroupResponse.self)
-            return try ServerGroup(created, isNew: true, servers: [], client)
+            return try ServerGroup(
+                id: created.groupID, name: created.name, isNew: true, servers: [], objects: [], client)
         }
         let group: ServerGroup = try describe(found)
-        guard chosen == nil, found.description != Self.groupDescription || !group.isUnused else { return group }
-        let keys: String = group.keys.isEmpty ? "" : ": \(Output.firstFew(group.keys))"
-        let servers: String = group.servers.isEmpty ? "" : "; its servers: \(Output.firstFew(group.servers))"
-        throw CommandFailure(
-            .refused, "the group \"\(name)\" exists, and the server could sign with all of its keys\(keys)\(servers)",
-            remedy: "Choose another name, or add --group \(name.shellWord).")
+        if chosen == nil { try group.requireUnused(isOwn: found.description == Self.groupDescription) }
+        return group
     }
 
-    /// Creates the missing apps. An earlier file of this server can no longer import.
     package mutating func issueFile(in group: ServerGroup, seconds: Int64) throws -> ServerFile {
-        let groupID: String = group.id
+        let groupID: String = group.id ?? ""
         if let signing, signing.appType != ServerAppType.signing {
             try client.send(
                 .patch, client.path(of: signing), body: ["app_type": ServerAppType.signing],
@@ -98,7 +100,8 @@ package struct ServerApps {
             Self.setupName(of: name), type: ServerAppType.setup, grant: [groupID: ["CREATE_SOBJECTS"]])
         (signing, setup) = (app, importer)
         let file = try ServerFile(
-            name: name, slot: client.target.slot, apiKey: client.apiKey(of: app), setupKey: client.apiKey(of: importer))
+            name: name, connection: SavedConnection(client.target.slot), apiKey: client.apiKey(of: app),
+            setupKey: client.apiKey(of: importer))
         // Only a replaced API key can have an expiry. Its successor is never read.
         try client.send(
             .post, client.path(of: importer) + "/reset_secret", body: ["credential_migration_period": seconds],
@@ -106,9 +109,6 @@ package struct ServerApps {
         return file
     }
 
-    /// Deletes both apps, and the server's group if nothing else is in it.
-    ///
-    /// - Returns: the names of the keys that stay.
     package func remove() throws -> [String] {
         for case let app? in [setup, signing] { try client.delete(app) }
         guard let id = (signing ?? setup)?.defaultGroup else { return [] }
@@ -118,14 +118,17 @@ package struct ServerApps {
         {
             try client.send(.delete, "/sys/v1/groups/\(AdminClient.escaped(id))", doing: "deleting the server's group")
         }
-        return objects.filter(\.isKey).compactMap(\.name)
+        return ServerGroup.keyNames(among: objects)
     }
 
     private func describe(_ group: GroupResponse) throws -> ServerGroup {
+        try client.checkAPIKeysAreReadable(in: group)
         let others: [App] = apps.values.filter {
             $0.appType == ServerAppType.signing && $0.name != name && $0.groups.ids.contains(group.groupID)
         }
-        return try ServerGroup(group, servers: others.map(\.name).sorted(), client)
+        return try ServerGroup(
+            id: group.groupID, name: group.name, isNew: false, servers: others.map(\.name).sorted(),
+            objects: client.inventory(ofGroup: group.groupID), client)
     }
 
     /// The group of an existing app whose API key may go into a server file.
@@ -154,10 +157,42 @@ package struct ServerApps {
                 remedy: "Choose another name. If this web server does use that app, add --reuse-app.")
         }
         if let chosen, try client.groupID(chosen) != id {
-            throw CommandFailure(
-                .refused, "the server \"\(name)\" exists, and uses another group: \(Output.firstFew(groups))",
-                remedy: "Omit --group, or choose another name.")
+            throw ServerGroup.conflict(of: name, withGroups: groups)
         }
         return try client.group(named: id)
+    }
+}
+
+extension AdminClient {
+    package func server(named name: String) throws -> any ServerEntry { try ServerApps(name, self) }
+
+    package func servers(including others: Set<String>) throws -> [any ServerEntry] {
+        try ServerApps.all(self, including: others)
+    }
+
+    package func groupNames() throws -> [String] { try allByName(GroupResponse.self).map(\.name) }
+
+    package func id(ofGroup name: String) throws -> String? { try groupID(name) }
+
+    /// Only kmsd lets an app end its own permission, so with DSM the file imports until it expires.
+    package func defaultImportSeconds() throws -> Int64 { try isKmsd() ? 86_400 : 3_600 }
+
+    package func endImports() throws {
+        guard let appID else { return }
+        try send(
+            .delete, "/sys/v1/apps/\(Self.escaped(appID))", doing: "revoking the server file's permission to import")
+    }
+
+    package func deleteChain(ofKey name: String) throws {
+        guard let object = try existing(certificateName(ofKey: name)) else { return }
+        try send(.delete, path(of: object), doing: "deleting the outdated chain \"\(object.name ?? "")\"")
+    }
+
+    /// In DSM, reading an app's API key needs the approval of its group's quorum.
+    func checkAPIKeysAreReadable(in group: GroupResponse) throws {
+        guard group.needsApproval, try !isKmsd() else { return }
+        throw CommandFailure(
+            .refused, "the group \"\(group.name)\" has a quorum policy, so DSM would not show the API key of a new app",
+            remedy: "Use a group without one. Signatures in this group would need approval too.")
     }
 }

@@ -8,16 +8,20 @@ import KMSTransport
 /// The TOML file that `kmsctl server add` writes and `kmsctl nginx adopt` reads.
 package struct ServerFile {
     package let name: String
-    package var endpoints: [String]
-    package private(set) var tls: TLSOptions = TLSOptions()
+    package var connection: SavedConnection
     package let apiKey: Secret
-    /// The API key of the app that can import keys.
+    /// The credential that can import keys.
     package let setupKey: Secret
 
-    package init(name: String, slot: Configuration.Slot, apiKey: Secret, setupKey: Secret) {
-        (self.name, endpoints, self.apiKey, self.setupKey) = (name, slot.endpoints, apiKey, setupKey)
-        (tls.authorities, tls.pins, tls.serverName) = (slot.tls.authorities, slot.tls.pins, slot.tls.serverName)
-        tls.addsSystemAuthorities = slot.tls.addsSystemAuthorities
+    package var endpoints: [String] { connection.endpoints }
+    /// The CA certificates as PEM; nil for the system's trust store.
+    package var authorities: [UInt8]? { connection.authorities.map { Array($0.utf8) } }
+
+    init(name: String, connection: SavedConnection, apiKey: Secret, setupKey: Secret) {
+        self.name = name
+        self.connection = connection
+        self.apiKey = apiKey
+        self.setupKey = setupKey
     }
 
     package init(path: String) throws {
@@ -36,21 +40,33 @@ package struct ServerFile {
             guard case .text(let text)? = root[key]?.value else { throw failure("it lacks \(key)") }
             return text
         }
-        func credential(_ key: String) throws -> Secret {
-            guard let found = try? FortanixCredential(Secret(text(key))) else {
-                throw failure("it has no valid \(key)")
-            }
-            return found.key
+        var found: SavedConnection = SavedConnection(endpoints: [])
+        for key in Configuration.Slot.backendSettingNames where root[key] != nil {
+            found.backendSettings[key] = try text(key)
         }
-        (name, apiKey, setupKey) = try (text("server"), credential("api_key"), credential("setup_api_key"))
-        guard case .texts(let urls)? = root["endpoints"]?.value,
-            let valid = try? urls.map({ try EndpointURL($0).text }), !valid.isEmpty
+        guard let hasFortanixAPI = try? found.slot().hasFortanixAPI else {
+            throw failure("this kmsctl does not understand its backend, mount or auth")
+        }
+        func credential(_ key: String) throws -> Secret {
+            let given: Secret? = try? Secret(text(key))
+            let valid: Secret? = try? given.map {
+                hasFortanixAPI ? try FortanixCredential($0).key : try SecretText.word($0)
+            }
+            guard let valid, !valid.isEmpty else { throw failure("it has no valid \(key)") }
+            return valid
+        }
+        name = try text("server")
+        apiKey = try credential("api_key")
+        setupKey = try credential("setup_api_key")
+        guard case .texts(let urls)? = root["endpoints"]?.value, case let valid = urls.compactMap(found.endpoint),
+            valid.count == urls.count, !valid.isEmpty
         else { throw failure("it has no valid endpoints") }
-        endpoints = valid
-        tls.authorities = try? Array(text("ca_certs").utf8)
-        tls.serverName = try? text("tls_server_name")
-        if case .texts(let pins)? = root["pinned_public_keys"]?.value { tls.pins = pins }
-        if case .boolean(true)? = root["ca_certs_system"]?.value { tls.addsSystemAuthorities = true }
+        found.endpoints = valid
+        found.authorities = try? text("ca_certs")
+        found.serverName = try? text("tls_server_name")
+        if case .texts(let pins)? = root["pinned_public_keys"]?.value { found.pins = pins }
+        if case .boolean(true)? = root["ca_certs_system"]?.value { found.addsSystemAuthorities = true }
+        connection = found
         if file.isWorldReadable { SecretInput.warnAboutMode(path) }
     }
 
@@ -58,50 +74,55 @@ package struct ServerFile {
     package var content: Secret {
         var lines = ["# This file contains credentials. Use it with `kmsctl nginx adopt`, and then delete it."]
         lines += ["server = \(Self.quoted(name))"] + settings
-        if let pem = tls.authorities {
-            lines.append("ca_certs = \"\"\"\n\(String(decoding: pem, as: UTF8.self))\"\"\"")
-        }
+        if let pem = connection.authorities { lines.append("ca_certs = \"\"\"\n\(pem)\"\"\"") }
         return Secret(joining: [
             Secret(lines.joined(separator: "\n") + "\napi_key = \""), apiKey, Secret("\"\nsetup_api_key = \""),
             setupKey, Secret("\"\n"),
         ])
     }
 
+    /// Whether the credential differs from this file's only in its secret.
     package func isForSameApp(as key: Secret?) -> Bool {
-        guard let other = try? key.map(FortanixCredential.init) else { return false }
-        return (try? FortanixCredential(apiKey))?.encodedAppID == other.encodedAppID
+        func principal(_ key: Secret) -> [UInt8] {
+            if let app = try? FortanixCredential(key).encodedAppID { return Array(app.utf8) }
+            return key.withBytes { Array($0.prefix($0.firstIndex(of: UInt8(ascii: ":")) ?? 0)) }
+        }
+        return key.map(principal) == principal(apiKey)
+    }
+
+    /// Whether the slot logs in where this file does, and sees its group.
+    package func hasBackendSettings(of slot: Configuration.Slot) -> Bool {
+        guard let own = try? connection.slot() else { return false }
+        return own.backend == slot.backend && own.group == slot.group && own.loginPath == slot.loginPath
     }
 
     /// The names that `settings` can have.
     package static var settingNames: [String] {
         ["endpoints", "endpoint_choice", "pinned_public_keys", "tls_server_name", "ca_certs_system"]
+            + Configuration.Slot.backendSettingNames
     }
 
     /// The lines of kms-pkcs11.conf, except for CA and credential.
     package var settings: [String] {
         func list(_ texts: [String]) -> String { "[\(texts.map(Self.quoted).joined(separator: ", "))]" }
-        var lines = ["endpoints = \(list(endpoints))"]
-        if endpoints.count > 1 { lines.append("endpoint_choice = \"first_healthy\"") }
-        if !tls.pins.isEmpty { lines.append("pinned_public_keys = \(list(tls.pins))") }
-        if let name = tls.serverName { lines.append("tls_server_name = \(Self.quoted(name))") }
-        if tls.authorities != nil, tls.addsSystemAuthorities { lines.append("ca_certs_system = true") }
+        var lines = Configuration.Slot.backendSettingNames.compactMap { name in
+            connection.backendSettings[name].map { "\(name) = \(Self.quoted($0))" }
+        }
+        lines.append("endpoints = \(list(endpoints))")
+        if endpoints.count > 1, !connection.isCluster { lines.append("endpoint_choice = \"first_healthy\"") }
+        if !connection.pins.isEmpty { lines.append("pinned_public_keys = \(list(connection.pins))") }
+        if let name = connection.serverName { lines.append("tls_server_name = \(Self.quoted(name))") }
+        if authorities != nil, connection.addsSystemAuthorities { lines.append("ca_certs_system = true") }
         return lines
     }
 
     /// A JSON string is also a TOML string.
     package static func quoted(_ text: String) -> String { (try? Output.compact(text)) ?? "" }
 
-    /// Logs in at the first endpoint, because an import on a standby would be lost.
-    ///
     /// - Parameter base: supplies the label and the proxy.
-    package func connect(with key: Secret, base: Configuration.Slot, _ options: ConnectionOptions) throws -> AdminClient
+    package func connect(with key: Secret, base: Configuration.Slot, _ options: ConnectionOptions) throws
+        -> any KeyManager
     {
-        var slot = Configuration.Slot()
-        (slot.label, slot.proxy, slot.tls, slot.endpoints) = (base.label, base.proxy, tls, Array(endpoints.prefix(1)))
-        let target = Target(
-            slot: slot, endpoint: try EndpointURL(endpoints.first ?? ""), credential: .app(key), caFile: nil,
-            primaryEndpoint: nil,
-            tokens: [slot], configuredSlotCount: 1)
-        return try AdminClient.connect(to: target, options)
+        try connection.target(key: key, proxy: base.proxy, label: base.label).connect(options)
     }
 }

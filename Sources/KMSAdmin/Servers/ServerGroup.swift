@@ -8,7 +8,8 @@ import KMSTransport
 
 /// What a web server shares by being in a group: keys, other servers and a renewer.
 package struct ServerGroup {
-    package let id: String
+    /// Nil if the KMS shows only one group at a time.
+    let id: String?
     package let name: String
     /// Whether this command has created it.
     package let isNew: Bool
@@ -17,24 +18,47 @@ package struct ServerGroup {
     package let renewer: RenewerRecord?
     private let objects: [Sobject]
     private let sites: [StoredSite]
-    private let client: AdminClient
+    private let kms: any KeyManager
 
-    init(_ group: GroupResponse, isNew: Bool = false, servers: [String], _ client: AdminClient) throws {
-        id = group.groupID
-        name = group.name
+    init(id: String?, name: String, isNew: Bool, servers: [String], objects: [Sobject], _ kms: any KeyManager) throws {
+        self.id = id
+        self.name = name
         self.isNew = isNew
         self.servers = servers
-        self.client = client
-        objects = isNew ? [] : try client.inventory(ofGroup: id)
-        let contents: GroupContents = try GroupContents(client, objects: objects)
-        renewer = contents.renewer(ofGroup: id)
-        sites = contents.sites
+        self.objects = objects
+        self.kms = kms
+        let contents: GroupContents? = isNew ? nil : try GroupContents(kms, objects: objects)
+        renewer = contents?.renewer(ofGroup: id)
+        sites = contents?.sites ?? []
     }
 
-    /// The names of its keys, with their earlier versions.
-    package var keys: [String] { objects.filter(\.isKey).compactMap(\.name).sorted() }
+    package var keys: [String] { Self.keyNames(among: objects) }
 
-    var isUnused: Bool { objects.isEmpty && servers.isEmpty }
+    /// The names of the keys, without earlier versions and keys that await their deletion.
+    static func keyNames(among objects: [Sobject]) -> [String] {
+        let keys: [Sobject] = objects.filter { $0.isKey && $0.scheduledDeletion == nil && $0.links?.replacement == nil }
+        // An earlier version in Transit is named after its ID.
+        return keys.filter { $0.name != $0.kid && $0.name != RenewerRecord.transitKey }.compactMap(\.name).sorted()
+    }
+
+    /// Fails unless a server that was given no group may have this one, which has its name.
+    ///
+    /// - Parameter isOwn: whether `server add` has created it.
+    func requireUnused(isOwn: Bool) throws {
+        guard !isOwn || !objects.isEmpty || !servers.isEmpty else { return }
+        let keyList: String = keys.isEmpty ? "" : ": \(Output.firstFew(keys))"
+        let serverList: String = servers.isEmpty ? "" : "; its servers: \(Output.firstFew(servers))"
+        throw CommandFailure(
+            .refused,
+            "the group \"\(name)\" exists, and the server could sign with all of its keys\(keyList)\(serverList)",
+            remedy: "Choose another name, or add --group \(name.shellWord).")
+    }
+
+    static func conflict(of server: String, withGroups groups: [String]) -> CommandFailure {
+        CommandFailure(
+            .refused, "the server \"\(server)\" exists, and uses another group: \(Output.firstFew(groups))",
+            remedy: "Omit --group, or choose another name.")
+    }
 
     /// The servers whose stored chains say that they renew by themselves.
     package var selfRenewingServers: [String] {
@@ -48,17 +72,15 @@ package struct ServerGroup {
     package func handOverSites(of server: String) throws -> [String] {
         guard renewer != nil else { return [] }
         let own: [StoredSite] = sites.filter { $0.record?.renewal == .server && $0.record?.adoptedBy == server }
-        let names: Set<String?> = Set(own.map { client.certificateName(ofKey: $0.key) })
         var deleted: [String] = []
-        for object in objects where object.objType == .certificate && names.contains(object.name) {
-            let name: String = object.name ?? ""
+        for site in own {
             do {
-                try client.send(.delete, client.path(of: object), doing: "deleting the outdated chain \"\(name)\"")
+                try kms.deleteChain(ofKey: site.key)
             } catch var failure as CommandFailure {
                 failure.message += "; \(deleted.count) of \(own.count) were deleted, so repeat the command"
                 throw failure
             }
-            deleted.append(name)
+            deleted.append(kms.certificateName(ofKey: site.key) ?? site.key)
         }
         return deleted.sorted()
     }

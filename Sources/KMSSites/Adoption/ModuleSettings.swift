@@ -76,12 +76,13 @@ struct ModuleSettings {
             do { _ = try SharedSession(slot: slot.label, options).get() } catch { return CommandFailure(error) }
             return nil
         }
-        let hasEndpoints = file.endpoints.allSatisfy(slot.endpoints.contains)
-        let hasCA = file.tls.authorities.map { (slot.tls.authorities ?? []).firstRange(of: $0) != nil } ?? true
+        let hasEndpoints = file.endpoints.allSatisfy(slot.endpoints.contains) && file.hasBackendSettings(of: slot)
+        let hasCA = file.authorities.map { (slot.tls.authorities ?? []).firstRange(of: $0) != nil } ?? true
         if own != nil, hasEndpoints, hasCA { return (slot, nil) }
         let ownsCA = namedFiles.contains(caFile) || slot.tls.authorities == nil
         let canReplace =
-            change.isReplacement && configuration.slots.count == 1 && (hasEndpoints || change.ownsEndpoints)
+            change.isReplacement && FallbackSettings.isOnlyOtherSlot(in: configuration)
+            && (hasEndpoints || change.ownsEndpoints)
             && (hasCA || ownsCA)
         // A credential that works is given up only by a clone, for an unused file that sees all of its keys.
         if canReplace,
@@ -104,6 +105,20 @@ struct ModuleSettings {
             remedy:
                 "kmsctl did not write those settings. Copy endpoint and CA from the server file, and restart NGINX. Or repeat `kmsctl server add` with --server-endpoint."
         )
+    }
+
+    /// The change to the file's KMS; nil if the first slot has that connection already.
+    static func move(to file: ServerFile, in configuration: Configuration) throws -> ModuleSettings? {
+        var change = ModuleSettings(file: file, oldLines: installedLines())
+        let slot = configuration.slots[0]
+        if slot.apiKey == file.apiKey, file.hasBackendSettings(of: slot) { return nil }
+        guard change.ownsEndpoints, FallbackSettings.isOnlyOtherSlot(in: configuration) else {
+            throw CommandFailure(
+                .input, "kmsctl did not write the connection in \(configuration.source)",
+                remedy: "Follow \"Servers without a server file\" in migration.md.")
+        }
+        change.replace(endpoints: true, ca: true)
+        return change
     }
 
     private static func canSucceed(_ file: ServerFile, _ slot: Configuration.Slot, _ options: ConnectionOptions) -> Bool
@@ -139,32 +154,33 @@ struct ModuleSettings {
     private var ownsEndpoints: Bool { oldLines.contains { $0.hasPrefix("endpoints = ") } }
 
     private mutating func replace(endpoints: Bool, ca: Bool) {
-        let writesCA = ca && file.tls.authorities != nil
-        let keepsCA = oldLines.contains(Self.caLine) && (file.tls.authorities != nil || !(endpoints || ca))
+        let writesCA = ca && file.authorities != nil
+        let keepsCA = oldLines.contains(Self.caLine) && (file.authorities != nil || !(endpoints || ca))
         lines += endpoints ? file.settings : oldLines.filter { ![Self.marker, Self.caLine, Self.keyLine].contains($0) }
         if writesCA || keepsCA { lines.append(Self.caLine) }
         lines.append(Self.keyLine)
         if writesCA { writtenFiles.append(Self.caFile) }
-        if (try? APIKey.file(Self.keyFile)) != file.apiKey { writtenFiles.append(Self.keyFile) }
+        if (try? APIKey.credential(inFile: Self.keyFile)) != file.apiKey { writtenFiles.append(Self.keyFile) }
     }
 
     private mutating func add(to slot: Configuration.Slot, of configuration: Configuration) throws {
         let isCompatible =
             slot.endpoints.isEmpty
-            || (slot.endpoints == file.endpoints && Target.absolute(configuration.source) == Self.path)
+            || (slot.endpoints == file.endpoints && file.hasBackendSettings(of: slot)
+                && Target.absolute(configuration.source) == Self.path)
         guard configuration.slots.count == 1, slot.hasFortanixAPI, slot.credential == nil, isCompatible else {
             throw CommandFailure(
                 .input,
                 "this machine has another KMS or API key than the file for \"\(file.name)\" (see \(configuration.source))",
                 remedy:
-                    "Use this server's own file, or omit the file. A clone needs its own host name, and a new file for the same group. To switch to this one, put its api_key into \(Self.keyFile), and reload NGINX."
+                    "Use this server's own file, or omit the file. A clone needs its own host name, and a new file for the same group. To use the file's KMS, add --move or --fallback."
             )
         }
         if slot.endpoints.isEmpty { lines += file.settings }
-        if try isMissing(Self.keyFile, isSame: { try APIKey.file($0) == file.apiKey }) {
+        if try isMissing(Self.keyFile, isSame: { try APIKey.credential(inFile: $0) == file.apiKey }) {
             writtenFiles.append(Self.keyFile)
         }
-        if let pem = file.tls.authorities, slot.tls.authorities == nil {
+        if let pem = file.authorities, slot.tls.authorities == nil {
             lines.append(Self.caLine)
             if try isMissing(Self.caFile, isSame: { try KeyFileInput.authorities($0) == pem }) {
                 writtenFiles.append(Self.caFile)
@@ -181,23 +197,27 @@ struct ModuleSettings {
             .input, "\(path) exists, and differs from the server file", remedy: "If nothing uses it, move it away.")
     }
 
+    static func replaceCredential(in path: String, by new: Secret, _ transaction: Transaction) throws {
+        let old = try? APIKey.credential(inFile: path)
+        unlink(path)
+        transaction.onFailure {
+            unlink(path)
+            if let old { try PrivateFile.create(path, with: old) }
+        }
+        try PrivateFile.create(path, with: new)
+    }
+
     func install(in transaction: Transaction) throws {
         try transaction.makeDirectory(Path.parent(of: Self.path))
         if writtenFiles.contains(Self.keyFile) {
-            let old = try? APIKey.file(Self.keyFile)
-            unlink(Self.keyFile)
-            transaction.onFailure {
-                unlink(Self.keyFile)
-                if let old { try PrivateFile.create(Self.keyFile, with: old) }
-            }
-            try PrivateFile.create(Self.keyFile, with: file.apiKey)
+            try Self.replaceCredential(in: Self.keyFile, by: file.apiKey, transaction)
         }
         if writtenFiles.contains(Self.caFile) {
             // A CA file that no adoption has named is the operator's.
             if !oldLines.contains(Self.caLine) {
-                _ = try isMissing(Self.caFile) { try KeyFileInput.authorities($0) == file.tls.authorities }
+                _ = try isMissing(Self.caFile) { try KeyFileInput.authorities($0) == file.authorities }
             }
-            try transaction.write(file.tls.authorities ?? [], to: Self.caFile)
+            try transaction.write(file.authorities ?? [], to: Self.caFile)
         }
         // Top-level settings must precede any table.
         let rest = ((try? GivenFile(path: Self.path).bytes) ?? []).trimmingPrefix(Self.text(oldLines).utf8)

@@ -44,13 +44,21 @@ package struct ServerAccess {
     package init(_ file: ServerFile, for nginx: LocalNginx, _ options: ConnectionOptions) throws {
         let mayBeClone = try SiteList(nginx).connection.map { $0.host != ServerReport.hostName } ?? false
         let (slot, change) = try ModuleSettings.compare(file, options, mayBeClone: mayBeClone)
+        try self.init(file, slot: slot, options)
         settings = change
+    }
+
+    /// - Parameter configured: the slot that has the file's connection, or will get it.
+    init(_ file: ServerFile, slot configured: Configuration.Slot, _ options: ConnectionOptions) throws {
+        var slot = file.hasBackendSettings(of: configured) ? configured : try file.connection.slot()
+        slot.label = configured.label
+        slot.proxy = configured.proxy
         self.options = options
         self.slot = slot
         self.file = file
         endpoint = file.endpoints[0]
         func session(_ key: Secret, _ rejection: String) -> SharedSession {
-            SharedSession {
+            SharedSession { [slot] in
                 do {
                     return try file.connect(with: key, base: slot, options)
                 } catch var failure as CommandFailure {
@@ -76,10 +84,7 @@ package struct ServerAccess {
     func revokeImport() throws -> String? {
         guard let file else { return nil }
         do {
-            guard let client = try importing.get() as? AdminClient, let id = client.appID else { return nil }
-            try client.send(
-                .delete, "/sys/v1/apps/\(AdminClient.escaped(id))",
-                doing: "revoking the server file's permission to import")
+            try importing.get().endImports()
         } catch let failure as CommandFailure where failure.isRefusal {
             return
                 "This KMS lets the server file import keys until it expires. Delete the file, and run on the administrator's machine: kmsctl app delete \(ServerApps.setupName(of: file.name).shellWord)"

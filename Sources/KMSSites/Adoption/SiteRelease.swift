@@ -276,8 +276,10 @@ package final class SiteRelease: SiteChange {
         let isUsed = configuration.keys.contains { KeySource($0, in: configuration).isInKMS == true }
         guard !isUsed, let old = try? GivenFile(path: connection.file).bytes, old.starts(with: connection.text.utf8)
         else { return }
-        let new = Array(old.dropFirst(connection.text.utf8.count))
+        let rest = Array(old.dropFirst(connection.text.utf8.count))
+        let new = FallbackSettings.removing(from: rest)
         try Transaction.run(nginx) { try $0.write(new, to: connection.file) }
+        if new != rest { try FallbackSettings.removeFiles() }
         for file in connection.createdFiles where file != connection.file || new.isEmpty {
             _ = try PrivateFile.remove(file)
         }

@@ -30,8 +30,11 @@ final class StoredSites {
     init(_ access: ServerAccess, objects: [Sobject]) throws {
         self.access = access
         let kms = try access.signing.get()
-        isListed = kms.hasPagedInventory
         storesChains = kms.certificateName(ofKey: "") != nil
+        // A policy can forbid the listing, but that of a server file does not.
+        isListed =
+            storesChains
+            && (kms.hasPagedInventory || access.file != nil || !objects.isEmpty || access.hasImportCredential)
         let contents = try isListed ? GroupContents(kms, objects: objects) : nil
         renewer = contents?.onlyRenewer
         for site in contents?.sites ?? [] {
@@ -40,7 +43,7 @@ final class StoredSites {
         }
         let suffix = kms.certificateName(ofKey: "") ?? ""
         for case let name? in objects.filter({ $0.objType == .certificate }).map(\.name)
-        where isListed && name.hasSuffix(suffix) {
+        where kms.hasPagedInventory && name.hasSuffix(suffix) {
             leftovers.insert(String(name.dropLast(suffix.count)))
         }
         leftovers.subtract(byKey.keys)
@@ -82,7 +85,8 @@ final class StoredSites {
         guard storesChains, byKey[key.originalName] == nil else { return }
         // The renewer needs its record, so the KMS's refusal is then the result.
         if leftovers.contains(key.originalName), record.renewal != .renewer { return }
-        if !isListed, try access.signing.get().chain(ofKey: key.originalName) != nil { return }
+        let kms = try access.signing.get()
+        if !kms.hasPagedInventory, try kms.chain(ofKey: key.originalName) != nil { return }
         var chain = chain
         chain.notes.site = record
         chain.notes.site?.adoptedBy = access.file?.name

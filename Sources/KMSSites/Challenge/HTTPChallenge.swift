@@ -162,14 +162,16 @@ struct HTTPChallenge {
         }
     }
 
+    static func lackOfListener(on port: UInt16, _ code: CommandFailure.Code) -> CommandFailure {
+        CommandFailure(
+            code, "NGINX does not listen on port \(port), so it cannot answer the CA's challenges",
+            remedy: "Add a server block with `listen \(port);`, and reload NGINX.")
+    }
+
     /// Why the renewer's challenge for one of these hosts would fail at this server.
     func gap(for hosts: [String], of renewer: RenewerRecord) -> CommandFailure? {
         let port = renewer.httpPort
-        guard listens(on: port) else {
-            return CommandFailure(
-                .input, "NGINX does not listen on port \(port), so it cannot answer the CA's challenges",
-                remedy: "Add a server block with `listen \(port);`, and reload NGINX.")
-        }
+        guard listens(on: port) else { return Self.lackOfListener(on: port, .input) }
         let sync = "Run `\(SyncTimer.command(for: nginx))`."
         guard servers(for: hosts, port: port).allSatisfy(isIncluded) else {
             return CommandFailure(

@@ -22,7 +22,7 @@ package final class FleetAccess {
         self.options = options
         renewers = try RenewerFolder.all(in: state).compactMap { try? Renewer($0, options) }
         do {
-            let own: SharedSession = SharedSession { try options.connect(for: .keys) }
+            let own: SharedSession = SharedSession { try options.connect(for: .fleet(group: group)) }
             contents = try GroupContents(own.get())
             session = own
             actsAsRenewer = false

@@ -184,7 +184,8 @@ package struct SiteAddition {
         if certificateName != name, try kms.existing(certificateName) != nil {
             throw CommandFailure(
                 .refused, "the object \"\(certificateName)\" exists, as after `kmsctl site remove`",
-                remedy: "Choose another name with --key, or get the site back with `kmsctl key restore --all-versions`."
+                remedy:
+                    "Choose another name with --key. Or get the site back: run `kmsctl key restore --all-versions` for \(name.shellWord) and \(certificateName.shellWord)."
             )
         }
         if let old = try kms.existing(name) {

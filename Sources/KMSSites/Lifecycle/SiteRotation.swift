@@ -81,13 +81,15 @@ package final class SiteRotation {
         guard let start = site.record?.compromise else { return false }
         let kms: any KeyManager = try fleet.kms()
         let newest: Sobject = try kms.key(site.key)
-        let versions: [Sobject] = try [newest, kms.existing(newest.links?.replaced)].compactMap(\.self)
+        let versions: [Sobject] = try [newest, kms.version(before: newest, named: site.key)].compactMap(\.self)
         // After a later rotation, the command means the key of that one.
         guard let stolen = try versions.first(where: { try $0.publicKeyDigest() == start.publicKey }) else {
             return false
         }
         let now: Int64 = Timestamp.now.seconds
-        let isUnfinished: Bool = stolen.state != .compromised || !chain.isFor(newest) || stolen.kid == newest.kid
+        // Transit has no states of versions, and withdraws the operation instead.
+        let isRevoked: Bool = stolen.state == .compromised || !stolen.keyOps.contains(.sign)
+        let isUnfinished: Bool = !isRevoked || !chain.isFor(newest) || stolen.kid == newest.kid
         return isUnfinished || (now - Self.repeatWindow...now + 3_600).contains(start.time)
     }
 
@@ -130,13 +132,11 @@ package final class SiteRotation {
 
     /// The old key stops signing, so a server that still has it would fail every handshake.
     private func waitForServers() throws {
-        var unconfirmed: [String]? = []
+        guard try fleet.kms().servings(ofKey: site.key) != nil else { return try waitForNextSync() }
+        var unconfirmed: [String] = []
         let late: String? = try wait.until {
             let kms: any KeyManager = try fleet.kms()
-            guard let servings = try kms.servings(ofKey: site.key) else {
-                unconfirmed = nil
-                return nil
-            }
+            let servings: [FleetTable.Serving] = try kms.servings(ofKey: site.key) ?? []
             let behind: [FleetTable.Serving] = servings.filter {
                 $0.site.isInUse && $0.site.publicKey != chain.publicKeyDigest
             }
@@ -145,14 +145,25 @@ package final class SiteRotation {
             guard !live.isEmpty, !wait.isForced else { return nil }
             return "for \(Output.firstFew(live)) to serve the new certificate; `kmsctl nginx sync` there does it now"
         }
-        guard unconfirmed != [] || late != nil else { return }
-        let cause: String =
-            unconfirmed.map { "these servers have not reported the new certificate: \(Output.firstFew($0))" }
-            ?? "this KMS does not know which servers have the new certificate"
+        guard !unconfirmed.isEmpty || late != nil else { return }
+        let cause: String = "these servers have not reported the new certificate: \(Output.firstFew(unconfirmed))"
         guard !wait.isForced else { return Output.note("\(cause). Without it, handshakes fail until the next sync") }
         throw CommandFailure(
             .temporary, "the new certificate is stored, but nothing was revoked yet, because \(cause)",
             remedy: "Run `kmsctl nginx sync` on each, and repeat this command. To revoke without them, add --force.")
+    }
+
+    /// Without reports, only time shows that the servers have synced.
+    private func waitForNextSync() throws {
+        let seconds: Int64 = wait.isForced ? 0 : fleet.localRenewer(of: site)?.syncWait ?? Renewer.defaultSyncWait
+        if let late = try wait.forNextSync(seconds: seconds) {
+            throw CommandFailure(
+                .temporary, "the new certificate is stored, but nothing was revoked yet: timed out waiting \(late)",
+                remedy: "Run `kmsctl nginx sync` on each server, and repeat this command with --force.")
+        }
+        Output.note(
+            "this KMS keeps no reports, so check the servers with `kmsctl site list \(site.key.shellWord) --connect HOST`."
+                + " One without the new certificate fails its handshakes until its next sync")
     }
 
     /// Returns a failure for each valid certificate of an old version whose revocation the CA has not confirmed.

@@ -33,6 +33,15 @@ package struct SiteWait {
         return nil
     }
 
+    /// Waits as long as the web servers need for a sync. Returns a text if the time is over before that.
+    func forNextSync(seconds: Int64) throws -> String? {
+        let end: Int64 = Timestamp.now.seconds + seconds
+        return try until {
+            let isOver: Bool = seconds == 0 || Timestamp.now.seconds > end
+            return isOver ? nil : "\(Output.duration(seconds: seconds)) for the web servers' next sync"
+        }
+    }
+
     /// Returns once the site has a certificate for all its names that satisfies `isDone`.
     ///
     /// - Parameter ordersIfDue: whether a renewer on this machine checks the site in any case.
@@ -55,20 +64,7 @@ package struct SiteWait {
         }
         guard !isDone(chain) || ordersIfDue else { return chain }
         if !isForced, chain.notes.site?.usesHTTPChallenge == true {
-            let start: Int64 = Timestamp.now.seconds
-            let late: String? = try until {
-                let group: GroupServers = try renewer.servers()
-                guard group.hasReports else {
-                    let isSynced: Bool = Timestamp.now.seconds - start > renewer.syncWait
-                    if isSynced || !renewer.needsSync(for: chain.siteNames, after: chain) { return nil }
-                    return "\(Output.duration(seconds: renewer.syncWait)) for the web servers' next sync"
-                }
-                let servers: [String] = group.unready(
-                    for: chain.siteNames, after: chain, thumbprint: renewer.settings.account)
-                guard !servers.isEmpty else { return nil }
-                return
-                    "for \(Output.firstFew(servers)) to answer the CA's challenges; `kmsctl nginx sync` there does it now"
-            }
+            let late: String? = try forChallenges(of: chain, renewer)
             if let late { throw timeout(late, remedy: "To order without these servers, add --force.") }
         }
         var options: Renewal.Options = Renewal.Options()
@@ -82,6 +78,20 @@ package struct SiteWait {
                 .temporary, "another command has changed \(site.title) meanwhile", remedy: "Run this command again.")
         }
         return chain
+    }
+
+    private func forChallenges(of chain: CertificateChain, _ renewer: Renewer) throws -> String? {
+        guard try renewer.servers().hasReports else {
+            return try renewer.needsSync(for: chain.siteNames, after: chain)
+                ? forNextSync(seconds: renewer.syncWait) : nil
+        }
+        return try until {
+            let servers: [String] = try renewer.servers().unready(
+                for: chain.siteNames, after: chain, thumbprint: renewer.settings.account)
+            guard !servers.isEmpty else { return nil }
+            return
+                "for \(Output.firstFew(servers)) to answer the CA's challenges; `kmsctl nginx sync` there does it now"
+        }
     }
 
     private func timeout(_ what: String, remedy: String) -> CommandFailure {

@@ -8,6 +8,7 @@ import KMSClient
 import KMSFleet
 import KMSModel
 import KMSSupport
+import KMSTransport
 import OpenSSLCrypto
 
 /// This machine as the renewer of one group. It orders and revokes alike under the timer and in a shell.
@@ -26,9 +27,10 @@ package final class Renewer {
     package init(_ folder: RenewerFolder, _ options: ConnectionOptions) throws {
         let settings: RenewerSettings = try folder.settings()
         let shared: [String: String] = (try? siteVariables.variables(ofSite: "", hosts: [])) ?? [:]
+        let variables: [String: String] = settings.environment(with: shared)
         let target: Target =
-            try settings.slot.map { try options.asModule(slot: $0).target(for: .module) }
-            ?? settings.connection.target(key: folder.apiKey(), variables: settings.environment(with: shared))
+            try settings.slot.map { try options.asModule(slot: $0).target(for: .module).inGroup(settings.group) }
+            ?? settings.connection.target(key: folder.apiKey(), proxy: .fromEnvironment { variables[$0] })
         self.folder = folder
         self.settings = settings
         self.target = target
@@ -51,7 +53,7 @@ package final class Renewer {
         let namesKMS: Bool = options.endpoint != nil || options.slot != nil
         let endpoints: [String]? = namesKMS ? try options.target(for: .keys).slot.endpoints : nil
         return folders.compactMap { try? Renewer($0, options) }.first { renewer in
-            guard endpoints?.contains(renewer.settings.connection.endpoint) != false else { return false }
+            guard endpoints.map(renewer.settings.connection.sharesEndpoint) != false else { return false }
             return (try? renewer.session.get().chain(ofKey: key))?.notes.site?.renewal == .renewer
         }
     }
@@ -64,7 +66,9 @@ package final class Renewer {
     func servers() throws -> GroupServers { try GroupServers(ofGroup: settings.groupID, session.get()) }
 
     /// Without reports, the seconds after which every web server has synced. The default outlasts their timer.
-    var syncWait: Int64 { settings.syncWait ?? 360 }
+    var syncWait: Int64 { settings.syncWait ?? Self.defaultSyncWait }
+
+    static var defaultSyncWait: Int64 { 360 }
 
     /// Whether an order needs what the web servers may not have seen yet: a new name, or a new account.
     func needsSync(for names: [String], after chain: CertificateChain?) -> Bool {

@@ -81,7 +81,7 @@ package struct RenewerFolder {
 
     func apiKey() throws -> Secret {
         do {
-            return try APIKey.file(keyFile)
+            return try APIKey.credential(inFile: keyFile)
         } catch var failure as CommandFailure {
             failure.remedy = "Run `kmsctl renewer setup` again."
             throw failure

@@ -34,6 +34,8 @@ package struct RenewerSetup {
         package let app: String?
         package let isChanged: Bool
         package let hasNewGroup: Bool
+        /// The groups beside a new one, in case its name is mistyped.
+        package let otherGroups: [String]
         /// Whether the web servers have another account's thumbprint until their next sync.
         package let replacesAccount: Bool
     }
@@ -50,7 +52,7 @@ package struct RenewerSetup {
         self.state = state
         self.kms = kms
         self.connection = connection
-        target = try connection.target(for: .keys)
+        target = try connection.target(for: .fleet(group: group))
         found = try kms.renewerEntry(ofGroup: group)
         self.group = found?.groupName ?? group
         folder = try RenewerFolder(group: self.group, id: found?.groupID, state: state)
@@ -63,9 +65,9 @@ package struct RenewerSetup {
         if !isTakeover, !options.needsNewAccount { try found?.checkIdentity() }
         if options.usesTimer, moduleSlot != nil {
             throw CommandFailure(
-                .input, "the timer would lack this command's credential, and kmsctl creates none in this KMS",
+                .input, "the timer would lack this command's credential",
                 remedy:
-                    "Add --no-timer, and run `\(RenewerTimer.command(state: state))` every five minutes, with the same settings and variables."
+                    "Set BAO_ADDR and BAO_TOKEN as an administrator, so that kmsctl creates one. Or add --no-timer, and run `\(RenewerTimer.command(state: state))` every five minutes, with the same settings and variables."
             )
         }
         if options.usesTimer { try RenewerTimer.checkAvailable(state: state, variables: settings.variables) }
@@ -73,8 +75,9 @@ package struct RenewerSetup {
         return try folder.whileLocked {
             var entry: any RenewerEntry = try found ?? kms.newRenewerEntry(ofGroup: group)
             settings.groupID = entry.groupID
+            settings.connection = try Self.connection(of: entry, after: old?.connection)
             let isFresh: Bool = isTakeover || options.needsNewAccount || !folder.hasAccount(settings.account)
-            let credential: Secret? = try entry.credential(replacing: isFresh)
+            let credential: Secret? = try entry.credential(replacing: isFresh, saved: try? folder.apiKey())
             if isFresh {
                 settings.formerAccounts = ([settings.account] + settings.formerAccounts).filter(folder.hasAccount)
                 settings.account = try ACMEAccount.generate(inState: folder.path).id
@@ -87,9 +90,18 @@ package struct RenewerSetup {
             if options.usesTimer { changes.append(try RenewerTimer.enable()) }
             return Result(
                 settings: settings, app: entry.identity, isChanged: changes.contains(true),
-                hasNewGroup: found == nil,
+                hasNewGroup: found == nil, otherGroups: found == nil ? try kms.groupNames().filter { $0 != group } : [],
                 replacesAccount: found?.record.map { $0.thumbprint != settings.account } ?? false)
         }
+    }
+
+    /// A node that is down during a repeat stays in the list.
+    private static func connection(of entry: any RenewerEntry, after old: SavedConnection?) throws -> SavedConnection {
+        var new: SavedConnection = try entry.connection()
+        if let old, new.endpoints.count > 1, new.endpoints.allSatisfy(old.endpoints.contains), new.isCluster {
+            new.endpoints = old.endpoints
+        }
+        return new
     }
 
     private func merged(_ options: Options, into old: RenewerSettings?) throws -> RenewerSettings {
@@ -101,7 +113,8 @@ package struct RenewerSetup {
         var variables: [String: String] = SiteRenewal.savedVariables()
         variables.merge(old?.variables ?? [:]) { new, _ in new }
         return RenewerSettings(
-            group: group, groupID: found?.groupID, connection: SavedConnection(target), slot: moduleSlot, email: email,
+            group: group, groupID: found?.groupID, connection: SavedConnection(target.slot), slot: moduleSlot,
+            email: email,
             acmeServer: options.acmeServer ?? old?.acmeServer ?? found?.record?.acmeServer ?? LegoOptions.letsEncrypt,
             httpPort: options.httpPort ?? old?.httpPort ?? found?.record?.httpPort ?? 80,
             legoOptions: options.legoOptions ?? old?.legoOptions ?? [],
@@ -116,7 +129,8 @@ package struct RenewerSetup {
     /// The folder can belong to a group of that name in another KMS.
     private func isOfThisKMS(_ settings: RenewerSettings) -> Bool {
         let hasSameGroup: Bool = settings.groupID != nil && settings.groupID == found?.groupID
-        let hasSameAddress: Bool = settings.connection.endpoint == target.endpoint.text && settings.slot == moduleSlot
+        let hasSameAddress: Bool =
+            settings.connection.sharesEndpoint(with: target.slot.endpoints) && settings.slot == moduleSlot
         return hasSameGroup || hasSameAddress || settings.account == found?.record?.thumbprint
     }
 
@@ -124,7 +138,8 @@ package struct RenewerSetup {
     private func checkOwner(_ old: RenewerSettings?, _ options: Options) throws -> Bool {
         if let old, !isOfThisKMS(old), !options.replaces {
             throw CommandFailure(
-                .refused, "this machine renews a group \"\(group)\" of another KMS, \(old.connection.endpoint)",
+                .refused,
+                "this machine renews a group \"\(group)\" of another KMS, \(old.connection.endpoints.first ?? "")",
                 remedy: "To end that, add --replace. To renew both, use another --state.")
         }
         guard let record = found?.record, !folder.hasAccount(record.thumbprint) else { return false }

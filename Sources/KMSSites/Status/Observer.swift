@@ -97,7 +97,12 @@ package final class Observer {
     private func slot(labeled given: String?) -> SlotView? {
         guard let session = host.session else { return nil }
         let label = given ?? host.firstSlot
-        if slots[label] == nil { slots[label] = SlotView(session(label), fallback: host.fallback(label)) }
+        if slots[label] == nil {
+            // A container names its sites itself.
+            let followsGroup =
+                inventory.hasServerFile || (challenge.canEdit && !challenge.installed.nameDirectories.isEmpty)
+            slots[label] = SlotView(session(label), fallback: host.fallback(label), followsGroup: followsGroup)
+        }
         return slots[label]
     }
 

@@ -5,17 +5,22 @@ import FoundationEssentials
 import KMSAdmin
 import KMSChains
 import KMSFleet
+import KMSModel
 
-/// One slot's keys and chains during one run. It logs in once, and lists once if the KMS lists whole pages.
+/// One slot's keys and chains during one run. It logs in once, and lists once if that is cheap or necessary.
 final class SlotView {
     private struct Listing {
         var objects: [Sobject] = []
         var byName: [String: Sobject] = [:]
         var byPublicKey: [[UInt8]: Sobject] = [:]
+        /// By key, if the KMS stores a chain with each version.
+        var versions: [String: VersionChains]?
     }
 
     private let session: SharedSession
     let fallback: FallbackSlot?
+    /// Whether the server must know all sites of its group, even if each costs a request.
+    private let followsGroup: Bool
     /// After an outage, the slot's other sites do not wait for their own timeouts.
     private var outage: CommandFailure?
     private lazy var listing: Result<Listing?, any Error> = Result { try list() }
@@ -31,8 +36,9 @@ final class SlotView {
     /// Without a listing, the keys whose chain this run has read or found missing.
     private(set) var readKeys: Set<String> = []
 
-    init(_ session: SharedSession, fallback: FallbackSlot?) {
+    init(_ session: SharedSession, fallback: FallbackSlot?, followsGroup: Bool) {
         self.session = session
+        self.followsGroup = followsGroup
         self.fallback = fallback
     }
 
@@ -57,10 +63,18 @@ final class SlotView {
     }
 
     private func list() throws -> Listing? {
-        guard try kms().hasPagedInventory else { return nil }
+        let isPaged = try kms().hasPagedInventory
+        guard try isPaged || (followsGroup && kms().certificateName(ofKey: "") != nil) else { return nil }
         var listing = Listing()
-        listing.objects = try kms().inventory()
-        for object in listing.objects {
+        do {
+            listing.objects = try kms().inventory()
+        } catch let failure as CommandFailure where !isPaged && failure.isRefusal {
+            // A policy can name single keys.
+            return nil
+        }
+        if !isPaged { listing.versions = VersionChains.all(among: listing.objects) }
+        // With such versions, a certificate has the name of its key.
+        for object in listing.objects where isPaged || object.objType != .certificate {
             for case let name? in [object.kid, object.name] { listing.byName[name] = object }
             guard object.isPrivateKey, let publicKey = object.pubKey.map(Array.init) else { continue }
             if listing.byPublicKey[publicKey]?.canSign != true { listing.byPublicKey[publicKey] = object }
@@ -90,6 +104,10 @@ final class SlotView {
         guard try isListed() else {
             chains[name] = try kms().chain(ofKey: name)
             readKeys.insert(name)
+            return chains[name]
+        }
+        if let versions = try listing.get()?.versions {
+            chains[name] = try versions[name]?.current()
             return chains[name]
         }
         guard let object = try object(certificateName), object.isUsable else { return nil }

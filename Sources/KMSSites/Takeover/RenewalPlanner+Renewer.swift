@@ -25,9 +25,7 @@ extension RenewalPlanner {
         let record =
             try stored.site(for: group).map(Self.record(of:)) ?? newRecord(for: group, client, current, renewer)
         guard !record.usesHTTPChallenge || challenge.listens(on: renewer.httpPort) else {
-            throw CommandFailure(
-                .refused, "NGINX does not listen on port \(renewer.httpPort), so it cannot answer the CA's challenges",
-                remedy: "Add a server block with `listen \(renewer.httpPort);`, and reload NGINX.")
+            throw HTTPChallenge.lackOfListener(on: renewer.httpPort, .refused)
         }
         return record
     }
@@ -43,7 +41,7 @@ extension RenewalPlanner {
         throw CommandFailure(
             .refused, "the KMS has the site \"\(site.key)\" as one that the renewer does not renew",
             remedy:
-                "To change that, delete its stored chain with `kmsctl key delete \((site.key + "-cert").shellWord)`, and adopt it again."
+                "To change that, run `kmsctl site add \(site.title.shellWord) --challenge http` as the administrator, and adopt it again."
         )
     }
 

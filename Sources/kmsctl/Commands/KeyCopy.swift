@@ -25,9 +25,15 @@ struct KeyCopy: ParsableCommand {
     var names: [String] = []
     @Option(help: "Copy all active objects of this group instead.")
     var group: String?
-    @Option(help: ArgumentHelp("Token label of the destination slot.", valueName: "label"))
+    @Option(
+        help: ArgumentHelp(
+            "Token label of the destination slot, or openbao for the cluster of BAO_ADDR or VAULT_ADDR.",
+            valueName: "label"))
     var to: String
-    @Option(help: ArgumentHelp("Destination group in kmsd or DSM. Default: the app's default.", valueName: "group"))
+    @Option(
+        help: ArgumentHelp(
+            "Destination group or Transit mount. Default: that of the slot or its app; with BAO_ADDR, the name of --group.",
+            valueName: "group"))
     var toGroup: String?
     @Option(help: ArgumentHelp("Destination name of a single key.", valueName: "name"), transform: ObjectName.parse)
     var toName: String?
@@ -55,15 +61,16 @@ struct KeyCopy: ParsableCommand {
         guard !target.slot.endpoints.contains(source.node) || target.slot.label != source.target.slot.label else {
             throw CommandFailure(.input, "\"\(to)\" is also the source", remedy: "Select the source with --slot.")
         }
+        let selection = try CopySelection(names: names, group: group, newName: toName, from: source)
+        let toGroup = try toGroup ?? (target.isAdministrator ? group.map { try source.group(named: $0).name } : nil)
         let destination: any CopyDestination =
             target.slot.hasFortanixAPI
             ? try FortanixDestination(target, other, group: toGroup)
-            : try BackendDestination(target, other, group: toGroup)
+            : try BackendDestination(target, other, group: toGroup, isDryRun: dryRun)
         defer { destination.kms.close() }
-        if padding.padding != nil, (destination.kms as? OtherKMS)?.hasFixedAlgorithms == false {
+        if padding.padding != nil, !target.slot.hasFortanixAPI, !destination.kms.hasFixedAlgorithms {
             throw CommandFailure(.input, "the destination cannot limit a key to one padding", remedy: "Omit --padding.")
         }
-        let selection = try CopySelection(names: names, group: group, newName: toName, from: source)
         let place = target.endpoint.text + target.slot.inKeyLocation + (toGroup.map { ", group \"\($0)\"" } ?? "")
         var settings = KeyTransfer.Settings(place: "slot \"\(target.slot.label)\" at \(place)")
         (settings.padding, settings.keepsExport, settings.isDryRun) = (padding.binding, exportable, dryRun)

@@ -2,6 +2,7 @@
 import ArgumentParser
 import CommandSupport
 import KMSAdmin
+import KMSClient
 import KMSSites
 import KMSSupport
 
@@ -35,7 +36,8 @@ struct RenewerCommand: ParsableCommand {
 
                       kmsctl renewer setup --group web --acme-email admin@example.com
 
-                    With OpenBao or Vault, it uses the module's credential instead, and needs --no-timer.
+                    With OpenBao or Vault, the group is a Transit mount, and the app is a role. Set BAO_ADDR or VAULT_ADDR \
+                    and an administrator's token. Without these, it uses the module's credential, and needs --no-timer.
                     """)
         }
 
@@ -66,6 +68,7 @@ struct RenewerCommand: ParsableCommand {
         var replace: Bool = false
         @Flag(help: "Replace the ACME account and the API key, as after a break-in.")
         var newAccount: Bool = false
+        @OptionGroup var documents: PrintOption
         @Argument(
             parsing: .postTerminator,
             help: "Further options for lego, such as --dns PROVIDER. A final -- removes the earlier ones.")
@@ -89,6 +92,9 @@ struct RenewerCommand: ParsableCommand {
         }
 
         func run() throws {
+            if documents.isChosen {
+                return try documents.show(options.target(for: .fleet(group: group)).slot.renewerDocuments, options)
+            }
             Environment.disableCoreDumps()
             var settings: RenewerSetup.Options = RenewerSetup.Options()
             settings.email = acmeEmail
@@ -99,7 +105,7 @@ struct RenewerCommand: ParsableCommand {
             settings.usesTimer = !noTimer
             settings.replaces = replace
             settings.needsNewAccount = newAccount
-            let kms: any KeyManager = try options.connect(for: .keys)
+            let kms: any KeyManager = try options.connect(for: .fleet(group: group))
             defer { kms.close() }
             let done: RenewerSetup.Result = try RenewerSetup(group: group, state: directory.state, kms, options)
                 .run(settings)
@@ -114,7 +120,8 @@ struct RenewerCommand: ParsableCommand {
             guard done.isChanged else {
                 return ["This machine is the renewer of the group \(group); nothing was changed."]
             }
-            var lines: [String] = done.hasNewGroup ? ["Created the group \(group)."] : []
+            let others: String = done.otherGroups.isEmpty ? "" : " Other groups: \(Output.firstFew(done.otherGroups))."
+            var lines: [String] = done.hasNewGroup ? ["Created the group \(group).\(others)"] : []
             lines.append(
                 "This machine renews the sites of the group \(group). New ones use \(done.settings.acmeServer).")
             lines.append(
@@ -150,7 +157,7 @@ struct RenewerCommand: ParsableCommand {
         }
 
         func run() throws {
-            let kms: any KeyManager = try options.connect(for: .keys)
+            let kms: any KeyManager = try options.connect(for: .fleet(group: group))
             defer { kms.close() }
             let setup: RenewerSetup = try RenewerSetup(group: group, state: directory.state, kms, options)
             let exists: Bool = setup.exists

@@ -4,6 +4,7 @@ import CommandSupport
 import FortanixAPI
 import Glibc
 import KMSAdmin
+import KMSClient
 import KMSFleet
 import KMSModel
 import KMSSupport
@@ -12,16 +13,20 @@ import KMSTransport
 struct ServerCommand: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
-            commandName: "server", abstract: "Give web servers access to kmsd or Fortanix DSM.",
+            commandName: "server", abstract: "Give web servers access to the KMS.",
             subcommands: [Add.self, ServerList.self, Remove.self])
     }
 
     struct Add: ParsableCommand {
         static var configuration: CommandConfiguration {
             CommandConfiguration(
-                abstract: "Create a web server's group and app, and write its file for `kmsctl nginx adopt`.",
+                abstract: "Create a web server's group and credentials, and write its file for `kmsctl nginx adopt`.",
                 discussion:
-                    "The file has the endpoint, the CA, an API key that can only sign, and a temporary one that can only import. To adopt more keys later, run this command again."
+                    """
+                    The file has the endpoints, the CA, a credential that can only sign, and a temporary one that can \
+                    import. To adopt more keys later, run this command again. For OpenBao or Vault, set BAO_ADDR or \
+                    VAULT_ADDR and an administrator's token; a group is then a Transit mount. For a cloud, add --print.
+                    """
             )
         }
 
@@ -38,16 +43,18 @@ struct ServerCommand: ParsableCommand {
         var output: String?
         @Option(
             help: ArgumentHelp(
-                "URL at which the web server reaches the KMS. Default: this command's endpoint.", valueName: "url"))
-        var serverEndpoint: String?
+                "URL at which the web server reaches the KMS. Repeatable. Default: this command's endpoint, or all nodes of its cluster.",
+                valueName: "url"))
+        var serverEndpoint: [String] = []
         @Option(
             help: ArgumentHelp(
-                "How long the file can import keys, up to 30d. Default: 1d with kmsd, 1h with DSM.",
+                "How long the file can import keys, up to 30d. Default: 1d, or 1h with DSM.",
                 valueName: "duration"))
         var validFor: DurationOption?
         @Flag(
             help: "Use an existing app of this name that this command did not create. Its API key goes into the file.")
         var reuseApp: Bool = false
+        @OptionGroup var documents: PrintOption
 
         private struct Result: Encodable {
             let name: String
@@ -69,32 +76,42 @@ struct ServerCommand: ParsableCommand {
             guard (1...30 * 86_400).contains(validFor?.seconds ?? 1) else {
                 throw ValidationError("--valid-for must be from 1s to 30d.")
             }
-            if let serverEndpoint, (try? EndpointURL(serverEndpoint)) == nil {
+            if documents.isChosen, output != nil || validFor != nil || reuseApp || !serverEndpoint.isEmpty {
+                throw ValidationError("--print writes no file, so it takes only --group.")
+            }
+            if serverEndpoint.contains(where: { (try? EndpointURL($0)) == nil }) {
                 throw ValidationError("--server-endpoint must have the form https://host:port.")
             }
             if output != "-" { try PrivateFile.validate(output, option: "--output") }
         }
 
         func run() throws {
+            if documents.isChosen {
+                let slot: Configuration.Slot = try options.target(for: .fleet(group: group ?? name)).slot
+                return try documents.show(slot.accessDocuments(server: name, group: group ?? name), options)
+            }
+            let target: Target = try options.target(for: .servers)
+            guard target.slot.hasFortanixAPI || target.slot.group != nil else { throw OtherKMS.lackOfServers }
             let path = output ?? name + ".kms"
             if path != "-" { try checkPlace(path) }
-            let client = try AdminClient.connect(options)
-            defer { client.close() }
-            var server = try ServerApps(name, client)
-            let isNew = server.signing == nil
-            let wasServer: Bool = server.signing?.appType == ServerAppType.signing
-            let seconds = try validFor?.seconds ?? (client.isKmsd() ? 86_400 : 3_600)
+            let kms: any KeyManager = try target.connect(options)
+            defer { kms.close() }
+            var server: any ServerEntry = try kms.server(named: name)
+            let isNew: Bool = !server.hasCredential
+            let wasServer: Bool = server.hasCredential && server.id != nil
+            let seconds = try validFor?.seconds ?? kms.defaultImportSeconds()
             let group: ServerGroup = try server.group(named: self.group, reusesApp: reuseApp)
-            if group.isNew { try noteOtherGroups(than: group, client) }
+            if group.isNew { try noteOtherGroups(than: group, kms) }
             var file = try server.issueFile(in: group, seconds: seconds)
-            try file.connect(with: file.setupKey, base: client.target.slot, options).close()
-            if let serverEndpoint { file.endpoints = [try EndpointURL(serverEndpoint).text] }
+            try test(file, at: target)
+            if !serverEndpoint.isEmpty {
+                file.connection.endpoints = try serverEndpoint.map { try EndpointURL($0).text }
+            }
             if !isNew {
                 Output.note("\"\(name)\" exists and keeps its API key. Give another machine a name of its own")
             }
-            if serverEndpoint == nil, ["localhost", "127.0.0.1", "::1", "[::1]"].contains(client.target.endpoint.host) {
-                Output.note(
-                    "\(client.target.endpoint) works only on this machine. For another one, add --server-endpoint URL")
+            if serverEndpoint.isEmpty, file.endpoints.allSatisfy(Target.isLoopback) {
+                Output.note("\(target.endpoint) works only on this machine. For another one, add --server-endpoint URL")
             }
             if path == "-" {
                 Output.print(file.content.text)
@@ -114,15 +131,24 @@ struct ServerCommand: ParsableCommand {
             try Output.show(result, changed: !wasServer || !deleted.isEmpty, asJSON: options.json) {
                 let wrote: String = "Wrote \(path). It contains credentials, and can import keys until \(expiry)."
                 let steps: [String] = advice.steps(file: String(path.split(separator: "/").last ?? ""))
-                let lines: [String] = advice.facts + [wrote] + steps
+                let nodes: [String] =
+                    file.endpoints.count > 1 ? ["Its endpoints: \(file.endpoints.joined(separator: ", "))."] : []
+                let lines: [String] = advice.facts + nodes + [wrote] + steps
                 return lines.map { Output.printable($0) }.joined(separator: "\n")
             }
         }
 
+        /// Logs in with the file, at the address that this machine is known to reach.
+        private func test(_ file: ServerFile, at target: Target) throws {
+            var local: ServerFile = file
+            local.connection.endpoints = target.slot.endpoints
+            try local.connect(with: file.setupKey, base: target.slot, options).close()
+        }
+
         /// A mistyped or forgotten --group would import the keys again.
-        private func noteOtherGroups(than created: ServerGroup, _ client: AdminClient) throws {
-            let others: [String] = try client.allByName(GroupResponse.self).map(\.name).filter { $0 != created.name }
-            guard !others.isEmpty, try group != nil || !ServerApps.all(client).isEmpty else { return }
+        private func noteOtherGroups(than created: ServerGroup, _ kms: any KeyManager) throws {
+            let others: [String] = try kms.groupNames().filter { $0 != created.name }
+            guard !others.isEmpty, try group != nil || !kms.servers(including: []).isEmpty else { return }
             Output.note(
                 "there was no group \"\(created.name)\", so it was created. Existing groups: \(Output.firstFew(others))."
                     + " To share the keys of one, run `kmsctl server remove \(name.shellWord)`, and add the server"
@@ -155,16 +181,15 @@ struct ServerCommand: ParsableCommand {
         }
 
         func run() throws {
-            let client = try AdminClient.connect(options)
-            defer { client.close() }
-            let server = try ServerApps(name, client)
-            guard server.exists, let app = server.signing ?? server.setup else {
+            let kms: any KeyManager = try options.connect(for: .servers)
+            defer { kms.close() }
+            let server: any ServerEntry = try kms.server(named: name)
+            guard let id = server.id else {
                 throw CommandFailure(.notFound, "there is no server \"\(name)\"", remedy: "See `kmsctl server list`.")
             }
-            let notice = "its handshakes will fail immediately. Last use: \(app.lastusedAt?.asLastUse ?? "never")"
+            let notice = "its handshakes will fail immediately" + (server.lastUse.map { ". Last use: \($0)" } ?? "")
             try deletion.confirm(
-                [Deletion(kind: "server", id: app.appID, name: name, path: "", idKey: "", notice: notice)], when: "",
-                options)
+                [Deletion(kind: "server", id: id, name: name, path: "", idKey: "", notice: notice)], when: "", options)
             let keys = try server.remove()
             try Output.show(Result(name: name, remaining_keys: keys), changed: true, asJSON: options.json) {
                 Output.printable(

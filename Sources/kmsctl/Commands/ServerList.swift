@@ -49,11 +49,11 @@ struct ServerList: ParsableCommand {
     }
 
     func run() throws {
-        let client: AdminClient = try AdminClient.connect(options)
+        let client: any KeyManager = try options.connect(for: .servers)
         defer { client.close() }
         let reported: [FleetTable.Server] = try client.readableFleet(ofGroup: nil, asJSON: options.json)?.servers ?? []
         let machines: [String: [FleetTable.Server]] = Dictionary(grouping: reported, by: \.name)
-        let servers: [ServerApps] = try ServerApps.all(client, including: Set(machines.keys))
+        let servers: [any ServerEntry] = try client.servers(including: Set(machines.keys))
         let rows: [Row] = try servers.filter { name == nil || $0.name == name }.map {
             try row(of: $0, machines[$0.name] ?? [], client)
         }
@@ -63,7 +63,9 @@ struct ServerList: ParsableCommand {
         try Output.show(rows, asJSON: options.json) { text(rows) }
     }
 
-    private func row(of server: ServerApps, _ machines: [FleetTable.Server], _ client: AdminClient) throws -> Row {
+    private func row(of server: any ServerEntry, _ machines: [FleetTable.Server], _ client: any KeyManager) throws
+        -> Row
+    {
         var expiry: String? = "unknown"
         // An auditor cannot read credentials.
         do { expiry = try server.importExpiry()?.rfc3339 } catch let failure as CommandFailure where failure.isRefusal {
@@ -73,11 +75,11 @@ struct ServerList: ParsableCommand {
             if name != nil { host.servings = try client.servings(of: machine).map(ServingRow.init) }
             return host
         }
-        let isRenewer: Bool = !machines.isEmpty && machines.allSatisfy { $0.role == .renewer }
+        let isRenewer: Bool = machines.isEmpty ? server.isRenewer : machines.allSatisfy { $0.role == .renewer }
         return Row(
             name: server.name, role: isRenewer ? .renewer : .server,
-            groups: server.signing?.groups.ids.map { GroupReference($0, client) } ?? [],
-            enabled: server.signing?.enabled == true, last_used: server.signing?.lastusedAt?.asLastUse,
+            groups: server.groups.map { GroupReference(id: $0.id, name: $0.name) },
+            enabled: server.isEnabled, last_used: server.lastUse,
             import_until: expiry, hosts: hosts)
     }
 

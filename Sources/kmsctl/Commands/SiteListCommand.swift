@@ -72,7 +72,7 @@ struct SiteListCommand: ParsableCommand {
     }
 
     func run() throws {
-        let found: Findings = try options.withKeyManager(find)
+        let found: Findings = try options.connect(for: .fleet(group: group)).closing(find)
         try Output.show(found.rows, asJSON: options.json) { text(found) }
         let troubled: [String] = serverProblems(found.servers)
         if options.json { troubled.forEach(Output.note) }
@@ -81,12 +81,7 @@ struct SiteListCommand: ParsableCommand {
     }
 
     private func find(_ kms: any KeyManager) throws -> Findings {
-        let groupID: String? = try group.map { name in
-            guard let client = kms as? AdminClient else {
-                throw CommandFailure(.input, "this KMS has no groups", remedy: "Omit --group.")
-            }
-            return try client.groupID(name)
-        }
+        let groupID: String? = try group.flatMap(kms.id(ofGroup:))
         if connect.isEmpty, let table = try kms.readableFleet(ofGroup: groupID, asJSON: options.json) {
             guard !names.isEmpty else { return (table.sites.map { Row($0, servings: nil) }, table.servers, true) }
             return (try chosen(table.sites).map { Row($0, servings: try kms.servings(ofKey: $0.key)) }, [], true)

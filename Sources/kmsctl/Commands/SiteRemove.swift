@@ -43,7 +43,7 @@ struct SiteRemove: ParsableCommand {
             }
         }
         try checkUnused(key, kms)
-        let isRecoverable: Bool = try (kms as? AdminClient)?.isKmsd() == true
+        let isRecoverable: Bool = try kms.canScheduleDeletion()
         let change: KeyChange = isRecoverable ? .scheduleDeletion(seconds: Self.delay) : .delete
         // The chain is last, so that a repeat finds an interrupted removal.
         let names: [String] = [key, kms.certificateName(ofKey: key) ?? key].unique

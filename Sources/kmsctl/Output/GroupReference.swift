@@ -5,6 +5,11 @@ struct GroupReference: Encodable {
     var group_id: String
     var name: String?
 
+    init(id: String, name: String?) {
+        group_id = id
+        self.name = name
+    }
+
     /// - Parameter client: knows the name; nil: it is not shown.
     init(_ id: String, _ client: AdminClient?) {
         group_id = id

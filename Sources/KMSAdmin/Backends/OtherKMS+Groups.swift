@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import KMSBackend
+import KMSClient
+import KMSSupport
+import KMSTransport
+
+/// The groups of a KMS that shows one at a time, and the addresses at which other machines reach it.
+extension OtherKMS {
+    func withRoles<Value>(_ body: (any RoleAdministration) throws -> Value) throws -> Value {
+        guard let roles = backend.roleAdministration else { throw Self.lackOfServers }
+        do {
+            return try perform { try body(roles) }
+        } catch var failure as CommandFailure where failure.cause == .denied {
+            failure.remedy =
+                "Set BAO_ADDR and BAO_TOKEN, or VAULT_ADDR and VAULT_TOKEN, as an administrator. openbao.md has the policy."
+            throw failure
+        }
+    }
+
+    package func groupNames() throws -> [String] { try withRoles { try $0.groups(deadline: deadline) }.map(\.name) }
+
+    package func id(ofGroup name: String) throws -> String? {
+        guard slot.group != name else { return nil }
+        throw CommandFailure(.input, "this KMS has no groups", remedy: "Omit --group.")
+    }
+
+    /// Returns nil if it does not exist.
+    func selectedGroup() throws -> KeyGroup? {
+        try withRoles { try $0.groups(deadline: deadline) }.first { $0.name == slot.group }
+    }
+
+    func createSelectedGroup() throws {
+        try withRoles { try $0.createGroup(slot.group ?? "", deadline: deadline) }
+    }
+
+    /// Selects the one group that kmsctl has created, or else the only one.
+    func selectOnlyGroup() throws {
+        let groups: [KeyGroup]
+        do {
+            groups = try withRoles { try $0.groups(deadline: deadline) }
+        } catch let failure as CommandFailure where failure.cause == .denied {
+            return
+        }
+        let own: [KeyGroup] = groups.filter(\.isOwn)
+        let candidates: [String] = (own.isEmpty ? groups : own).map(\.name)
+        guard candidates.count > 1 else { return try candidates.forEach(select) }
+        throw CommandFailure(
+            .input, "the KMS has several groups: \(Output.firstFew(candidates))",
+            remedy: "Set \(TargetResolver.groupVariable) to one of them.")
+    }
+
+    /// The holder gets all nodes, unless this command uses another address, such as that of a load balancer.
+    func connection(of holder: RoleHolder) throws -> SavedConnection {
+        var connection: SavedConnection = SavedConnection(slot)
+        connection.backendSettings = try withRoles { $0.settings(of: holder) }
+        let nodes: [String] = try withRoles { $0.nodes(deadline: deadline) }.compactMap(connection.endpoint)
+        let isLocal: Bool = slot.endpoints.allSatisfy(Target.isLoopback) && !nodes.contains(where: Target.isLoopback)
+        if isLocal, !nodes.isEmpty {
+            connection.endpoints = nodes
+        } else if connection.sharesEndpoint(with: nodes) {
+            connection.endpoints = (slot.endpoints + nodes).unique
+        }
+        return connection
+    }
+}
