@@ -85,6 +85,12 @@ package final class Transaction {
         reversals.append(Reversal(file: nil, run: reversal))
     }
 
+    /// Makes a rollback reload, although no reload has loaded the changes.
+    func reloadOnFailure(watching nginx: NginxConfiguration) {
+        watched = nginx
+        hasReloaded = true
+    }
+
     /// Reverts everything or only these staged files, and reloads if the server has loaded them.
     @discardableResult
     package func rollBack(only files: Set<String?>? = nil) throws -> Reload? {

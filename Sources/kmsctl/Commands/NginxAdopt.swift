@@ -43,6 +43,11 @@ struct NginxAdopt: ParsableCommand {
     @OptionGroup var directory: StateOption
     @Flag(help: "Return to the key files and to the former ACME client.")
     var undo: Bool = false
+    @Flag(help: "Move this server to the KMS of the file, after `kmsctl key copy`. NGINX restarts without downtime.")
+    var move: Bool = false
+    @Flag(
+        help: "Let the KMS of the file sign during outages, after `kmsctl key copy`. NGINX restarts without downtime.")
+    var fallback: Bool = false
     @OptionGroup var change: SiteChangeOptions
     @Argument(parsing: .postTerminator, help: "Further options for lego, such as --dns PROVIDER.")
     var legoOptions: [String] = []
@@ -54,6 +59,10 @@ struct NginxAdopt: ParsableCommand {
             throw AdoptionOptions.missingEmail
         }
         if undo, !except.isEmpty { throw ValidationError("--undo does not take --except. Name the sites with --site.") }
+        let hasOthers: Bool = undo || acmeEmail != nil || acmeServer != nil || !(sites.names + except).isEmpty
+        if move || fallback, file == nil || (move && fallback) || hasOthers {
+            throw ValidationError("--move or --fallback takes a server file, and concerns all sites as they are.")
+        }
         if httpPort == 0 { throw ValidationError("--http-port must be from 1 to 65535.") }
         if file != nil,
             [options.endpoint, options.caFile, options.apiKeyFile, options.slot].contains(where: { $0 != nil })
@@ -78,6 +87,11 @@ struct NginxAdopt: ParsableCommand {
         settings.stateDirectory = directory.state ?? settings.stateDirectory
         settings.usesTimer = !noTimer
         let server = try file.map(ServerFile.init(path:))
+        if let server, move || fallback {
+            return try change.run(asJSON: options.json) {
+                try ConnectionChange($0, server, move ? .move : .fallback, options)
+            }
+        }
         try change.run(asJSON: options.json) { nginx in
             try Adoption(
                 nginx, server.map { try ServerAccess($0, for: nginx, options) } ?? ServerAccess(options),
