@@ -59,9 +59,13 @@ extension OpenBaoTransit {
     }
 
     func wrappingKey(doing: String) throws(BackendError) -> OpenBaoWrappingKey {
-        try call(
-            "wrapping_key", method: .get, as: OpenBaoWrappingKey.self, doing: doing,
-            deadline: Deadline(milliseconds: 60_000))
+        do throws(BackendError) {
+            return try call(
+                "wrapping_key", method: .get, as: OpenBaoWrappingKey.self, doing: doing,
+                deadline: Deadline(milliseconds: 60_000))
+        } catch {
+            throw naming(path.transit("wrapping_key"), in: error)
+        }
     }
 
     /// PEM, if that is what somebody brings; nil: it is a private or a secret key.

@@ -29,11 +29,18 @@ extension OpenBaoTransit {
                 try session.perform(&request, doing: doing, deadline: deadline)
             }
             lastWrite.note(response)
+            if method != .get { awaitLastWrite(deadline: deadline) }
             return response
-        } catch var error {
-            if error.cause == .accessRule { error.message += "; the path is \(self.path.inPolicy(whole: path))" }
-            throw error
+        } catch {
+            throw naming(path, in: error)
         }
+    }
+
+    /// The servers do not say which path a policy has denied.
+    func naming(_ path: String, in error: BackendError) -> BackendError {
+        var error: BackendError = error
+        if error.cause == .accessRule { error.message += "; the path is \(self.path.inPolicy(whole: path))" }
+        return error
     }
 
     /// Retries for a moment what a node without indexes may refuse only because it lacks the last write.
@@ -51,11 +58,9 @@ extension OpenBaoTransit {
         }
     }
 
-    /// Waits until the node has this session's writes, so that the next program sees them there.
-    ///
-    /// A program that logs in needs no such wait, because the login gives it the leader's index.
-    func awaitWrites(deadline: Deadline) {
-        guard hasGivenToken, let headers = lastWrite.awaitingHeaders else { return }
+    /// Waits until the node has the write, so that other sessions and programs see it there too.
+    private func awaitLastWrite(deadline: Deadline) {
+        guard let headers = lastWrite.awaitingHeaders else { return }
         var request: HTTPRequest = HTTPRequest(.get, path.ownToken("lookup"))
         request.headers = headers
         var response: HTTPResponse? = try? session.perform(&request, doing: "await the node", deadline: deadline)

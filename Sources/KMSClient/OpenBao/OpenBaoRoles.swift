@@ -131,8 +131,17 @@ extension OpenBaoTransit: RoleAdministration {
         defer { response.wipeBody() }
         let secret: Secret = Secret(
             try WireJSON.decode(OpenBaoAnswer<Issued>.self, response, doing: doing).data.secret_id)
-        let id: String = try outlastingLag(deadline) { () throws(BackendError) in try roleID(role, access, deadline) }
-        return Secret(joining: [Secret(id + ":"), secret])
+        // A node that lacks the secret ID would count its holder's login as a failure.
+        while true {
+            let id: String = try outlastingLag(deadline) { () throws(BackendError) in try roleID(role, access, deadline)
+            }
+            let credential: Secret = Secret(joining: [Secret(id + ":"), secret])
+            guard lastWrite.mayBeUnseen, (try? accepts(credential, as: role, of: holder, deadline: deadline)) != true
+            else {
+                return credential
+            }
+            Gate.pause(milliseconds: 50)
+        }
     }
 
     package func accepts(_ credential: Secret, as role: Role, of holder: RoleHolder, deadline: Deadline)

@@ -34,8 +34,6 @@ package final class OpenBaoTransit: Backend {
 
     package var takesUserNames: Bool { settings.way.hasUserNames }
 
-    var hasGivenToken: Bool { settings.way == .token || settings.way == .agent }
-
     package var capabilities: Capabilities {
         [
             .signRSAPKCS1, .signRSAPSS, .signECDSA, .signTLS1, .signEdDSA, .mldsa, .signRSAOtherHashes, .hmac,
@@ -52,15 +50,9 @@ package final class OpenBaoTransit: Backend {
 
     package var loginReport: LoginReport? { session.loginReport }
 
-    package func signOut(deadline: Deadline) {
-        awaitWrites(deadline: deadline)
-        session.signOut(deadline: deadline)
-    }
+    package func signOut(deadline: Deadline) { session.signOut(deadline: deadline) }
 
-    package func endSession(deadline: Deadline) {
-        awaitWrites(deadline: deadline)
-        session.end(deadline: deadline)
-    }
+    package func endSession(deadline: Deadline) { session.end(deadline: deadline) }
 
     package func health(deadline: Deadline) throws(BackendError) {
         let response = try session.send(OpenBao.healthRequest, deadline: deadline)
