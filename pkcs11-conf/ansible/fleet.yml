@@ -1,8 +1,10 @@
 # Sets up the fleet of fleet.md. The inventory has the web servers in the group `web`, and the renewer in the group
-# `renewer`, where root has run `kmsctl login` as an administrator. The variables are in group_vars/all.yml.
+# `renewer`, where root has run `kmsctl login` or `bao login` as an administrator.
+# The variables are in group_vars/all.yml.
 - name: Set up the renewer
   hosts: renewer
   become: true
+  environment: "{{ kms_environment }}"
   gather_facts: false
   tasks:
     - name: Make this machine the group's renewer
@@ -34,6 +36,7 @@
           ansible.builtin.command:
             argv: [kmsctl, server, add, "{{ inventory_hostname }}", "--group={{ kms_group }}", --output=-]
           delegate_to: "{{ groups.renewer[0] }}"
+          environment: "{{ kms_environment }}"
           register: server_file
           changed_when: true
           no_log: true
@@ -47,6 +50,7 @@
 - name: Add the sites
   hosts: renewer
   become: true
+  environment: "{{ kms_environment }}"
   gather_facts: false
   tasks:
     - name: Generate each key, and get its certificate
