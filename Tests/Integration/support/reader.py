@@ -32,6 +32,8 @@ ENVIRONMENT = {
 class Operator:
     """Types commands into a machine, as root."""
 
+    variables: dict[str, str] = {}
+
     def __init__(self, machine: SystemdMachine):
         self.machine = machine
 
@@ -39,6 +41,7 @@ class Operator:
         """Runs a script in the machine; returns all that it printed, with the commands."""
         # What a page leaves in the background ends with it.
         script = f"trap 'kill $(jobs -p) 2>/dev/null || :' EXIT\ncd {folder}\n{script}"
+        environment = self.variables | environment
         result = self.machine(
             "bash", "-x", "-e", "-o", "pipefail", "-c", script, env=ENVIRONMENT | environment, check=False, timeout=300
         )

@@ -40,8 +40,7 @@ def bao(host, api, binaries):
         bao.ask("POST", "sys/auth/kubernetes", {"type": "kubernetes"})
         cluster = {"kubernetes_host": api.url, "kubernetes_ca_cert": api.ca_file.read_text()}
         bao.ask("POST", "auth/kubernetes/config", cluster | {"token_reviewer_jwt": api.token})
-        for name in ("kms-pkcs11", "renewer"):
-            bao.ask("PUT", f"sys/policies/acl/{name}", {"policy": code_block("openbao.md", f"# {name}.hcl")})
+        bao.ask("PUT", "sys/policies/acl/kms-pkcs11", {"policy": code_block("openbao.md", "# kms-pkcs11.hcl")})
         bao.login = f"""export BAO_ADDR={bao.url} BAO_CACERT={bao.ca_file} BAO_TOKEN={bao.root}
             PATH={PROGRAM.parent}:{binaries.kmsctl.parent}:$PATH
             """

@@ -262,7 +262,9 @@ def test_migration(reader, pebble):
     start_nodes(reader, for_each_node)
     certificate = wait_until_served(reader, pebble)
     with constant_handshakes(reader, pebble):
-        text = reader.do([step for step in examples(page) if step not in for_each_node])
+        # delivery/packages/test_fleet.py moves adopted servers.
+        skipped = for_each_node + examples(page, "Move the renewer and the servers")
+        text = reader.do([step for step in examples(page) if step not in skipped])
         assert "www-example-com: copied: verified by a signature" in text and "www-example-com-cert: copied" in text
         assert reader.machine.property("kmsd", "ActiveState") == "inactive"
         reader.shell("systemctl start kms-deploy@www-example-com; systemctl stop kms-deploy@www-example-com.timer")

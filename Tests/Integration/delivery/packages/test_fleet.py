@@ -1,10 +1,13 @@
-"""fleet.md, from packages: kmsd's machine and web servers behind a balancer. The tests build on each other."""
+"""fleet.md, from packages: the KMS's machine and web servers behind a balancer. The tests build on each other.
+
+They run with kmsd, and with three OpenBao nodes, which the administrator reaches through a standby.
+"""
 
 import json
 import os
 import re
 import shutil
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
 
 import pytest
 from cryptography import x509
@@ -15,7 +18,8 @@ from clients.tls_client import Traffic, both_versions
 from pages import ROOT, code_block, inline_code
 from processes import clean_environment, output_of, run, wait_until
 from services.custom_nginx import PAGE
-from services.data_center import DataCenter, network
+from services.data_center import KMS_ADDRESS, DataCenter, network
+from services.openbao import Cluster
 from tls_material import DAY, NOW, make_ca
 
 pytestmark = [pytest.mark.slow, pytest.mark.soak, pytest.mark.timeout(1800)]
@@ -34,12 +38,30 @@ def step(words: str, site: str = SHOP, server: str = "web1") -> str:
     return command.strip().replace(SHOP, site).replace("web1", server)
 
 
-@pytest.fixture(scope="module")
-def center(root, debs, tmp_path_factory):
+def start_cluster(center):
+    """The administrator gets the variables of `bao`, with the manual's policy."""
+    cluster = center.cluster = Cluster(center.folder / "openbao", KMS_ADDRESS)
+    center.callback(cluster.stop)
+    with network(center.kms):
+        cluster.start()
+        token = cluster.leader().token_for(code_block("openbao.md", "# administrator.hcl"))
+        center.kms.variables = {"BAO_ADDR": cluster.follower().url, "BAO_CACERT": "/etc/bao-ca.pem"}
+    center.kms.machine.write("/etc/bao-ca.pem", cluster.nodes[0].ca_file.read_text())
+    center.kms.machine.write("/root/.vault-token", token, "600")
+
+
+@pytest.fixture(scope="module", params=["kmsd", "cluster"])
+def center(request, root, debs, tmp_path_factory):
     run(root / "pkcs11-conf/packaging/index", packages := debs("bookworm"))
     with DataCenter(tmp_path_factory.mktemp("fleet"), packages) as center:
+        center.cluster = None
+        center.kms.shell("apt-get install kmsctl lego ca-certificates python3")
+        if request.param == "cluster":
+            start_cluster(center)
+            yield center
+            return
         center.kms.shell("""
-            apt-get install kmsd kmsctl lego ca-certificates python3
+            apt-get install kmsd
             kmsd init --data /var/lib/kmsd/data --host kms.example.com
             mkdir -p /etc/systemd/system/kmsd.service.d
             printf '[Service]\\nEnvironment=KMSD_LISTEN=0.0.0.0:8443\\n' >/etc/systemd/system/kmsd.service.d/listen.conf
@@ -106,6 +128,43 @@ def wait_for_all(center, name: str, other_than: str | None = None, context=None)
     return serials(center, name, context).pop()
 
 
+def listing(center) -> str:
+    addresses = "".join(f" --connect {web.address}" for web in center.servers.values())
+    return step("kmsctl site list").splitlines()[0] + (addresses if center.cluster else "")
+
+
+@contextmanager
+def without_leader(center):
+    if not center.cluster:
+        yield
+        return
+    with network(center.kms):
+        leader = center.cluster.leader()
+    leader.kill9()
+    yield
+    with network(center.kms):
+        leader.start()
+        center.cluster.wait_until_whole()
+        center.kms.variables["BAO_ADDR"] = center.cluster.follower().url
+
+
+@contextmanager
+def hung_kms(center):
+    nodes = center.cluster.nodes if center.cluster else []
+    for node in nodes:
+        node.suspend()
+    center.kms.shell(":" if nodes else "systemctl kill --signal=STOP kmsd")
+    try:
+        yield
+    finally:
+        center.kms.shell(":" if nodes else "systemctl kill --signal=CONT kmsd")
+        for node in nodes:
+            node.resume()
+        if nodes:
+            with network(center.kms):
+                center.cluster.wait_until_whole()
+
+
 def add_block(center, name: str):
     block = code_block("fleet.md", "ssl_certificate_key").replace(SHOP, name)
     for web in center.servers.values():
@@ -115,7 +174,9 @@ def add_block(center, name: str):
 def test_seven_commands_for_three_servers(center):
     assert len(serials(center)) == 3
     issued = center.pebble.issued()
-    center.kms.shell(step("kmsctl renewer setup --group web ") + f" --acme-server {center.directory}")
+    # The tests shorten the servers' timer.
+    options = f" --acme-server {center.directory}" + (" --sync-wait 20s" if center.cluster else "")
+    center.kms.shell(step("kmsctl renewer setup --group web ") + options)
     for web in center.servers.values():
         assert "The KMS signed a handshake" in join(center, web)
         assert HOST not in web.shell("certbot certificates")
@@ -129,18 +190,18 @@ def test_a_renewal_is_one_order(center):
     (old,), issued, down = serials(center), center.pebble.issued(), center.servers["web3"]
     center.balance(down, "maint")
     down.shell("systemctl stop kms-nginx-sync.timer kms-nginx-sync; nginx -s quit; systemctl stop nginx")
-    center.kms.shell(step("kmsctl renewer run --site", HOST))
-    assert "web3" in center.kms.shell("kmsctl site list || :")
+    with without_leader(center):
+        center.kms.shell(step("kmsctl renewer run --site", HOST))
+    assert (down.address if center.cluster else "web3") in center.kms.shell(f"! {listing(center)}")
     # As after a boot.
     down.shell("rm -rf /run/nginx*; systemctl start nginx kms-nginx-sync.timer")
     center.balance(down)
     new = wait_for_all(center, HOST, other_than=old)
     assert center.pebble.issued() == issued + 1
-    for listing in step("kmsctl site list").splitlines():
-        wait_until(
-            lambda listing=listing: "stale" not in center.kms.shell(listing + " || :"), "the reports", interval=1
-        )
-    assert new in center.kms.shell("kmsctl site list")
+    wait_until(lambda: "stale" not in center.kms.shell(f"{listing(center)} || :"), "the reports", interval=1)
+    assert new in center.kms.shell(listing(center))
+    servers = center.kms.shell(step("kmsctl site list").splitlines()[1])
+    assert all(name in servers for name in (*center.servers, "web-renewer"))
 
 
 def test_a_fourth_server_without_any_key_file(center):
@@ -161,12 +222,9 @@ def test_a_fourth_server_without_any_key_file(center):
 
 def test_an_outage_does_not_hold_up_nginx(center, traffic):
     with traffic.held():
-        center.kms.shell("systemctl kill --signal=STOP kmsd")
-        try:
+        with hung_kms(center):
             center.servers["web4"].shell("systemctl restart nginx")
             assert center.servers["web4"].machine.property("kms-nginx-files.service", "Result") == "success"
-        finally:
-            center.kms.shell("systemctl kill --signal=CONT kmsd")
         wait_for_all(center, HOST)
 
 
@@ -240,9 +298,8 @@ def test_the_playbook(center, tmp_path):
         ANSIBLE_SSH_TRANSFER_METHOD="piped",
         ANSIBLE_PIPELINING="true",
     )
-    variables = json.dumps(
-        {"acme_server": center.directory, "ansible_become": False, "ansible_python_interpreter": "/usr/bin/python3"}
-    )
+    own = {"acme_server": center.directory, "kms_environment": center.kms.variables}
+    variables = json.dumps(own | {"ansible_become": False, "ansible_python_interpreter": "/usr/bin/python3"})
     command = [*step("ansible-playbook").split(), "--extra-vars", variables]
     new = center.servers["web5"]
     new.machine.write("/etc/systemd/system/kms-nginx-sync.timer.d/test.conf", FAST_TIMER)
@@ -251,3 +308,28 @@ def test_the_playbook(center, tmp_path):
     assert set(
         re.findall(r"changed=(\d+)", output_of(run(*command, cwd=folder, env=environment, timeout=900, input=b"")))
     ) == {"0"}
+
+
+def test_leaving_the_kms(center):
+    """A fleet moves from kmsd to a cluster, and a cluster's servers are removed."""
+    if center.cluster:
+        web = center.servers.pop("web5")
+        center.kms.shell("kmsctl server remove web5 --yes")
+        with pytest.raises(OSError):
+            center.serial(web, "docs.example.com")
+        return
+    start_cluster(center)
+    for words in ("kmsd allow-export", "kmsctl key copy", "--undo --all"):
+        center.kms.shell(code_block("migration.md", words))
+    setup, add = code_block("migration.md", "--slot openbao --replace").splitlines()
+    center.kms.shell(setup)
+    for web in center.servers.values():
+        center.kms.shell(add.replace("web1", web.name))
+        web.machine.write(f"/root/{web.name}.kms", center.kms.machine.read(f"/root/{web.name}.kms"), "600")
+        web.shell(code_block("migration.md", "--move").strip().replace("web1", web.name) + " --yes")
+    center.kms.shell(code_block("migration.md", "systemctl disable --now kmsd"))
+    (old,) = serials(center)
+    center.kms.shell(step("kmsctl renewer run --site", HOST))
+    wait_for_all(center, HOST, other_than=old)
+    for web in center.servers.values():
+        web.shell("systemctl reload nginx; systemctl is-active nginx; kmsctl nginx status; kmsctl doctor")

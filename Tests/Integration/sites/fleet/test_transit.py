@@ -37,8 +37,8 @@ class Cluster:
         self.machine, self.kms, self.pebble = machine, kms, pebble
         self.tokens = {"admin": kms.root}
         self.allow("web", code_block("openbao.md", "# kms-pkcs11.hcl"))
-        self.allow("renewer", code_block("openbao.md", "# renewer.hcl"))
         machine.write("/etc/kms.pem", kms.ca_file.read_bytes())
+        self.allow("renewer", self("admin", "kmsctl renewer setup --group transit --print"))
         machine.write("/etc/pebble.pem", pebble.ca_file.read_bytes())
         machine.write("/etc/ssl/certs/ca-certificates.crt", pebble.root.read_bytes())
         text = (ROOT / "pkcs11-conf/kubernetes/nginx.conf").read_text()
@@ -66,7 +66,7 @@ class Cluster:
 
     def setup(self, options: str = "", who: str = "renewer", **more) -> str:
         acme = f"--acme-email a@example.com --acme-server https://127.0.0.1:{self.pebble.port}/dir --http-port 8080"
-        script = f"kmsctl renewer setup --group web {STATE} --no-timer --json {acme} {options}"
+        script = f"kmsctl renewer setup --group transit {STATE} --no-timer --json {acme} {options}"
         return self(who, script, **{"LEGO_CA_CERTIFICATES": "/etc/pebble.pem"} | more)
 
     def renew(self, options: str = "", **more) -> str:
@@ -107,7 +107,7 @@ def test_nginx_starts_before_any_site_or_renewer(cluster):
 
 def test_only_the_renewers_policy_can_set_it_up(cluster):
     assert "policy" in cluster.setup(who="web", code=1)
-    assert "--no-timer" in cluster("renewer", f"kmsctl renewer setup --group web {STATE}", code=2)
+    assert "--no-timer" in cluster("renewer", f"kmsctl renewer setup --group transit {STATE}", code=2)
     first = json.loads(cluster.setup("--sync-wait 1h"))
     writes = cluster.kms.requests(f"{RECORD}/")
     assert first["changed"] and json.loads(cluster.setup()) == first | {"changed": False}
@@ -179,7 +179,7 @@ def test_names_stay_unless_sync_has_seen_them_go(cluster):
 def test_removal(cluster):
     cluster("admin", f"kmsctl site remove {SHOP} --yes")
     assert cluster.events() == {WWW: "unchanged"}
-    removal = f"kmsctl renewer remove --group web {STATE} --yes --json"
+    removal = f"kmsctl renewer remove --group transit {STATE} --yes --json"
     assert json.loads(cluster("renewer", f"{removal} 2>/dev/null"))["unrenewed_sites"] == [WWW]
     assert not json.loads(cluster("renewer", removal))["changed"]
     assert "no renewer" in cluster("web", f"{SYNC} || :; kmsctl nginx status", code=None)

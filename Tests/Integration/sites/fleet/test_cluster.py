@@ -1,0 +1,322 @@
+"""The fleet's commands with three OpenBao nodes, through a standby, and with Vault. delivery/packages has the long form."""
+
+import json
+import re
+import shlex
+import tomllib
+
+import pytest
+from server_group import TOKEN, ServerGroup
+from transit_admin import TransitAdmin
+
+from certificates import HOST
+from processes import clean_environment, output_of, run, wait_until
+from services import vault
+from services.openbao import PROGRAM, Cluster
+from services.pebble import Pebble
+from tls_material import written
+
+pytestmark = pytest.mark.slow
+SHOP = "shop.example.com"
+KEY = HOST.replace(".", "-")
+
+
+@pytest.fixture(scope="module")
+def pebble(tmp_path_factory):
+    with Pebble(tmp_path_factory.mktemp("acme") / "pebble", reuses_authorizations=False) as ca:
+        yield ca
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory):
+    nodes = Cluster(tmp_path_factory.mktemp("cluster") / "openbao")
+    nodes.start()
+    yield nodes
+    nodes.stop()
+
+
+@pytest.fixture(scope="module")
+def single_vault(tmp_path_factory):
+    server = vault.Vault(tmp_path_factory.mktemp("vault") / "vault")
+    server.start()
+    yield server
+    server.stop()
+
+
+@pytest.fixture
+def admin(request, binaries, tmp_path):
+    if getattr(request, "param", "openbao") == "vault":
+        return TransitAdmin(binaries, [request.getfixturevalue("single_vault")], tmp_path, "VAULT")
+    cluster = request.getfixturevalue("cluster")
+    standby = cluster.follower()
+    admin = TransitAdmin(binaries, sorted(cluster.nodes, key=lambda node: node is not standby), tmp_path)
+    wait_until(lambda: standby.send("GET", "sys/mounts", token=admin.token)[0] == 200, "the token at the standby")
+    return admin
+
+
+both = pytest.mark.parametrize("admin", ["openbao", "vault"], indirect=True)
+
+
+@pytest.fixture
+def group(binaries, nginx_module, admin, pebble, tmp_path):
+    with ServerGroup(binaries, nginx_module, admin, pebble, tmp_path) as group:
+        group.name = admin.group
+        yield group
+
+
+def login(node, file: dict, key: str = "api_key") -> tuple[int, str]:
+    role, secret = file[key].split(":")
+    status, answer = node.send("POST", f"auth/{file['auth_mount']}/login", {"role_id": role, "secret_id": secret})
+    return status, (answer.get("auth") or {}).get("client_token", "")
+
+
+def leader_of(admin):
+    return next((node for node in admin.nodes if node.send("GET", "sys/leader")[1].get("is_self")), admin.node)
+
+
+@both
+def test_a_whole_life(group, admin, pebble):
+    first, second = group.add_certbot_server(), group.add_certbot_server()
+    thumbprint = group.set_up_renewer("--sync-wait=0s")
+    group.balance()
+    for web in (first, second):
+        assert "The KMS signed a handshake" in group.join(web)
+        assert set(tomllib.loads(web.settings.read_text())["endpoints"]) == {node.url for node in admin.nodes}
+    assert first.served() == second.served() and first.uses_kms()
+    assert group.ask(second) == (200, "text/plain", f"{TOKEN}.{thumbprint}")
+    rows = {row["name"]: row for row in admin.json("server", "list")}
+    assert "import_until" not in rows[first.name] and rows[f"{group.name}-renewer"]["role"] == "renewer"
+
+    with first.traffic():
+        adopted, issued = group.sync(), pebble.issued()
+        group.renew()
+        renewed = group.sync()
+        assert renewed != adopted and pebble.issued() == issued + 1
+        group.admin("cert", "rollback", "--site", HOST, group.state)
+        assert group.sync() == adopted
+        group.admin("site", "rotate", HOST, group.state)
+        assert group.sync().public_key() != adopted.public_key()
+
+    third = group.add_empty_server(first)
+    group.join(third)
+    third.nginx.start()
+    assert third.served() == first.served()
+
+    assert "waiting" in group.admin("site", "add", SHOP, "--wait=1s", code=3)
+    group.sync()
+    group.admin("site", "add", SHOP, group.state)
+    file = first.root / "kms/shop-example-com.pem"
+    first.add_site(SHOP, (file, file))
+    first("sync")
+    assert first.uses_kms(SHOP)
+    probes = [f"--connect=127.0.0.1:{web.port}" for web in group.servers]
+    assert admin.json("site", "list", HOST, *probes)[0]["servers"]["current"] == 3
+
+    stolen = first.served(SHOP)
+    command = ("site", "rotate", SHOP, "--compromised", "--yes", group.state)
+    group.admin(*command)
+    assert pebble.status(stolen.serial_number)["Status"] == "Revoked"
+    old_version = {"input": "AAAA", "key_version": 1}
+    assert leader_of(admin).send("POST", f"{group.name}/sign/shop-example-com", old_version)[0] >= 400
+    first("sync")
+    assert first.served(SHOP).public_key() != stolen.public_key() and "already replaced" in group.admin(*command)
+
+    (first.root / "sites" / SHOP).unlink()
+    first("sync")
+    group.admin("site", "remove", SHOP, "--yes")
+    group.admin("renewer", "remove", "--group", group.name, group.state, "--yes")
+    for web in group.servers:
+        assert KEY in admin("server", "remove", web.name, "--yes")
+    assert not any(
+        group.name in mount["description"] for mount in leader_of(admin).ask("GET", "sys/auth")["data"].values()
+    )
+
+
+@both
+def test_the_credentials_can_do_little_and_end_with_the_server(admin, tmp_path):
+    name, node = f"{admin.group}-web", leader_of(admin)
+    files = []
+    for _ in range(2):
+        admin("server", "add", name, "--group", admin.group)
+        files.append(tomllib.loads((tmp_path / f"{name}.kms").read_text()))
+    assert [login(node, file, "setup_api_key")[0] for file in files] == [400, 200]
+    assert admin.json("server", "list", name)[0]["import_until"]
+    admin("key", "generate", "one", "--type", "ec")
+    tokens = [login(node, file)[1] for file in files]
+    setup = login(node, files[1], "setup_api_key")[1]
+
+    def status(token: str, path: str, body=None) -> int:
+        return node.send("POST", f"{admin.group}/{path}", body or {}, token)[0]
+
+    sign = ("sign/one", {"input": "AAAA"})
+    assert [status(token, *sign) for token in (*tokens, setup)] == [200, 200, 403]
+    for path in ("keys/two", "keys/one/rotate", "keys/one/config", "keys/kms-renewer/set-certificate"):
+        assert (status(tokens[0], path), status(setup, path)) == (403, 403), path
+    admin("server", "remove", name, "--yes")
+    admin("server", "add", name, "--group", admin.group)
+    assert [status(token, *sign) for token in tokens] == [403, 403] and login(node, files[1])[0] == 400
+
+
+def test_the_renewer_is_repeatable_and_cannot_export(group, admin, tmp_path):
+    thumbprint = group.set_up_renewer()
+    (file,) = (tmp_path / "renewer").glob("*/api-key")
+    credential = {"api_key": file.read_text(), "auth_mount": f"kms-renewer-{group.name}"}
+    setup = ("renewer", "setup", f"--group={group.name}", group.state, "--no-timer")
+    assert "nothing was changed" in group.admin(*setup) and file.read_text() == credential["api_key"]
+    node = leader_of(admin)
+    token = login(node, credential)[1]
+    for path, body in (("keys/new", {"exportable": True}), ("keys/kms-renewer/config", {"exportable": True})):
+        assert node.send("POST", f"{group.name}/{path}", body, token)[0] == 403
+    assert group.set_up_renewer("--new-account") != thumbprint
+    assert node.send("GET", f"{group.name}/keys?list=true", token=token)[0] == 403
+
+
+def test_nothing_of_others_is_overwritten(admin):
+    node, name = leader_of(admin), admin.group
+
+    def state():
+        return [node.ask("GET", path)["data"] for path in ("sys/mounts", "sys/auth", "sys/policies/acl?list=true")]
+
+    node.ask("PUT", f"sys/policies/acl/kms-setup-{name}-a", {"policy": "# Mine."})
+    node.ask("POST", f"sys/auth/kms-server-{name}-b", {"type": "userpass"})
+    node.ask("POST", f"sys/mounts/{name}", {"type": "kv"})
+    powerless = node.token_for("# Nothing.")
+    before = state()
+    for server, cause in (("a", "the policy"), ("b", "the auth mount"), ("c", "of the type kv")):
+        assert cause in admin("server", "add", f"{name}-{server}", "--group", name, code=1)
+    assert "there is no server" in admin("server", "remove", f"{name}-b", "--yes", code=5)
+    assert "cannot be the path" in admin("server", "add", "web1", "--group", 'a/../sys" {', code=2)
+    assert "--group transit" in admin("server", "add", "transit", code=1, BAO_TOKEN=node.root)
+    assert "BAO_TOKEN" in admin("server", "add", "web1", code=1, BAO_TOKEN=powerless)
+    assert state() == before
+
+    admin("server", "add", f"{name}-d", "--group", "transit", BAO_TOKEN=node.root)
+    admin("server", "remove", f"{name}-d", "--yes", BAO_TOKEN=node.root)
+    assert state() == before
+
+
+def test_commands_find_the_only_group(binaries, single_vault, tmp_path):
+    admin = TransitAdmin(binaries, [single_vault], tmp_path, "VAULT")
+    written(tmp_path / ".vault-token", single_vault.root.encode())
+    plain = {"KMSCTL_GROUP": "", "VAULT_TOKEN": ""}
+    for mount, details in single_vault.ask("GET", "sys/mounts")["data"].items():
+        if "kmsctl" in details["description"]:
+            single_vault.ask("DELETE", f"sys/mounts/{mount}")
+    admin("server", "add", "only", **plain)
+    admin("key", "generate", "found", "--type", "ec", **plain)
+    assert single_vault.send("GET", "only/keys/found")[0] == 200
+    assert "Existing groups" in admin("server", "add", "other", **plain)
+    assert "KMSCTL_GROUP" in admin("key", "rotate", "found", code=2, **plain)
+    admin("key", "rotate", "found", **plain | {"KMSCTL_GROUP": "only"})
+    admin("server", "remove", "other", "--yes", **plain)
+    admin("key", "rotate", "found", **plain)
+
+
+def test_the_printed_policies(group, admin, tmp_path):
+    web = group.add_server()
+    web.add_site()
+    web.start()
+    before = leader_of(admin).ask("GET", "sys/auth")["data"]
+    documents = admin.json("server", "add", web.name, "--group", group.name, "--print")["documents"]
+    assert leader_of(admin).ask("GET", "sys/auth")["data"] == before
+    folder = web.settings.parent
+    for document in documents:
+        (folder / document["name"]).write_text(document["content"].replace("/etc/kms-pkcs11", str(folder)))
+    (folder / "ca.pem").symlink_to(admin.node.ca_file)
+    variables = admin.variables | {"BAO_ADDR": leader_of(admin).url}
+    env = clean_environment(**variables, PATH=f"{PROGRAM.parent}:/usr/bin:/bin", HOME=str(tmp_path))
+    run("sh", "-e", "roles.sh", cwd=folder, env=env)
+    refusal = web.adopt(code=1)
+    assert f"{group.name}/" in refusal and "--api-key-file" in refusal
+    web.adopt("--api-key-file", folder / "setup-key")
+    assert web.uses_kms() and json.loads(admin("site", "list", "--json"))[0]["key"] == KEY
+    assert "has not created it" in admin("server", "add", web.name, "--group", group.name, code=1)
+
+
+def test_one_server_renews_and_then_hands_over(group, admin):
+    web = group.add_certbot_server()
+    group.balance()
+    output = web.adopt(web.enroll("--group", group.name), *web.options)
+    adopted = web.served()
+    admin(*shlex.split(re.search(r"kmsctl (key rotate .*)", output)[1]))
+    web("sync")
+    rotated = web.served()
+    assert rotated.public_key() != adopted.public_key()
+    group.set_up_renewer("--sync-wait=0s")
+    with web.traffic():
+        group.join(web)
+        assert web.served() == rotated
+        group.renew()
+        assert group.sync() != rotated
+
+
+@pytest.mark.parametrize("backend", ["fortanix"], indirect=True)
+def test_a_fallback_and_a_move_from_kmsd(binaries, nginx_module, backend, admin, pebble, tmp_path):
+    kmsd = backend.server
+    with ServerGroup(binaries, nginx_module, backend, pebble, tmp_path) as group:
+        group.name = admin.group
+        group.trust |= admin.variables
+        web = group.add_certbot_server()
+        # The new master process gets only these variables.
+        names = ("KMS_PKCS11_CONF", "OPENSSL_MODULES", "KMS_PKCS11_MODULE")
+        web.nginx.configuration.write_text(web.nginx.configuration.read_text() + "".join(f"env {n};" for n in names))
+        web.nginx.reload()
+        group.set_up_renewer()
+        group.balance()
+        group.join(web)
+        new = tmp_path / "cluster.kms"
+        group.admin("server", "add", web.name, "--group", group.name, "--slot=openbao", "--output", new)
+        before = web.snapshot()
+        assert "--move" in web.adopt(new, code=2)
+        assert "key copy" in web.adopt(new, "--move", code=5)
+        assert "uses already" in web.adopt(web.file, "--fallback", code=2)
+
+        def copy():
+            run(binaries.kmsd, "allow-export", "--data", kmsd.data, "--group", group.name)
+            group.admin("key", "copy", "--group", group.name, "--to", "openbao")
+
+        copy()
+        assert "no renewer" in web.adopt(new, "--move", code=1) and web.snapshot() == before
+        with web.traffic():
+            web.adopt(new, "--fallback")
+            assert not json.loads(web.adopt(new, "--fallback", "--json"))["changed"]
+            kmsd.stop()
+            signed = admin.signatures()
+            web.served()
+            assert admin.signatures() > signed
+            kmsd.start()
+
+            group.admin("site", "rotate", HOST, group.state)
+            assert "fallback" in web("sync", code=5)
+            copy()
+            rotated = group.sync()
+
+            group.set_up_renewer("--slot=openbao", "--replace", "--sync-wait=0s")
+            web.adopt(new, "--move")
+            assert "[[slot]]" not in web.settings.read_text() and web.served() == rotated
+            kmsd.stop()
+            try:
+                admin("renewer", "run", group.state, "--site", HOST, "--force", **group.trust)
+                assert group.sync() != rotated and web.doctor().returncode == 0
+            finally:
+                kmsd.start()
+
+
+@pytest.mark.parametrize("backend", ["fortanix"], indirect=True)
+def test_a_failed_move_leaves_the_old_master(binaries, nginx_module, backend, admin, pebble, tmp_path):
+    """Without `env` lines, the new master process finds neither the provider nor the settings."""
+    with ServerGroup(binaries, nginx_module, backend, pebble, tmp_path) as group:
+        group.name = admin.group
+        group.trust |= admin.variables
+        web = group.add_server()
+        web.add_site()
+        web.start()
+        group.join(web)
+        run(binaries.kmsd, "allow-export", "--data", backend.server.data, "--group", group.name)
+        group.admin("key", "copy", "--group", group.name, "--to", "openbao")
+        group.admin("server", "add", web.name, "--group", group.name, "--slot=openbao", "--output", web.file)
+        before, master = web.snapshot(), web.nginx.master()
+        with web.traffic():
+            assert "as before" in web.adopt(web.file, "--move", code=3)
+        assert (web.snapshot(), web.nginx.master()) == (before, master) and web.uses_kms()
+        assert web.status()["state"] in ("ok", "unscheduled"), output_of(web.doctor())
