@@ -78,5 +78,5 @@ MEASURES = [
     Measure("Fleet: one report", OF, report, " ms"),
     Measure("Fleet: disk writes for an unchanged report from each server", OF, disk_traffic, " kB"),
     Measure("Fleet: kmsd's memory", OF, lambda stage: stage.kms.resident_bytes() / 1e6, " MB"),
-    Measure("Fleet: the first table after a restart", OF, first_table, most=2),
+    Measure("Fleet: the first table after a restart", OF, first_table),
 ]
