@@ -29,7 +29,7 @@ extension OpenBaoTransit {
                 try session.perform(&request, doing: doing, deadline: deadline)
             }
             lastWrite.note(response)
-            if method != .get { awaitLastWrite(deadline: deadline) }
+            if method != .get { awaitLastWrite(at: response.node, deadline: deadline) }
             return response
         } catch {
             throw naming(path, in: error)
@@ -59,11 +59,21 @@ extension OpenBaoTransit {
     }
 
     /// Waits until the node has the write, so that other sessions and programs see it there too.
-    private func awaitLastWrite(deadline: Deadline) {
+    private func awaitLastWrite(at node: Int, deadline: Deadline) {
         guard let headers = lastWrite.awaitingHeaders else { return }
+        let limit: Deadline = deadline.limited(toMilliseconds: 2_000)
         var request: HTTPRequest = HTTPRequest(.get, path.ownToken("lookup"))
         request.headers = headers
-        var response: HTTPResponse? = try? session.perform(&request, doing: "await the node", deadline: deadline)
-        response?.wipeBody()
+        // This also turns off the transport's retry, which would wait for the whole second of Retry-After.
+        request.node = node
+        while !limit.isOver {
+            do throws(BackendError) {
+                var response: HTTPResponse = try session.perform(&request, doing: "await the node", deadline: limit)
+                return response.wipeBody()
+            } catch {
+                guard error.kind == .throttled || error.kind == .unavailable else { return }
+                Gate.pause(milliseconds: 20)
+            }
+        }
     }
 }

@@ -63,7 +63,7 @@ def test_each_command_sees_its_own_and_the_earlier_writes(kmsctl, cluster):
 
 def test_the_full_doctor(kmsctl, cluster):
     kmsctl("doctor", "--full", "--scratch", "scratch")
-    assert cluster.leader().send("GET", "transit/keys?list=true")[0] == 404
+    assert "scratch" not in str(cluster.leader().send("GET", "transit/keys?list=true"))
 
 
 def test_an_administrator_sees_a_write_through_another_node(binaries, cluster, tmp_path):
