@@ -155,6 +155,8 @@ package struct KeyQuery: Hashable, Sendable {
     /// CKA_ID, where the KMS stores one; what follows from a public key, it does not know.
     package var storedID: [UInt8]?
     package var wantsCertificates: Bool = true
+    /// Whether the search is for a name that the setting `keys` lacks, and asks the KMS anyway.
+    package var isUnlisted: Bool = false
 
     package init(label: String? = nil, storedID: [UInt8]? = nil) {
         self.label = label

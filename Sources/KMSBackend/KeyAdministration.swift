@@ -15,6 +15,12 @@ package protocol KeyAdministration: Sendable {
     /// Tests as much of an import as the KMS allows without the key's value. It creates no key.
     func prepareImport(_ specification: KeySpecification, deadline: Deadline) throws(BackendError)
 
+    /// Like `prepareImport`, but it creates nothing at all.
+    func testImport(_ specification: KeySpecification, deadline: Deadline) throws(BackendError)
+
+    /// Whether a deleted key still has this name.
+    func isReserved(name: String, deadline: Deadline) throws(BackendError) -> Bool
+
     /// The name of the key that has this version; nil if the text names no version.
     func keyName(ofVersion text: String) -> String?
 
@@ -60,6 +66,12 @@ package struct KeySizeWarning: Sendable {
 
 extension KeyAdministration {
     package func sizeWarnings(for objects: [KeyDescription]) -> [KeySizeWarning] { [] }
+
+    package func testImport(_ specification: KeySpecification, deadline: Deadline) throws(BackendError) {
+        try prepareImport(specification, deadline: deadline)
+    }
+
+    package func isReserved(name: String, deadline: Deadline) throws(BackendError) -> Bool { false }
 
     package func versionStates(of name: String, deadline: Deadline) -> [(id: String, isEnabled: Bool)] { [] }
 }

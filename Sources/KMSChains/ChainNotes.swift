@@ -19,10 +19,24 @@ package struct ChainNotes: Codable, Equatable {
     package var site: SiteRecord?
     /// The JSON that describes a group's renewer, in a KMS that has no other place for it.
     package var renewer: String?
+    /// The name of each key by the digest of its public key, once a site has had keys of different names.
+    package var keyNames: [String: String]?
 }
 
 extension CertificateChain {
     private static var maxHistory: Int { 3 }
+
+    /// The name of its key in the KMS, if its notes have that.
+    package var keyName: String? { keyName(of: self) }
+
+    /// The name that its notes have for another chain's key.
+    package func keyName(of other: CertificateChain) -> String? { notes.keyNames?[other.publicKeyDigest] }
+
+    package mutating func setKeyName(_ name: String, of other: CertificateChain? = nil) {
+        var names: [String: String] = notes.keyNames ?? [:]
+        names[(other ?? self).publicKeyDigest] = name
+        notes.keyNames = names
+    }
 
     /// Nil if there is nothing to store.
     package var notesText: String? {
@@ -48,7 +62,9 @@ extension CertificateChain {
     package var history: [CertificateChain] {
         let earlier = (notes.history ?? []).compactMap { chain -> CertificateChain? in
             let all = chain.compactMap { try? Certificate(der: Array($0), in: context) }
-            return all.first.flatMap { try? CertificateChain($0, candidates: all, in: context) }
+            var old: CertificateChain? = all.first.flatMap { try? CertificateChain($0, candidates: all, in: context) }
+            old?.notes.keyNames = notes.keyNames
+            return old
         }
         return earlier.contains { $0.der == der } ? earlier : [self] + earlier
     }
@@ -59,6 +75,10 @@ extension CertificateChain {
         if earlier.first?.der == der { earlier.removeFirst() }
         if !earlier.contains(where: { $0.der == der }) { earlier = Array(earlier.prefix(Self.maxHistory)) }
         new.notes.history = earlier.isEmpty ? nil : earlier.map { $0.der.map { Data($0) } }
+        if let oldNames = old?.notes.keyNames {
+            let keys: Set<String> = Set(([self] + earlier).map(\.publicKeyDigest))
+            new.notes.keyNames = oldNames.merging(notes.keyNames ?? [:]) { $1 }.filter { keys.contains($0.key) }
+        }
         return new
     }
 }

@@ -46,6 +46,12 @@ protocol BackendKind {
     ///
     /// - Parameter slot: the administrator's own.
     static func accessDocuments(server: String, group: String, _ slot: Configuration.Slot) -> [AccessDocument]
+
+    /// Whether a cloud's IAM controls access. kmsctl issues no credentials there, and a rule for one key needs that key.
+    static var usesCloudIAM: Bool { get }
+
+    /// What lets a web server sign with these keys, as a sentence on one line.
+    static func grant(of keys: [GrantedKey], _ slot: Configuration.Slot) -> String
 }
 
 extension BackendKind {
@@ -62,6 +68,10 @@ extension BackendKind {
     static var invalidCredential: String { "AKIAINVALIDCREDENTIAL:invalid" }
 
     static func principal(of credential: Secret) -> String? { nil }
+
+    static var usesCloudIAM: Bool { false }
+
+    static func grant(of keys: [GrantedKey], _ slot: Configuration.Slot) -> String { remedies.signing }
 
     static func accessDocuments(server: String, group: String, _ slot: Configuration.Slot) -> [AccessDocument] { [] }
 }
@@ -98,6 +108,9 @@ package protocol BackendSettings: Sendable {
 
     /// A file whose token is replaced regularly, so that each process must be able to read it.
     var tokenFile: String? { get }
+
+    /// How long a policy that covers new keys can take to apply to one.
+    var grantDelaySeconds: Int { get }
 }
 
 extension BackendSettings {
@@ -105,6 +118,7 @@ extension BackendSettings {
     package var keyLocation: String? { nil }
     package var warnings: [String] { [] }
     package var tokenFile: String? { nil }
+    package var grantDelaySeconds: Int { 0 }
 }
 
 extension Configuration.Slot {

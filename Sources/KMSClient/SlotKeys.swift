@@ -3,6 +3,8 @@ package import KMSBackend
 package import KMSSupport
 
 /// The keys of a slot: those of its setting `keys`, or else all that its credential can list.
+///
+/// The setting is no access control. A key reference and kmsctl also reach other keys, by `unlisted`.
 package struct SlotKeys: Sendable {
     private let backend: any Backend
     private let names: [String]
@@ -40,6 +42,25 @@ package struct SlotKeys: Sendable {
             && backend.keyNames?.listedName(for: query).map(names.contains) == true
     }
 
+    /// The same search beyond the setting `keys`; nil if the setting does not hide what it names.
+    package func unlisted(_ query: KeyQuery) -> KeyQuery? {
+        guard areNamed, let name = name(in: query) else { return nil }
+        let whole: String = backend.keyNames?.listedName(for: query) ?? name
+        guard !names.contains(name), !names.contains(whole) else { return nil }
+        var query: KeyQuery = query
+        query.isUnlisted = true
+        return query
+    }
+
+    /// Whether an entry selects a version of this key, which then has the key's name.
+    package func pinsVersion(of name: String) -> Bool { names.contains { $0.hasPrefix(name + "/") } }
+
+    /// An ID is a name only where it has the form `NAME/VERSION`.
+    private func name(in query: KeyQuery) -> String? {
+        guard let id = query.storedID, backend.keyNames?.listedName(for: query) != nil else { return query.label }
+        return String(decoding: id, as: UTF8.self)
+    }
+
     /// One page, as `Backend.listKeys` returns it.
     package func list(
         matching query: KeyQuery, page: PageToken?, deadline: Deadline
@@ -47,6 +68,7 @@ package struct SlotKeys: Sendable {
         guard areNamed, !isVersionOfEntry(query) else {
             return try backend.listKeys(matching: query, page: page, deadline: deadline)
         }
+        if query.isUnlisted { return KeyPage(keys: try unlistedKeys(matching: query, deadline), next: nil) }
         if let label = query.label, names.contains(label) {
             return KeyPage(keys: try keys(named: label, deadline), next: nil)
         }
@@ -61,6 +83,19 @@ package struct SlotKeys: Sendable {
 
     private static var pageSize: Int { 100 }
     private static var concurrentRequests: Int { 8 }
+
+    private func unlistedKeys(matching query: KeyQuery, _ deadline: Deadline) throws(BackendError) -> [KeyDescription] {
+        guard let name = name(in: query) else { return [] }
+        do throws(BackendError) {
+            let isVersion: Bool = query.storedID != nil && backend.capabilities.contains(.versionIDs)
+            guard isVersion else { return try backend.keys(named: name, deadline: deadline) }
+            return try backend.listKeys(matching: query, page: nil, deadline: deadline).keys
+        } catch {
+            guard error.concernsOneKey else { throw error }
+            warn("the key \"\(name)\" is not available: \(error.message)")
+            return []
+        }
+    }
 
     /// A missing key must not stop the sites of the other keys.
     private func keys(named name: String, _ deadline: Deadline) throws(BackendError) -> [KeyDescription] {

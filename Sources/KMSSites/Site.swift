@@ -84,8 +84,10 @@ package struct Site {
 
     /// Whether the stored chain replaces the installed one only if it is newer, or was chosen on purpose.
     var followsOnlyNewerChains: Bool {
-        if case .joined = origin { true } else { entry != nil && !isRenewedBySync }
+        if case .joined = origin { true } else { (entry != nil && !isRenewedBySync) || followsURL }
     }
+
+    var followsURL: Bool { store?.isRemote == true }
 
     /// Whether the store is its only source of certificates.
     var needsStoredChain: Bool { entry?.needsStoredChain ?? true }
@@ -124,6 +126,7 @@ package struct Site {
         let remedy =
             switch renewer {
             case .sync, .unit: "Its unit renews it. Run `kmsctl cert renew --site \(name.shellWord) --force`."
+            case .elsewhere where followsURL: "It follows a published chain. Renew it on the server that publishes it."
             case .elsewhere:
                 "It follows its stored chain. Run `kmsctl cert renew` on the machine that renews it, or `kmsctl cert import`."
             case .unknown: "`kmsctl nginx adopt --acme-email` adds renewal. For another CA, use `kmsctl cert request`."

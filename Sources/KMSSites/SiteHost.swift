@@ -14,6 +14,8 @@ package struct SiteHost {
     package var session: ((_ slot: String?) -> SharedSession)?
     /// The label of the slot that a site without one uses.
     var firstSlot: String?
+    /// An adoption's `--chain-url`, before `sites.json` has it.
+    var chainURL: String?
     package var fallback: (_ slot: String?) -> FallbackSlot? = { _ in nil }
     package var acmeClient: (ACMESettings) -> any ACMEClient = { $0.lego }
 

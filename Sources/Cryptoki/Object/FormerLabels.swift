@@ -31,9 +31,7 @@ struct FormerLabels: Sendable {
 
     /// The most recent match, if the template has a public key and no label.
     func matchingPublicKey(_ template: Template) -> Object? {
-        guard template.label == nil, template.value(CKA_PUBLIC_KEY_INFO) ?? template.value(CKA_MODULUS) != nil else {
-            return nil
-        }
+        guard template.label == nil, template.hasPublicKey else { return nil }
         for name in order.reversed() { if let object = objects[name]?.first(where: template.matches) { return object } }
         return nil
     }

@@ -51,6 +51,12 @@ struct ObjectDirectory: Sendable {
         }
     }
 
+    /// Like `answers`, for a name that the setting `keys` lacks. A listing says nothing about it.
+    func answers(unlisted scope: SearchScope, _ rules: CacheRules, now: UInt64) -> Bool {
+        let limit: UInt64 = objects.contains(where: scope.covers) ? rules.lifetime : rules.negative
+        return askedAt[scope].map { now &- $0 < limit } ?? false
+    }
+
     /// True if the KMS was unreachable less than `negative` ago, and older answers cover the search.
     func standsIn(for scope: SearchScope, _ rules: CacheRules, now: UInt64) -> Bool {
         guard let missedAt, now &- missedAt < rules.negative else { return false }
@@ -76,8 +82,11 @@ struct ObjectDirectory: Sendable {
     // MARK: What the KMS says
 
     /// Takes over what the KMS answered.
+    ///
+    /// - Parameter keepsAll: also keeps the keys with other labels, such as a key's earlier versions.
     mutating func merge(
-        _ answer: [Object], for scope: SearchScope, askedAt time: UInt64, now: UInt64, epoch: UInt64, rules: CacheRules
+        _ answer: [Object], for scope: SearchScope, askedAt time: UInt64, now: UInt64, epoch: UInt64, rules: CacheRules,
+        keepsAll: Bool = false
     ) {
         missedAt = nil
         // The answer may be older than what this process changed meanwhile, and a KMS may take a moment to forget.
@@ -90,7 +99,7 @@ struct ObjectDirectory: Sendable {
             old = objects
             objects.removeAll { changedAt[$0.keyID] == nil }
         } else {
-            let keys = Set(answer.lazy.filter(scope.wouldList).map(\.keyID))
+            let keys = Set(answer.lazy.filter { keepsAll || scope.wouldList($0) }.map(\.keyID))
             answered.removeAll { !keys.contains($0.keyID) }
             old = objects.filter { (scope.wouldList($0) || keys.contains($0.keyID)) && changedAt[$0.keyID] == nil }
             let doomed = Set(old.lazy.map(\.handle))

@@ -34,6 +34,8 @@ final class ObjectStore: Sendable {
     private struct Flight: Hashable {
         let scope: SearchScope
         let epoch: UInt64
+        /// The query for a name that the setting `keys` lacks.
+        let unlisted: KeyQuery?
     }
 
     init(
@@ -98,6 +100,11 @@ final class ObjectStore: Sendable {
         }
         let found = try search(template, login: login)
         guard found.isEmpty else { return found }
+        if unlistedQuery(for: template) != nil {
+            // A rotation may have given the label to a newer version.
+            let renamed: [Object] = matching(template.without(CKA_LABEL))
+            guard renamed.isEmpty else { return renamed }
+        }
         var former = directory.withLock { $0.formerLabels.matching(template) }
         // A key that has lost its name in the setting `keys` still signs. A reload must not take it from its site.
         if let object = directory.withLock({ $0.formerLabels.matchingPublicKey(template) }),
@@ -148,12 +155,20 @@ final class ObjectStore: Sendable {
         return current
     }
 
+    /// A key reference has a name and a public key, and needs no entry in the setting `keys`.
+    private func unlistedQuery(for template: Template) -> KeyQuery? {
+        template.hasPublicKey ? keys.unlisted(SearchScope(template).query) : nil
+    }
+
     private func search(_ template: Template, login: Login) throws(CKError) -> [Object] {
         let scope = SearchScope(template)
         defer { noteSearch(scope) }
         guard !directory.withLock({ $0.standsIn(for: scope, rules, now: now()) }) else { return matching(template) }
         do throws(BackendError) {
-            try login.renewing(deadline) { () throws(BackendError) in try refresh(scope) }
+            try login.renewing(deadline) { () throws(BackendError) in
+                guard let query = unlistedQuery(for: template) else { return try refresh(scope) }
+                try ask(scope, unlisted: query)
+            }
         } catch {
             login.noteFailure(error, query: scope.query)
             let isTemporary =
@@ -190,11 +205,18 @@ final class ObjectStore: Sendable {
     }
 
     /// Asks the KMS unless the directory has the answer.
-    private func ask(_ scope: SearchScope) throws(BackendError) {
+    private func ask(_ scope: SearchScope, unlisted: KeyQuery? = nil) throws(BackendError) {
         while true {
-            let epoch = directory.withLock { $0.answers(scope, rules, now: now()) ? nil : $0.epoch }
+            let epoch: UInt64? = directory.withLock { directory in
+                let isKnown: Bool =
+                    unlisted == nil
+                    ? directory.answers(scope, rules, now: now())
+                    : directory.answers(unlisted: scope, rules, now: now())
+                return isKnown ? nil : directory.epoch
+            }
             guard let epoch else { return }
-            let flight = Flight(scope: keys.canNarrow(to: scope.query) ? scope : .everything, epoch: epoch)
+            let isNarrow: Bool = unlisted != nil || keys.canNarrow(to: scope.query)
+            let flight = Flight(scope: isNarrow ? scope : .everything, epoch: epoch, unlisted: unlisted)
             let (outcome, isOwn) = flights.run(flight, deadline: deadline) { () throws(BackendError) in
                 try fetch(flight)
             }
@@ -210,6 +232,7 @@ final class ObjectStore: Sendable {
 
     private func fetch(_ flight: Flight) throws(BackendError) {
         let scope = flight.scope
+        let query: KeyQuery = flight.unlisted ?? scope.query
         let began = now()
         let known = KnownObjects(scope == .everything ? directory.withLock { $0.objects } : [])
         var objects: [Object] = []
@@ -222,8 +245,8 @@ final class ObjectStore: Sendable {
                 throw BackendError(.noMemory, "there is not enough memory for more than \(count) keys")
             }
             let answer =
-                if let overlay { try overlay.listKeys(matching: scope.query, page: page, deadline: deadline) } else {
-                    try keys.list(matching: scope.query, page: page, deadline: deadline)
+                if let overlay { try overlay.listKeys(matching: query, page: page, deadline: deadline) } else {
+                    try keys.list(matching: query, page: page, deadline: deadline)
                 }
             CallClock.restart()
             flights.extend(flight, to: deadline)
@@ -241,7 +264,9 @@ final class ObjectStore: Sendable {
         unsupported.removeAll { key in reported.withLock { !$0.insert(key.id).inserted } }
         if let warning = unsupported.unsupportedKeysWarning { Log.warning(warning) }
         directory.withLock { [objects] in
-            $0.merge(objects, for: scope, askedAt: began, now: now(), epoch: flight.epoch, rules: rules)
+            $0.merge(
+                objects, for: scope, askedAt: began, now: now(), epoch: flight.epoch, rules: rules,
+                keepsAll: flight.unlisted != nil)
         }
         if scope == .everything { advice.note(count, nanoseconds: now() &- began) }
     }

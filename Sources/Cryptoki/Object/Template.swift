@@ -56,6 +56,8 @@ package struct Template: Sendable {
         return String(validating: value, as: UTF8.self)
     }
 
+    var hasPublicKey: Bool { value(CKA_PUBLIC_KEY_INFO) != nil || value(CKA_MODULUS) != nil }
+
     /// What the template says of CKA_TOKEN.
     package var token: Bool? {
         attributes.first { $0.type == CKA_TOKEN }.map { $0.value == [CK_TRUE] }

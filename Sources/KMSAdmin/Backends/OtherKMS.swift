@@ -47,8 +47,6 @@ package final class OtherKMS {
 
     package var deadline: Deadline { Deadline(milliseconds: seconds * 1_000) }
 
-    private var slotKeys: SlotKeys { SlotKeys(backend, of: slot) { Output.note($0) } }
-
     package func close() { backend.signOut(deadline: Deadline(milliseconds: 1_000)) }
 
     package var hasVersionIDs: Bool { backend.capabilities.contains(.versionIDs) }
@@ -57,7 +55,8 @@ package final class OtherKMS {
 
     package func forgetResponses() { last = nil }
 
-    package func inventory() throws -> [Sobject] { try objects() }
+    /// An entry of the setting `keys` may be waiting for its import, so a missing one is no warning.
+    package func inventory() throws -> [Sobject] { try list(KeyQuery(), isQuiet: true).map { Sobject($0) } }
 
     package func view(_ key: Sobject) -> KeyView {
         var view = KeyView(key, token: slot.label, isOnlyToken: isOnlyToken, group: nil)
@@ -77,14 +76,14 @@ package final class OtherKMS {
     /// A key comes before the certificate that has its label.
     package func key(_ name: String, near label: String) throws -> Sobject {
         var found = try descriptions(near: label).filter { $0.label == Array(name.utf8) || $0.id.text == name }
-        if found.isEmpty, name == label, slot.keys.isEmpty || slot.keys.contains(name) { found = try unlisted(name) }
+        if found.isEmpty, name == label { found = try unlisted(name) }
         let keys = found.filter { $0.type != .certificate && !$0.isPublicOnly }
         // Azure ignores case, and returns all versions of the key.
         guard let key = keys.first(where: { $0.name.lowercased() == name.lowercased() }) ?? keys.first ?? found.first
         else {
             throw CommandFailure(
                 .notFound, "there is no key \"\(name)\"\(slot.inKeyLocation)",
-                remedy: (slot.keys.contains(name) ? slot.remedies.namedKey : slot.remedyForUnseenKey)
+                remedy: (slot.keys.contains(name) ? slot.remedies.namedKey : slot.remedies.unseenKey)
                     + (isOnlyToken ? "" : " Use --slot to select another slot."))
         }
         return Sobject(key)
@@ -95,7 +94,7 @@ package final class OtherKMS {
         do {
             return try backend.keys(named: name, deadline: deadline)
         } catch {
-            throw CommandFailure(error, slot, remedy: slot.keys.isEmpty ? \.unseenKey : \.namedKey)
+            throw CommandFailure(error, slot, remedy: slot.keys.contains(name) ? \.namedKey : \.unseenKey)
         }
     }
 
@@ -127,19 +126,31 @@ package final class OtherKMS {
         }
     }
 
-    func seesAnyObject() throws -> Bool { try !descriptions(near: nil, enough: 1).isEmpty }
+    func seesAnyObject() throws -> Bool { try !list(KeyQuery(), enough: 1).isEmpty }
+
+    /// A name needs no entry in the setting `keys`. The caller reports a key that is missing.
+    private func descriptions(near label: String?) throws -> [KeyDescription] {
+        guard let label else { return try list(KeyQuery()) }
+        if let last, last.label == label { return last.keys }
+        let query: KeyQuery = KeyQuery(label: label)
+        let entries: SlotKeys = SlotKeys(backend, of: slot)
+        let unlisted: KeyQuery? = entries.pinsVersion(of: label) ? nil : entries.unlisted(query)
+        var keys: [KeyDescription] = try unlisted.map { try list($0, isQuiet: true) } ?? []
+        if keys.isEmpty { keys = try list(query, isQuiet: true) }
+        last = (label, keys)
+        return keys
+    }
 
     /// - Parameter enough: with so many no further page is read.
-    private func descriptions(near label: String?, enough: Int = .max) throws -> [KeyDescription] {
-        if let last, last.label == label { return last.keys }
+    private func list(_ query: KeyQuery, enough: Int = .max, isQuiet: Bool = false) throws -> [KeyDescription] {
+        let slotKeys: SlotKeys = SlotKeys(backend, of: slot) { if !isQuiet { Output.note($0) } }
         let objects: SlotObjects = SlotObjects(backend, of: slot, keys: slotKeys, context: try ToolContext.get())
         let keys: [KeyDescription]
         do {
-            keys = try objects.list(near: label, enough: enough, deadline: deadline)
+            keys = try objects.list(matching: query, enough: enough, deadline: deadline)
         } catch {
             throw CommandFailure(error, slot, remedy: \.listing)
         }
-        if let label { last = (label, keys) }
         return keys
     }
 }

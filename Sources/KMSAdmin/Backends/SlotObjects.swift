@@ -15,12 +15,11 @@ package struct SlotObjects {
     }
 
     /// - Parameters:
-    ///   - label: the KMS may also return objects with another one; nil for all objects.
+    ///   - query: the KMS may also return objects with another label.
     ///   - enough: no further page is read after this many objects.
-    package func list(near label: String?, enough: Int = .max, deadline: @autoclosure () -> Deadline)
+    package func list(matching query: KeyQuery, enough: Int = .max, deadline: @autoclosure () -> Deadline)
         throws(BackendError) -> [KeyDescription]
     {
-        let query: KeyQuery = KeyQuery(label: label)
         var objects: [KeyDescription] = []
         var page: PageToken?
         repeat {

@@ -24,21 +24,48 @@ extension CertificateChain {
         }
         try self.init(leaf, candidates: all)
         guard content.privateKeys.isEmpty, let file = try? GivenFile(path: path) else { return }
-        let bytes: [UInt8] = PlainText.utf8(Secret(file.bytes)).withBytes { Array($0) }
+        readNotes(inFile: file.bytes)
+    }
+
+    /// Reads the content of a chain file.
+    init(content: [UInt8], from origin: String) throws {
+        let remedy = "Publish the chain file there, as PEM."
+        do {
+            let context: LibraryContext = try ToolContext.get()
+            let file: KeyFile = try KeyFile.withCertificates(Secret(content), in: context)
+            let all: [Certificate] = try file.ownChain(in: context)
+            guard let leaf = all.first else { throw file.lacks("certificate") }
+            try self.init(leaf, candidates: all)
+        } catch let error as KeyFileError {
+            throw CommandFailure(.data, "\(origin) \(error.reason)", remedy: remedy)
+        } catch {
+            throw CommandFailure(.data, "\(origin): \(CommandFailure(error).message)", remedy: remedy)
+        }
+        readNotes(inFile: content)
+    }
+
+    private mutating func readNotes(inFile content: [UInt8]) {
+        let bytes: [UInt8] = PlainText.utf8(Secret(content)).withBytes { Array($0) }
         let line = bytes.split { $0 < 0x20 }.last { $0.starts(with: Self.notesPrefix.utf8) }
         readNotes(
             line.map { String(decoding: $0.dropFirst(Self.notesPrefix.count).filter { $0 > 0x20 }, as: UTF8.self) })
     }
 
-    /// Whether kmsctl has written exactly this chain to the file. That is much faster than parsing it.
-    package func isContent(ofChainFile path: String) -> Bool {
+    /// This chain with the file's notes, if kmsctl has written exactly it there. That is much faster than parsing it.
+    package func asContent(ofChainFile path: String) -> CertificateChain? {
         guard let bytes = try? GivenFile(path: path).bytes, let pem = try? pem(), bytes.starts(with: pem) else {
-            return false
+            return nil
         }
-        return bytes.count == pem.count || bytes.dropFirst(pem.count).starts(with: Self.notesPrefix.utf8)
+        let rest: ArraySlice<UInt8> = bytes.dropFirst(pem.count)
+        guard rest.starts(with: Self.notesPrefix.utf8) else { return rest.isEmpty ? self : nil }
+        var chain: CertificateChain = self
+        chain.readNotes(String(decoding: rest.dropFirst(Self.notesPrefix.count).prefix { $0 > 0x20 }, as: UTF8.self))
+        return chain
     }
 
-    func fileContent() throws -> [UInt8] { try pem() + (notesText.map { "\(Self.notesPrefix)\($0)\n" } ?? "").utf8 }
+    package func fileContent() throws -> [UInt8] {
+        try pem() + (notesText.map { "\(Self.notesPrefix)\($0)\n" } ?? "").utf8
+    }
 
     package init(value: Data?, metadata: [String: String]?, candidates: [Certificate] = []) throws {
         do {

@@ -5,11 +5,16 @@ import KMSChains
 import KMSModel
 import OpenSSLCrypto
 
-/// Where a key's current chain is: in the KMS, or in a file.
+/// Where a key's current chain is: in the KMS, or in a file, which another machine may publish by HTTPS.
 package struct ChainStore {
+    /// A path or a URL.
     package let chainFile: String?
+    /// Stores that share it share their connections.
+    package var downloads: ChainDownloads = ChainDownloads()
 
     package init(file: String?) { chainFile = file }
+
+    package var isRemote: Bool { chainFile.map(ChainDownloads.isURL) ?? false }
 
     package func read(_ key: String, _ kms: any KeyManager) throws -> CertificateChain? {
         if chainFile != nil { return try readFile() }
@@ -21,6 +26,7 @@ package struct ChainStore {
 
     /// The chain of the chain file, if there is one. This needs no KMS.
     package func readFile() throws -> CertificateChain? {
+        if let chainFile, isRemote { return try downloads.chain(at: chainFile) }
         guard let chainFile, !PrivateFile.isMissingOrEmpty(chainFile) else { return nil }
         return try CertificateChain(file: chainFile)
     }
@@ -33,8 +39,10 @@ package struct ChainStore {
             .notFound,
             "the key \"\(key)\" has no active certificate"
                 + (chainFile.map { ": \($0) does not exist" } ?? " in \"\(kms.certificateName(ofKey: key) ?? key)\""),
-            remedy: "Store one with `kmsctl cert renew` or `kmsctl cert import`"
-                + (chainFile == nil ? "." : ", and the same --chain-file."))
+            remedy: isRemote
+                ? "Publish the chain file of the machine that renews it there."
+                : "Store one with `kmsctl cert renew` or `kmsctl cert import`"
+                    + (chainFile == nil ? "." : ", and the same --chain-file."))
     }
 
     /// The current and the earlier chains, the newest first. A rollback does not change the order.
@@ -61,6 +69,11 @@ package struct ChainStore {
     /// Fails before a certificate is ordered if it could not be written.
     package func checkWritable() throws {
         guard let chainFile else { return }
+        guard !isRemote else {
+            throw CommandFailure(
+                .input, "kmsctl cannot write to \(try ChainDownloads.url(chainFile))",
+                remedy: "Run this command on the machine that renews the site. The other servers follow it.")
+        }
         try PrivateFile.checkPlace(chainFile)
         try PrivateFile.checkContent(of: chainFile, isOnly: "a certificate chain", labels: ["CERTIFICATE"])
     }
@@ -69,7 +82,11 @@ package struct ChainStore {
         if let chainFile {
             try checkWritable()
             let old = try? CertificateChain(file: chainFile)
-            return try PrivateFile.write(try chain.overwriting(old).fileContent(), to: chainFile, mode: 0o644)
+            var new: CertificateChain = chain.overwriting(old)
+            // Other servers learn of a key with another name only from the file.
+            let isMoved: Bool = old.map { !$0.isFor(key) && (try? kms.version(ofKey: name, for: $0)) == nil } ?? false
+            if isMoved || new.notes.keyNames != nil { new.setKeyName(name) }
+            return try PrivateFile.write(try new.fileContent(), to: chainFile, mode: 0o644)
         }
         var request = Self.request(for: chain, name: name, key: key, kms)
         request.groupID = try kms.existing(request.name)?.groupID ?? key.groupID

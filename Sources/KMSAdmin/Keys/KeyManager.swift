@@ -32,6 +32,9 @@ package protocol KeyManager: AnyObject, RenewerDirectory, ServerDirectory {
     /// Whether `inventory` takes one request per page, instead of one per key.
     var hasPagedInventory: Bool { get }
 
+    /// Whether `inventory` has every key that a name can find. The setting `keys` limits it.
+    var listsAllKeys: Bool { get }
+
     /// Whether an RSA key has only one padding and hash.
     var hasFixedAlgorithms: Bool { get }
 
@@ -47,6 +50,15 @@ package protocol KeyManager: AnyObject, RenewerDirectory, ServerDirectory {
     func request(_ material: SobjectRequest, group: String?) throws -> SobjectRequest
 
     func generate(_ request: SobjectRequest) throws -> Sobject
+
+    /// What has this name, as an import of the chain's key would find it. A denial is an error.
+    func use(ofName name: String, for chain: CertificateChain) throws -> NameUse
+
+    /// Tests as much of an import as the KMS allows without creating anything.
+    func testImport(_ request: SobjectRequest) throws
+
+    /// The name that all versions of this key share.
+    func name(of key: Sobject) -> String
 
     /// Imports the request's value.
     func create(_ request: SobjectRequest) throws -> Sobject
@@ -152,6 +164,8 @@ extension KeyManager {
     package func lastBackup() throws -> Timestamp? { nil }
 
     package func forgetResponses() {}
+
+    package var listsAllKeys: Bool { true }
 
     package func allChains(ofKey name: String) throws -> [CertificateChain] {
         let objectName: String? = certificateName(ofKey: name)

@@ -22,6 +22,7 @@ enum AWS: BackendKind {
             ConfigurationKey(
                 "read_tags", .flag { slot, isOn, _ in slot[AWSSettings.self].readsTags = isOn },
                 standard: "true for listed keys"),
+            ConfigurationKey("key_group", .text(keyGroup), standard: "none"),
         ]
     }
 
@@ -44,6 +45,13 @@ enum AWS: BackendKind {
     ) throws(ConfigurationError) {
         guard AWSRegion.isName(name) else { throw entry.error("it must be the name of a region, such as eu-central-1") }
         slot[AWSSettings.self].region = name
+    }
+
+    private static func keyGroup(
+        _ slot: inout Configuration.Slot, _ name: String, _ entry: ConfigurationEntry
+    ) throws(ConfigurationError) {
+        guard AWSTags.isValue(name) else { throw entry.error("it must have 1 to 256 letters, digits and -_.=") }
+        slot[AWSSettings.self].keyGroup = name
     }
 
     static func complete(
@@ -163,6 +171,8 @@ package struct AWSSettings: BackendSettings {
     var deletionDays = 30
     /// Whether the tags of keys are read; nil: only for keys that are not named by `keys` or by an ARN.
     var readsTags: Bool?
+    /// The tag of new keys, by which a policy selects them.
+    var keyGroup: String?
     /// What logs in without a PIN; nil: nothing was found.
     var source: AWSCredentialSource?
     package var missingCredential: (cause: String, remedy: String)?
@@ -170,6 +180,7 @@ package struct AWSSettings: BackendSettings {
 
     package var tokenFile: String? { if case .temporary(let role)? = source { role.tokenFile?.path } else { nil } }
     package var keyLocation: String? { "region \(region)" }
+    package var grantDelaySeconds: Int { keyGroup == nil ? 0 : 300 }
 
     package init() {}
 

@@ -67,7 +67,9 @@ extension AWSKMS: KeyAdministration {
     package func rotate(wholeKey: String, deadline: Deadline) throws(BackendError) -> KeyDescription {
         throw BackendError(
             .unsupported, "AWS KMS cannot rotate asymmetric or HMAC keys",
-            remedy: "Generate a key under a new name, and switch the servers to it.")
+            remedy:
+                "Generate a key under a new name. Move an adopted site to it with `kmsctl nginx sync --site NAME --key NEW`."
+        )
     }
 
     package func retire(through version: KeyID, deadline: Deadline) throws(BackendError) {

@@ -21,6 +21,8 @@ package final class AWSKMS: Backend {
     let deletionDays: Int
     /// The setting `read_tags`; nil if it is not set.
     let readsTags: Bool?
+    /// The setting `key_group`.
+    let keyGroup: String?
     /// The `KeyId` that the login describes.
     private let loginKey: String
 
@@ -29,6 +31,7 @@ package final class AWSKMS: Backend {
         let first = keys.first.flatMap { try? AWSKeyQuery(entry: $0, region: settings.region) }
         loginKey = first?.keyIDs.first ?? "alias/kms-pkcs11-login-check"
         readsTags = settings.readsTags
+        keyGroup = settings.keyGroup
         self.transport = transport
         region = settings.region
         deletionDays = settings.deletionDays

@@ -30,7 +30,8 @@ extension AWSKMS {
         var attributes = specification.attributes
         let alias = specification.name.flatMap { AWSKeyName.isAlias($0) ? $0 : nil }
         if alias == nil, attributes["label"] == nil { attributes["label"] = specification.name.map { Array($0.utf8) } }
-        let tags = try AWSTags.encode(attributes, doing: doing)
+        var tags = try AWSTags.encode(attributes, doing: doing)
+        if let keyGroup { tags.append(AWSTags.tag(AWSTags.groupKey, keyGroup)) }
         var wasFreed = false
         if let alias { wasFreed = try freeAlias(alias, doing: doing, deadline: deadline) }
         let call = AWSCall("CreateKey", doing: doing, isRepeatable: false)

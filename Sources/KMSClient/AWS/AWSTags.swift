@@ -9,22 +9,38 @@ enum AWSTags {
     /// In characters.
     private static var longestValue: Int { 256 }
 
+    /// The tag with the setting `key_group`.
+    static var groupKey: String { "kms-pkcs11-group" }
+
     static func name(_ attribute: String) -> String { prefix + attribute }
+
+    static func text(of value: [UInt8]) -> String {
+        PercentCoding.encode(value).map { $0 == "%" ? "=" : $0 == "~" ? "=7E" : String($0) }.joined()
+    }
+
+    static func isValue(_ text: String) -> Bool {
+        (1...longestValue).contains(text.utf8.count)
+            && text.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "-_.=".contains($0)) }
+    }
+
+    static func tag(_ key: String, _ value: String) -> JSONText {
+        var tag = JSONText()
+        tag.add("TagKey", key)
+        tag.add("TagValue", value)
+        return tag
+    }
 
     static func encode(_ attributes: [String: [UInt8]], doing: String) throws(BackendError) -> [JSONText] {
         var tags: [JSONText] = []
         for (name, value) in attributes.sorted(by: { $0.key < $1.key }) {
-            let text = PercentCoding.encode(value).map { $0 == "%" ? "=" : $0 == "~" ? "=7E" : String($0) }.joined()
+            let text = AWSTags.text(of: value)
             guard text.utf8.count <= longestValue else {
                 throw BackendError(
                     .invalid,
                     "\(doing): the attribute \"\(name)\" needs \(text.utf8.count) characters, but an AWS tag allows"
                         + " at most \(longestValue)")
             }
-            var tag = JSONText()
-            tag.add("TagKey", AWSTags.name(name))
-            tag.add("TagValue", text)
-            tags.append(tag)
+            tags.append(tag(AWSTags.name(name), text))
         }
         return tags
     }

@@ -209,7 +209,7 @@ extension ProxySettings {
 
 extension ConfigurationDocument.Value {
     /// As TOML.
-    fileprivate var text: String {
+    var text: String {
         switch self {
         case .text(let text): ConfigurationText.quoted(text)
         case .number(let number): "\(number)"

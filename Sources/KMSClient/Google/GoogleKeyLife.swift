@@ -95,6 +95,17 @@ extension GoogleKMS {
         _ = try importJob(deadline)
     }
 
+    /// Only a new import job would show more.
+    func testImport(_ specification: KeySpecification, deadline: Deadline) throws(BackendError) {
+        try check(specification)
+    }
+
+    func isReserved(name: String, deadline: Deadline) throws(BackendError) -> Bool {
+        guard let id = parse(name) else { return false }
+        return try BackendError.ignoring(.notFound) { () throws(BackendError) in try isEmpty(id.name, deadline) }
+            == false
+    }
+
     /// Whether no version of the key ever had a value.
     private func isEmpty(_ name: String, _ deadline: Deadline) throws(BackendError) -> Bool {
         try listVersions(of: name, deadline).allSatisfy { $0.resource.state == "IMPORT_FAILED" }

@@ -52,7 +52,7 @@ extension Diagnosis {
     {
         let keys: SlotKeys = SlotKeys(backend, of: slot) { _ in }
         let found: [KeyDescription]? = try? SlotObjects(backend, of: slot, keys: keys, context: ToolContext.get())
-            .list(near: label, deadline: slot.deadline)
+            .list(matching: KeyQuery(label: label), deadline: slot.deadline)
         var key: KeyDescription? = found?.first { $0.label == Array(label.utf8) && $0.signs }
         key?.name = label
         return key

@@ -23,11 +23,9 @@ extension Diagnosis {
             var candidates = keys
             var cause: CommandFailure?
             let isVersion = backend.capabilities.contains(.versionIDs) && !backend.lists(label: file.name)
-            // A key's entry in the keys setting covers its old versions.
-            let isCovered =
-                backend.capabilities.contains(.versionIDs)
-                && slot.keys.contains { file.name.hasPrefix(backend.shortName($0) + "/") }
-            if slot.keys.isEmpty || isCovered, !isComplete || !backend.lists(label: file.name),
+            // A key reference needs no entry in the keys setting.
+            let isUnlisted = !slot.keys.isEmpty && !slot.keys.map(backend.shortName).contains(file.name)
+            if isUnlisted || (slot.keys.isEmpty && (!isComplete || !backend.lists(label: file.name))),
                 !keys.contains(where: { file.names($0) && (!isVersion || file.hasName(of: $0)) })
             {
                 do throws(BackendError) {
@@ -64,7 +62,7 @@ extension Diagnosis {
         guard keys.contains(where: file.hasName) else {
             return CommandFailure(
                 .notFound, "the app sees no key \"\(file.name)\" with this public key",
-                remedy: "\(slot.remedyForUnseenKey) If the key was deleted or retired, \(rewrite)")
+                remedy: "\(slot.remedies.unseenKey) If the key was deleted or retired, \(rewrite)")
         }
         return CommandFailure(
             .notFound, "\"\(file.name)\" is now a different key, and the app does not see the old one",

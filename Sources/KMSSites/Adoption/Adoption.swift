@@ -15,8 +15,8 @@ import KMSSupport
 /// starts after any step. A site stays pending in the list until it is verified, and the next run completes it.
 package final class Adoption: SiteChange {
     package private(set) var report: SiteReport = SiteReport()
-    package private(set) var failure: CommandFailure?
-    package var isEmpty: Bool { plan.items.isEmpty && !repair.hasChanges }
+    package var failure: CommandFailure? { siteFailure ?? (hasBegun ? nil : importer.lackOfAccess) }
+    package var isEmpty: Bool { plan.items.isEmpty && !repair.hasChanges && !changesChainURL }
 
     private let nginx: LocalNginx
     private let access: ServerAccess
@@ -27,6 +27,9 @@ package final class Adoption: SiteChange {
     private var list: SiteList
     private var plan: AdoptionPlan
     private let rules: CertificateRules
+    private let changesChainURL: Bool
+    private var hasBegun: Bool = false
+    private var siteFailure: CommandFailure?
     /// The NGINX module, if nginx.conf must load it.
     private var module: String?
     /// The sites that this server has renewed by itself, and gives to the renewer.
@@ -44,9 +47,14 @@ package final class Adoption: SiteChange {
         SiteFiles(nginx, list, stateDirectory: renewed.first?.renewal?.stateDirectory, renewer: stored.renewer)
     }
     private var byRenewer: [AdoptionPlan.Item] { plan.items.filter(\.renewal.isByRenewer) }
+    /// The sites whose certificates another machine obtains.
+    private var followers: [AdoptionPlan.Item] { plan.items.filter(\.renewal.isElsewhere) }
 
     package init(_ nginx: LocalNginx, _ access: ServerAccess, options: AdoptionOptions) throws {
         (self.nginx, self.access, self.options, list) = (nginx, access, options, try SiteList(nginx))
+        let savedURL = list.chainURL
+        list.setChainURL(options.chainURL)
+        changesChainURL = list.chainURL != savedURL
         rules = try CertificateRules()
         importer = try KeyImporter(access)
         stored = try StoredSites(access, objects: importer.inventory)
@@ -54,18 +62,21 @@ package final class Adoption: SiteChange {
         guard options.acmeServer == nil || options.email != nil || stored.renewer != nil else {
             throw AdoptionOptions.missingEmail
         }
-        plan = try AdoptionPlan(nginx, list, stored, slot: access.slot.label, options: options)
+        plan = try AdoptionPlan(nginx, list, stored, slot: access.slot.label, options: options, rules: rules)
         repair = try SiteRepair(nginx, access, importer, options, besides: plan.items, stored)
         plan.leave(repair.hosts)
         var files = newFiles
         try eachItem("looking up keys") { item in
-            let existing = try importer.existing(item)
-            if existing == nil { _ = try access.importing.get() }
-            let isTaken = try existing == nil && importer.hasOtherKey(than: item)
-            let newName = isTaken ? try importer.names(for: item.site)[1] : item.site.key
-            var details = [
-                existing?.name.map { "Use the key \"\($0)\" in the KMS." } ?? "Import the key as \"\(newName)\"."
-            ]
+            let keyName: String
+            var details: [String]
+            switch try importer.source(of: item) {
+            case .existing(let key):
+                keyName = key.name ?? item.site.key
+                details = ["Use the key \"\(keyName)\" in the KMS."]
+            case .new(let name):
+                keyName = name
+                details = ["Import the key as \"\(name)\"."]
+            }
             if let site = item.followed {
                 details = ["Use the group's key \"\(site.key)\" and its certificate (\(site.chain.summary))."]
             }
@@ -73,8 +84,7 @@ package final class Adoption: SiteChange {
             details += try files.add(&preview, reference: "", rules: rules)
             details += item.renewal.details
             if let obstacle = item.renewal.obstacle { details.append("No renewal. \(obstacle.sentence)") }
-            report.sites.append(
-                .init(site: item.title, state: .planned, key: existing?.name ?? newName, details: details))
+            report.sites.append(.init(site: item.title, state: .planned, key: keyName, details: details))
         }
         do {
             if !plan.items.isEmpty { try checkReady() }
@@ -88,10 +98,14 @@ package final class Adoption: SiteChange {
             plan.skipped += plan.items.map { ($0.title, later) }
             plan.items = []
             report.sites = []
-            failure = later
+            siteFailure = later
         }
         report.sites += repair.entries + untouched
         report.notes = repair.notes
+        if changesChainURL {
+            report.notes.append(
+                list.chainURL.map { "Sync fetches the chains from \($0)." } ?? "Sync no longer fetches chains.")
+        }
         if let renewer = stored.renewer, options.email != nil {
             report.notes.append(
                 "The renewer on \(renewer.host) renews this group, so --acme-email and its options are ignored.")
@@ -119,16 +133,27 @@ package final class Adoption: SiteChange {
     }
 
     package func apply() throws {
+        hasBegun = true
+        // The repair writes files that follow the URL.
+        if changesChainURL, repair.hasSites || plan.items.isEmpty {
+            try Transaction.run(nginx) { transaction in
+                try transaction.makeDirectory(nginx.directory)
+                try list.save(nginx, in: transaction)
+            }
+        }
         let repaired = try repair.apply(slot: access.slot.label)
-        failure = repaired.failure ?? failure
+        siteFailure = repaired.failure ?? siteFailure
         list = try SiteList(nginx)
+        list.setChainURL(options.chainURL)
         var files = newFiles
-        try eachItem("importing keys") { item in
+        try eachItem("importing keys") { try importer.provideKey(for: $0) }
+        try importer.checkAccess(to: plan.items)
+        try eachItem("testing keys") { item in
             let key = try importer.key(for: item)
             guard let reference = try access.signing.get().view(key).reference() else {
                 throw CommandFailure.keyMismatch
             }
-            if item.site.files.isEmpty { item.site.key = key.originalName }
+            if item.site.files.isEmpty { item.site.key = try importer.name(of: key) }
             item.key = key
             _ = try files.add(&item, reference: reference, rules: rules)
         }
@@ -159,7 +184,7 @@ package final class Adoption: SiteChange {
             if let file = site.store?.chainFile { _ = try PrivateFile.remove(file) }
         }
         let groupFailure = try repair.sync(files: []).failure
-        failure = failure ?? groupFailure
+        siteFailure = siteFailure ?? groupFailure
     }
 
     /// Skips the sites for which `body` fails, unless the cause concerns all or the operator has named them.
@@ -205,7 +230,7 @@ package final class Adoption: SiteChange {
                 remedy: "Move the configuration to another directory.")
         }
         try Transaction(nginx.server).test()
-        if options.usesTimer, !renewed.isEmpty || !byRenewer.isEmpty { try SyncTimer.checkAvailable(for: nginx) }
+        if options.usesTimer, !renewed.isEmpty || !followers.isEmpty { try SyncTimer.checkAvailable(for: nginx) }
         guard let renewal = renewed.first?.renewal else { return }
         try Lego(state: renewal.stateDirectory, options: LegoOptions(renewal.legoOptions)).checkReady()
     }
@@ -246,7 +271,7 @@ package final class Adoption: SiteChange {
         try handshakes.verify(nginx)
         try testRenewals()
         try storeChains()
-        for file in (renewed + byRenewer.map(\.site)).flatMap(\.disabledFiles) {
+        for file in (renewed + followers.map(\.site)).flatMap(\.disabledFiles) {
             try transaction.move(file, to: file + OtherACMEClient.disabledSuffix)
         }
         for index in list.sites.indices where names.contains(list.sites[index].name) {
@@ -325,7 +350,7 @@ package final class Adoption: SiteChange {
                 ? "The KMS signed a handshake with the key \"\(item.site.key)\"."
                 : "The key \"\(item.site.key)\" signs and NGINX has loaded it, but no local handshake reaches this site. Test it with a client."
             var details = [proof]
-            if item.site.renewal == nil, !item.renewal.isByRenewer {
+            if item.site.renewal == nil, !item.renewal.isElsewhere {
                 details.append("kmsctl does not renew its certificate.")
             }
             if item.renewal.hasUnknownClient { details.append(RenewalPlanner.unknownClientAdvice) }
@@ -342,12 +367,17 @@ package final class Adoption: SiteChange {
                 "The renewer on \(renewer.host) renews \(byRenewer.count) of \(plan.items.count) certificates. "
                     + (hasTimer ? "\(SyncTimer.name) deploys them." : cron))
         }
+        if followers.count > byRenewer.count {
+            report.notes.append(
+                "Another server publishes \(followers.count - byRenewer.count) of \(plan.items.count) certificates. "
+                    + (hasTimer ? "\(SyncTimer.name) deploys them." : cron))
+        }
         if let failure = unstored.first?.failure {
             report.notes.append(
                 "Other servers cannot follow \(Output.firstFew(unstored.map(\.key))), because no chain was stored: \(failure.message)."
             )
         }
-        if renewed.count + byRenewer.count < plan.items.count {
+        if renewed.count + followers.count < plan.items.count {
             report.notes.append(
                 "NGINX no longer reads the original certificate files. Sync deploys a new certificate from them. "
                     + (hasTimer ? "\(SyncTimer.name) runs it." : cron))
@@ -360,21 +390,10 @@ package final class Adoption: SiteChange {
                 "  Once the KMS has a backup, run `kmsctl nginx delete-key-files\(nginx.option)`. Until then, `kmsctl nginx adopt --undo\(nginx.option)` returns to them."
             )
         }
-        let fromDisk = plan.items.filter { $0.followed == nil && $0.members.contains { $0.pair.key.content != nil } }
-            .map(\.site)
-        if let site = fromDisk.first(where: { $0.isRenewedByGroup }) {
-            return report.notes.append(
-                "The keys have been on a disk. When all servers are adopted, replace each on the renewer's machine: kmsctl site rotate \(site.key.shellWord)"
-            )
-        }
-        guard let site = fromDisk.first(where: { $0.renewal != nil }) ?? fromDisk.first else { return }
-        report.notes.append(
-            "Replace each key with a new one, because it has been on a disk. As the administrator, run: kmsctl key rotate \(site.key.shellWord)"
-        )
-        let otherKeys = fromDisk.map(\.key).unique.filter { $0 != site.key }
-        if !otherKeys.isEmpty { report.notes.append("  Repeat that for \(Output.firstFew(otherKeys)).") }
-        report.notes.append(
-            site.renewal == nil
-                ? "  Then see \"Renew a certificate\" in nginx.md." : "  The next sync then obtains its certificate.")
+        report.notes +=
+            ReplacementAdvice(
+                items: plan.items, nginx: nginx, hasRenewer: stored.renewer != nil,
+                rotatesKeys: access.slot.remedies.offersRotation
+            ).lines
     }
 }

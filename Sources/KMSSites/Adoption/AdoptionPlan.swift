@@ -22,6 +22,8 @@ package struct AdoptionOptions {
     package var legoOptions: [String] = []
     package var stateDirectory: String = RenewalState.defaultDirectory
     package var usesTimer: Bool = true
+    /// The folder in which another server publishes its chain files. Nil keeps the saved one, and empty removes it.
+    package var chainURL: String?
 
     package init() {}
 
@@ -31,7 +33,7 @@ package struct AdoptionOptions {
     }
 }
 
-/// Decides from local files which sites are adopted, and how they renew. It changes nothing.
+/// Decides from local files and published chains which sites are adopted, and how they renew. It changes nothing.
 struct AdoptionPlan {
     struct Item {
         var site: SiteList.Entry
@@ -78,9 +80,12 @@ struct AdoptionPlan {
     private var keyNames: [String: String] = [:]
     private var referenceItems: [String: Int] = [:]
 
-    init(_ nginx: LocalNginx, _ list: SiteList, _ stored: StoredSites, slot: String, options: AdoptionOptions) throws {
+    init(
+        _ nginx: LocalNginx, _ list: SiteList, _ stored: StoredSites, slot: String, options: AdoptionOptions,
+        rules: CertificateRules
+    ) throws {
         self.stored = stored
-        rules = try CertificateRules()
+        self.rules = rules
         (self.nginx, self.options, self.slot, challenge) = (nginx, options, slot, HTTPChallenge(nginx))
         known = Dictionary(list.sites.map { ($0.name, $0) }) { first, _ in first }
         takenNames = Set(known.keys).union(
@@ -102,6 +107,7 @@ struct AdoptionPlan {
         if options.sites.isEmpty { skipUpstreamKeys() }
         let sets = CertificateGroup.sets(of: uses)
         let planner = RenewalPlanner(nginx, Array(sets.joined()), stored, options: options)
+        let published = PublishedChains(list, options: options)
         let chosenLines = Set(chosen.map(\.directive))
         for groups in sets {
             let lines = groups.flatMap(\.members).map(\.use.directive)
@@ -113,7 +119,9 @@ struct AdoptionPlan {
             do {
                 if options.sites.isEmpty, sets.count > 1 { try Self.refuseCatchAll(groups) }
                 let plans = try groups.filter { !finishIfDeployed($0) }.map { group in
-                    (group, try planner.plan(for: group, entry: byCertificate[group.chain.fingerprint]))
+                    let entry = byCertificate[group.chain.fingerprint]
+                    let finding = try published.find(group, name: Self.baseName(for: group.members[0]), entry: entry)
+                    return (group, try planner.plan(for: group, entry: entry, finding))
                 }
                 for (group, renewal) in plans { try add(group, renewal) }
             } catch {
@@ -200,17 +208,18 @@ struct AdoptionPlan {
             old != nil && !options.sites.isEmpty && group.members.contains { !nginx.owns($0.pair.certificate.value) }
         let isComplete =
             old.map { !$0.isPending && challenge.servers(for: $0).allSatisfy(challenge.isIncluded) } ?? true
-        let storedSite = stored.site(for: group)
+        let storedSite = plan.published ?? stored.site(for: group)
         // A site without an entry needs none to follow its stored chain.
         let changesRenewer = old != nil && plan.isByRenewer && old?.isRenewedByGroup != true
-        let keepsRenewal = plan.renewal == old?.renewal && plan.clients.isEmpty && !changesRenewer
+        let keepsRenewal =
+            plan.renewal == old?.renewal && plan.chainURL == old?.chainURL && plan.clients.isEmpty && !changesRenewer
         if isComplete, !needsCertificateLine, !group.hasKeyFile, keepsRenewal {
             if let renewal = plan.renewal { finishedRenewals.append(renewal) }
             if let obstacle = plan.obstacle { Output.note("\(group.title) gets no renewal. \(obstacle.sentence)") }
             return finished += group.members.map(\.use.title)
         }
         let canCombine = old == nil ? !group.sharesKeyLine : needsCertificateLine && !group.sharesKey
-        let isCombined = plan.renewal != nil || plan.isByRenewer || old?.hasCombinedFile == true || canCombine
+        let isCombined = plan.renewal != nil || plan.isElsewhere || old?.hasCombinedFile == true || canCombine
         let followed = try isCombined && plan.renewal == nil ? storedSite.flatMap { try successor($0, of: group) } : nil
         let index = (isCombined ? nil : referenceItems[publicKey]) ?? items.count
         if index == items.count {
@@ -223,6 +232,10 @@ struct AdoptionPlan {
         }
         var site = items[index].site
         if let followed { site.key = followed.key }
+        if let published = plan.published, published.chain.publicKeyInfo == group.chain.publicKeyInfo {
+            site.key = published.key
+        }
+        site.chainURL = plan.chainURL
         site.record = plan.record
         if isCombined, old?.hasCombinedFile != true { site.certificate = group.chain.fingerprint }
         if plan.renewal != nil || plan.isByRenewer { site.hosts += group.chain.names.map(\.text) }
@@ -248,15 +261,18 @@ struct AdoptionPlan {
             remedy: "Give that site a valid certificate first, or remove it with `kmsctl site remove`.")
     }
 
+    private static func baseName(for member: CertificateGroup.Member) -> String {
+        let host = member.use.serverNames.first { HostName.parse($0) != nil } ?? member.pair.chain.names.first?.text
+        return HostName.keyName(for: host ?? "")
+    }
+
     /// A name that every KMS accepts for a key.
     private mutating func newName(for member: CertificateGroup.Member) -> String {
         // A site that sites.json has lost keeps its file.
         let file = nginx.configuration.resolve(member.pair.certificate.value).realPath
         let stem = String(file.fileName.prefix { $0 != "." })
         if file == nginx.file(stem + ".pem"), known[stem] == nil { return stem }
-        let host =
-            member.use.serverNames.first { HostName.parse($0) != nil } ?? member.pair.chain.names.first?.text ?? ""
-        let base = HostName.keyName(for: host)
+        let base = Self.baseName(for: member)
         while true {
             let count = (suffixes[base] ?? 0) + 1
             suffixes[base] = count

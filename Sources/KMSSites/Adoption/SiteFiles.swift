@@ -39,7 +39,12 @@ struct SiteFiles {
         // Sync would leave out an expired cross-certificate, and reload for that.
         let chain = Replacement(of: nil, by: item.chain, rules: rules).chain
         var new = [keyFile: Array(reference.utf8) + (item.isCombined ? try chain.pem() : [])]
-        if item.site.renewal != nil { new[item.site.chainFile] = try chain.pem() }
+        if item.site.renewal != nil {
+            // Other servers take the file's name for the key's.
+            var named = chain
+            if item.site.key != item.site.name { named.setKeyName(item.site.key) }
+            new[item.site.chainFile] = try named.fileContent()
+        }
         var lines: [String?] = []
         var certificateFile = keyFile
         for (use, pair) in item.members {

@@ -46,6 +46,7 @@ final class SiteRepair {
         host = try SiteHost(nginx, nil)
         host.session = { $0 == access.slot.label ? access.signing : SharedSession(slot: $0, access.options) }
         host.firstSlot = access.slot.label
+        host.chainURL = options.chainURL
         let observer = try Observer(host)
         lacksSnippet = observer.challenge.isSnippetMissing
         let adoptedNames = Set(items.map(\.site.name))
@@ -245,7 +246,9 @@ final class SiteRepair {
         var files = SiteFiles(nginx, list)
         if let module { files.load(module: module) }
         try Transaction.run(nginx) { transaction in
-            if !list.sites.isEmpty || joins, settings != nil || module != nil || !unrecorded.isEmpty {
+            if !list.sites.isEmpty || joins || list.chainURL != nil,
+                settings != nil || module != nil || !unrecorded.isEmpty
+            {
                 try transaction.makeDirectory(nginx.directory)
                 try list.save(nginx, in: transaction)
             }

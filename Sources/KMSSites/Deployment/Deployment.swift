@@ -7,6 +7,7 @@ import KMSChains
 import KMSModel
 import KMSNginx
 import KMSSupport
+import OpenSSLCrypto
 
 /// Installs the current chain and key reference of one site.
 ///
@@ -32,6 +33,8 @@ package final class Deployment {
     private var before: Served?
     private var uses: CertificateUses?
     private(set) var result: Result<Outcome, CommandFailure> = .success(.unchanged)
+    /// The name of the chain's key. A chain file can name another one than the site's.
+    package private(set) var keyName: String
     package var allowsDowngrade: Bool = false
     /// Whether an expired chain is better than none. NGINX cannot start without the file.
     var fillsGapWithExpired: Bool = false
@@ -42,6 +45,7 @@ package final class Deployment {
     ) {
         (name, self.store, file) = (key, store, Path.target(of: output))
         (self.server, self.rules, self.connect) = (server, rules, connect)
+        keyName = key
     }
 
     /// The chain that clients get. Without a handshake, it is the last one that the server loaded.
@@ -186,11 +190,11 @@ package final class Deployment {
             Output.note("the standby KMS has an older certificate, which is ignored")
             return nil
         }
-        guard let key = try kms.version(ofKey: name, for: chain), let reference = try kms.view(key).reference() else {
-            var failure = CommandFailure.keyMismatch
-            failure.message += ": the KMS has no version of \"\(name)\" for serial \(chain.serial)"
-            throw failure
-        }
+        if store.isRemote, let installed { try refuseOutdated(chain, installed: installed, kms) }
+        let found = try kms.key(for: chain, ofSite: name)
+        let key: Sobject = found.key
+        keyName = found.name
+        guard let reference = try kms.view(key).reference() else { throw CommandFailure.keyMismatch }
         guard key.isUsable else {
             throw CommandFailure(
                 .data, "the certificate's key \"\(key.name ?? name)\" is disabled or not active",
@@ -220,6 +224,20 @@ package final class Deployment {
         // The configuration test does not sign, so it would miss a lacking permission.
         try kms.testSignature(with: key)
         return content
+    }
+
+    /// A cache or an old copy must not bring back an earlier chain. After a rollback, the file lists the installed one.
+    private func refuseOutdated(_ chain: CertificateChain, installed: CertificateChain, _ kms: any KeyManager) throws {
+        guard !allowsDowngrade, installed.isNewer(than: chain), installed.validity.contains(rules.now),
+            !chain.history.contains(where: { $0.leaf.der == installed.leaf.der })
+        else { return }
+        // A chain whose key no longer signs is worse than an older one.
+        let installedName: String =
+            KeyFileKind.referenceURI(inFile: file).flatMap { ReferenceURI($0).keyName(expected: name) } ?? name
+        guard try kms.version(ofKey: installedName, for: installed)?.canSign == true else { return }
+        throw CommandFailure(
+            .data, "\(store.chainFile ?? name) has an older certificate than \(file), which was not changed",
+            remedy: "Publish the current chain file. If the change is intended, add --allow-downgrade.")
     }
 
     /// Refuses a downgrade that no operator has allowed since the installed certificate was issued.

@@ -56,7 +56,7 @@ extension Site {
         hosts = entry.hosts
         slot = entry.slot
         key = entry.key
-        store = ChainStore(file: entry.renewal == nil ? nil : nginx.file(entry.chainFile))
+        store = ChainStore(file: entry.renewal == nil ? entry.chainURL : nginx.file(entry.chainFile))
         renewer = entry.renewal.map(Renewer.sync) ?? (entry.needsStoredChain ? .elsewhere : .unknown)
     }
 }

@@ -8,7 +8,7 @@ import OpenSSLCrypto
 
 extension Inventory {
     /// The remaining certificates of the `server` blocks.
-    func configuredSites() -> [Site] {
+    func configuredSites(_ list: SiteList) -> [Site] {
         // Two blocks can have one certificate, and only one of them the key reference.
         var seen = Set(sites.map { [$0.certificateFile, $0.keyFile] })
         return uses.sites.flatMap(pairs).compactMap { certificate, key in
@@ -16,7 +16,7 @@ extension Inventory {
             guard seen.insert([certificate, keyFile]).inserted else { return nil }
             let source = KeySource(key, in: nginx.configuration)
             var site =
-                ownSite(certificate: certificate, keyFile: keyFile, source)
+                ownSite(certificate: certificate, keyFile: keyFile, source, list)
                 ?? Site(
                     name: certificate, origin: .configuration(source), certificateFile: certificate, keyFile: keyFile)
             site.slot = source.reference?.token
@@ -26,7 +26,7 @@ extension Inventory {
     }
 
     /// The site of a file in kmsctl's directory. The file's name is that of its key, so sync can write a missing one.
-    private func ownSite(certificate: String, keyFile: String, _ source: KeySource) -> Site? {
+    private func ownSite(certificate: String, keyFile: String, _ source: KeySource, _ list: SiteList) -> Site? {
         guard Path.parent(of: keyFile) == nginx.directory, !has(keyFile) else { return nil }
         let stem = String(keyFile.fileName.prefix { $0 != "." })
         let hasOwnName = keyFile.fileName == stem + (certificate == keyFile ? ".pem" : ".key") && !stem.contains("$")
@@ -36,7 +36,7 @@ extension Inventory {
         var site = Site(
             name: stem, origin: isJoined ? .joined : .unrecorded, certificateFile: certificate, keyFile: keyFile,
             key: stem)
-        site.store = isJoined ? ChainStore(file: nil) : nil
+        site.store = isJoined ? ChainStore(file: list.chainURL(ofSite: stem)) : nil
         site.renewer = isJoined ? .elsewhere : .unknown
         return site
     }

@@ -18,6 +18,7 @@ package struct Inventory {
     /// Each `ssl_certificate_key` line, with the names of the blocks that use it.
     private(set) var keyLines: [SiteList.Edit.Line: (directive: NginxDirective, names: [String])] = [:]
     private var files: Set<String> = []
+    private let downloads: ChainDownloads = ChainDownloads()
 
     package init(_ nginx: LocalNginx) throws { try self.init(nginx, SiteList(nginx)) }
 
@@ -36,7 +37,7 @@ package struct Inventory {
         add(adoptedSites(list))
         add(try Self.containerSites())
         add(deployedSites(units))
-        add(configuredSites())
+        add(configuredSites(list))
         renewedOnly = units.sites(except: Set(sites.filter { (try? $0.unitOptions == nil) != true }.compactMap(\.key)))
     }
 
@@ -48,6 +49,7 @@ package struct Inventory {
                 nginx.configuration.blocks[$0.block].serverNames
             }
             site.hosts = (hosts + site.hosts).unique
+            site.store?.downloads = downloads
             sites.append(site)
             files.insert(site.certificateFile)
         }

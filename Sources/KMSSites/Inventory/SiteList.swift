@@ -3,6 +3,7 @@ import CommandSupport
 import FoundationEssentials
 import KMSAdmin
 import KMSChains
+import KMSModel
 import KMSNginx
 import KMSSupport
 
@@ -56,11 +57,13 @@ struct SiteList: Codable {
         var usesTimer: Bool?
         /// What its adoption has stored with the chain, or has found there.
         var record: SiteRecord?
+        /// Where another server publishes its chain.
+        var chainURL: String?
 
         var isRenewedByGroup: Bool { record?.renewal == .renewer }
         /// Whether it has no other source of certificates than the stored chain.
         var needsStoredChain: Bool {
-            hasCombinedFile && renewal == nil && (certificate == nil || isRenewedByGroup)
+            hasCombinedFile && renewal == nil && (certificate == nil || isRenewedByGroup || chainURL != nil)
         }
         /// Whether one file has key reference and chain.
         var hasCombinedFile: Bool { renewal != nil || files.contains(combinedFile) }
@@ -84,6 +87,17 @@ struct SiteList: Codable {
     var connection: Connection?
     /// The path in the `load_module` line that an adoption has added.
     var addedModule: String?
+    /// The folder in which another server publishes its chain files, for the sites that have no entry yet.
+    private(set) var chainURL: String?
+
+    /// - Parameter option: the value of `--chain-url`. Nil keeps the URL, and an empty one removes it.
+    mutating func setChainURL(_ option: String?) {
+        if let option { chainURL = option.isEmpty ? nil : option }
+    }
+
+    func chainURL(ofSite name: String) -> String? {
+        chainURL.map { "\($0)/\(PercentCoding.encode(name.utf8)).crt" }
+    }
 
     static func path(_ nginx: LocalNginx) -> String { nginx.file("sites.json") }
 

@@ -16,6 +16,8 @@ package final class Renewal {
         /// Empty for the names of the current certificate.
         package var names: [AlternativeName] = []
         package var rotatesKey: Bool = false
+        /// The name of another key that the site moves to.
+        package var newKey: String?
         package var isForced: Bool = false
         package var allowsDowngrade: Bool = false
 
@@ -32,6 +34,8 @@ package final class Renewal {
     }
 
     private let keyName: String
+    /// The key of the current certificate, if the site moves to another one.
+    private let formerKeyName: String?
     private var options: Options
     private let store: ChainStore
     private let acme: any ACMEClient
@@ -60,7 +64,8 @@ package final class Renewal {
         key: String, options: Options, store: ChainStore, acme: any ACMEClient, state: RenewalState,
         rules: CertificateRules, connect: @escaping Connect
     ) {
-        (keyName, self.options, self.store, self.acme) = (key, options, store, acme)
+        (keyName, self.options, self.store, self.acme) = (options.newKey ?? key, options, store, acme)
+        formerKeyName = options.newKey ?? key == key ? nil : key
         (self.state, self.rules, self.connect) = (state, rules, connect)
     }
 
@@ -126,7 +131,9 @@ package final class Renewal {
             {
                 throw CommandFailure(
                     .input, "\(file) has a certificate of another key, for \(current.names.text)",
-                    remedy: "Check --chain-file. To replace that certificate, specify its names with --domain.")
+                    remedy:
+                        "Check the key's name and the file. To replace that certificate, specify its names with --domain."
+                )
             }
             if options.names.isEmpty {
                 options.names = try (current ?? store.history(keyName, kms).first).map(nextNames) ?? []
@@ -211,7 +218,9 @@ package final class Renewal {
         // The challenges can take longer than a session lasts, and an import can come between.
         try withKMS { kms in
             current = try store.read(keyName, kms)
-            let chain = try admitted(issued)
+            var chain = try admitted(issued)
+            // A rollback needs it.
+            if let formerKeyName, let current { chain.setKeyName(formerKeyName, of: current) }
             try store.write(chain, name: keyName, key: key, kms)
             current = chain
         }

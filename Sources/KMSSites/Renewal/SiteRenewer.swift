@@ -63,8 +63,10 @@ package struct SiteRenewer {
     ) throws -> Value {
         var settings = try settings(of: site)
         if isTest { settings.options = settings.options.forDryRun }
+        // A move to another key begins with its chain, and `sites.json` follows after the deployment.
+        let storedKey: String? = try? site.store?.readFile()?.keyName
         let renewal = Renewal(
-            key: site.key ?? site.name, options: options, store: site.store ?? ChainStore(file: nil),
+            key: storedKey ?? site.key ?? site.name, options: options, store: site.store ?? ChainStore(file: nil),
             acme: host.acmeClient(settings), state: try site.renewalState, rules: host.rules, connect: connect)
         renewal.kmsTime = { (try? connect() as? AdminClient)?.target.serverTime() }
         do {

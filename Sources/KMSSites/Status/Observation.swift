@@ -97,6 +97,10 @@ package struct Observation {
     // The KMS and the store.
     var kms: KMS = .notAsked
     var stored: Stored = .unknown
+    /// The name of the key that the site should use. A stored chain can move it to another one.
+    var keyName: String?
+    /// The name under which the KMS has the installed chain's key.
+    var installedKeyName: String?
     /// The store's chains, the newest first. They are read only if a decision depends on them.
     var history: [CertificateChain] = []
     /// The fingerprints of those that some clients of the installed chain would reject.

@@ -10,8 +10,13 @@ import OpenSSLCrypto
 
 extension Observer {
     func readStoreAndKMS(of site: Site, _ depth: Depth, into seen: inout Observation) {
-        if let file = site.store?.chainFile { seen.stored = storedChain(in: file, of: site, installed: seen.installed) }
-        guard let slot = slot(of: site), let key = site.key else { return }
+        if site.followsURL {
+            if depth == .full { seen.stored = publishedChain(of: site) }
+        } else if let file = site.store?.chainFile {
+            seen.stored = storedChain(in: file, of: site, installed: seen.installed)
+        }
+        seen.keyName = seen.storedChain?.keyName ?? site.key
+        guard let slot = slot(of: site), let key = seen.keyName else { return }
         do {
             guard try slot.isListed() || depth == .full else { return }
             let newest = try slot.object(key)
@@ -20,7 +25,7 @@ extension Observer {
             }
             try readKeys(of: site, key, newest: newest, in: slot, into: &seen)
             try readRenewer(ofGroup: newest?.groupID, in: slot, into: &seen)
-            if depth == .full { try compareReference(of: site, key, in: slot, into: &seen) }
+            if depth == .full { try compareReference(of: site, seen.installedKeyName ?? key, in: slot, into: &seen) }
         } catch {
             slot.notice(CommandFailure(error))
             seen.kms = .unavailable(CommandFailure(error))
@@ -56,9 +61,17 @@ extension Observer {
         seen.challengeGap = challenge.gap(for: chain.siteNames, of: renewer)
     }
 
+    private func publishedChain(of site: Site) -> Observation.Stored {
+        do {
+            return try site.store?.readFile().map { .chain(asServed($0)) } ?? .nothing
+        } catch {
+            return .unusable(CommandFailure(error))
+        }
+    }
+
     private func storedChain(in file: String, of site: Site, installed: CertificateChain?) -> Observation.Stored {
         guard !PrivateFile.isMissingOrEmpty(file) else { return .nothing }
-        if let installed, installed.isContent(ofChainFile: file) { return .chain(installed) }
+        if let same = installed?.asContent(ofChainFile: file) { return .chain(same) }
         do {
             let chain = try chain(in: file)
             let ownNames = site.hosts.map(AlternativeName.dns) + (installed?.names ?? [])
@@ -108,6 +121,12 @@ extension Observer {
         for case let chain? in [seen.installed, seen.storedChain] where keys.canSign[chain.publicKeyInfo] == nil {
             keys.canSign[chain.publicKeyInfo] = try slot.version(of: name, for: chain)?.canSign
         }
+        if let installed = seen.installed {
+            let isFound: Bool = keys.canSign[installed.publicKeyInfo] != nil
+            let former = try isFound ? nil : formerKey(of: site, installed, besides: name, seen, in: slot)
+            if let former { keys.canSign[installed.publicKeyInfo] = former.canSign }
+            seen.installedKeyName = isFound ? try ownName(of: installed, name, keys, in: slot) : former?.name
+        }
         let mayBeRollback = site.followsOnlyNewerChains && seen.hasOlderStoredChain
         if newest != nil, seen.storedChain != nil, current?.publicKeyInfo != keys.newest || mayBeRollback {
             seen.history = try site.store?.history(name, slot.kms()) ?? []
@@ -124,6 +143,32 @@ extension Observer {
                 remedy: "Start the first KMS, or refresh the standby.")
         }
         seen.kms = .shows(keys)
+    }
+
+    /// A listing finds a key by its public key, whatever its name is.
+    private func ownName(of chain: CertificateChain, _ name: String, _ keys: Observation.Keys, in slot: SlotView) throws
+        -> String
+    {
+        guard chain.publicKeyInfo != keys.newest, try slot.isListed() else { return name }
+        return try slot.version(of: name, for: chain).map(slot.kms().name(of:)) ?? name
+    }
+
+    /// While a site moves to a key with another name, its installed chain is still for the old one.
+    private func formerKey(
+        of site: Site, _ chain: CertificateChain, besides name: String, _ seen: Observation, in slot: SlotView
+    ) throws -> (name: String, canSign: Bool)? {
+        let referenced = KeyFileKind.referenceURI(inFile: site.keyFile).flatMap {
+            ReferenceURI($0).keyName(expected: site.key)
+        }
+        let names: [String] = [seen.storedChain?.keyName(of: chain), site.key, referenced].compactMap(\.self)
+        for other in names.unique where other != name {
+            do {
+                if let version = try slot.version(of: other, for: chain) { return (other, version.canSign) }
+            } catch let failure as CommandFailure where !failure.endsRun {
+                // The policy may no longer cover the old key.
+            }
+        }
+        return nil
     }
 
     /// A migration or a rotation can change the name by which the reference finds its key.

@@ -29,7 +29,9 @@ package final class Observer {
 
     package init(_ host: SiteHost) throws {
         self.host = host
-        inventory = try Inventory(host.nginx)
+        var list = try SiteList(host.nginx)
+        list.setChainURL(host.chainURL)
+        inventory = try Inventory(host.nginx, list)
         record = SyncState(host.nginx)
     }
 

@@ -63,12 +63,18 @@ private struct Findings {
     private var adoption: String { "`kmsctl nginx adopt --site \(site.title.shellWord)\(seen.nginxOption)`" }
     private var keyName: String { site.key ?? site.name }
 
+    private var moveRemedy: String {
+        site.isRenewedBySync ? " `kmsctl nginx sync \(selector) --key NEW` moves the site to another key." : ""
+    }
+
     private var newCertificateRemedy: String {
         switch site.renewer {
         case _ where seen.renewer != nil:
             "On \(seen.renewer?.host ?? ""), `kmsctl renewer run` obtains its certificate, or says why it cannot."
         case .sync: "`kmsctl nginx sync \(selector) --force` renews it, or says why it cannot."
         case .unit: "Run `kmsctl cert renew \(selector)`."
+        case .elsewhere where site.followsURL:
+            "Renew it on the server that publishes \(site.store?.chainFile ?? "its chain"), and check that URL."
         case .elsewhere: "Run `kmsctl cert renew` on the machine that renews it, or `kmsctl cert import --replace`."
         case .unknown where site.isManaged: "See \"Renew a certificate\" in nginx.md."
         case .unknown: "Install a new certificate, and reload NGINX."
@@ -93,7 +99,7 @@ private struct Findings {
             if let file = seen.strayKeyFile {
                 return finding(
                     .unused, .input, "its server block names the key file \(file) now, as after certbot --nginx",
-                    "To keep that file, \(removal). To move its key into the KMS, run \(adoption) with a new server file and your renewal options."
+                    "To keep that file, \(removal). To move its key into the KMS, run \(adoption) with a new server file or --api-key-file, and your renewal options."
                 )
             }
             return finding(
@@ -151,13 +157,15 @@ private struct Findings {
             case false?:
                 return finding(
                     .keyDisabled, .refused, "\(subject) \"\(keyName)\" is disabled or not active",
-                    "Enable it with `kmsctl key enable`. If it is revoked, rotate it, and obtain a new certificate.")
+                    "Enable it with `kmsctl key enable`. If it is revoked, rotate it, and obtain a new certificate."
+                        + moveRemedy)
             case nil:
                 let reimport =
-                    " If its key file still exists, `kmsctl nginx adopt` with a new server file imports it again."
+                    " If its key file still exists, `kmsctl nginx adopt` with a new server file or --api-key-file imports it again."
                 return finding(
                     .keyMissing, .notFound, "the KMS does not show \(subject) \"\(keyName)\"",
-                    "Check its name and this server's access, or restore it." + (site.entry == nil ? "" : reimport))
+                    "Check its name and this server's access, or restore it." + (site.entry == nil ? "" : reimport)
+                        + moveRemedy)
             }
         }
         return nil
@@ -214,7 +222,7 @@ private struct Findings {
     private func leftovers() -> Finding? {
         if let file = seen.strayKeyFile {
             let cause = "one of its server blocks names the key file \(file) now, as after certbot --nginx"
-            let remedy = "Name \(site.keyFile) in that block again, or adopt the block with a new server file."
+            let remedy = "Name \(site.keyFile) in that block again, or adopt that block."
             return (.reverted, CommandFailure(.input, cause, remedy: remedy))
         }
         switch seen.original {
@@ -229,7 +237,7 @@ private struct Findings {
                 } else if isComplete, seen.hasRotatedKey(of: site) {
                     "The site has a new key in the KMS, so remove it from that program, and delete the file."
                 } else if isComplete {
-                    "To serve it, run \(undo), and adopt the site again with a new server file; --acme-email takes over its renewal."
+                    "To serve it, run \(undo), and adopt the site again with a new server file or --api-key-file; --acme-email takes over its renewal."
                 } else {
                     "It is for other names, or the original key file lacks its key. Restore the previous certificate, or add the new key."
                 }
@@ -312,7 +320,7 @@ extension Observation {
     func lacksRecord(of site: Site) -> Bool {
         switch (site.origin, stored) {
         case (.unrecorded, _): true
-        case (.joined, .nothing): installed != nil
+        case (.joined, .nothing): installed != nil && !site.followsURL
         default: false
         }
     }

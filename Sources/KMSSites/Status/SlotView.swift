@@ -64,7 +64,9 @@ final class SlotView {
 
     private func list() throws -> Listing? {
         let isPaged = try kms().hasPagedInventory
-        guard try isPaged || (followsGroup && kms().certificateName(ofKey: "") != nil) else { return nil }
+        guard try isPaged || (followsGroup && kms().listsAllKeys && kms().certificateName(ofKey: "") != nil) else {
+            return nil
+        }
         var listing = Listing()
         do {
             listing.objects = try kms().inventory()

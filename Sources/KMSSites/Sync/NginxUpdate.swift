@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
+import FortanixAPI
 import KMSAdmin
 import KMSChains
 import KMSNginx
@@ -54,7 +55,10 @@ final class NginxUpdate {
         let site = status.site
         return switch status.nginxStep {
         case .deploy: job(for: site, file: site.keyFile, store: site.store)
-        case .redeploy: job(for: site, file: site.keyFile, store: ChainStore(file: site.keyFile))
+        case .redeploy:
+            job(
+                for: site, file: site.keyFile, store: ChainStore(file: site.keyFile),
+                key: status.observation.installedKeyName)
         case .deployOriginal:
             job(for: site, file: site.certificateFile, store: ChainStore(file: status.observation.newOriginal?.file))
         default: nil
@@ -82,8 +86,8 @@ final class NginxUpdate {
         try list.save(nginx, in: Transaction(nginx.server))
     }
 
-    private func job(for site: Site, file: String, store: ChainStore?) -> Job? {
-        guard let slot = observer.slot(of: site), let key = site.key, let store else { return nil }
+    private func job(for site: Site, file: String, store: ChainStore?, key: String? = nil) -> Job? {
+        guard let slot = observer.slot(of: site), let key = key ?? site.key, let store else { return nil }
         let deployment = Deployment(
             key: key, store: store, output: file, server: nginx.server, rules: observer.host.rules, connect: slot.kms)
         deployment.allowsDowngrade = allowsDowngrade
@@ -120,9 +124,11 @@ final class NginxUpdate {
         let site = status.site
         // Otherwise NGINX only has to load it.
         guard status.observation.defect != nil else { return }
-        guard let slot = observer.slot(of: site), let chain = status.observation.installed, let name = site.key,
-            let key = try slot.version(of: name, for: chain), let reference = try slot.kms().view(key).reference()
-        else { throw CommandFailure.keyMismatch }
+        guard let slot = observer.slot(of: site), let chain = status.observation.installed, let name = site.key else {
+            throw CommandFailure.keyMismatch
+        }
+        let key = try slot.version(of: name, for: chain) ?? slot.kms().key(for: chain, ofSite: name).key
+        guard let reference = try slot.kms().view(key).reference() else { throw CommandFailure.keyMismatch }
         // Only a lone certificate decides on the version. Another one may still need the old reference.
         guard site.store != nil || PrivateFile.isMissingOrEmpty(site.keyFile) else { throw CommandFailure.keyMismatch }
         try Transaction(nginx.server).write(Array(reference.utf8), to: site.keyFile)

@@ -54,6 +54,7 @@ package final class SiteSync {
     private let renewalDeadline: Deadline = Deadline(milliseconds: 600_000)
 
     private static var maxRoutineChecks: Int { 16 }
+    private var move: KeyMove? { options.renewal.newKey.map(KeyMove.init) }
     private var now: Int64 { observer.host.rules.now }
 
     package init(_ observer: Observer, options: Options) {
@@ -67,7 +68,8 @@ package final class SiteSync {
         return try outcomes.map(\.status).map { status in
             if let failure = options.renewal.droppedNames(of: status.observation.storedChain) { throw failure }
             let certified = Set(options.renewal.names.isEmpty ? [] : status.observation.storedChain?.names ?? [])
-            let isAsked = options.renewal.isForced || !certified.isSuperset(of: options.renewal.names)
+            let isMoved = status.site.isRenewedBySync && move != nil && move?.key != status.observation.keyName
+            let isAsked = options.renewal.isForced || isMoved || !certified.isSuperset(of: options.renewal.names)
             let steps = isAsked && canRenew(status) ? [.renew] : status.steps
             return (status, steps.contains(where: \.changesStore) ? (steps + [.deploy]).unique : steps)
         }
@@ -83,6 +85,7 @@ package final class SiteSync {
             if outcomes[index].site.isRenewedBySync { updateStore(index) }
         }
         try updateNginx()
+        try recordMoves()
         unloadRemovedSites()
         let challenges = options.coversGroup ? updateChallenges() : nil
         try save()
@@ -98,6 +101,8 @@ package final class SiteSync {
         if options.asksForRenewal, let site = sites.first(where: { !$0.isRenewedBySync }) {
             throw site.notRenewedBySync
         }
+        try move?.check(sites, observer)
+        let sites = move.map { sites.map($0.applied) } ?? sites
         var routineChecks: [String?: Int] = [:]
         func lastCheck(_ site: Site) -> Int64 {
             observer.record[site].checked > now ? 0 : observer.record[site].checked
@@ -109,7 +114,7 @@ package final class SiteSync {
                 return Outcome(status: quick, depth: .quick)
             }
             if !isUrgent(quick) {
-                let isDue = quick.observation.keys == nil || isStale(lastCheck(site))
+                let isDue = quick.observation.keys == nil || site.followsURL || isStale(lastCheck(site))
                 guard isDue, routineChecks[site.slot, default: 0] < Self.maxRoutineChecks else {
                     return Outcome(status: quick, depth: .quick)
                 }
@@ -117,6 +122,7 @@ package final class SiteSync {
             }
             return Outcome(status: observer.status(of: site, .full), depth: .full)
         }
+        for outcome in outcomes { try move?.checkCertified(outcome.status) }
     }
 
     private func isUrgent(_ status: SiteStatus) -> Bool {
@@ -130,7 +136,7 @@ package final class SiteSync {
     private func observeAgain(_ index: Int, as site: Site? = nil) {
         let site = site ?? outcomes[index].site
         observer.forget(site)
-        outcomes[index].status = observer.status(of: site, .full)
+        outcomes[index].status = observer.status(of: move?.applied(to: site) ?? site, .full)
     }
 
     private func fail(_ index: Int, at step: SiteStep, _ failure: CommandFailure) {
@@ -158,9 +164,12 @@ package final class SiteSync {
     }
 
     private func restore(_ status: SiteStatus, _ slot: SlotView) throws -> Bool {
-        guard var chain = status.observation.restorableChain, let name = status.site.key,
+        guard var chain = status.observation.restorableChain else { return false }
+        let isInstalled = chain.publicKeyInfo == status.observation.installed?.publicKeyInfo
+        guard let name = (isInstalled ? status.observation.installedKeyName : nil) ?? status.observation.keyName,
             let key = try slot.version(of: name, for: chain)
         else { return false }
+        if name != status.site.name { chain.setKeyName(name) }
         let original = status.observation.newOriginal?.file
         chain.notes.isRestored = status.observation.storedChain == nil || original != nil ? nil : true
         try status.site.store?.write(chain, name: name, key: key, slot.kms())
@@ -171,7 +180,8 @@ package final class SiteSync {
 
     private func canRenew(_ status: SiteStatus) -> Bool {
         let isBlocked = status.state.severity == .failure && status.state.preventsRenewal && status.steps.isEmpty
-        return status.observation.keys != nil && !isBlocked
+        // The old key's failure is a reason for a move.
+        return move != nil || (status.observation.keys != nil && !isBlocked)
     }
 
     /// Only the CA knows whether it wants an early renewal.
@@ -188,8 +198,7 @@ package final class SiteSync {
         if settings.names.isEmpty {
             // The chain may be lost, or be for a key that the KMS no longer has.
             let chain = status.observation.storedChain ?? status.observation.installed
-            settings.names =
-                chain?.names ?? site.hosts.filter(\.isCertifiable).map { AlternativeName(address: $0) ?? .dns($0) }
+            settings.names = chain?.names ?? site.hosts.filter(\.isCertifiable).map(AlternativeName.init(text:))
         }
         observer.record[site].checkedAtCA = now
         return try renewer.withRenewal(of: site, settings, connect: slot.kms) { renewal in
@@ -224,6 +233,24 @@ package final class SiteSync {
         for index in Set(outcomes.indices).subtracting(pending)
         where outcomes[index].status.observation.served.cause != nil {
             observeAgain(index)
+        }
+    }
+
+    private func recordMoves() throws {
+        let oldKeys = try KeyMove.record(outcomes.map(\.status), observer.inventory.nginx)
+        guard !oldKeys.isEmpty else { return }
+        try observer.refresh()
+        let current = Dictionary(observer.inventory.sites.map { ($0.name, $0) }) { first, _ in first }
+        for index in outcomes.indices {
+            guard let old = oldKeys[outcomes[index].site.name], let site = current[outcomes[index].site.name] else {
+                continue
+            }
+            observeAgain(index, as: site)
+            let advice =
+                ". Once no server uses the old one, run as the administrator: kmsctl key disable \(old.shellWord)"
+            Output.note(
+                "\(site.name) now uses the key \"\(site.key ?? "")\" instead of \"\(old)\""
+                    + (move == nil ? "" : advice))
         }
     }
 

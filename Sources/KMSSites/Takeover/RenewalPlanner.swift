@@ -22,7 +22,13 @@ struct RenewalPlan {
     /// Whether a program that kmsctl does not know may go on renewing it.
     var hasUnknownClient: Bool = false
 
+    /// Where another server publishes its chain, and what is there now.
+    var chainURL: String?
+    var published: StoredSite?
+
     var isByRenewer: Bool { record?.renewal == .renewer }
+    /// Whether another machine obtains its certificates.
+    var isElsewhere: Bool { isByRenewer || chainURL != nil }
 }
 
 /// Decides how each certificate is renewed. It refuses a site that would lose something without the operator's consent.
@@ -43,7 +49,7 @@ struct RenewalPlanner {
         let found = OtherACMEClient.find(near: directives.map { nginx.configuration.resolve($0.value) })
         clients = found
         let all = groups.flatMap { found[$0.chain.publicKeyInfo] ?? [] }
-        let needsUsers = !all.isEmpty && (options.email != nil || stored.renewer != nil)
+        let needsUsers = !all.isEmpty && (options.email != nil || options.chainURL != nil || stored.renewer != nil)
         users =
             needsUsers
             ? FileUsers(
@@ -53,10 +59,20 @@ struct RenewalPlanner {
     }
 
     /// - Parameter entry: that of an earlier adoption.
-    func plan(for group: CertificateGroup, entry: SiteList.Entry?) throws -> RenewalPlan {
+    func plan(for group: CertificateGroup, entry: SiteList.Entry?, _ published: PublishedChains.Finding) throws
+        -> RenewalPlan
+    {
         let current = entry?.renewal
         let found = clients[group.chain.publicKeyInfo] ?? []
         var plan = RenewalPlan(renewal: current)
+        if case .missing(let failure) = published { plan.obstacle = failure }
+        if case .found(let url, let site) = published {
+            plan.chainURL = url
+            plan.published = site
+            plan.details.append("Follow the chain at \(url).")
+            try takeOver(from: found, &plan)
+            return plan
+        }
         do {
             if entry?.isRenewedByGroup == true, stored.renewer != nil {
                 plan.record = entry?.record

@@ -11,12 +11,12 @@
 
 enum { MOST_OF_ONE_NAME = 64 };
 
-/* Private keys with one or two further attributes. */
+/* Private keys with up to three further attributes. */
 static CK_ULONG find_objects(
     CK_FUNCTION_LIST *functions, CK_SESSION_HANDLE session, const CK_ATTRIBUTE *attributes, CK_ULONG attribute_count,
     CK_OBJECT_HANDLE *objects, CK_ULONG most, CK_RV *result) {
     CK_OBJECT_CLASS private_key = CKO_PRIVATE_KEY;
-    CK_ATTRIBUTE template[3] = {{CKA_CLASS, &private_key, sizeof private_key}};
+    CK_ATTRIBUTE template[4] = {{CKA_CLASS, &private_key, sizeof private_key}};
     memcpy(template + 1, attributes, attribute_count * sizeof *attributes);
     CK_ULONG count = 0;
     *result = functions->C_FindObjectsInit(session, template, 1 + attribute_count);
@@ -43,15 +43,21 @@ static EVP_PKEY *read_public_half(
     return key;
 }
 
+/* Writes up to two attributes, and returns their number. */
+static CK_ULONG name_attributes(const struct key_name *name, CK_ATTRIBUTE *attributes) {
+    CK_ULONG count = 0;
+    if (name->label != NULL) attributes[count++] = (CK_ATTRIBUTE){CKA_LABEL, name->label, strlen(name->label)};
+    if (name->id != NULL) attributes[count++] = (CK_ATTRIBUTE){CKA_ID, name->id, name->id_length};
+    return count;
+}
+
 /* One request, however many keys the KMS has. */
 static CK_OBJECT_HANDLE find_by_name(
     const struct provider *provider, CK_FUNCTION_LIST *functions, CK_SESSION_HANDLE session,
     const struct key_name *name, EVP_PKEY **public_half, struct oid *unreadable, CK_RV *result) {
     CK_OBJECT_HANDLE objects[MOST_OF_ONE_NAME];
     CK_ATTRIBUTE attributes[2];
-    CK_ULONG count = 0;
-    if (name->label != NULL) attributes[count++] = (CK_ATTRIBUTE){CKA_LABEL, name->label, strlen(name->label)};
-    if (name->id != NULL) attributes[count++] = (CK_ATTRIBUTE){CKA_ID, name->id, name->id_length};
+    CK_ULONG count = name_attributes(name, attributes);
     count = find_objects(functions, session, attributes, count, objects, MOST_OF_ONE_NAME, result);
     for (CK_ULONG index = 0; index < count; index++) {
         EVP_PKEY *key = read_public_half(provider, functions, session, objects[index], unreadable);
@@ -68,11 +74,12 @@ static CK_OBJECT_HANDLE find_by_name(
 }
 
 /*
- * The module lists all keys for this. RSA goes by the modulus, as not every KMS writes the rest of the structure
- * alike.
+ * With a name, the module also finds a key that its setting `keys` lacks. Without one, it lists all keys. RSA goes by
+ * the modulus, as not every KMS writes the rest of the structure alike.
  */
 static CK_OBJECT_HANDLE find_by_public_half(
-    CK_FUNCTION_LIST *functions, CK_SESSION_HANDLE session, EVP_PKEY *public_half, CK_RV *result) {
+    CK_FUNCTION_LIST *functions, CK_SESSION_HANDLE session, const struct key_name *name, EVP_PKEY *public_half,
+    CK_RV *result) {
     CK_OBJECT_HANDLE object = CK_INVALID_HANDLE;
     unsigned char *value = NULL;
     CK_ATTRIBUTE attribute = {CKA_PUBLIC_KEY_INFO, NULL, 0};
@@ -89,7 +96,9 @@ static CK_OBJECT_HANDLE find_by_public_half(
     if (length > 0) {
         attribute.pValue = value;
         attribute.ulValueLen = (CK_ULONG)length;
-        if (find_objects(functions, session, &attribute, 1, &object, 1, result) == 0) object = CK_INVALID_HANDLE;
+        CK_ATTRIBUTE attributes[3] = {attribute};
+        CK_ULONG count = 1 + (name == NULL ? 0 : name_attributes(name, attributes + 1));
+        if (find_objects(functions, session, attributes, count, &object, 1, result) == 0) object = CK_INVALID_HANDLE;
     } else {
         *result = CKR_HOST_MEMORY;
     }
@@ -103,11 +112,15 @@ struct token_status token_search(
     CK_RV result = CKR_OK;
     struct oid unreadable = {""};
     *object = CK_INVALID_HANDLE;
-    if (name->label != NULL || name->id != NULL) {
+    int has_name = name->label != NULL || name->id != NULL;
+    if (has_name && *public_half != NULL) {
+        *object = find_by_public_half(functions, session, name, *public_half, &result);
+    }
+    if (*object == CK_INVALID_HANDLE && result == CKR_OK && has_name) {
         *object = find_by_name(provider, functions, session, name, public_half, &unreadable, &result);
     }
     if (*object == CK_INVALID_HANDLE && result == CKR_OK && *public_half != NULL) {
-        *object = find_by_public_half(functions, session, *public_half, &result);
+        *object = find_by_public_half(functions, session, NULL, *public_half, &result);
     }
     if (result != CKR_OK) return (struct token_status){TOKEN_SEARCH_FAILED, result};
     if (*object != CK_INVALID_HANDLE) return (struct token_status){TOKEN_OK, CKR_OK};

@@ -71,7 +71,8 @@ struct AgentDeploy: ParsableCommand {
         do {
             try report.run(metrics: "kms_deploy", key: key, asJSON: options.json, chain: { deployment.served }) {
                 let outcome = try deployment.run()
-                try FallbackSlot(of: options.target(for: .module).slot, options)?.check(deployment.served, ofKey: key)
+                try FallbackSlot(of: options.target(for: .module).slot, options)?
+                    .check(deployment.served, ofKey: deployment.keyName)
                 return outcome == .unchanged
                     ? .init(name: "unchanged") : .init(name: "deployed", isServed: outcome == .deployed)
             }

@@ -23,6 +23,7 @@ struct CertificateRollback: ParsableCommand {
         let subject = try choice.subject(options, state: directory.state)
         let name = subject.key
         let store = subject.store
+        if store.isRemote { try store.checkWritable() }
         let rules = try CertificateRules()
         let (chain, isChanged) = try subject.withKMS(.write) { kms in
             let (old, current) = (
@@ -43,9 +44,10 @@ struct CertificateRollback: ParsableCommand {
             if current?.notes.site?.compromise?.publicKey == old.publicKeyDigest {
                 throw refusal("its key is compromised", or: "finish `kmsctl site rotate --compromised`")
             }
-            guard let key = try kms.version(ofKey: name, for: old), key.canSign else {
+            let keyName: String = old.keyName ?? name
+            guard let key = try kms.version(ofKey: keyName, for: old), key.canSign else {
                 throw refusal(
-                    "its key is not an active version of \"\(name)\"",
+                    "its key is not an active version of \"\(keyName)\"",
                     or: "serve it with its own key; `kmsctl cert export` prints it")
             }
             var chain: CertificateChain = old
@@ -56,7 +58,7 @@ struct CertificateRollback: ParsableCommand {
                 throw refusal(failure.message, or: "add --allow-downgrade")
             }
             (chain.notes.isRestored, chain.notes.predecessor) = (true, old.notes.predecessor)
-            try store.write(chain, name: name, key: key, kms)
+            try store.write(chain, name: keyName, key: key, kms)
             return (chain, true)
         }
         try Output.show(

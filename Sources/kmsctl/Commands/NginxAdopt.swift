@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import ArgumentParser
+import CommandSupport
 import KMSAdmin
 import KMSSites
+import KMSTransport
 
 struct NginxAdopt: ParsableCommand {
     static var configuration: CommandConfiguration {
@@ -38,6 +40,11 @@ struct NginxAdopt: ParsableCommand {
     var acmeServer: String?
     @Option(help: ArgumentHelp("Local port at which the CA's HTTP challenges arrive.", valueName: "port"))
     var httpPort: UInt16 = 80
+    @Option(
+        help: ArgumentHelp(
+            "Follow the chain files that another server publishes in this HTTPS folder. \"none\" ends that.",
+            valueName: "url"))
+    var chainUrl: String?
     @Flag(help: "Do not enable the systemd timer. Run `kmsctl nginx sync` from cron instead.")
     var noTimer: Bool = false
     @OptionGroup var directory: StateOption
@@ -53,22 +60,35 @@ struct NginxAdopt: ParsableCommand {
     var legoOptions: [String] = []
 
     func validate() throws {
-        let own = ["--site", "--undo", "--nginx-conf", "--except", "--accept-loss", "--no-renewal"]
+        let own = ["--site", "--undo", "--nginx-conf", "--except", "--accept-loss", "--no-renewal", "--chain-url"]
         try ACMEArguments.validate(email: acmeEmail, server: acmeServer, lego: legoOptions, own: own)
         if acmeEmail == nil, !legoOptions.isEmpty || httpPort != 80 || directory.state != nil {
             throw AdoptionOptions.missingEmail
         }
         if undo, !except.isEmpty { throw ValidationError("--undo does not take --except. Name the sites with --site.") }
         let hasOthers: Bool = undo || acmeEmail != nil || acmeServer != nil || !(sites.names + except).isEmpty
-        if move || fallback, file == nil || (move && fallback) || hasOthers {
+        if move || fallback, file == nil || (move && fallback) || hasOthers || chainUrl != nil {
             throw ValidationError("--move or --fallback takes a server file, and concerns all sites as they are.")
         }
+        if chainUrl != nil, undo || acmeEmail != nil {
+            throw ValidationError("--chain-url takes neither --undo nor --acme-email.")
+        }
+        _ = try chainFolder()
         if httpPort == 0 { throw ValidationError("--http-port must be from 1 to 65535.") }
         if file != nil,
             [options.endpoint, options.caFile, options.apiKeyFile, options.slot].contains(where: { $0 != nil })
         {
             throw ValidationError(
                 "The server file selects the KMS, so omit --endpoint, --ca-file, --api-key-file and --slot.")
+        }
+    }
+
+    /// Empty for "none".
+    private func chainFolder() throws -> String? {
+        do {
+            return try chainUrl.map { $0 == "none" ? "" : try ChainDownloads.url($0).text }
+        } catch {
+            throw ValidationError("--chain-url: \(CommandFailure(error).message).")
         }
     }
 
@@ -86,6 +106,7 @@ struct NginxAdopt: ParsableCommand {
         settings.legoOptions = legoOptions
         settings.stateDirectory = directory.state ?? settings.stateDirectory
         settings.usesTimer = !noTimer
+        settings.chainURL = try chainFolder()
         let server = try file.map(ServerFile.init(path:))
         if let server, move || fallback {
             return try change.run(asJSON: options.json) {

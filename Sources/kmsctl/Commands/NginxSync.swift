@@ -19,6 +19,12 @@ struct NginxSync: ParsableCommand {
     @OptionGroup var sites: SiteOption
     @Flag(help: "Renew the --site even if its certificate is not due.")
     var force: Bool = false
+    @Option(
+        help: ArgumentHelp(
+            "Move the --site to this key in the KMS. The old key serves until the new one has a certificate.",
+            valueName: "name"),
+        transform: ObjectName.parse)
+    var key: String?
     @OptionGroup var domains: DomainOptions
     @OptionGroup var downgrade: DowngradeOption
     @OptionGroup var report: RunReport
@@ -34,6 +40,7 @@ struct NginxSync: ParsableCommand {
         if force || downgrade.allowDowngrade, sites.names.isEmpty {
             throw ValidationError("--force and --allow-downgrade need --site.")
         }
+        if key != nil, sites.names.count != 1 { throw ValidationError("--key needs exactly one --site.") }
         if !domains.names.isEmpty, sites.names.count != 1 {
             throw ValidationError("--domain needs exactly one --site.")
         }
@@ -45,6 +52,7 @@ struct NginxSync: ParsableCommand {
         }
         var settings = SiteSync.Options()
         settings.renewal.names = domains.names
+        settings.renewal.newKey = key
         settings.renewal.isForced = force
         settings.renewal.allowsDowngrade = downgrade.allowDowngrade
         settings.checksAll = !sites.names.isEmpty

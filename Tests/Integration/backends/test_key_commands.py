@@ -284,7 +284,7 @@ def test_the_agent_keeps_the_file_if_the_new_chain_is_unusable(kmsctl, name, tmp
     kmsctl.store(name, kmsctl.issue(name, ca, HOST, begin=NOW - 3 * DAY, end=NOW - DAY), "--allow-downgrade")
     assert "expired on" in deploy(kmsctl, name, file, code=65)
     other = written(tmp_path / "other.pem", pem(ca.issue(HOST, make_key())))
-    assert "do not match" in deploy(kmsctl, name, file, "--chain-file", other, code=65)
+    assert "has no version for serial" in deploy(kmsctl, name, file, "--chain-file", other, code=65)
     assert file.read_bytes() == good
 
 

@@ -147,10 +147,10 @@ def test_a_new_reference_to_a_missing_key(nginx, kms):
 
 
 @slow
-def test_settings_that_hide_a_key_or_distrust_the_kms(nginx, authority):
+def test_other_settings_that_still_find_the_key_or_distrust_the_kms(nginx, authority):
     nginx.serve(nginx.site())
     nginx.configure_kms(keys=[new_key(nginx)])
-    assert ERROR in check(nginx, 1)
+    assert WARNING not in check(nginx)
     nginx.configure_kms()
     shutil.copy(authority.certificate, nginx.directory / "kms-ca.pem")
     assert "not trusted" in check(nginx, 1)

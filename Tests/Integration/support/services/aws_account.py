@@ -30,6 +30,11 @@ class Account:
         self._throttled_until = 0.0
         # The caller's IAM policy; None allows everything.
         self.policy: dict | None = None
+        # The policies of single access keys, in place of `policy`.
+        self.policies: dict[str, dict] = {}
+        # For each caller, so many conditions on a key's tags fail at first.
+        self.tag_lag = 0
+        self._tag_reads: Counter[tuple[str, str]] = Counter()
         # The operations that the policy has denied.
         self.denied: Counter[str] = Counter()
         # So many symmetric keys are listed after those of the emulator.
@@ -48,10 +53,11 @@ class Account:
         """Refuses all requests for so long, from the next ListKeys on."""
         self._throttled_for = seconds
 
-    def respond(self, operation: str, fields: dict) -> Response | None:
+    def respond(self, operation: str, fields: dict, access_key: str = "") -> Response | None:
+        policy = self.policies.get(access_key, self.policy)
         if self._is_throttled(operation):
             return refusal("ThrottlingException", "Rate exceeded")
-        if self.policy is None and not (self.other_keys or self.lag or self._foreign):
+        if policy is None and not (self.other_keys or self.lag or self._foreign):
             return None
         name = fields.get("KeyId") or fields.get("TargetKeyId") or fields.get("AliasName") or ""
         is_across = name.startswith(self._other)
@@ -64,7 +70,10 @@ class Account:
         actions = [operation] + (["TagResource"] if operation == "CreateKey" and fields.get("Tags") else [])
         if operation == "ListAliases":
             resources = ["*"]
-        is_allowed = all(self._allows(action, resource) for action in actions for resource in resources)
+        statements = [one for one in (policy or {}).get("Statement", []) if self._holds(one, fields, key, access_key)]
+        is_allowed = policy is None or all(
+            self._allows(statements, action, resource) for action in actions for resource in resources
+        )
         if not is_allowed or (is_across and operation not in ACROSS_ACCOUNTS):
             with self._lock:
                 self.denied[operation] += 1
@@ -94,13 +103,27 @@ class Account:
         status, body = self._emulator("DescribeKey", {"KeyId": name})
         return body["KeyMetadata"]["KeyId"] if status == 200 else None
 
-    def _allows(self, action: str, resource: str) -> bool:
+    def _holds(self, statement: dict, fields: dict, key: str | None, access_key: str) -> bool:
+        """Evaluates a statement's conditions on the tags of the request and of the key."""
+        if "Condition" not in statement:
+            return True
+        assert list(statement["Condition"]) == ["StringEquals"]
+        tags = {f"aws:RequestTag/{tag['TagKey']}": tag["TagValue"] for tag in fields.get("Tags", [])}
+        if key and not key.startswith(FILLER):
+            self._tag_reads[access_key, key] += 1
+            if self._tag_reads[access_key, key] > self.tag_lag:
+                own = self._emulator("ListResourceTags", {"KeyId": key})[1].get("Tags", [])
+                tags |= {f"aws:ResourceTag/{tag['TagKey']}": tag["TagValue"] for tag in own}
+        return statement["Condition"]["StringEquals"].items() <= tags.items()
+
+    @staticmethod
+    def _allows(statements: list[dict], action: str, resource: str) -> bool:
         def matches(patterns: str | list[str], text: str) -> bool:
             return any(fnmatchcase(text, one) for one in ([patterns] if isinstance(patterns, str) else patterns))
 
-        return self.policy is None or {"Allow"} == {
+        return {"Allow"} == {
             statement["Effect"]
-            for statement in self.policy["Statement"]
+            for statement in statements
             if matches(statement["Action"], f"kms:{action}") and matches(statement["Resource"], resource)
         }
 

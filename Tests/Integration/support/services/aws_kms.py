@@ -148,6 +148,12 @@ class AWSKMS:
         """Removes the policy, the other keys and the delays."""
         self.account = Account(self.region, self._call)
 
+    def add_user(self, name: str, policy: dict) -> str:
+        """Returns the PIN of an access key with its own policy."""
+        self.secrets[name] = f"secret-of-{name}"
+        self.account.policies[name] = policy
+        return f"{name}:{self.secrets[name]}"
+
     def ask(self, operation: str, **fields) -> dict:
         """An operation of the API, signed by botocore."""
         status, answer = self._call(operation, fields)
@@ -220,7 +226,7 @@ class AWSKMS:
                     # A wrong secret differs in the signature alone.
                     if problem != OTHER_SIGNATURE:
                         kms.problems.append(f"{operation}: {problem}")
-                own = own or kms.account.respond(operation, json.loads(body))
+                own = own or kms.account.respond(operation, json.loads(body), access_key)
                 own = own or kms._post_quantum.respond(operation, json.loads(body))
                 # ministack knows only one access key.
                 headers = dict(self.headers.items()) if access_key == ACCESS_KEY[0] else kms.sign(operation, body)

@@ -1,0 +1,289 @@
+"""The life of sites with AWS, Azure and Google, as an emulator and mocks, and what differs from kmsd in an adoption."""
+
+import json
+import re
+import shlex
+import shutil
+import tomllib
+from contextlib import ExitStack
+from types import SimpleNamespace
+
+import pytest
+from any_backend import environment
+from cloud_access import credential, printed
+from cryptography import x509
+from cryptography.hazmat.primitives.serialization import Encoding
+from fleet import backends
+from key_file_host import Host
+from managed import CLOUDS, Manager, full_access, kind, pem
+
+from certificates import HOST
+from kms import toml
+from pages import code_block
+from processes import clean_environment, output_of, run
+from services.aws_account import OWN_ACCOUNT
+from services.aws_kms import REGION
+from services.custom_nginx import CustomNginx, http, server
+from tls_material import DAY, NOW, key_der, make_ca, make_key, written
+
+pytestmark = pytest.mark.slow
+SHOP = "shop.example.com"
+KEY = "app-aserracorp-com"
+
+
+def publish(stack: ExitStack, chains, folder) -> tuple[str, bytes]:
+    """Serves a folder with the manual's `location`. Returns the URL and its CA."""
+    ca, key = make_ca("Publisher"), make_key()
+    nginx = CustomNginx(folder, clean_environment(), None)
+    files = written(folder / "key", key_der(key, Encoding.PEM)), written(folder / "crt", pem(ca.issue("localhost", key)))
+    location = code_block("renewal.md", "location ~ ^/chains/").replace("/etc/nginx/kms", str(chains))
+    block = server(nginx.port, *files, location + "location /moved/ { return 302 /chains/a.crt; }")
+    stack.enter_context(nginx.configure("user root;" + http(block)))
+    return f"https://localhost:{nginx.port}/chains", ca.pem
+
+
+def advice(output: str, start: str) -> list[str]:
+    """The arguments of the printed command that begins with these words."""
+    return shlex.split(re.search(rf"kmsctl ({start}[^`\n]*)", output)[1])
+
+
+def kmsctl(web, *arguments, code: int = 0) -> str:
+    result = run(web.binaries.kmsctl, *arguments, env=web.env, check=False)
+    assert result.returncode == code, output_of(result)
+    return output_of(result)
+
+
+def restart(*hosts):
+    for host in hosts:
+        before = host.served()
+        host.nginx.stop()
+        host.nginx.start()
+        assert host.served() == before and host.uses_kms()
+
+
+@backends(*CLOUDS)
+def test_a_whole_life_with_the_printed_policies(web, backend, binaries, nginx_module, pebble, tmp_path):
+    documents = printed(binaries, backend, tmp_path / "print", group='web "*" ${x}')
+    slot = tomllib.loads(documents["kms-pkcs11.conf"]) | {"ca_certs_file": str(backend.server.ca_file)}
+    slot["api_key"] = credential(backend, documents, "web-server", tmp_path)
+    pin = credential(backend, documents, "administrator", tmp_path)
+    as_admin = ("--api-key-file", written(tmp_path / "administrator.pin", pin.encode()))
+    written(web.settings, toml(slot).encode())
+    if kind(backend) == "aws":
+        backend.server.account.tag_lag = 2
+        backend.make_key("p256", "another-groups")
+        assert "AccessDenied" in kmsctl(web, "key", "show", "another-groups", code=1)
+
+    web.add_site()
+    web.start()
+    renewal, master = web.renewal(pebble), web.nginx.master()
+    assert "--print" in web.adopt(*renewal, code=1)
+    assert f'Import the key as "{KEY}"' in web("adopt", "--dry-run", *as_admin, *renewal)
+    adoption = web.adopt(*as_admin, *renewal)
+    assert web.uses_kms() and "warning" not in adoption
+    assert ("waiting for up to 300 seconds" in adoption) == (kind(backend) == "aws")
+    if kind(backend) == "aws":
+        backend.server.account.tag_lag = 0
+
+    shop = web.add_site(SHOP)
+    web.nginx.reload()
+    web.adopt(*as_admin, *renewal)
+    assert web.uses_kms(SHOP) and web.nginx.master() == master
+    assert web.doctor().returncode == 0, output_of(web.doctor())
+
+    url, ca = publish(web, web.root / "kms", tmp_path / "publisher")
+    trust = written(tmp_path / "trust.pem", ca + pebble.root.read_bytes())
+
+    def other_server(name: str) -> Host:
+        (tmp_path / name).mkdir()
+        host = web.enter_context(Host(binaries, nginx_module, backend, tmp_path / name))
+        written(host.settings, toml(slot).encode())
+        host.env["SSL_CERT_FILE"], host.clients = str(trust), web.clients
+        return host
+
+    def follow(*hosts):
+        for host in hosts:
+            assert "certificate deployed" in host("sync") and host("sync") == ""
+            assert host.served() == web.served()
+
+    second = other_server("second")
+    second.add_site(HOST, [shutil.copy(web.root / f"{HOST}.{end}", second.root) for end in ("key", "crt")])
+    second.start()
+    assert f"Follow the chain at {url}/{KEY}.crt" in second.adopt("--chain-url", url, "--no-timer")
+    assert second.uses_kms() and second("sync") == ""
+
+    first = web.served()
+    web("sync", "--site", HOST, "--force")
+    renewed, chain_file = web.served(), web.root / f"kms/{KEY}.crt"
+    assert renewed != first and renewed.public_key() == first.public_key()
+    follow(second)
+    assert "machine that renews" in second.cert("rollback", code=2)
+
+    outdated = chain_file.read_bytes()
+    kmsctl(web, *advice(adoption, "key (?:rotate|generate)"), *as_admin)
+    restart(web, second)
+    with web.traffic():
+        moved = kmsctl(web, *advice(adoption, "nginx sync --site")) if kind(backend) == "aws" else web("sync")
+    assert web.served().public_key() != first.public_key() and web("sync") == ""
+    restart(second)
+    follow(second)
+    restart(web, second)
+    assert web.status()["key"] == second.status()["key"]
+
+    third = other_server("third")
+    third.add_site(HOST, [third.root / f"kms/{KEY}.pem"] * 2)
+    third.nginx.configure("user root;" + http("include sites/*;"))
+    third.adopt("--chain-url", url, "--no-timer")
+    third.enter_context(third.nginx)
+    assert third.served() == web.served() and third("sync") == ""
+
+    current = chain_file.read_bytes()
+    chain_file.write_bytes(outdated)
+    assert second("sync") == third("sync") == "" and second.served() == third.served() == web.served()
+    chain_file.write_bytes(current)
+
+    web.cert("rollback")
+    assert web.served() == renewed and web("sync") == "" and web.status()["key"] == KEY
+    follow(second, third)
+    restart(web, second)
+
+    if kind(backend) == "aws":
+        kmsctl(web, *advice(adoption, "nginx sync --site"))
+        kmsctl(web, *advice(moved, "key disable"), "--yes", *as_admin)
+        # These servers are late, so their key no longer signs.
+        follow(second, third)
+
+    shop.unlink()
+    kmsctl(web, *advice(web("remove", SHOP, "--yes"), "key delete"), "--yes", *as_admin)
+    assert web("sync") == "" and [site["name"] for site in web.sites()] == [KEY]
+
+    # Azure and Google keep the name of a deleted key.
+    web.add_site(SHOP)
+    web.nginx.reload()
+    plan = json.loads(web("adopt", "--dry-run", "--json", "--site", SHOP, *as_admin))
+    web.adopt("--site", SHOP, *as_admin)
+    assert web.sites()[-1]["key"] == plan["sites"][0]["key"] and web.uses_kms(SHOP)
+
+
+@backends("aws")
+def test_aws_with_the_manuals_policy_for_single_keys(web, backend, tmp_path):
+    aws, names = backend.server, ["a.example.com", "b.example.com"]
+
+    def policy(action: str) -> dict:
+        return json.loads(code_block("aws-kms.md", action).replace("REGION", REGION).replace("ACCOUNT", OWN_ACCOUNT))
+
+    own = policy("kms:Sign")
+    environment(backend, web.settings.parent, keys=["a-example-com"], api_key=aws.add_user("single", own))
+    pin = aws.add_user("importer", policy("kms:CreateKey"))
+    as_admin = ("--api-key-file", written(tmp_path / "importer.pin", pin.encode()))
+    for name in names:
+        web.add_site(name)
+    web.start()
+    before, created = web.snapshot(), aws.operations["CreateKey"]
+    output = web.adopt(*as_admin, code=1)
+    assert "the import is done" in output and "keys setting" not in output
+    assert "no import is needed" in web("adopt", "--dry-run", *as_admin, code=1)
+    assert "no import is needed" in web.adopt(*as_admin, code=1)
+    assert "--api-key-file" in web.adopt(code=1)
+    assert web.snapshot() == before
+    own["Statement"].append(json.loads(output[output.index('{"Effect"') :]))
+    output = web.adopt()
+    assert aws.operations["CreateKey"] == created + 2 and all(map(web.uses_kms, names))
+
+    # The site has a CA without ACME.
+    generate, move = advice(output, "key generate"), advice(output, "nginx sync --site")
+    key = json.loads(kmsctl(web, *generate, "--json", *as_admin))["kid"]
+    assert "kms:DescribeKey" in kmsctl(web, *move, code=1)
+    own["Statement"].append(own["Statement"][0] | {"Resource": f"arn:aws:kms:{REGION}:{OWN_ACCOUNT}:key/{key}"})
+    request = advice(kmsctl(web, *move, code=5), "cert request")
+    assert request == advice(output, "cert request")
+    csr = x509.load_pem_x509_csr(kmsctl(web, *request).encode())
+    certificate = web.ca.issue(names[0], SimpleNamespace(public_key=csr.public_key), end=NOW + 200 * DAY)
+    written(web.root / f"{names[0]}.crt", pem(certificate))
+    assert "instead of" in kmsctl(web, *move)
+    web.nginx.stop()
+    web.nginx.start()
+    assert web.served(names[0]) == certificate and web("sync") == kmsctl(web, *move) == ""
+
+
+@backends("fortanix", "openbao", "azure", "google", in_soak=("vault",))
+def test_a_key_needs_no_entry_in_keys(web, backend, binaries):
+    admin, name = Manager(binaries, backend, web.folder / "admin"), "unlisted.example.com"
+    admin.generate("unlisted-example-com")
+    environment(backend, web.settings.parent, keys=["unlisted-example-com"], **full_access(backend))
+    web.add_site(name)
+    web.start()
+    options = ("--slot", "Backend")
+    planned = json.loads(web("adopt", "--dry-run", "--json", *options))["sites"][0]["key"]
+    web.adopt(*options)
+    assert re.fullmatch("unlisted-example-com-[0-9a-f]{8}", planned) and web.sites()[0]["key"] == planned
+    admin("key", "rotate", planned, "--yes")
+    web.nginx.stop()
+    web.nginx.start()
+    assert web.uses_kms(name)
+
+
+@backends("openbao", in_soak=("vault",))
+def test_transit_is_checked_before_the_import_and_renews_after_a_rotation(web, backend, pebble, tmp_path):
+    bao = backend.server
+    bao.ask("PUT", "sys/policies/acl/one", {"policy": 'path "transit/keys/none" { capabilities = ["read"] }'})
+    token = bao.ask("POST", "auth/token/create", {"policies": ["one"]})["auth"]["client_token"]
+    environment(backend, web.settings.parent, auth="token", api_key=token)
+    as_admin = ("--api-key-file", written(tmp_path / "root.pin", bao.root.encode()))
+    web.add_site()
+    web.start()
+    rules = web.adopt(*as_admin, *web.renewal(pebble), code=1).partition("server's policy: ")[2]
+    assert bao.send("GET", f"transit/keys/{KEY}", None, bao.root)[0] == 404
+    bao.ask("PUT", "sys/policies/acl/one", {"policy": rules})
+    assert "--api-key-file" in web("adopt", "--dry-run", *web.renewal(pebble), code=1)
+    rotate = advice(web.adopt(*as_admin, *web.renewal(pebble)), "key rotate")
+    assert web("sync") == ""
+    for version, retires in ((2, False), (3, True)):
+        old = web.served()
+        kmsctl(web, *rotate, "--yes", *as_admin)
+        if retires:
+            bao.ask("POST", f"transit/keys/{KEY}/config", {"min_encryption_version": version})
+        assert "certificate deployed" in web("sync") and web.served().public_key() != old.public_key()
+
+
+@backends("azure")
+def test_what_a_url_must_not_deploy(backend, binaries, tmp_path):
+    admin, ca, chains, output = Manager(binaries, backend, tmp_path / "admin"), make_ca(), tmp_path / "c", tmp_path / "o"
+    chains.mkdir()
+    for name in ("fetched", "foreign"):
+        admin.generate(name)
+
+    def deploy(url: str, *options, code: int = 0, key: str = "fetched") -> str:
+        commands = ("--test-command=true", "--reload-command=true")
+        return admin("agent", "deploy", key, "--output", output, "--chain-file", url, *commands, *options, code=code)
+
+    for name, key, host, age in (
+        ("a", "fetched", HOST, 1), ("old", "fetched", HOST, 9), ("key", "foreign", HOST, 0), ("name", "fetched", SHOP, 0)
+    ):  # fmt: skip
+        shutil.copy(admin.issue(key, ca, host, begin=NOW - age * DAY), chains / f"{name}.crt")
+    written(chains / "large.crt", (chains / "a.crt").read_bytes() + b"\n" * (256 << 10))
+    written(chains / "page.crt", b"<html>Sign in</html>")
+    with ExitStack() as stack:
+        url, trusted = publish(stack, chains, tmp_path / "publisher")
+        assert "trust store" in deploy(f"{url}/a.crt", code=75)
+        admin.env["SSL_CERT_FILE"] = str(written(tmp_path / "trust.pem", trusted))
+        missing = deploy(f"{url}/a.crt", key="absent", code=66)
+        assert 'no key "absent"' in missing and "do not match" not in missing
+        deploy(f"{url}/a.crt")
+        installed = output.read_bytes()
+        for address, code, words in (
+            (f"{url}/old.crt", 65, "older certificate"),
+            (f"{url}/key.crt", 65, "has no version"),
+            (f"{url}/name.crt", 65, "lacks"),
+            (f"{url}/page.crt", 65, "as PEM"),
+            (f"{url}/large.crt", 75, "256 KB"),
+            (f"{url}/none.crt", 66, "does not exist"),
+            (url.replace("chains", "moved/a"), 75, "redirect"),
+            (url.replace("https", "http"), 64, "https://host"),
+            (f"{url}/a.crt?token=hidden", 64, "query"),
+        ):
+            message = deploy(address, code=code)
+            assert words in message and "hidden" not in message and output.read_bytes() == installed, message
+        deploy(f"{url}/old.crt", "--allow-downgrade")
+        assert output.read_bytes() != installed
+    assert "installed certificate stays" in deploy(f"{url}/a.crt", code=75)
