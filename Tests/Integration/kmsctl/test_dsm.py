@@ -97,6 +97,8 @@ ELSEWHERE += tuple(f"cert {verb} {option}" for verb in ("import", "request") for
 ELSEWHERE += ("doctor --full", "doctor --report", "doctor --scratch")
 # This contacts the web servers, and not the KMS.
 ELSEWHERE += ("site list --connect",)
+# This is for the other KMSs, and sends nothing.
+ELSEWHERE += ("server add --print",)
 # This needs a terminal, and has its own test.
 ELSEWHERE += ("login --enroll-totp",)
 COMMON = {"--endpoint", "--ca-file", "--api-key-file", "--slot", "--timeout", "--json", "--version", "--help"}
@@ -199,6 +201,14 @@ def test_a_policy_that_kmsd_does_not_have(at_dsm, dsm):
         dsm.rewrites["GET /sys/v1/groups"] = lambda groups: [groups[0] | {"approval_policy": policy}]
         assert at_dsm.done("group", "list").out.splitlines()[1].split()[2] == word
         assert at_dsm.done("group", "list", "--json").json[0]["approval_policy"] == policy
+
+
+def test_a_server_is_not_begun_in_a_group_with_a_quorum(at_dsm, dsm, tmp_path):
+    policy = {"approval_policy": {"quorum": {"n": 1, "members": []}}}
+    dsm.rewrites["GET /sys/v1/groups"] = lambda groups: [group | policy for group in groups]
+    refused = at_dsm("server", "add", "guarded", "--group", "web", "--output", tmp_path / "guarded.kms")
+    assert refused.code == 1 and "quorum policy" in refused.err
+    assert "guarded" not in at_dsm.done("app", "list").out
 
 
 def test_new_groups_of_both_kinds(at_dsm):

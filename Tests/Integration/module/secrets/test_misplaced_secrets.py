@@ -110,7 +110,7 @@ KEY_COMMANDS = [
     "KMSCTL_CA_FILE=@ kmsctl key list",
 ]
 
-# These name no file with a secret to read.
+# These name no file with a secret to read. BAO_TOKEN_PATH is ignored unless its file exists.
 OTHERS = """
     api_endpoint app_id auth auth_mount auth_role authority_host backend ca_certs_system cache_ttl client_id
     deletion_days endpoint_choice endpoints failover_timeout_millis hsm_keys key_ring keys label managed_identity
@@ -123,7 +123,7 @@ OTHERS = """
     audit.archive_days audit.archive_megabytes audit.database_megabytes audit.flush audit.keep_days console.enabled
     console.idle_seconds console.listen data listen metrics.listen metrics.public tls.certificate tls.names
     --chain-file --csr --hosts-file --metrics-file --nginx-ca-file --output MODULE_PATH OPENSSL_CONF KMSCTL_OPTIONS_FILE
-    ACME_DNS_STORAGE_PATH EXEC_PATH
+    ACME_DNS_STORAGE_PATH EXEC_PATH BAO_TOKEN_PATH
 """.split()
 
 
