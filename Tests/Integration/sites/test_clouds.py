@@ -35,7 +35,8 @@ def publish(stack: ExitStack, chains, folder) -> tuple[str, bytes]:
     """Serves a folder with the manual's `location`. Returns the URL and its CA."""
     ca, key = make_ca("Publisher"), make_key()
     nginx = CustomNginx(folder, clean_environment(), None)
-    files = written(folder / "key", key_der(key, Encoding.PEM)), written(folder / "crt", pem(ca.issue("localhost", key)))
+    certificate = written(folder / "crt", pem(ca.issue("localhost", key)))
+    files = written(folder / "key", key_der(key, Encoding.PEM)), certificate
     location = code_block("renewal.md", "location ~ ^/chains/").replace("/etc/nginx/kms", str(chains))
     block = server(nginx.port, *files, location + "location /moved/ { return 302 /chains/a.crt; }")
     stack.enter_context(nginx.configure("user root;" + http(block)))
@@ -248,7 +249,8 @@ def test_transit_is_checked_before_the_import_and_renews_after_a_rotation(web, b
 
 @backends("azure")
 def test_what_a_url_must_not_deploy(backend, binaries, tmp_path):
-    admin, ca, chains, output = Manager(binaries, backend, tmp_path / "admin"), make_ca(), tmp_path / "c", tmp_path / "o"
+    admin, ca = Manager(binaries, backend, tmp_path / "admin"), make_ca()
+    chains, output = tmp_path / "chains", tmp_path / "site.pem"
     chains.mkdir()
     for name in ("fetched", "foreign"):
         admin.generate(name)
@@ -258,8 +260,11 @@ def test_what_a_url_must_not_deploy(backend, binaries, tmp_path):
         return admin("agent", "deploy", key, "--output", output, "--chain-file", url, *commands, *options, code=code)
 
     for name, key, host, age in (
-        ("a", "fetched", HOST, 1), ("old", "fetched", HOST, 9), ("key", "foreign", HOST, 0), ("name", "fetched", SHOP, 0)
-    ):  # fmt: skip
+        ("a", "fetched", HOST, 1),
+        ("old", "fetched", HOST, 9),
+        ("key", "foreign", HOST, 0),
+        ("name", "fetched", SHOP, 0),
+    ):
         shutil.copy(admin.issue(key, ca, host, begin=NOW - age * DAY), chains / f"{name}.crt")
     written(chains / "large.crt", (chains / "a.crt").read_bytes() + b"\n" * (256 << 10))
     written(chains / "page.crt", b"<html>Sign in</html>")

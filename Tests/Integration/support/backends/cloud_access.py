@@ -17,7 +17,9 @@ VAULT = "/subscriptions/s/resourceGroups/g/providers/Microsoft.KeyVault/vaults/v
 RECORDER = f"""#!{sys.executable}
 import json, sys
 print(json.dumps(sys.argv[1:]), file=open("calls", "a"))
-sys.exit(1) if "describe" in sys.argv else print("" if "list" in sys.argv else "{VAULT}" if "keyvault" in sys.argv else "id")
+if "describe" in sys.argv:
+    sys.exit(1)
+print("" if "list" in sys.argv else "{VAULT}" if "keyvault" in sys.argv else "id")
 """
 
 
@@ -49,7 +51,8 @@ def credential(backend, documents: dict[str, str], who: str, folder: Path) -> st
     *earlier, grant = recorded_calls(documents[f"{who}.sh"], folder / who)
     if kind(backend) == "azure":
         role = json.loads(option(earlier[-1], "--role-definition"))
-        assert option(grant, "--role") == role["Name"] and [option(grant, "--scope")] == role["AssignableScopes"] == [VAULT]
+        assert option(grant, "--role") == role["Name"]
+        assert [option(grant, "--scope")] == role["AssignableScopes"] == [VAULT]
         return server.issue(azure_identity.Principal(role["DataActions"]), server.resource, 86400)
     (role,) = [call for call in earlier if call[:3] == ["iam", "roles", "create"]]
     project = f"projects/{option(grant, '--project')}"
