@@ -1,4 +1,4 @@
-"""The fleet's commands with three OpenBao nodes, through a standby, and with Vault. delivery/packages has the long form."""
+"""The fleet with three OpenBao nodes, through a standby, and with Vault. delivery/packages has the long form."""
 
 import json
 import re
