@@ -49,6 +49,8 @@ package struct CommandFailure: Error {
         case withdrawn
         /// The CA could not validate a name.
         case failedChallenge
+        /// The CA's chain would serve fewer clients than the current one.
+        case downgrade
         /// Doctor reports the step as skipped.
         case notApplicable
     }

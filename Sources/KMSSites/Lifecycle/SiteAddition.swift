@@ -56,10 +56,30 @@ package struct SiteAddition {
             let request: String? = site.chain.awaitsCertificate ? try fleet.signingRequest(for: site) : nil
             return Result(key: key, chain: site.chain, isChanged: isChanged, request: request)
         }
-        let chain: CertificateChain = try wait.certificate(of: site, fleet, ordersIfDue: isChanged) {
-            !$0.isPlaceholder && options.names.notCovered(by: $0.names).isEmpty
+        let chain: CertificateChain
+        do {
+            chain = try wait.certificate(of: site, fleet, ordersIfDue: isChanged) {
+                !$0.isPlaceholder && options.names.notCovered(by: $0.names).isEmpty
+            }
+        } catch let failure as CommandFailure where failure.code == .issuance {
+            throw try restoringCA(of: existing, after: failure)
         }
         return Result(key: key, chain: chain, isChanged: isChanged || chain.der != site.chain.der)
+    }
+
+    /// A CA that has failed its first order must not get the site's renewals.
+    private func restoringCA(of site: StoredSite?, after failure: CommandFailure) throws -> CommandFailure {
+        guard let site, !site.chain.isPlaceholder, let old = site.record, let new = options.acmeServer,
+            new != old.acmeServer
+        else { return failure }
+        try fleet.updateRecord(of: site) { record, _ in
+            record.acmeServer = old.acmeServer
+            record.renewal = old.renewal
+        }
+        var failure: CommandFailure = failure
+        failure.message += "; the site keeps its CA"
+        if failure.cause == .downgrade { failure.remedy = "If its clients trust the new CA, add --allow-downgrade." }
+        return failure
     }
 
     private func groupID(_ name: String?) throws -> String? {

@@ -12,6 +12,7 @@ package struct SiteWait {
     private let seconds: Int64
     /// Whether the command goes on without the web servers, and without the pause after failed orders.
     let isForced: Bool
+    package var allowsDowngrade: Bool = false
 
     package init(seconds: Int64, isForced: Bool) {
         self.seconds = seconds
@@ -59,7 +60,11 @@ package struct SiteWait {
                     .problem
                 return "for the renewer on \(host), which runs every five minutes" + (problem.map { " (\($0))" } ?? "")
             }
-            if let late { throw timeout(late, remedy: "To order now, run `kmsctl renewer run` there.") }
+            if let late {
+                throw timeout(
+                    late,
+                    remedy: "To order now, run `kmsctl renewer run` there. If that is this machine, add its --state.")
+            }
             return chain
         }
         guard !isDone(chain) || ordersIfDue else { return chain }
@@ -68,6 +73,7 @@ package struct SiteWait {
             if let late { throw timeout(late, remedy: "To order without these servers, add --force.") }
         }
         var options: Renewal.Options = Renewal.Options()
+        options.allowsDowngrade = allowsDowngrade
         options.names = chain.siteNames.map { .init(text: $0) }
         // After a rollback, a key that has had a certificate is not due.
         options.isForced = try (isForced || chain.notes.isRestored == true) && !isDone(fleet.chain(of: site))

@@ -315,7 +315,8 @@ package final class Renewal {
             return try rules.admit(chain, replacing: current, allowsDowngrade: options.allowsDowngrade)
         } catch let failure as CommandFailure {
             throw CommandFailure(
-                .issuance, failure.message, remedy: (failure.remedy ?? "") + " For a test, use --dry-run.")
+                .issuance, failure.message, cause: .downgrade,
+                remedy: (failure.remedy ?? "") + " For a test, use --dry-run.")
         }
     }
 

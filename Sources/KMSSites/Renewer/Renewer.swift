@@ -107,6 +107,9 @@ package final class Renewer {
             failure.remedy = ((try? servers()) ?? GroupServers()).challengeRemedy(
                 for: renewal.names.map(\.text), after: renewal.current, thumbprint: settings.account)
             throw failure
+        } catch var failure as CommandFailure where failure.cause == .downgrade {
+            failure.remedy = "\(failure.remedy ?? "") These are options of `kmsctl cert renew --site \(key.shellWord)`."
+            throw failure
         }
     }
 

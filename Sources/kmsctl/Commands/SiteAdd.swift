@@ -59,6 +59,7 @@ struct SiteAdd: ParsableCommand {
     var challenge: Challenge?
     @Option(help: ArgumentHelp("ACME directory of this site. Default: the renewer's.", valueName: "url"))
     var acmeServer: String?
+    @OptionGroup var downgrade: DowngradeOption
     @OptionGroup var order: SiteOrderOptions
 
     private struct Result: Encodable {
@@ -96,7 +97,9 @@ struct SiteAdd: ParsableCommand {
         settings.acmeServer = acmeServer
         let fleet: FleetAccess = try FleetAccess(
             options, state: order.directory.state, site: key ?? names.first?.text ?? "", group: group)
-        let done: SiteAddition.Result = try SiteAddition(settings, fleet).run(order.siteWait)
+        var wait: SiteWait = order.siteWait
+        wait.allowsDowngrade = downgrade.allowDowngrade
+        let done: SiteAddition.Result = try SiteAddition(settings, fleet).run(wait)
         let chain: CertificateChain? = done.chain.isPlaceholder ? nil : done.chain
         let file: String = "/etc/nginx/kms/\(done.key).pem"
         let state: String = done.isChanged ? "has" : "already has"

@@ -8,6 +8,7 @@ from cryptography.hazmat.primitives import serialization
 from renewer_host import RenewerHost, ReportingServer, key_digest, names_of
 
 from processes import PATIENCE, run, wait_until
+from services.pebble import Pebble
 from tls_material import written
 
 pytestmark = pytest.mark.slow
@@ -281,3 +282,19 @@ def test_remove_protects_servers_and_can_be_undone(host):
     assert not host.site_json("add", WWW)["changed"] and host.stored(KEY) == certificate
     web1.report()
     assert host.json("site", "remove", WWW, "--yes")["changed"]
+
+
+def test_a_refused_ca_does_not_get_the_renewals(host, tmp_path):
+    host.site("add", WWW)
+    first = host.stored(KEY)
+    with Pebble(tmp_path / "staging", host.pebble.challenge_port) as staging:
+        both = written(tmp_path / "cas.pem", host.pebble.ca_file.read_bytes() + staging.ca_file.read_bytes())
+        setup = ("renewer", "setup", "--group=web", "--no-timer", f"--state={host.state}")
+        host(*setup, env=host.env | {"LEGO_CA_CERTIFICATES": str(both)})
+        change = ("add", WWW, "--acme-server", f"https://127.0.0.1:{staging.port}/dir")
+        refusal = host.site(*change, code=6)
+        assert "keeps its CA" in refusal and "add --allow-downgrade" in refusal and host.stored(KEY) == first
+        host.renew("--site", WWW, "--force")
+        assert host.stored(KEY).issuer == first.issuer
+        host.site(*change, "--allow-downgrade")
+        assert host.stored(KEY).issuer != first.issuer
