@@ -310,13 +310,21 @@ def test_the_playbook(center, tmp_path):
     ) == {"0"}
 
 
-def test_leaving_the_kms(center):
-    """A fleet moves from kmsd to a cluster, and a cluster's servers are removed."""
+def test_a_removed_server_stops_signing(center):
+    web = center.servers.pop("web5")
+    center.kms.shell("kmsctl server remove web5 --yes")
+    with pytest.raises(OSError):
+        center.serial(web, "docs.example.com")
+
+
+def test_the_move_to_a_cluster(center):
+    """A fleet that began on a cluster gets new files from another of its nodes."""
     if center.cluster:
-        web = center.servers.pop("web5")
-        center.kms.shell("kmsctl server remove web5 --yes")
-        with pytest.raises(OSError):
-            center.serial(web, "docs.example.com")
+        with network(center.kms):
+            center.kms.variables["BAO_ADDR"] = center.cluster.leader().url
+        for web in center.servers.values():
+            join(center, web)
+        assert len(serials(center)) == 1
         return
     start_cluster(center)
     for words in ("kmsd allow-export", "kmsctl key copy", "--undo --all"):
