@@ -31,7 +31,12 @@ package final class OtherKMS {
         } catch let error as TransportError {
             throw CommandFailure(.input, error.message)
         } catch let error as BackendError {
-            throw CommandFailure(error, target.slot, remedy: \.wrongCredential)
+            var failure: CommandFailure = CommandFailure(error, target.slot, remedy: \.wrongCredential)
+            if failure.code == .unauthenticated, target.slot.logsInAsRole {
+                failure.remedy =
+                    "\(failure.remedy ?? "") If the server was removed, adopt a new file from `kmsctl server add`."
+            }
+            throw failure
         }
         // A token needs no login, which would have made this session see all earlier changes.
         if isAdministrator { _ = backend.roleAdministration?.nodes(deadline: deadline.limited(toMilliseconds: 2_000)) }
@@ -149,7 +154,14 @@ package final class OtherKMS {
         do {
             keys = try objects.list(matching: query, enough: enough, deadline: deadline)
         } catch {
-            throw CommandFailure(error, slot, remedy: \.listing)
+            guard isAdministrator, error.cause == .unknownRoute else {
+                throw CommandFailure(error, slot, remedy: \.listing)
+            }
+            let others: [String] = (try? groupNames()) ?? []
+            throw CommandFailure(
+                .notFound, "there is no group \"\(slot.group ?? "")\"",
+                remedy: (others.isEmpty ? "" : "Existing groups: \(Output.firstFew(others)). ")
+                    + "`kmsctl renewer setup` or `kmsctl server add` creates one.")
         }
         return keys
     }

@@ -105,8 +105,8 @@ package struct TargetResolver {
         guard slots.count > configured, options.endpoint ?? options.endpointVariable == nil else { return nil }
         let first: Configuration.Slot = slots[0]
         if first.hasFortanixAPI, first.endpoints.isEmpty { return (try? session.get()) == nil ? configured : nil }
-        if case .keys = purpose { return nil }
-        let hasToken: Bool = first.logsInAsRole && (try? loadAdministrator(.everything))?.apiKey != nil
+        let hasToken: Bool =
+            purpose.managesFleet && first.logsInAsRole && (try? loadAdministrator(.everything))?.apiKey != nil
         return hasToken && options.apiKeyFile == nil ? configured : nil
     }
 
@@ -151,6 +151,11 @@ package struct TargetResolver {
             primaryEndpoint: address == nil ? own.endpoints.first : nil,
             tokens: [own] + tokens.filter { $0.label != own.label }, configuredSlotCount: configuredSlotCount)
         target.isAdministrator = choice.index >= configuredSlotCount
+        let ignoresVariables = slots.count > configuredSlotCount && named == nil && options.endpoint == nil
+        if ignoresVariables, slot.group == nil, purpose.managesFleet, !options.json, let label = slots.last?.label {
+            Output.noteOnce(
+                "this command uses \(endpoint). For the cluster of BAO_ADDR or VAULT_ADDR, add --slot \(label)")
+        }
         if case .fleet(let group?) = purpose { return try target.inGroup(group) }
         guard target.isAdministrator else { return target }
         if let group = Environment.value(Self.groupVariable) { return try target.inGroup(group) }
@@ -352,6 +357,8 @@ package struct TargetResolver {
 }
 
 extension TargetResolver.Purpose {
+    fileprivate var managesFleet: Bool { if case .keys = self { false } else { acceptsAdministrator } }
+
     /// Whether the command can use the cluster that BAO_ADDR or VAULT_ADDR names.
     fileprivate var acceptsAdministrator: Bool {
         switch self {

@@ -29,7 +29,8 @@ package struct AdoptionOptions {
 
     package static var missingEmail: any Error {
         ValidationError(
-            "Renewal needs --acme-email. Otherwise omit --acme-server, --http-port, --state and lego's options.")
+            "Renewal needs --acme-email. Otherwise omit --acme-server, --http-port, --state and lego's options."
+                + " In a group with a renewer, adopt takes only --acme-server, and `kmsctl renewer setup` the others.")
     }
 }
 

@@ -139,9 +139,10 @@ package final class ConnectionChange: SiteChange {
                 report.sites[index] = SiteReport.Entry(site: entry.site, state: .adopted, key: entry.key)
             }
             report.notes = [
+                nginx.isRunning ? "NGINX has restarted with the new settings." : "NGINX is not running. Start it.",
                 kind == .move
                     ? "The KMS at \(access.endpoint) now signs for this server. Remove the server from the old one."
-                    : "The KMS at \(access.endpoint) now signs during outages. Repeat the copy after each new key."
+                    : "The KMS at \(access.endpoint) now signs during outages. Repeat the copy after each new key.",
             ]
         }
         try sync()

@@ -165,7 +165,9 @@ struct HTTPChallenge {
     static func lackOfListener(on port: UInt16, _ code: CommandFailure.Code) -> CommandFailure {
         CommandFailure(
             code, "NGINX does not listen on port \(port), so it cannot answer the CA's challenges",
-            remedy: "Add a server block with `listen \(port);`, and reload NGINX.")
+            remedy:
+                "Add a server block with `listen \(port);`, and reload NGINX. If challenges arrive at another port, repeat `kmsctl renewer setup` with --http-port."
+        )
     }
 
     /// Why the renewer's challenge for one of these hosts would fail at this server.

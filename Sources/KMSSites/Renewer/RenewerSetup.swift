@@ -62,6 +62,7 @@ package struct RenewerSetup {
         let old: RenewerSettings? = try? folder.settings()
         var settings: RenewerSettings = try merged(options, into: old)
         let isTakeover: Bool = try checkOwner(old, options)
+        if let old, !isOfThisKMS(old) || !old.connection.sharesEndpoint(with: target.slot.endpoints) { try checkCopy() }
         if !isTakeover, !options.needsNewAccount { try found?.checkIdentity() }
         if options.usesTimer, moduleSlot != nil {
             throw CommandFailure(
@@ -154,6 +155,23 @@ package struct RenewerSetup {
                     remedy: "To move it to this machine, add --replace. The other one then renews nothing.")
         }
         return true
+    }
+
+    /// Once this KMS has rotated a key, it can no longer import the one that the servers use.
+    private func checkCopy() throws {
+        guard found != nil, let former = try? GroupContents(Renewer(folder, connection).session.get()) else { return }
+        let objects: [Sobject] = try kms.inventory()
+        let names: Set<String?> = Set(objects.map(\.name))
+        let keys: Set<[UInt8]?> = Set(objects.filter(\.isPrivateKey).map(\.publicKeyInfo))
+        let outdated: [StoredSite] = former.sites.filter {
+            names.contains($0.key) && !keys.contains($0.chain.publicKeyInfo)
+        }
+        guard !outdated.isEmpty else { return }
+        throw CommandFailure(
+            .refused, "this KMS lacks the current key of \(Output.firstFew(outdated.map(\.title)))",
+            remedy:
+                "Repeat `kmsctl key copy` for the group first. If these are other sites, first run `kmsctl renewer remove` for the old KMS."
+        )
     }
 
     private func checkCA(_ settings: RenewerSettings) throws {

@@ -46,10 +46,7 @@ struct RenewerCommand: ParsableCommand {
         var group: String
         @Option(help: ArgumentHelp("Contact of the ACME account. Required the first time.", valueName: "address"))
         var acmeEmail: String?
-        @Option(
-            help: ArgumentHelp(
-                "ACME directory for new sites, and for those whose CA is unknown. Default: Let's Encrypt.",
-                valueName: "url"))
+        @Option(help: ArgumentHelp("ACME directory for new sites. Default: Let's Encrypt.", valueName: "url"))
         var acmeServer: String?
         @Option(
             help: ArgumentHelp(

@@ -185,7 +185,9 @@ struct ServerCommand: ParsableCommand {
             defer { kms.close() }
             let server: any ServerEntry = try kms.server(named: name)
             guard let id = server.id else {
-                throw CommandFailure(.notFound, "there is no server \"\(name)\"", remedy: "See `kmsctl server list`.")
+                throw CommandFailure(
+                    .notFound, "there is no server \"\(name)\"",
+                    remedy: "See `kmsctl server list`. For a renewer, use `kmsctl renewer remove`.")
             }
             let notice = "its handshakes will fail immediately" + (server.lastUse.map { ". Last use: \($0)" } ?? "")
             try deletion.confirm(

@@ -13,7 +13,11 @@ struct PrintOption: ParsableArguments {
 
     func show(_ documents: [AccessDocument], _ options: ConnectionOptions) throws {
         guard !documents.isEmpty else {
-            throw CommandFailure(.input, "kmsctl has no policy to print for this KMS", remedy: "Omit --print.")
+            throw CommandFailure(
+                .input, "kmsctl has no such policy to print for the selected KMS",
+                remedy:
+                    "For a cloud's servers, set KMS_PKCS11_BACKEND; for OpenBao or Vault, add --slot openbao. kmsd and DSM need none."
+            )
         }
         try Output.show(["documents": documents], asJSON: options.json) {
             let parts: [String] = documents.map { document in

@@ -206,6 +206,7 @@ def test_commands_find_the_only_group(binaries, single_vault, tmp_path):
     admin("key", "generate", "found", "--type", "ec", **plain)
     assert single_vault.send("GET", "only/keys/found")[0] == 200
     assert "Existing groups" in admin("server", "add", "other", **plain)
+    assert "Existing groups: only" in admin("site", "list", "--group", "olny", code=5, **plain)
     assert "KMSCTL_GROUP" in admin("key", "rotate", "found", code=2, **plain)
     admin("key", "rotate", "found", **plain | {"KMSCTL_GROUP": "only"})
     admin("server", "remove", "other", "--yes", **plain)
@@ -271,6 +272,17 @@ def test_a_fallback_and_a_move_from_kmsd(binaries, nginx_module, backend, admin,
         assert "key copy" in web.adopt(new, "--move", code=5)
         assert "uses already" in web.adopt(web.file, "--fallback", code=2)
 
+        takeover = (
+            "renewer",
+            "setup",
+            f"--group={group.name}",
+            group.state,
+            "--no-timer",
+            "--slot=openbao",
+            "--replace",
+        )
+        assert "--slot openbao" in group.admin("server", "list")
+
         def copy():
             run(binaries.kmsd, "allow-export", "--data", kmsd.data, "--group", group.name)
             group.admin("key", "copy", "--group", group.name, "--to", "openbao")
@@ -288,10 +300,11 @@ def test_a_fallback_and_a_move_from_kmsd(binaries, nginx_module, backend, admin,
 
             group.admin("site", "rotate", HOST, group.state)
             assert "fallback" in web("sync", code=5)
+            assert "key copy" in group.admin(*takeover, code=1)
             copy()
             rotated = group.sync()
 
-            group.set_up_renewer("--slot=openbao", "--replace", "--sync-wait=0s")
+            group.admin(*takeover, "--sync-wait=0s")
             web.adopt(new, "--move")
             assert "[[slot]]" not in web.settings.read_text() and web.served() == rotated
             kmsd.stop()
