@@ -104,6 +104,8 @@ def test_a_new_pod_waits_for_the_kms_and_serves(host, api, bao, pebble):
     host.shell(f"! {probe(api, 'startup')}")
     bao.start()
     host.wait_for_page("www", 8443, ca=pebble.root)
+    # Sync deploys the certificate first, and then answers the challenges.
+    host.wait_for("podman exec web kmsctl nginx status")
     assert "All steps pass" in host.shell(f"{probe(api, 'startup')}; podman exec web kmsctl doctor")
     assert bao.requests("auth/kubernetes/login") and bao.requests("transit/sign/www-example-com")
 
