@@ -62,7 +62,7 @@ package struct RenewerSetup {
         let old: RenewerSettings? = try? folder.settings()
         var settings: RenewerSettings = try merged(options, into: old)
         let isTakeover: Bool = try checkOwner(old, options)
-        if let old, !isOfThisKMS(old) || !old.connection.sharesEndpoint(with: target.slot.endpoints) { try checkCopy() }
+        if let old, !isOfThisKMS(old) { try checkCopy() }
         if !isTakeover, !options.needsNewAccount { try found?.checkIdentity() }
         if options.usesTimer, moduleSlot != nil {
             throw CommandFailure(
@@ -159,7 +159,12 @@ package struct RenewerSetup {
 
     /// Once this KMS has rotated a key, it can no longer import the one that the servers use.
     private func checkCopy() throws {
-        guard found != nil, let former = try? GroupContents(Renewer(folder, connection).session.get()) else { return }
+        guard found != nil, let old = try? Renewer(folder, connection) else { return }
+        // Its session ends when it is released.
+        defer { withExtendedLifetime(old) {} }
+        guard let former = try? GroupContents(old.session.get()) else {
+            return Output.note("the former KMS cannot be read, so check that this one has the sites' current keys")
+        }
         let objects: [Sobject] = try kms.inventory()
         let names: Set<String?> = Set(objects.map(\.name))
         let keys: Set<[UInt8]?> = Set(objects.filter(\.isPrivateKey).map(\.publicKeyInfo))
