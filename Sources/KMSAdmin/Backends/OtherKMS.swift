@@ -45,7 +45,7 @@ package final class OtherKMS {
 
     /// Continues with the keys of another group.
     func select(group name: String) throws {
-        do { try slot.select(group: name) } catch { throw CommandFailure(.input, error.description) }
+        slot = try slot.inGroup(name)
         backend = backend.roleAdministration?.inGroup(name) ?? backend
         last = nil
     }
@@ -64,7 +64,7 @@ package final class OtherKMS {
     package func inventory() throws -> [Sobject] { try list(KeyQuery(), isQuiet: true).map { Sobject($0) } }
 
     package func view(_ key: Sobject) -> KeyView {
-        var view = KeyView(key, token: slot.label, isOnlyToken: isOnlyToken, group: nil)
+        var view = KeyView(key, token: slot.label, isOnlyToken: isOnlyToken, group: slot.group)
         view.algorithm = key.customMetadata?["algorithm"]
         // The service can give the label to a new key by itself.
         if hasVersionIDs, view.nginx != nil {

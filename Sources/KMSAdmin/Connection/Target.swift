@@ -43,7 +43,7 @@ package struct Target {
     /// This target for the keys of one group. It is unchanged if the credential decides which keys it sees.
     package func inGroup(_ name: String) throws -> Target {
         var target: Target = self
-        do { try target.slot.select(group: name) } catch { throw CommandFailure(.input, error.description) }
+        target.slot = try slot.inGroup(name)
         target.needsGroup = false
         return target
     }
@@ -89,4 +89,10 @@ package struct Target {
 extension Configuration.Slot {
     /// Whether the slot's KMS is a Fortanix DSM or a kmsd.
     package var hasFortanixAPI: Bool { backend == Configuration.Slot().backend }
+
+    func inGroup(_ name: String) throws(CommandFailure) -> Configuration.Slot {
+        var slot: Configuration.Slot = self
+        do { try slot.select(group: name) } catch { throw CommandFailure(.input, error.description) }
+        return slot
+    }
 }

@@ -101,7 +101,7 @@ package protocol KeyManager: AnyObject, RenewerDirectory, ServerDirectory {
     /// The current and the last few chains of a key, the newest first. A rollback can repeat one.
     func chains(ofKey name: String) throws -> [CertificateChain]
 
-    /// Every stored chain of a key, in any order and with repetitions. It can take a listing of all objects.
+    /// Every stored chain of a key, in any order and with duplicates. It can take a listing of all objects.
     func allChains(ofKey name: String) throws -> [CertificateChain]
 
     /// The version of a key that the chain certifies.

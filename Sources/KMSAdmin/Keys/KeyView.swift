@@ -150,7 +150,7 @@ package struct KeyView: Encodable {
             ("Exportable", exportName),
             ("Subject", subject),
             ("Valid until", not_after),
-            ("Group", group.map { "\($0) (\(group_id ?? ""))" } ?? group_id),
+            ("Group", group.map { name in group_id.map { "\(name) (\($0))" } ?? name } ?? group_id),
             ("Created", created_at),
             ("Last used", last_used),
             ("Active from", activation_date),

@@ -3,6 +3,7 @@ import CommandSupport
 import FortanixAPI
 import KMSBackend
 import KMSClient
+import KMSFleet
 import KMSModel
 import KMSSupport
 
@@ -20,7 +21,7 @@ struct ServerRoles: ServerEntry {
         self.kms = kms
     }
 
-    var id: String? { holder.map { "of the group \($0.group)" } }
+    var id: String? { holder.map { "\($0.group)/\($0.name)" } }
     var hasCredential: Bool { holder != nil }
     var isRenewer: Bool { holder?.kind == .renewer }
     var isEnabled: Bool { holder != nil }
@@ -84,7 +85,8 @@ extension OtherKMS {
 
     package func servers(including others: Set<String>) throws -> [any ServerEntry] {
         try withRoles { try $0.holders(deadline: deadline) }.map {
-            ServerRoles($0.kind == .server ? $0.name : $0.name + "-renewer", holder: $0, among: [], self)
+            ServerRoles(
+                $0.kind == .server ? $0.name : RenewerRecord.name(ofGroup: $0.name), holder: $0, among: [], self)
         }.sorted { $0.name < $1.name }
     }
 

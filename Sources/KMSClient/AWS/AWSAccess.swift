@@ -34,7 +34,8 @@ extension AWS {
                 content: policy(webServer)),
             AccessDocument(
                 name: "administrator.json",
-                purpose: "Attach this IAM policy to whoever imports and replaces keys, never to a web server.",
+                purpose:
+                    "Attach this IAM policy to the administrator who imports and replaces keys, never to a web server.",
                 content: policy(administrator)),
         ]
     }

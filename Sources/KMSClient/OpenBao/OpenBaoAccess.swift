@@ -116,22 +116,19 @@ extension OpenBao {
                 "echo \"$(bao read -field=role_id \(path)/role-id):$(bao write -f -field=secret_id \(path)/secret-id)\" >\(file)",
             ]
         }
-        var lines: [String] = access.settings(namespace: slot[OpenBaoSettings.self].namespace)
-            .map { "\($0.key) = \(ConfigurationText.quoted($0.value))" }.sorted()
-        lines.append("endpoints = [\(slot.endpoints.map(ConfigurationText.quoted).joined(separator: ", "))]")
-        if slot.tls.authorities != nil { lines.append("ca_certs_file = \"/etc/kms-pkcs11/ca.pem\"") }
-        lines.append("api_key = \"file:/etc/kms-pkcs11/api-key\"")
+        var settings: [String: String] = access.settings(namespace: slot[OpenBaoSettings.self].namespace)
+        settings["backend"] = nil
+        settings["ca_certs_file"] = slot.tls.authorities == nil ? nil : "/etc/kms-pkcs11/ca.pem"
+        settings["api_key"] = "file:/etc/kms-pkcs11/api-key"
         return policyDocuments(of: access) + [
             AccessDocument(
                 name: "roles.sh",
                 purpose: "Run it beside the policies. Omit its first bao command if the mount exists.",
                 content: (["umask 077"] + commands).map { $0 + "\n" }.joined()),
-            AccessDocument(
-                name: "kms-pkcs11.conf",
-                purpose:
-                    "Add the other nodes, and put it into /etc/kms-pkcs11 with api-key and the CA."
-                    + " Then run `kmsctl nginx adopt --api-key-file setup-key`.",
-                content: lines.map { $0 + "\n" }.joined()),
+            AccessDocument.slot(
+                like: slot, defaultEndpoint: nil, settings: settings.sorted(by: <).map { ($0.key, $0.value) },
+                note: "Add the other nodes, api-key and the CA."
+                    + " Then run `kmsctl nginx adopt --api-key-file setup-key`."),
         ]
     }
 

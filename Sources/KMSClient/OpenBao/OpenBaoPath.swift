@@ -15,7 +15,7 @@ struct OpenBaoPath: Sendable {
     /// Of the secrets engine.
     func transit(_ path: String) -> String { mount + path }
 
-    /// Of any other path in the namespace.
+    /// A path in the namespace, outside the secrets engine.
     func whole(_ path: String) -> String { root + OpenBaoPath.encode(path) }
 
     /// - Parameter user: whom the path names; nil: the body does.
@@ -28,13 +28,13 @@ struct OpenBaoPath: Sendable {
     /// A path of the secrets engine as policies name it.
     func inPolicy(_ path: String) -> String { inPolicy(whole: mount) + path }
 
-    func inPolicy(whole path: String) -> String {
-        String(decoding: PercentCoding.decode(String(path.trimmingPrefix(root))) ?? [], as: UTF8.self)
-    }
+    func inPolicy(whole path: String) -> String { Self.decode(path.trimmingPrefix(root)) }
 
     /// A path of the secrets engine with its namespace, as the `bao` command takes it.
-    func inRootNamespace(_ path: String) -> String {
-        String(decoding: PercentCoding.decode(String(mount.dropFirst("/v1/".count))) ?? [], as: UTF8.self) + path
+    func inRootNamespace(_ path: String) -> String { Self.decode(mount.trimmingPrefix("/v1/")) + path }
+
+    private static func decode(_ path: Substring) -> String {
+        String(decoding: PercentCoding.decode(String(path)) ?? [], as: UTF8.self)
     }
 
     /// Slashes stay.

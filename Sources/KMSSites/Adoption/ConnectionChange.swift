@@ -92,7 +92,8 @@ package final class ConnectionChange: SiteChange {
             let key: Sobject? = try keys[CertificateChain(file: site.certificateFile).publicKeyInfo]
             tested = tested ?? key
             let isFollowed: Bool = kind == .move && site.isManaged
-            let needsChain: Bool = isFollowed && !site.isRenewedBySync && site.needsStoredChain
+            let hasOtherSource: Bool = site.isRenewedBySync || site.followsURL
+            let needsChain: Bool = isFollowed && !hasOtherSource && site.needsStoredChain
             if key == nil || (isFollowed && !names.contains(site.key)) {
                 gaps["a usable key", default: []].append(site.title)
             } else if needsChain, stored[site.key ?? ""] == nil {
@@ -139,7 +140,9 @@ package final class ConnectionChange: SiteChange {
                 report.sites[index] = SiteReport.Entry(site: entry.site, state: .adopted, key: entry.key)
             }
             report.notes = [
-                nginx.isRunning ? "NGINX has restarted with the new settings." : "NGINX is not running. Start it.",
+                nginx.isRunning
+                    ? "NGINX has restarted with the new settings. The restart that `nginx -t` advised is done."
+                    : "NGINX is not running. Start it.",
                 kind == .move
                     ? "The KMS at \(access.endpoint) now signs for this server. Remove the server from the old one."
                     : "The KMS at \(access.endpoint) now signs during outages. Repeat the copy after each new key.",
@@ -180,10 +183,7 @@ package final class ConnectionChange: SiteChange {
     /// The key references get the names that the keys have now.
     private func sync() throws {
         let observer: Observer = try Observer(SiteHost(nginx.reread(), options))
-        var settings: SiteSync.Options = SiteSync.Options()
-        settings.checksAll = true
-        settings.ordersCertificates = false
-        let sync: SiteSync = SiteSync(observer, options: settings)
+        let sync: SiteSync = SiteSync(observer, options: .deployment)
         let outcomes: [SiteSync.Outcome] = try sync.run(observer.inventory.syncedSites())
         failure = sync.failure
         guard let failed = outcomes.first(where: { $0.failure != nil && $0.status.state != .nginxStopped }),

@@ -262,10 +262,7 @@ final class SiteRepair {
     func sync(files: Set<String>) throws -> (outcomes: [SiteSync.Outcome], failure: CommandFailure?) {
         host.nginx = try nginx.reread()
         let observer = try Observer(host)
-        var options = SiteSync.Options()
-        options.checksAll = true
-        options.ordersCertificates = false
-        let sync = SiteSync(observer, options: options)
+        let sync = SiteSync(observer, options: .deployment)
         return (try sync.run(observer.inventory.sites.filter { files.contains($0.keyFile) }), sync.failure)
     }
 }

@@ -32,9 +32,9 @@ final class StoredSites {
         let kms = try access.signing.get()
         storesChains = kms.certificateName(ofKey: "") != nil
         // A policy can forbid the listing, but that of a server file does not.
-        isListed =
-            storesChains
-            && (kms.hasPagedInventory || access.file != nil || !objects.isEmpty || access.hasImportCredential)
+        let hasServerPolicy: Bool = access.file != nil || access.hasImportCredential
+        let canList: Bool = kms.hasPagedInventory || hasServerPolicy || !objects.isEmpty
+        isListed = storesChains && canList
         let contents = try isListed ? GroupContents(kms, objects: objects) : nil
         renewer = contents?.onlyRenewer
         for site in contents?.sites ?? [] {

@@ -64,9 +64,14 @@ package final class Renewal {
         key: String, options: Options, store: ChainStore, acme: any ACMEClient, state: RenewalState,
         rules: CertificateRules, connect: @escaping Connect
     ) {
-        (keyName, self.options, self.store, self.acme) = (options.newKey ?? key, options, store, acme)
-        formerKeyName = options.newKey ?? key == key ? nil : key
-        (self.state, self.rules, self.connect) = (state, rules, connect)
+        keyName = options.newKey ?? key
+        formerKeyName = keyName == key ? nil : key
+        self.options = options
+        self.store = store
+        self.acme = acme
+        self.state = state
+        self.rules = rules
+        self.connect = connect
     }
 
     /// Returns whether a new certificate was stored.

@@ -68,7 +68,7 @@ package struct RenewerSetup {
             throw CommandFailure(
                 .input, "the timer would lack this command's credential",
                 remedy:
-                    "Set BAO_ADDR and BAO_TOKEN as an administrator, so that kmsctl creates one. Or add --no-timer, and run `\(RenewerTimer.command(state: state))` every five minutes, with the same settings and variables."
+                    "As an administrator, set BAO_ADDR and BAO_TOKEN, or VAULT_ADDR and VAULT_TOKEN, so that kmsctl creates one. Or add --no-timer, and run `\(RenewerTimer.command(state: state))` every five minutes, with the same settings and variables."
             )
         }
         if options.usesTimer { try RenewerTimer.checkAvailable(state: state, variables: settings.variables) }

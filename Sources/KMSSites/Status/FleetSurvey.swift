@@ -51,7 +51,7 @@ package struct FleetSurvey {
         let groups: [String] = subjects.map { $0.groupID ?? "" }.unique
         var inventory: FleetInventory = FleetInventory()
         for key in keys where inventory.groups[key.groupID ?? ""] == nil {
-            inventory.groups[key.groupID ?? ""] = key.groupID == nil ? nil : kms.view(key).group
+            inventory.groups[key.groupID ?? ""] = kms.view(key).group
         }
         inventory.keys = subjects.map { subject in
             let chain: CertificateChain? = Self.reference(of: subject, keysByPublicKey)

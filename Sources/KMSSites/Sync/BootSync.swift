@@ -15,9 +15,7 @@ package enum BootSync {
         guard try !missingSites(Inventory(nginx)).isEmpty || HTTPChallenge(nginx).isSnippetMissing else { return [] }
         return try nginx.whileLocked { nginx in
             let observer = try Observer(SiteHost(nginx, connection))
-            var options = SiteSync.Options()
-            options.checksAll = true
-            options.ordersCertificates = false
+            var options = SiteSync.Options.deployment
             options.coversGroup = false
             return try SiteSync(observer, options: options).run(missingSites(observer.inventory))
         }

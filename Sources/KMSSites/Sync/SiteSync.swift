@@ -23,6 +23,14 @@ package final class SiteSync {
 
         package init() {}
 
+        /// A full check that deploys what is stored, and orders no certificate.
+        package static var deployment: Options {
+            var options: Options = Options()
+            options.checksAll = true
+            options.ordersCertificates = false
+            return options
+        }
+
         var asksForRenewal: Bool { renewal.isForced || !renewal.names.isEmpty }
     }
 

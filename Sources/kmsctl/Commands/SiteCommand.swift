@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import ArgumentParser
 import CommandSupport
+import KMSAdmin
+import KMSFleet
 import KMSSites
 
 struct SiteCommand: ParsableCommand {
@@ -8,6 +10,24 @@ struct SiteCommand: ParsableCommand {
         CommandConfiguration(
             commandName: "site", abstract: "Manage the sites that the KMS holds for a group of web servers.",
             subcommands: [SiteAdd.self, SiteListCommand.self, SiteRotate.self, SiteRemove.self])
+    }
+}
+
+/// Selects the site of a command.
+struct SiteArgument: ParsableArguments {
+    @Argument(help: "Server name or key of the site.")
+    var name: String
+    @Option(help: ArgumentHelp("Group of the site, if the KMS has several.", valueName: "name"))
+    var group: String?
+
+    /// Fails if the name belongs to a site of another group.
+    func fleet(_ options: ConnectionOptions, state: String?) throws -> FleetAccess {
+        let fleet: FleetAccess = try FleetAccess(options, state: state, site: name, group: group)
+        guard let group, !fleet.actsAsRenewer, let id = try fleet.kms().id(ofGroup: group),
+            let site = try fleet.findSite(named: name), site.groupID != id
+        else { return fleet }
+        throw CommandFailure(
+            .notFound, "\(site.title) is not in the group \"\(group)\"", remedy: "See `kmsctl site list`.")
     }
 }
 

@@ -17,8 +17,7 @@ struct SiteRemove: ParsableCommand {
     }
 
     @OptionGroup var options: ConnectionOptions
-    @Argument(help: "Server name or key of the site.")
-    var name: String
+    @OptionGroup var subject: SiteArgument
     @Flag(help: "Remove it although web servers report that they use it.")
     var force: Bool = false
     @OptionGroup var deletion: DeletionOptions
@@ -31,9 +30,10 @@ struct SiteRemove: ParsableCommand {
     }
 
     private static var delay: Int64 { 7 * 86_400 }
+    private var name: String { subject.name }
 
     func run() throws {
-        let fleet: FleetAccess = try FleetAccess(options, state: nil, site: name)
+        let fleet: FleetAccess = try subject.fleet(options, state: nil)
         guard !fleet.actsAsRenewer else { throw CommandFailure.notLoggedIn("only an administrator can remove a site") }
         let kms: any KeyManager = try fleet.kms()
         let damaged: String? = fleet.contents.damaged.first { $0.key == name }?.key

@@ -21,8 +21,7 @@ struct SiteRotate: ParsableCommand {
     }
 
     @OptionGroup var options: ConnectionOptions
-    @Argument(help: "Server name or key of the site.")
-    var name: String
+    @OptionGroup var subject: SiteArgument
     @Flag(help: "Also revoke the old keys and certificates.")
     var compromised: Bool = false
     @Flag(help: "With --compromised, start anew, because the replacement key is compromised too.")
@@ -47,8 +46,8 @@ struct SiteRotate: ParsableCommand {
 
     func run() throws {
         try order.checkPlace()
-        let fleet: FleetAccess = try FleetAccess(options, state: order.directory.state, site: name)
-        let site: StoredSite = try fleet.site(named: name)
+        let fleet: FleetAccess = try subject.fleet(options, state: order.directory.state)
+        let site: StoredSite = try fleet.site(named: subject.name)
         let rotation: SiteRotation = try SiteRotation(site, fleet, order.siteWait)
         let resumes: Bool = try compromised && !again && rotation.resumesCompromise()
         try check(site, rotation, fleet, resumes: resumes)

@@ -92,7 +92,7 @@ struct CertificateSubject {
             fleet = try FleetAccess(options, state: state, site: name)
         } catch let failure as CommandFailure where failure.code != .unreachable {
             var result: CommandFailure = localFailure
-            result.remedy = "\(localFailure.remedy ?? "") The KMS was not searched: \(failure.message)."
+            result.remedy = "\(localFailure.remedy ?? "") The KMS was not searched. \(failure.sentence)"
             throw result
         }
         guard let site = try fleet.findSite(named: name) else {
@@ -190,9 +190,7 @@ struct CertificateSubject {
         guard isServedHere, let site, let nginx else { return }
         var module = options
         module.apiKeyFile = nil
-        var settings = SiteSync.Options()
-        settings.checksAll = true
-        settings.ordersCertificates = false
+        var settings = SiteSync.Options.deployment
         settings.renewal.allowsDowngrade = allowsDowngrade
         let outcomes = try nginx.whileLocked { nginx in
             let observer = try Observer(SiteHost(nginx, module))

@@ -209,6 +209,9 @@ def test_commands_find_the_only_group(binaries, single_vault, tmp_path):
     assert "Existing groups: only" in admin("site", "list", "--group", "olny", code=5, **plain)
     assert "KMSCTL_GROUP" in admin("key", "rotate", "found", code=2, **plain)
     admin("key", "rotate", "found", **plain | {"KMSCTL_GROUP": "only"})
+    assert "KMSCTL_GROUP" in admin("cert", "rollback", "--site", HOST, code=5, **plain)
+    assert "there is no site" in admin("site", "rotate", HOST, "--group", "only", code=5, **plain)
+    assert "There is no site" in admin("site", "remove", HOST, "--group", "only", "--yes", **plain)
     admin("server", "remove", "other", "--yes", **plain)
     admin("key", "rotate", "found", **plain)
 
@@ -230,7 +233,8 @@ def test_the_printed_policies(group, admin, tmp_path):
     refusal = web.adopt(code=1)
     assert f"{group.name}/" in refusal and "--api-key-file" in refusal
     web.adopt("--api-key-file", folder / "setup-key")
-    assert web.uses_kms() and json.loads(admin("site", "list", "--json"))[0]["key"] == KEY
+    (site,) = json.loads(admin("site", "list", "--json"))
+    assert web.uses_kms() and (site["key"], site["group"]) == (KEY, group.name)
     assert "has not created it" in admin("server", "add", web.name, "--group", group.name, code=1)
 
 
