@@ -122,6 +122,8 @@ def test_the_workers_use_a_rotated_token(host, api, bao, pebble):
     """A new pod object of the same name invalidates the old token."""
     api("delete", "pod", "web")
     api.create_pod("web", api.get("deployment", "www")["spec"]["template"])
+    # The API server caches its verdict on the old token, so a login can still succeed for some seconds.
+    host.wait_for("podman logs web 2>&1 | grep 'login: 403'")
     bao.ask("PUT", "sys/leases/revoke-prefix/auth/kubernetes/login")
     host.wait_for(f"! {probe(api, 'startup')}")
     api.write_volumes("web")

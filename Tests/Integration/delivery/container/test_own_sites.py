@@ -71,7 +71,7 @@ def test_three_sites_a_new_chain_and_a_disabled_key(host, start):
     for name in ("www", "shop", "blog"):
         host.wait_for_page(name, 9443)
     host.shell("cp blog.crt own/shop.crt")
-    host.wait_for("podman logs web 2>&1 | grep 'not match'")
+    host.wait_for("podman logs web 2>&1 | grep 'shop. has no version for serial'")
     host.wait_for_page("shop", 9443)
     host.shell(
         "openssl x509 -in shop.crt -key shop.key -days 60 -out new.crt; cp new.crt shop.crt; mv new.crt own/shop.crt"
