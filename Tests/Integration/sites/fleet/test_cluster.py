@@ -302,7 +302,7 @@ def test_a_fallback_and_a_move_from_kmsd(binaries, nginx_module, backend, admin,
             assert admin.signatures() > signed
             kmsd.start()
 
-            group.admin("site", "rotate", HOST, group.state)
+            group.admin("site", "rotate", HOST, group.state, "--group", group.name)
             assert "fallback" in web("sync", code=5)
             assert "key copy" in group.admin(*takeover, code=1)
             copy()
