@@ -17,6 +17,7 @@ extension Diagnosis {
         let kmsKeys = Set(setup.keys.filter { $0.kind.needsKMS }.map(\.value))
         let files = Dictionary(references.map { ($0.path, $0) }) { first, _ in first }
         let isRunning = NginxProcess(nginx) != nil
+        sessionResumption(nginx, kmsKeys)
         var compared: Set<[String]> = []
         for site in nginx.sites {
             let chains = site.certificates.compactMap { try? CertificateChain(file: $0) }
@@ -41,6 +42,18 @@ extension Diagnosis {
                     remedy: "Use that site's own certificate, or add the name to this one.")
             }
         }
+    }
+
+    private mutating func sessionResumption(_ nginx: NginxConfiguration, _ kmsKeys: Set<String>) {
+        let sites: [NginxSite] = nginx.sites.filter {
+            $0.keys.contains(where: kmsKeys.contains) && SessionResumption.isOff(in: nginx.blocks[$0.block], of: nginx)
+        }
+        let names: [String] = sites.map { $0.names.first?.text ?? $0.certificates[0] }.unique
+        guard let first = names.first else { return }
+        warn(
+            .nginx, slot: nil, subject: first,
+            "clients cannot resume TLS sessions with \(Output.firstFew(names)), so \(SessionResumption.consequence)",
+            remedy: SessionResumption.remedy)
     }
 
     /// Returns the key's printable name if it is known to fit none of the certificates.

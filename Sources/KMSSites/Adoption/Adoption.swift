@@ -83,6 +83,11 @@ package final class Adoption: SiteChange {
             var preview = item
             details += try files.add(&preview, reference: "", rules: rules)
             details += item.renewal.details
+            if item.members.contains(where: { SessionResumption.isOff(in: $0.use.block, of: nginx.configuration) }) {
+                details.append(
+                    "Warning: clients cannot resume TLS sessions, so \(SessionResumption.consequence). \(SessionResumption.remedy)"
+                )
+            }
             if let obstacle = item.renewal.obstacle { details.append("No renewal. \(obstacle.sentence)") }
             report.sites.append(.init(site: item.title, state: .planned, key: keyName, details: details))
         }

@@ -12,7 +12,8 @@ from fleet import backends
 from managed import full_access
 
 from certificates import HOST
-from processes import free_port, run
+from clients.tls_client import connect, get
+from processes import free_port, output_of, run
 from tls_material import make_key, written
 
 kmsd = backends("fortanix")
@@ -221,3 +222,27 @@ def test_killed_at_any_step(web, pebble, call, size):
         if not was_killed:
             break
     assert step > 10
+
+
+@kmsd
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "directives", ["ssl_session_tickets off;", "ssl_conf_command Options -SessionTicket; ssl_session_cache builtin;"]
+)
+def test_a_site_that_cannot_resume_sessions(web, directives):
+    warning = "cannot resume TLS sessions"
+    site = web.add_site(more=directives)
+    web.start(workers=2)
+    assert warning in web("adopt", web.enroll(), "--dry-run")
+    web.adopt(web.file)
+    report = output_of(web.doctor())
+    assert warning in report
+    advice = re.search("`(ssl_session_cache [^`]*)`", " ".join(report.split()))[1]
+    site.write_text(site.read_text().replace(directives, f"{directives} {advice}"))
+    web.nginx.reload()
+    assert warning not in output_of(web.doctor())
+    for client in web.clients:
+        with connect(web.port, client) as first:
+            get(first)
+            with connect(web.port, client, session=first.session) as second:
+                assert second.session_reused

@@ -51,10 +51,10 @@ class Host(ExitStack):
         block = server(self.port, *(files or self.pair(name)), f"server_name {name}; {more}")
         return written(self.root / "sites" / name, block.encode())
 
-    def start(self, more: str = "", main: str = ""):
+    def start(self, more: str = "", main: str = "", workers: int = 1):
         """The workers are root's, because pytest's directories are private."""
         sites = "server_names_hash_max_size 8192; server_names_hash_bucket_size 128; include sites/*;"
-        self.enter_context(self.nginx.configure(main + "user root;" + http(sites, more)))
+        self.enter_context(self.nginx.configure(main + "user root;" + http(sites, more), workers))
 
     def enroll(self, *options) -> Path:
         self.kms.run_kmsctl("server", "add", self.name, "--output", self.file, *options)
