@@ -53,6 +53,16 @@ struct kms_tasks {
      * share a request. No work of the process starts meanwhile, so the caller must not wait. Calls do not nest.
      */
     void (*hold)(CK_BBOOL holds);
+
+    /* Version 1.3 adds the following functions. */
+
+    /* Like `begin_nice`, for work that uses this slot. Each slot has its own queue and limit of concurrent work. */
+    CK_RV (*begin_in_slot)(void (*work)(void *argument), void *argument, CK_ULONG niceness, CK_SLOT_ID slot);
+    /*
+     * Tells the module that this process is a server's worker. The thread then keeps a connection and the login ready
+     * for each slot from which keys were loaded. Without this call, a slot begins with that at its first signature.
+     */
+    void (*keep_ready)(void);
 };
 
 #endif

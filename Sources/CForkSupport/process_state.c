@@ -2,6 +2,7 @@
 #define _GNU_SOURCE
 #include "process_state.h"
 
+#include <malloc.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/mman.h>
@@ -38,3 +39,5 @@ bool process_can_have(size_t bytes) {
     munmap(region, bytes);
     return true;
 }
+
+void return_free_memory(void) { malloc_trim(0); }

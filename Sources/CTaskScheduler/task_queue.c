@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Each power of two of the niceness has a FIFO with its own limits, so a flood fills only its own. */
+/* In each lane, each power of two of the niceness has a FIFO with its own limits, so a flood fills only its own. */
 #include "task_queue.h"
 
 #include <stddef.h>
@@ -15,20 +15,23 @@ static const uint64_t max_wait = 3000000000;
 static struct level {
     struct order *first, *last;
     unsigned length;
-} levels[LEVELS];
+} lanes[TASK_LANES][LEVELS];
 
-static unsigned total;
+static unsigned total, lengths[TASK_LANES];
 
 bool task_queue_is_empty(void) { return total == 0; }
 
+bool task_queue_has_items(unsigned lane) { return lengths[lane] > 0; }
+
 bool task_queue_put(struct order *order) {
-    struct level *level = levels;
+    struct level *levels = lanes[order->lane], *level = levels;
     for (unsigned rest = order->niceness; rest > 0 && level < levels + LEVELS - 1; rest /= 2) level++;
     if (level->length >= MAX_LENGTH) return false;
     if (level->first != NULL && order->began > level->first->began + max_wait) return false;
     *(level->last != NULL ? &level->last->next : &level->first) = order;
     level->last = order;
     level->length += 1;
+    lengths[order->lane] += 1;
     total += 1;
     return true;
 }
@@ -39,15 +42,16 @@ static struct order *remove_after(struct level *level, struct order *previous) {
     *link = order->next;
     if (level->last == order) level->last = previous;
     level->length -= 1;
+    lengths[order->lane] -= 1;
     total -= 1;
     return order;
 }
 
-struct order *task_queue_take(void) {
-    static unsigned starts;
-    bool takes_oldest = ++starts % OLDEST_PERIOD == 0;
+struct order *task_queue_take(unsigned lane) {
+    static unsigned starts[TASK_LANES];
+    bool takes_oldest = ++starts[lane] % OLDEST_PERIOD == 0;
     struct level *best = NULL;
-    for (struct level *level = levels; level < levels + LEVELS; level++) {
+    for (struct level *level = lanes[lane]; level < lanes[lane] + LEVELS; level++) {
         if (level->first == NULL) continue;
         if (best == NULL || (takes_oldest && level->first->began < best->first->began)) best = level;
     }
@@ -55,10 +59,12 @@ struct order *task_queue_take(void) {
 }
 
 struct order *task_queue_remove(const void *argument) {
-    for (struct level *level = levels; level < levels + LEVELS; level++) {
-        for (struct order *previous = NULL, *order = level->first; order != NULL; order = order->next) {
-            if (order->argument == argument) return remove_after(level, previous);
-            previous = order;
+    for (unsigned lane = 0; lane < TASK_LANES; lane++) {
+        for (struct level *level = lanes[lane]; lengths[lane] > 0 && level < lanes[lane] + LEVELS; level++) {
+            for (struct order *previous = NULL, *order = level->first; order != NULL; order = order->next) {
+                if (order->argument == argument) return remove_after(level, previous);
+                previous = order;
+            }
         }
     }
     return NULL;

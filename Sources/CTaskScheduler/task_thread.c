@@ -16,11 +16,15 @@
 #include "task_queue.h"
 #include "thread_guard.h"
 
-/* A task under way has a connection to the KMS, so no more of them than a KMS bears from one client. */
+/* A task under way has a connection to the KMS, so a lane has no more of them than a KMS bears from one client. */
 enum { MOST_UNDER_WAY = 256, MOST_DESCRIPTORS = 8 };
 
-/* Parked tasks have no connection, and come on top. */
-enum { MAX_TASKS = MOST_UNDER_WAY + 4096 };
+/* The limit for all lanes together, with parked and spawned tasks. */
+enum { MAX_TASKS = 8192 };
+
+/* Idle tasks beyond this number are freed when none of them has been needed for a while. */
+enum { SPARE_TASKS = 16 };
+static const uint64_t surplus_lifetime = 10000000000;
 
 struct task {
     struct fiber fiber;
@@ -31,7 +35,10 @@ struct task {
     nfds_t count;
     uint64_t until;
     int result;
-    bool is_parked;
+    uint64_t alarm_time;
+    void (*alarm_handler)(void *);
+    void *alarm_argument;
+    bool is_parked, is_interrupted;
     atomic_bool is_cancelled;
 };
 
@@ -51,6 +58,10 @@ static struct task *tasks[MAX_TASKS];
 static unsigned under_way, task_count;
 /* How many of the tasks under way are parked. */
 static unsigned parked;
+/* The tasks of each lane that are under way and not parked. */
+static unsigned active[TASK_LANES];
+/* When a task last started while there was no surplus of idle ones. */
+static uint64_t surplus_since;
 static struct fiber home;
 static __thread struct task *current;
 
@@ -72,7 +83,10 @@ uint64_t task_began(void) { return current != NULL ? current->order.began : 0; }
 
 unsigned task_niceness(void) { return current != NULL ? current->order.niceness : 0; }
 
-bool task_has_been_cancelled(void *task) { return task != NULL && atomic_load(&((struct task *)task)->is_cancelled); }
+bool task_has_been_cancelled(void *handle) {
+    struct task *task = handle;
+    return task != NULL && (task->is_interrupted || atomic_load(&task->is_cancelled));
+}
 
 bool task_is_cancelled(void) { return task_has_been_cancelled(current); }
 
@@ -80,6 +94,33 @@ void *task_self(void) { return current; }
 
 void task_wake(void *task) {
     if (task != NULL) ((struct task *)task)->until = 0;
+}
+
+void task_interrupt(void *task) {
+    ((struct task *)task)->is_interrupted = true;
+    task_wake(task);
+}
+
+bool task_is_interrupted(void) { return current != NULL && current->is_interrupted; }
+
+void task_clear_interruption(void) { current->is_interrupted = false; }
+
+void task_set_alarm(void *handle, uint64_t time, void (*handler)(void *), void *argument) {
+    struct task *task = handle;
+    task->alarm_time = time;
+    task->alarm_handler = handler;
+    task->alarm_argument = argument;
+}
+
+/* Returns whether only the alarm has ended the wait. */
+static bool handle_alarm(struct task *task) {
+    void (*handler)(void *) = task->alarm_handler;
+    if (handler == NULL || task->result > 0 || task_has_been_cancelled(task)) return false;
+    uint64_t now = clock_now();
+    if (now < task->alarm_time) return false;
+    task->alarm_handler = NULL;
+    handler(task->alarm_argument);
+    return now < task->until;
 }
 
 int task_poll(struct pollfd *descriptors, nfds_t count, int milliseconds) {
@@ -94,7 +135,8 @@ int task_poll(struct pollfd *descriptors, nfds_t count, int milliseconds) {
     task->count = count;
     task->until = milliseconds < 0 ? UINT64_MAX : clock_now() + (uint64_t)milliseconds * 1000000;
     task->result = 0;
-    fiber_switch(&task->fiber, &home);
+    do fiber_switch(&task->fiber, &home);
+    while (handle_alarm(task));
     return task->result;
 }
 
@@ -102,18 +144,20 @@ void task_park(int milliseconds) {
     struct task *task = current;
     task->is_parked = true;
     parked += 1;
+    active[task->order.lane] -= 1;
     task_poll(NULL, 0, milliseconds);
+    active[task->order.lane] += 1;
     parked -= 1;
     task->is_parked = false;
 }
 
-static bool is_full(void) { return under_way - parked >= MOST_UNDER_WAY; }
+static bool is_full(unsigned lane) { return lane != TASK_BACKGROUND_LANE && active[lane] >= MOST_UNDER_WAY; }
 
 /* The time at which a task resumes without an event. */
-static uint64_t resume_time(const struct task *task) {
-    if (!task->is_parked) return task->until;
-    if (is_full()) return UINT64_MAX;
-    return atomic_load(&task->is_cancelled) ? 0 : task->until;
+static uint64_t resume_time(struct task *task) {
+    if (task->is_parked && is_full(task->order.lane)) return UINT64_MAX;
+    if (task_has_been_cancelled(task)) return task->is_parked ? 0 : task->until;
+    return task->alarm_handler != NULL && task->alarm_time < task->until ? task->alarm_time : task->until;
 }
 
 /* The body of every fiber: one order after the other. */
@@ -154,6 +198,7 @@ static void go_on_at(unsigned index) {
     fork_gate_enter();
     pthread_mutex_lock(&lock);
     under_way -= 1;
+    active[task->order.lane] -= 1;
     tasks[index] = tasks[under_way];
     tasks[under_way] = task;
     if (task_count - under_way > MOST_UNDER_WAY) free_last_task();
@@ -170,22 +215,46 @@ static struct task *make_task(void) {
     return NULL;
 }
 
+/* Returns false without memory for another task. The caller holds the lock. */
+static bool has_idle_task(void) {
+    if (under_way == task_count && task_count < MAX_TASKS && (tasks[task_count] = make_task()) != NULL) task_count += 1;
+    return under_way < task_count;
+}
+
+/* Gives an order to the next idle task. The caller holds the lock. */
+static struct task *assign(const struct order *order) {
+    struct task *task = tasks[under_way];
+    atomic_store(&task->is_cancelled, false);
+    task->is_interrupted = false;
+    task->alarm_handler = NULL;
+    task->order = *order;
+    task->state = (struct thread_state){0};
+    task->count = 0;
+    task->until = 0;
+    task->result = 0;
+    under_way += 1;
+    active[order->lane] += 1;
+    if (task_count - under_way <= SPARE_TASKS) surplus_since = order->began;
+    return task;
+}
+
+/* Returns TASK_LANES if no lane can start an order. The caller holds the lock. */
+static unsigned next_lane(void) {
+    if (is_held || task_queue_is_empty()) return TASK_LANES;
+    unsigned lane = 0;
+    while (lane < TASK_LANES && (is_full(lane) || !task_queue_has_items(lane))) lane++;
+    return lane;
+}
+
 /* Gives the next order to a task that has nothing to do. */
 static bool take_order(void) {
-    if (is_full() || under_way == MAX_TASKS) return false;
     fork_gate_enter();
     pthread_mutex_lock(&lock);
-    bool has_order = !is_held && !task_queue_is_empty();
-    /* Without memory for another task the orders wait for those that are there. */
-    if (has_order && under_way == task_count && (tasks[task_count] = make_task()) != NULL) task_count += 1;
-    bool is_taken = has_order && under_way < task_count;
+    unsigned lane = next_lane();
+    bool is_taken = lane < TASK_LANES && has_idle_task();
     if (is_taken) {
-        struct order *order = task_queue_take();
-        struct task *task = tasks[under_way];
-        atomic_store(&task->is_cancelled, false);
-        task->order = *order;
-        task->state = (struct thread_state){0};
-        under_way += 1;
+        struct order *order = task_queue_take(lane);
+        assign(order);
         free(order);
     }
     pthread_mutex_unlock(&lock);
@@ -193,14 +262,38 @@ static bool take_order(void) {
     return is_taken;
 }
 
+void *task_spawn(void (*work)(void *), void *argument) {
+    struct order order = {
+        work, argument, current->order.owner, clock_now(), current->order.niceness, TASK_BACKGROUND_LANE, NULL};
+    fork_gate_enter();
+    pthread_mutex_lock(&lock);
+    struct task *task = has_idle_task() ? assign(&order) : NULL;
+    pthread_mutex_unlock(&lock);
+    fork_gate_leave();
+    return task;
+}
+
+/* Frees the stacks of a past burst. Returns the time at which to call it again. */
+static uint64_t free_surplus(void) {
+    if (task_count - under_way <= SPARE_TASKS) return UINT64_MAX;
+    if (clock_now() < surplus_since + surplus_lifetime) return surplus_since + surplus_lifetime;
+    fork_gate_enter();
+    pthread_mutex_lock(&lock);
+    while (task_count - under_way > SPARE_TASKS) free_last_task();
+    pthread_mutex_unlock(&lock);
+    fork_gate_leave();
+    return UINT64_MAX;
+}
+
 /* Until one of the tasks can go on, or there is an order. */
 static void wait_for_events(void) {
-    static struct pollfd all[1 + MOST_UNDER_WAY * MOST_DESCRIPTORS];
+    /* Only the pages in use take memory. */
+    static struct pollfd all[1 + MAX_TASKS * MOST_DESCRIPTORS];
     nfds_t count = 1;
-    uint64_t until = UINT64_MAX;
+    uint64_t until = free_surplus();
     all[0] = (struct pollfd){.fd = bell, .events = POLLIN};
     for (unsigned index = 0; index < under_way; index++) {
-        const struct task *task = tasks[index];
+        struct task *task = tasks[index];
         for (nfds_t number = 0; number < task->count; number++) all[count++] = task->descriptors[number];
         uint64_t time = resume_time(task);
         if (time < until) until = time;
@@ -265,7 +358,10 @@ static void forget_parent(void) {
     while (task_count > 0) free_last_task();
     under_way = parked = 0;
     is_held = false;
-    while (!task_queue_is_empty()) free(task_queue_take());
+    for (unsigned lane = 0; lane < TASK_LANES; lane++) {
+        active[lane] = 0;
+        while (task_queue_has_items(lane)) free(task_queue_take(lane));
+    }
     turn = (pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER;
 }
 
@@ -315,9 +411,9 @@ static void follow_forks(void) { pthread_atfork(NULL, NULL, prepare_child); }
 bool task_prepare(void) { return pthread_once(&follows_forks, follow_forks) == 0 && prepare(); }
 
 static int put_order(struct order *order) {
-    bool is_first = task_queue_is_empty();
+    bool is_first = !task_queue_has_items(order->lane);
     if (!task_queue_put(order)) return EAGAIN;
-    /* Whoever finds others in the queue knows that the thread was told of them. */
+    /* Whoever finds others in the lane knows that the thread was told of them. */
     if (is_first && !is_held) eventfd_write(bell, 1);
     return 0;
 }
@@ -341,7 +437,7 @@ bool task_cancel(const void *argument) {
     if (!was_queued && has_thread && generation == fork_support_generation()) {
         /* A task that is just ending can have the same argument, so all matches are marked. */
         for (unsigned index = 0; index < under_way; index++) {
-            if (tasks[index]->order.argument == argument) atomic_store(&tasks[index]->is_cancelled, true);
+            if (tasks[index]->order.owner == argument) atomic_store(&tasks[index]->is_cancelled, true);
         }
         eventfd_write(bell, 1);
     }
@@ -386,10 +482,10 @@ static int run_here(void (*work)(void *), void *argument, void (*refused)(void))
     return 0;
 }
 
-int task_begin(void (*work)(void *argument), void *argument, unsigned niceness, void (*refused)(void)) {
+int task_begin(void (*work)(void *argument), void *argument, unsigned lane, unsigned niceness, void (*refused)(void)) {
     struct order *order = malloc(sizeof *order);
     if (order == NULL) return ENOMEM;
-    *order = (struct order){work, argument, clock_now(), niceness, NULL};
+    *order = (struct order){work, argument, argument, clock_now(), niceness, lane % TASK_LANES, NULL};
     fork_gate_enter();
     pthread_mutex_lock(&lock);
     bool is_served = start_thread();

@@ -64,7 +64,7 @@ static bool start(struct question *question) {
     return has_started;
 }
 
-int name_lookup(const char *host) {
+int name_lookup(const char *host, bool may_block) {
     int ends[2];
     if (pipe2(ends, O_CLOEXEC) != 0) return -1;
     struct question *question = malloc(sizeof *question + strlen(host) + 1);
@@ -75,6 +75,13 @@ int name_lookup(const char *host) {
     }
     question->pipe = ends[1];
     strcpy(question->host, host);
-    if (!start(question)) look_up(question);
-    return ends[0];
+    if (start(question)) return ends[0];
+    if (may_block) {
+        look_up(question);
+        return ends[0];
+    }
+    free(question);
+    close(ends[0]);
+    close(ends[1]);
+    return -1;
 }

@@ -27,14 +27,23 @@ package final class FallbackSlot {
     /// The fallback of this fallback.
     package var next: FallbackSlot? { FallbackSlot(of: try? options.target(for: .module).slot, options) }
 
-    package func kms() throws -> OtherKMS {
+    package var loginFailure: CommandFailure? {
+        guard case .failure(let error) = connect() else { return nil }
+        return CommandFailure(error)
+    }
+
+    package func kms() throws -> OtherKMS { try connect().mapError { unusable(because: CommandFailure($0)) }.get() }
+
+    package func unusable(because cause: CommandFailure) -> CommandFailure {
+        var failure = cause
+        failure.message = "cannot use the fallback \"\(label)\": " + failure.message
+        return failure
+    }
+
+    private func connect() -> Result<OtherKMS, any Error> {
         let result = connection ?? Result { try OtherKMS(options.target(for: .module), options) }
         connection = result
-        return try result.mapError {
-            var failure = CommandFailure($0)
-            failure.message = "cannot use the fallback \"\(label)\": " + failure.message
-            return failure
-        }.get()
+        return result
     }
 
     /// Returns the key with this public key, if it can make every signature that `binding` allows.

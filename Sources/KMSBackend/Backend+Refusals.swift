@@ -21,6 +21,13 @@ extension Backend {
 
     package func health(deadline: Deadline) throws(BackendError) { throw refusal("report its health") }
 
+    package func keepReady(deadline: Deadline) throws(BackendError) -> Int? {
+        try health(deadline: deadline)
+        return nil
+    }
+
+    package func forgetRefusedLogins() {}
+
     package func keys(named name: String, deadline: Deadline) throws(BackendError) -> [KeyDescription] {
         try listKeys(matching: KeyQuery(label: name), page: nil, deadline: deadline).keys
     }

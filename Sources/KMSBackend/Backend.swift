@@ -42,6 +42,14 @@ package protocol Backend: AnyObject, Sendable {
     /// Whether the KMS answers at all; needs no credential.
     func health(deadline: Deadline) throws(BackendError)
 
+    /// Keeps a connection open and the login current, without a request that the KMS bills.
+    ///
+    /// - Returns: the milliseconds after which the login needs the next call; nil if it needs none.
+    func keepReady(deadline: Deadline) throws(BackendError) -> Int?
+
+    /// Lets the next login reach the KMS, although that has refused the credential before.
+    func forgetRefusedLogins()
+
     // MARK: Keys
 
     /// One page of what the credential may see. `page` is nil for the first and then what the last answer gave.

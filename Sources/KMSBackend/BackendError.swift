@@ -49,6 +49,8 @@ package struct BackendError: Error, Sendable, CustomStringConvertible {
     package var remedy: String?
     /// Set if another node may serve the request.
     package var refusal: NodeRefusal?
+    /// The response's Retry-After, in seconds.
+    package var retryAfterSeconds: Int?
 
     package init(_ kind: Kind, _ message: String, cause: Cause? = nil, remedy: String? = nil) {
         self.cause = cause
@@ -58,12 +60,15 @@ package struct BackendError: Error, Sendable, CustomStringConvertible {
     }
 
     /// The KMS cannot serve now, and the same request is likely to succeed later.
-    package var isOutage: Bool {
-        cause != .localFailure && (kind == .unavailable || kind == .timedOut || kind == .throttled)
-    }
+    package var isOutage: Bool { cause != .localFailure && lacksVerdict }
 
-    /// An outage that cannot be a refusal. kmsd also throttles the logins of a credential that it keeps rejecting.
-    package var allowsFallback: Bool { isOutage && refusal == nil }
+    /// A failure that cannot be a refusal. kmsd also throttles the logins of a credential that it keeps rejecting.
+    package var allowsFallback: Bool { lacksVerdict && refusal == nil }
+
+    /// The KMS has neither served nor refused the request.
+    package var lacksVerdict: Bool {
+        kind == .unavailable || kind == .timedOut || kind == .throttled || kind == .protocolViolation
+    }
 
     /// The KMS refuses one name or key, and may still serve the others.
     package var concernsOneKey: Bool { kind == .notFound || kind == .forbidden || kind == .invalid }

@@ -28,6 +28,9 @@ protocol BackendKind {
     /// a node that cannot serve now (503), a request that is wrong (400). It decides about further tries.
     static var statusOf: (@Sendable (HTTPResponse) -> Int)? { get }
 
+    /// Who has sent a response with a status from 300 to 499. Only the KMS's own is a refusal.
+    static func origin(of response: HTTPResponse) -> HTTPResponse.Origin
+
     /// Whether a 500 is retried at the same endpoint, because many servers are behind it.
     static var retriesInternalErrors: Bool { get }
 

@@ -28,6 +28,9 @@ extension Configuration.Slot {
         options.counters = counters
         options.slowMilliseconds = log.slowMilliseconds
         options.maximumRequests = maximumConcurrentRequests
+        options.originOf = { [backend] in BackendTable.kind(backend).origin(of: $0) }
+        options.healthRequest = healthRequest
+        options.opensSpareConnections = keepReadySeconds > 0
         options.statusOf = BackendTable.kind(backend).statusOf
         options.retriesInternalErrors = BackendTable.kind(backend).retriesInternalErrors
         return options
@@ -35,6 +38,9 @@ extension Configuration.Slot {
 
     /// A request that every node answers without a credential.
     package var healthRequest: HTTPRequest { BackendTable.kind(backend).healthRequest }
+
+    /// Whether the KMS charges for each authenticated request.
+    package var isBilled: Bool { BackendTable.kind(backend).usesCloudIAM }
 
     /// How the slot gets an endpoint.
     package var endpointRemedy: String {

@@ -24,6 +24,8 @@ package struct Remedies: Sendable {
     package var outdatedNode: String?
     /// A clause that says how long a stopped key may still sign; nil if it stops immediately.
     package var lateStop: String?
+    /// Whether the nodes count failed logins together, and lock the credential after a few.
+    package var locksOutAcrossNodes: Bool = false
     /// Whether advice can name `kmsctl key rotate`.
     package var offersRotation: Bool = true
 }

@@ -17,6 +17,14 @@ public enum CallClock {
     /// The KMS has done a part of a long call, which has as much time for the next one.
     package static func restart() { if call_clock_began() != 0 { _ = call_clock_exchange(Deadline.now) } }
 
+    /// Runs a part of a call as if it had begun so many milliseconds ago.
+    package static func run<Result>(spent milliseconds: Int, _ body: () -> Result) -> Result {
+        let now: UInt64 = Deadline.now
+        let outer: UInt64 = call_clock_exchange(now - min(now - 1, UInt64(clamping: milliseconds) &* 1_000_000))
+        defer { _ = call_clock_exchange(outer) }
+        return body()
+    }
+
     /// On the clock of `Deadline.now`; now, outside of any call.
     package static var began: UInt64 {
         let began = call_clock_began()

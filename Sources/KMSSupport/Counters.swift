@@ -33,6 +33,10 @@ package final class Counters: Sendable {
         case signErrors
         /// Signatures that the fallback slot made in this slot's place.
         case fallbackSignatures
+        /// Signatures that were requested from the same KMS again, because the first request was late.
+        case hedges
+        /// Rounds in which a worker has checked that the slot can sign.
+        case readinessChecks
 
         /// As in the dump: snake case, without prefix.
         package var name: String {
@@ -51,6 +55,8 @@ package final class Counters: Sendable {
             case .slowCalls: "slow_calls"
             case .signErrors: "sign_errors"
             case .fallbackSignatures: "fallback_signatures"
+            case .hedges: "hedges"
+            case .readinessChecks: "readiness_checks"
             }
         }
     }
@@ -62,6 +68,8 @@ package final class Counters: Sendable {
         fileprivate(set) package var buckets = [UInt64](repeating: 0, count: Counters.bounds.count + 1)
         /// Of all requests together, in nanoseconds.
         fileprivate(set) package var nanoseconds: UInt64 = 0
+        /// The result of the last readiness check.
+        fileprivate(set) package var isReady: Bool = false
 
         package subscript(event: Event) -> UInt64 { events[event.rawValue] }
     }
@@ -86,6 +94,13 @@ package final class Counters: Sendable {
 
     package func count(_ event: Event, _ amount: UInt64 = 1) {
         change { $0.events[event.rawValue] &+= amount }
+    }
+
+    package func recordReadiness(_ isReady: Bool) {
+        change { numbers in
+            numbers.events[Event.readinessChecks.rawValue] &+= 1
+            numbers.isReady = isReady
+        }
     }
 
     /// A request, and how long it took from the moment it was wanted to its answer or its failure, retries included.

@@ -59,6 +59,7 @@ final class CountersFile {
 
     private enum Quantity {
         case event(Counters.Event)
+        case ready
         case bucket(Int)
         case sum
         case count
@@ -86,6 +87,8 @@ final class CountersFile {
                 addFamily(name, "counter")
                 for (slot, labels) in labels.enumerated() { add("\(name){\(labels)}", slot, .event(event)) }
             }
+            addFamily("kms_pkcs11_ready", "gauge")
+            for (slot, labels) in labels.enumerated() { add("kms_pkcs11_ready{\(labels)}", slot, .ready) }
             let name = "kms_pkcs11_request_seconds"
             let bounds = Counters.bounds.map { CountersDump.seconds($0 * 1_000) } + ["+Inf"]
             addFamily(name, "histogram")
@@ -117,8 +120,12 @@ final class CountersFile {
                 for index in fields[slot].indices {
                     let field = fields[slot][index]
                     var (value, decimals) = (total, 0)
+                    var canFall = false
                     switch field.quantity {
                     case .event(let event): value = snapshot[event]
+                    case .ready:
+                        value = snapshot.isReady ? 1 : 0
+                        canFall = true
                     case .bucket(let bucket):
                         total &+= snapshot.buckets[bucket]
                         value = total
@@ -126,7 +133,7 @@ final class CountersFile {
                     case .count: break
                     }
                     // A thread may arrive with an older snapshot than the one before it.
-                    if let written = field.value, written >= value { continue }
+                    if let written = field.value, canFall ? written == value : written >= value { continue }
                     fields[slot][index].value = value
                     put(value, decimals: decimals, before: field.end)
                     (start, end) = (min(start, field.end - fieldWidth), max(end, field.end))
@@ -135,7 +142,7 @@ final class CountersFile {
             return start < end ? start..<end : nil
         }
 
-        /// Values only grow, so the new digits cover the old ones.
+        /// No value gets shorter, so the new digits cover the old ones.
         private mutating func put(_ value: UInt64, decimals: Int, before end: Int) {
             var (rest, position, digits) = (value, end, 0)
             repeat {

@@ -1,3 +1,4 @@
+internal import CTaskScheduler
 public import Glibc
 
 /// A point on the monotonic clock by which a call must have answered, whatever it waits for.
@@ -5,6 +6,10 @@ public struct Deadline: Sendable {
     private var nanoseconds: UInt64
     /// False if the caller has another way to its result, so a failed request is not worth a pause and a retry.
     package var allowsRetries: Bool = true
+    /// True if the calling task hedges the request when it is late. The deadline then ends when the task is interrupted.
+    package var isHedged: Bool = false
+    /// For a hedge, the milliseconds for which the attempt before it has waited. Otherwise it is 0.
+    package var hedgeDelay: Int32 = 0
 
     /// - Parameter milliseconds: from now; negative counts as 0.
     package init(milliseconds: Int) {
@@ -42,11 +47,19 @@ public struct Deadline: Sendable {
 
     /// As `remaining`, for who knows what time it is.
     package func remaining(at now: UInt64) -> Int {
-        guard nanoseconds > now else { return 0 }
+        guard nanoseconds > now, !isAbandoned else { return 0 }
         return Int(clamping: (nanoseconds - now) / 1_000_000 + 1)
     }
 
     package var isOver: Bool { remaining == 0 }
+
+    /// Whether another attempt has made this one needless.
+    package var isAbandoned: Bool { isHedged && task_is_interrupted() }
+
+    /// Whether this is a hedge, and a request that began at `began` may be the one that is late.
+    package func suspects(requestSince began: UInt64, now: UInt64) -> Bool {
+        hedgeDelay > 0 && now > began && (now - began) / 500_000 >= UInt64(hedgeDelay)
+    }
 
     /// Nanoseconds of the monotonic clock, or of this thread's `ManualClock`.
     @inlinable public static var now: UInt64 {

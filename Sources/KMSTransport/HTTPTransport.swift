@@ -24,6 +24,8 @@ package struct HTTPRequest: Sendable {
     package var expectsJSON = true
     /// Whether the answer's Date and the address that it came from are of interest.
     package var isProbe = false
+    /// Whether the transport checks that a refusal is the KMS's own (`HTTPResponse.isUnrecognized`).
+    package var verifiesRefusal: Bool = false
     /// The lowercase name of a response header that the caller needs.
     package var wantedHeader: String?
     /// The only node to ask, as an index of the endpoints: one attempt, without failover. nil: the transport chooses.
@@ -63,6 +65,16 @@ package struct HTTPResponse: Sendable {
     package var trace: RequestTrace?
     /// The node that responded, as an index of the endpoints.
     package var node = 0
+    /// True for a status from 300 to 499 that does not come from the KMS, such as a proxy's error page.
+    package var isUnrecognized: Bool = false
+
+    /// Who has sent a response, as far as its form tells.
+    package enum Origin: Sendable {
+        case kms
+        case otherServer
+        /// It is the KMS's if the same endpoint passes a health check.
+        case unknown
+    }
 
     package init(status: Int, contentType: String, body: [UInt8], retryAfterSeconds: Int? = nil) {
         self.status = status
@@ -134,6 +146,9 @@ package protocol HTTPTransport: AnyObject, Sendable {
 
     /// Sends further requests to `node`, because it has served a request that another node refused.
     func move(to node: Int)
+
+    /// Looks up the addresses of all nodes, so that they are known during a DNS outage.
+    func lookUpAddresses(deadline: Deadline)
 }
 
 /// A transport with one node.
@@ -143,6 +158,8 @@ extension HTTPTransport {
     package func nodes(afterRefusalBy node: Int) -> [Int] { [] }
 
     package func move(to node: Int) {}
+
+    package func lookUpAddresses(deadline: Deadline) {}
 }
 
 /// Where and how to connect. All files are read beforehand, so that nothing on disk is needed after fork.
@@ -176,6 +193,12 @@ package struct TransportOptions: Sendable {
     /// The status that an answer stands for; nil: its own. Some servers refuse for too many requests with 400.
     package var statusOf: (@Sendable (HTTPResponse) -> Int)?
     package var retriesInternalErrors: Bool = false
+    /// Tells the KMS's refusals from those of other servers. Without it, all are the KMS's.
+    package var originOf: (@Sendable (HTTPResponse) -> HTTPResponse.Origin)?
+    /// A request that each node serves without a credential and without a fee.
+    package var healthRequest: HTTPRequest?
+    /// Whether a task that finds all connections busy waits for one, while a health request opens another.
+    package var opensSpareConnections: Bool = false
 
     package init(endpoint: String) { self.init(endpoints: [endpoint]) }
 

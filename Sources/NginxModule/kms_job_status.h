@@ -28,4 +28,12 @@ struct kms_batching {
     void (*hold)(int holds);
 };
 
+/* The provider parameter of this name is an octet pointer to a `struct kms_worker`. Older providers lack it. */
+#define KMS_WORKER "kms-worker-1"
+
+struct kms_worker {
+    /* As `keep_ready` in kms_tasks.h. */
+    void (*start)(void);
+};
+
 #endif

@@ -5,8 +5,11 @@
  */
 #include "ngx_kms_job.h"
 
+#include <malloc.h>
 #include <sys/mman.h>
 #include <ucontext.h>
+
+#include <ngx_event.h>
 
 #include "kms_job_status.h"
 
@@ -15,6 +18,12 @@ enum { STACK_BYTES = 1024 * 1024, GUARD_BYTES = 64 * 1024, MAX_IDLE_STACKS = 256
 
 static u_char *idle_stacks[MAX_IDLE_STACKS];
 static ngx_uint_t idle_count;
+
+/* More concurrent jobs than this are a burst. Its memory is freed when there has been none for some seconds. */
+enum { BURST_JOBS = 32, BURST_MILLISECONDS = 10000 };
+
+static ngx_uint_t job_count;
+static ngx_msec_t last_burst;
 
 static u_char *allocate_stack(void) {
     if (idle_count > 0) return idle_stacks[--idle_count];
@@ -34,6 +43,28 @@ static void free_stack(u_char *stack) {
     } else {
         munmap(stack - GUARD_BYTES, GUARD_BYTES + STACK_BYTES);
     }
+}
+
+/* OpenSSL keeps each finished job for reuse, and can free them only together, while none is paused. */
+static void free_burst_memory(ngx_event_t *timer) {
+    if (job_count > 0 || ngx_current_msec - last_burst < BURST_MILLISECONDS) {
+        ngx_add_timer(timer, 1000);
+        return;
+    }
+    while (idle_count > 0) munmap(idle_stacks[--idle_count] - GUARD_BYTES, GUARD_BYTES + STACK_BYTES);
+    ASYNC_cleanup_thread();
+    ASYNC_init_thread(0, 0);
+    malloc_trim(0);
+}
+
+static void count_job(void) {
+    /* NGINX's debug log takes the data of a timer for a connection. */
+    static ngx_connection_t none = {.fd = -1};
+    static ngx_event_t timer = {.data = &none, .handler = free_burst_memory, .cancelable = 1};
+    if (++job_count <= BURST_JOBS) return;
+    last_burst = ngx_current_msec;
+    timer.log = ngx_cycle->log;
+    if (!timer.timer_set) ngx_add_timer(&timer, BURST_MILLISECONDS);
 }
 
 /* OpenSSL copies this for the job. */
@@ -77,6 +108,7 @@ ngx_int_t ngx_kms_job_run(ngx_kms_job_t *job, ngx_kms_step_pt step, ngx_connecti
     } else {
         job->wait = ASYNC_WAIT_CTX_new();
         job->stack = allocate_stack();
+        if (job->stack != NULL) count_job();
     }
     int status = ASYNC_ERR, result = NGX_ERROR;
     if (job->wait != NULL && job->stack != NULL) {
@@ -107,6 +139,9 @@ int ngx_kms_job_notifier(const ngx_kms_job_t *job) {
 
 void ngx_kms_job_release(ngx_kms_job_t *job) {
     ASYNC_WAIT_CTX_free(job->wait);
-    if (job->stack != NULL) free_stack(job->stack);
+    if (job->stack != NULL) {
+        free_stack(job->stack);
+        job_count -= 1;
+    }
     ngx_memzero(job, sizeof *job);
 }

@@ -19,8 +19,8 @@
 #include "ngx_kms_shedding.h"
 #include "ngx_kms_tcp.h"
 
-/* The PKCS#11 module's limit for concurrent signatures. Each has one connection to the KMS. */
-enum { MAX_KMS_CONNECTIONS = 256 };
+/* A slot has up to 256 concurrent signatures. Each has a connection to the KMS, and more for hedged requests. */
+enum { MAX_KMS_CONNECTIONS = 1024 };
 
 static void (*nginx_info_callback)(const SSL *, int, int);
 
@@ -104,6 +104,7 @@ static ngx_int_t init_process(ngx_cycle_t *cycle) {
     }
     raise_open_file_limit(cycle);
     prevent_unloading();
+    ngx_kms_provider_start_worker();
     return ngx_kms_handshake_init(cycle) == NGX_OK ? watch_listeners(cycle) : NGX_ERROR;
 }
 

@@ -14,6 +14,9 @@
 static const struct kms_key_observation *observation;
 static ngx_array_t *keys;
 
+/* NULL if the provider lacks the interface. */
+static const struct kms_worker *worker;
+
 /* The active provider for a URI scheme. The search also activates OpenSSL's default provider, which must come first. */
 static const OSSL_PROVIDER *find_provider(const char *scheme, const char *properties) {
     OSSL_STORE_LOADER *store = OSSL_STORE_LOADER_fetch(NULL, scheme, properties);
@@ -102,6 +105,7 @@ ngx_int_t ngx_kms_provider_load(ngx_cycle_t *cycle) {
     }
     const struct kms_key_observation *offered = find_interface(provider, KMS_KEY_OBSERVATION);
     ngx_kms_batching = find_interface(provider, KMS_BATCHING);
+    worker = find_interface(provider, KMS_WORKER);
     ERR_pop_to_mark();
 
     int may_have_keys = offered != NULL ? offered->is_in_use() : provider != NULL;
@@ -115,4 +119,8 @@ ngx_int_t ngx_kms_provider_check(ngx_cycle_t *cycle) {
     ngx_int_t result = ngx_kms_reload_check(cycle, loaded, observation);
     stop_observing(loaded);
     return result;
+}
+
+void ngx_kms_provider_start_worker(void) {
+    if (worker != NULL && ngx_process != NGX_PROCESS_HELPER) worker->start();
 }

@@ -14,4 +14,7 @@ ngx_int_t ngx_kms_provider_check(ngx_cycle_t *cycle);
 /* The level for warnings about the configuration. A reload has only the error log, which hides `warn` by default. */
 #define NGX_KMS_LOG_WARN ((ngx_uint_t)(ngx_use_stderr ? NGX_LOG_WARN : NGX_LOG_ERR))
 
+/* Lets a new worker connect to the KMS before its first handshake. */
+void ngx_kms_provider_start_worker(void);
+
 #endif

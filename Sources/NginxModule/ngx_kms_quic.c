@@ -17,10 +17,19 @@ void ngx_quic_close_connection(ngx_connection_t *c, ngx_int_t rc) __attribute__(
 
 /* MARK: The handshake */
 
-/* With ssl_early_data, OpenSSL 3.5 returns 1 after the server's Finished. NGINX itself completes the handshake. */
+/*
+ * With ssl_early_data, OpenSSL 3.5 returns 1 after the server's Finished. NGINX itself completes the handshake.
+ * NGX_DECLINED means that a callback has suspended the handshake, as a certificate script does when it yields.
+ */
 static ngx_int_t step(ngx_connection_t *c) {
-    int error = SSL_get_error(c->ssl->connection, SSL_do_handshake(c->ssl->connection));
-    return error == SSL_ERROR_NONE || error == SSL_ERROR_WANT_READ ? NGX_AGAIN : NGX_ERROR;
+    switch (SSL_get_error(c->ssl->connection, SSL_do_handshake(c->ssl->connection))) {
+        case SSL_ERROR_NONE:
+        case SSL_ERROR_WANT_READ: return NGX_AGAIN;
+        case SSL_ERROR_SSL:
+        case SSL_ERROR_SYSCALL:
+        case SSL_ERROR_ZERO_RETURN: return NGX_ERROR;
+        default: return NGX_DECLINED;
+    }
 }
 
 static void close_connection(ngx_connection_t *c) { ngx_quic_close_connection(c, NGX_ERROR); }
@@ -32,7 +41,10 @@ static int advance(ngx_kms_handshake_t *handshake) {
     if (was_paused != (result == NGX_BUSY)) ngx_reusable_connection(handshake->connection, was_paused);
     /* After a partial ClientHello or a HelloRetryRequest, the signature is still to come. */
     u_char unused;
-    if (result == NGX_AGAIN && SSL_get_finished(handshake->ssl, &unused, 0) > 0) ngx_kms_handshake_reveal(handshake);
+    int has_signed = result == NGX_AGAIN && SSL_get_finished(handshake->ssl, &unused, 0) > 0;
+    /* The script needs the SSL object, and resumes the handshake itself. Its signature then blocks the worker. */
+    int has_yielded = result == NGX_DECLINED;
+    if (has_signed || has_yielded) ngx_kms_handshake_reveal(handshake);
     return result != NGX_ERROR;
 }
 
@@ -109,7 +121,8 @@ void ngx_kms_quic_accept(ngx_connection_t *c, ngx_connection_handler_pt nginx_ac
     is_adopted = 0;
     nginx_accept(c);
     expected = NULL;
-    if (!is_adopted || c->destroyed) return;
+    /* OpenResty resumes a script's handshake only if the connection has NGINX's own handler. */
+    if (!is_adopted || c->destroyed || ngx_kms_handshake_find(c)->placeholder == NULL) return;
     nginx_input = c->read->handler;
     c->read->handler = on_input;
 }

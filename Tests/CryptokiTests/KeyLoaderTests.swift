@@ -115,7 +115,7 @@ struct KeyLoaderTests {
         "Only an outage lets a key load without a login",
         arguments: [
             (BackendError.Kind.unavailable, false, true), (.timedOut, false, true), (.unavailable, true, false),
-            (.unauthenticated, false, false), (.protocolViolation, false, false),
+            (.unauthenticated, false, false), (.protocolViolation, false, true),
         ])
     func outage(kind: BackendError.Kind, isLocalFailure: Bool, isPostponed: Bool) throws {
         let rig = try Rig(isLoggedIn: false)

@@ -3,6 +3,7 @@
 import fcntl
 import os
 import pickle
+import resource
 import platform
 import secrets
 import shutil
@@ -139,3 +140,12 @@ def pytest_collection_modifyitems(config, items):
 
 def pytest_terminal_summary(terminalreporter):
     print_verdicts(terminalreporter)
+
+
+@pytest.fixture
+def many_files():
+    """The test holds up to three sockets for each handshake."""
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, 4096), hard))
+    yield
+    resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))

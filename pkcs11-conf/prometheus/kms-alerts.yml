@@ -29,6 +29,14 @@ groups:
           severity: warning
         annotations:
           summary: Slot {{ $labels.label }} on {{ $labels.instance }} signs with its fallback. Check its own KMS.
+      # Only a process that still checks has a current gauge.
+      - alert: KMSSlotNotReady
+        expr: count without (pid) (kms_pkcs11_ready == 0 and increase(kms_pkcs11_readiness_checks_total[10m]) > 0)
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: Slot {{ $labels.label }} on {{ $labels.instance }} is not ready to sign. See NGINX's error log.
       - alert: KMSLoginRejected
         expr: >-
           sum without (pid) (increase(kms_pkcs11_refused_logins_total[10m]) > 0

@@ -23,4 +23,7 @@ void *process_log_sink(void *offered);
 /* Whether the process can have so many more bytes at this moment. Takes them and gives them back untouched. */
 bool process_can_have(size_t bytes);
 
+/* Gives the heap's free pages back to the system. */
+void return_free_memory(void);
+
 #endif

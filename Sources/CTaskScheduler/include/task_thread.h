@@ -15,16 +15,40 @@
  * The thread begins with the first task of a process; who uses no tasks has none.
  */
 
+/* Each lane has its own queue and its own limit of concurrent tasks. The background lane has no such limit. */
+enum { TASK_LANES = 18, TASK_BACKGROUND_LANE = TASK_LANES - 1 };
+
 /*
- * Calls work(argument) on that thread, and returns without waiting for it. Needs little stack. If tasks must
- * queue, those with a lower niceness start first.
+ * Calls work(argument) on that thread, and returns without waiting for it. Needs little stack. If the tasks of a lane
+ * must queue, those with a lower niceness start first.
  *
  * Some programs let no thread start. Then the call happens here, on a stack of its own, and takes as long as it takes;
  * `refused` is called there before the first one.
  *
  * Returns 0; EAGAIN when so many tasks wait already that this one would come too late; ENOMEM.
  */
-int task_begin(void (*work)(void *argument), void *argument, unsigned niceness, void (*refused)(void));
+int task_begin(void (*work)(void *argument), void *argument, unsigned lane, unsigned niceness, void (*refused)(void));
+
+/*
+ * Starts a task in the background lane as soon as the caller waits. It has the caller's niceness, and is cancelled with
+ * the caller. Only a task can call this. Returns the new task, or NULL without memory.
+ */
+void *task_spawn(void (*work)(void *argument), void *argument);
+
+/*
+ * Makes a task call handler(argument) if it still waits at this time of the monotonic clock. The wait then continues.
+ * The handler must not wait. A NULL handler removes the alarm. Only a task can call this.
+ */
+void task_set_alarm(void *task, uint64_t time, void (*handler)(void *argument), void *argument);
+
+/* Tells a task that its current work is no longer needed, and wakes it. Only a task can call this. */
+void task_interrupt(void *task);
+
+/* Whether the caller is an interrupted task. */
+bool task_is_interrupted(void);
+
+/* Ends the interruption of the calling task. */
+void task_clear_interruption(void);
 
 /* While this is set, no queued task starts. */
 void task_hold(bool holds);
@@ -32,7 +56,7 @@ void task_hold(bool holds);
 /* Cancels the task with this argument. Returns true if it was still queued, and will never run. */
 bool task_cancel(const void *argument);
 
-/* Whether the caller is a task that has been cancelled. */
+/* Whether the caller is a task that has been cancelled or interrupted. */
 bool task_is_cancelled(void);
 
 /* The same for a result of task_self. */

@@ -81,7 +81,7 @@ func getPlaceholder(slot: CK_SLOT_ID, key: UnsafePointer<kms_key_load>?) -> CK_O
         }
         let token = try library.token(slot)
         handle =
-            token.fallback?.placeholder(label: load.query.label ?? "", publicKey: publicKey, on: token)?.handle
+            token.fallback?.placeholder(for: load.query, publicKey: publicKey, on: token)?.handle
             ?? handle
     }
     return handle

@@ -7,8 +7,8 @@ internal import KMSSupport
 
 /// As `functionList`: constant, lent out for ever.
 private nonisolated(unsafe) var tasks = kms_tasks(
-    version: CK_VERSION(major: 1, minor: 2), begin: beginTask, prepare: prepareTasks, begin_nice: beginNiceTask,
-    cancel: cancelTask, hold: holdTasks)
+    version: CK_VERSION(major: 1, minor: 3), begin: beginTask, prepare: prepareTasks, begin_nice: beginNiceTask,
+    cancel: cancelTask, hold: holdTasks, begin_in_slot: beginTaskInSlot, keep_ready: keepSlotsReady)
 
 extension FunctionTables {
     static var tasks: UnsafeMutablePointer<kms_tasks> { withUnsafeMutablePointer(to: &Cryptoki.tasks) { $0 } }
@@ -26,11 +26,30 @@ func beginTask(
 func beginNiceTask(
     work: (@convention(c) (UnsafeMutableRawPointer?) -> Void)?, argument: UnsafeMutableRawPointer?, niceness: CK_ULONG
 ) -> CK_RV {
+    beginTaskInSlot(work: work, argument: argument, niceness: niceness, slot: 0)
+}
+
+/// Slots beyond the number of lanes share them.
+@c(kms_tasks_begin_in_slot)
+func beginTaskInSlot(
+    work: (@convention(c) (UnsafeMutableRawPointer?) -> Void)?, argument: UnsafeMutableRawPointer?, niceness: CK_ULONG,
+    slot: CK_SLOT_ID
+) -> CK_RV {
     guard let work else { return CKR_ARGUMENTS_BAD }
-    switch task_begin(work, argument, UInt32(clamping: niceness), reportRefusedThread) {
+    let lane: UInt32 = UInt32(slot % CK_SLOT_ID(TASK_BACKGROUND_LANE))
+    switch task_begin(work, argument, lane, UInt32(clamping: niceness), reportRefusedThread) {
     case 0: return CKR_OK
     case EAGAIN: return CKR_KMS_TOO_MANY_TASKS
     default: return CKR_HOST_MEMORY
+    }
+}
+
+@c(kms_tasks_keep_ready)
+func keepSlotsReady() {
+    _ = entry("keep_ready") { library in
+        for case let token? in library.slots.map(\.token) where token.keyLoader.hasLoadedKeys {
+            token.keepReady(isFirstSignature: false)
+        }
     }
 }
 

@@ -61,6 +61,8 @@ final class SignatureBatch {
             if items.count > 1 { assign(try signer.sign(batch: items.map(\.request), deadline: deadline)) }
         } catch {
             switch error.kind {
+            // The other items still need their signatures.
+            case _ where deadline.isAbandoned: break
             case .unavailable, .timedOut, .throttled:
                 for item in items where item.deadline.remaining - deadline.remaining < Self.spareMilliseconds {
                     item.finish(.result(.failure(error)))

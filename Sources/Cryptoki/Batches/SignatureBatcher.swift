@@ -11,6 +11,7 @@ final class SignatureBatcher: @unchecked Sendable {
     private struct Lane: Hashable {
         let group: BatchGroup
         let allowsRetries: Bool
+        let isHedge: Bool
     }
 
     private struct State {
@@ -22,7 +23,10 @@ final class SignatureBatcher: @unchecked Sendable {
         var lastSent: UInt64 = 0
         /// The nanoseconds that the last request took.
         var latency: UInt64 = 0
-        var isRefused: Bool = false
+        /// When to try batches again, after the KMS has refused one.
+        var refusedUntil: Deadline?
+
+        var isRefused: Bool { refusedUntil?.isOver == false }
     }
 
     /// With more signatures in progress, the slot is busy. It then sends only so many requests for each round trip.
@@ -50,7 +54,8 @@ final class SignatureBatcher: @unchecked Sendable {
         state.signaturesInProgress += 1
         defer { state.signaturesInProgress -= 1 }
         let item = SignatureBatch.Item(request, deadline: deadline)
-        let sent = submit(item, to: Lane(group: group, allowsRetries: deadline.allowsRetries))
+        let lane = Lane(group: group, allowsRetries: deadline.allowsRetries, isHedge: deadline.hedgeDelay > 0)
+        let sent = submit(item, to: lane)
         defer { if let sent { state.latency = Deadline.now &- sent } }
         switch item.wait() {
         case .result(let result): return try result.get()
@@ -58,14 +63,17 @@ final class SignatureBatcher: @unchecked Sendable {
             return isValid(signature) ? signature : try backend.sign(request, deadline: deadline)
         case .single(let refusal):
             let signature = try backend.sign(request, deadline: deadline)
-            if let refusal, !state.isRefused {
-                state.isRefused = true
-                Log.warning(
-                    "slot \"\(label)\" now sends each signature alone, because its KMS refuses batches"
-                        + " (\(refusal.message)); allow them in the policy or proxy, or set batch_signatures = false")
-            }
+            if let refusal, !state.isRefused { noteRefusal(refusal) }
             return signature
         }
+    }
+
+    private func noteRefusal(_ refusal: BackendError) {
+        let line: String =
+            "slot \"\(label)\" now sends each signature alone, because its KMS refuses batches"
+            + " (\(refusal.message)); allow them in the policy or proxy, or set batch_signatures = false"
+        if state.refusedUntil == nil { Log.warning(line) } else { Log.info(line) }
+        state.refusedUntil = Deadline(milliseconds: 60_000)
     }
 
     /// Adds the item to the open batch. If there is none, it opens and sends one, and returns when the request began.

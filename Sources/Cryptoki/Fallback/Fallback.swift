@@ -5,152 +5,128 @@ internal import KMSClient
 internal import KMSModel
 internal import KMSSupport
 internal import OpenSSLCrypto
-internal import Synchronization
 
-/// Sends a slot's signatures to another slot while its KMS is down. A refusal never leads there.
+/// Lets another slot sign while a slot's KMS is down. A refusal never leads there.
 package final class Fallback: Sendable {
     let target: FallbackKeys
+    let refusals: Refusals = Refusals()
     private let watch: OutageWatch
-    private let timeoutMilliseconds: Int
     private let counters: Counters
-    /// The public keys that the KMS has refused since they last signed. The empty one stands for the credential.
-    private let refused: Locked<Set<[UInt8]>> = Locked([])
-    private let hasRefusals: Atomic<Bool> = Atomic(false)
-    private let placeholders: Locked<[CK_OBJECT_HANDLE: Object]> = Locked([:])
+    private let placeholders: Locked<[CK_OBJECT_HANDLE: (object: Object, query: KeyQuery)]> = Locked([:])
 
-    init(of settings: Configuration.Slot, to token: Token, counters: Counters) {
-        (target, timeoutMilliseconds, self.counters) = (FallbackKeys(token), settings.failoverMilliseconds, counters)
-        watch = OutageWatch(slot: settings.label, fallback: token.label, timeoutMilliseconds: timeoutMilliseconds)
-    }
-
-    /// The deadline of a request whose caller can turn to the fallback.
-    func deadline(since began: UInt64) -> Deadline {
-        var deadline = Deadline(milliseconds: timeoutMilliseconds, since: began)
-        deadline.allowsRetries = false
-        return deadline
+    init(of settings: Configuration.Slot, _ backend: any Backend, to token: Token, counters: Counters) {
+        target = FallbackKeys(token)
+        self.counters = counters
+        watch = OutageWatch(slot: settings.label, fallback: token.label) { () throws(BackendError) in
+            var deadline = Deadline(milliseconds: settings.failoverMilliseconds)
+            deadline.allowsRetries = false
+            try backend.health(deadline: deadline)
+        }
     }
 
     // MARK: Signatures
 
-    func sign(_ prepared: PreparedSignature, _ request: SignatureRequest, with key: KeyInUse) throws(CKError) -> [UInt8]
-    {
-        let isPlaceholder = key.object.keyID.kind == .placeholder
-        if !watch.isDown() {
-            // The caller now looks up the real key.
-            guard !isPlaceholder else { throw CKError(CKR_OBJECT_HANDLE_INVALID) }
-            if let signature = try ask(request, key, isLastResort: false) { return signature }
-            _ = watch.isDown()
+    /// - Throws: CKR_OBJECT_HANDLE_INVALID for a placeholder whose outage is over. The caller then looks up the real key.
+    func role(for key: KeyInUse) throws(CKError) -> SignaturePlan.FallbackRole {
+        guard key.object.keyID.kind == .placeholder else {
+            return watch.isDiverted(.key(key.publicKeyInfo)) ? .first : .standby
         }
-        if isRefused(key.publicKeyInfo, key.token) {
+        guard skipsLookup(query(of: key)) else { throw CKError(CKR_OBJECT_HANDLE_INVALID) }
+        return .first
+    }
+
+    func sign(_ prepared: PreparedSignature, like key: KeyInUse, before deadline: Deadline) -> Result<[UInt8], CKError>
+    {
+        guard !isRefused(key.publicKeyInfo, key.token) else {
             Log.error(
                 "key \"\(key.object.title)\" does not use the fallback: its KMS refused the key or the credential before this outage"
             )
-        } else {
-            do {
-                let signature = try target.sign(prepared, like: key)
+            return .failure(CKError(CKR_DEVICE_ERROR).logged)
+        }
+        // A task is interrupted when its time is over. A blocking caller gets the share that its plan allows.
+        let spent: Int = Gate.isTask ? 0 : target.token.deadlineMilliseconds - deadline.remaining
+        return CallClock.run(spent: spent) {
+            Result { () throws(CKError) in
+                let signature: [UInt8] = try target.sign(prepared, like: key)
                 counters.count(.fallbackSignatures)
                 return signature
-            } catch {
-                if isPlaceholder || error.rv == CKR_FUNCTION_CANCELED { throw error }
-            }
-        }
-        guard !isPlaceholder, let signature = try ask(request, key, isLastResort: true) else {
-            throw CKError(CKR_OBJECT_HANDLE_INVALID)
-        }
-        return signature
-    }
-
-    /// Asks the slot's own KMS. Returns nil after an outage, unless nothing else is left.
-    private func ask(_ request: SignatureRequest, _ key: KeyInUse, isLastResort: Bool) throws(CKError) -> [UInt8]? {
-        try key.token.perform(
-            "C_Sign with key \"\(key.object.title)\"", .signature, on: request.key, using: key.mechanism,
-            sending: request.input.count
-        ) {
-            (backend, usual) throws(BackendError) in
-            do throws(BackendError) {
-                let signature = try key.send(
-                    request, to: backend, deadline: isLastResort ? usual : deadline(since: Deadline.now))
-                if hasRefusals.load(ordering: .relaxed) { updateRefusals { $0.subtract([[], key.publicKeyInfo]) } }
-                return signature
-            } catch {
-                note(error, key)
-                guard error.allowsFallback, !isLastResort else { throw error }
-                watch.begin(error.message) { [self] in
-                    let failure = Self.failure(on: key.token) { deadline throws(BackendError) in
-                        _ = try backend.sign(request, deadline: deadline)
-                    }
-                    if let failure { note(failure, key) }
-                    return failure?.allowsFallback != true
-                }
-                return nil
             }
         }
     }
 
-    private static func failure(on token: Token, _ request: (Deadline) throws(BackendError) -> Void) -> BackendError? {
-        var deadline = token.deadline()
-        deadline.allowsRetries = false
-        do {
-            try request(deadline)
-            return nil
-        } catch {
-            return error
-        }
+    /// Notes a signature by the slot's own KMS.
+    func noteSignature(by key: KeyInUse, wasDiverted: Bool) {
+        refusals.clear(key.publicKeyInfo)
+        if wasDiverted { watch.endDiversion(of: .key(key.publicKeyInfo)) }
     }
 
-    // MARK: Refusals
-
-    private func note(_ error: BackendError, _ key: KeyInUse) {
-        guard error.concernsOneKey || error.kind == .conflict || error.kind == .unauthenticated else { return }
-        updateRefusals { $0.insert(error.kind == .unauthenticated ? [] : key.publicKeyInfo) }
+    /// Notes a failed signature of the slot's own KMS.
+    func note(_ error: BackendError, of request: SignatureRequest, _ key: KeyInUse) {
+        guard error.allowsFallback else { return refusals.note(error, of: request, publicKey: key.publicKeyInfo) }
+        let isLookup: Bool = request.key.kind == .placeholder
+        let subject: OutageWatch.Subject = isLookup ? .lookup(query(of: key)) : .key(key.publicKeyInfo)
+        watch.divert(subject, after: error, named: "key \"\(key.object.title)\"")
+        watch.startCheck()
     }
 
-    private func updateRefusals(_ change: (inout Set<[UInt8]>) -> Void) {
-        refused.withLock {
-            change(&$0)
-            hasRefusals.store(!$0.isEmpty, ordering: .relaxed)
-        }
+    /// Notes the result of a readiness check, so that no client has to find an outage or a revoked credential.
+    func noteReadiness(_ failure: BackendError?) {
+        guard let failure else { return refusals.clear([]) }
+        guard failure.allowsFallback else { return refusals.note(failure, of: nil, publicKey: []) }
+        watch.suspectSlot()
+        watch.startCheck()
     }
 
     private func isRefused(_ publicKey: [UInt8], _ token: Token) -> Bool {
-        (token.login.wasRefused && !token.login.isLoggedIn)
-            || refused.withLock { $0.contains(publicKey) || $0.contains([]) }
+        (!token.login.isLoggedIn && token.login.wasRefused) || refusals.holds(publicKey)
     }
 
     // MARK: Keys that the KMS has not shown yet
 
-    /// Notes a failed login or search.
-    func noteOutage(_ error: BackendError, of token: Token, query: KeyQuery?) {
+    /// Notes a failed login or search. A server's master process starts no task, so this starts no check.
+    func noteOutage(_ error: BackendError, query: KeyQuery?) {
         guard error.allowsFallback else { return }
-        watch.begin(error.message) {
-            let failure = Self.failure(on: token) { deadline throws(BackendError) in
-                guard let query else { return try token.login.probe(deadline) }
-                _ = try token.store.keys.list(matching: query, page: nil, deadline: deadline)
-            }
-            return failure?.allowsFallback != true
+        watch.divert(.lookup(query ?? KeyQuery()), after: error, named: nil)
+    }
+
+    /// Fails unless the KMS would show the key of a placeholder now.
+    func testLookup(of key: KeyInUse, before deadline: Deadline) throws(BackendError) {
+        let query: KeyQuery = query(of: key)
+        if key.token.login.isLoggedIn, query != KeyQuery() {
+            _ = try key.token.store.keys.list(matching: query, page: nil, deadline: deadline)
+        } else {
+            try key.token.login.probe(deadline)
         }
+        watch.endOutage()
+    }
+
+    private func query(of placeholder: KeyInUse) -> KeyQuery {
+        placeholders.withLock { $0[placeholder.object.handle]?.query } ?? KeyQuery()
+    }
+
+    private func skipsLookup(_ query: KeyQuery) -> Bool {
+        watch.isDiverted(.lookup(KeyQuery())) || watch.isDiverted(.lookup(query))
     }
 
     /// Returns an object that can sign only during this outage; nil if there is none.
-    func placeholder(label: String, publicKey: [UInt8], on token: Token) -> Object? {
-        guard watch.isDown(), !isRefused(publicKey, token),
-            let kind = try? PublicKey(subjectPublicKeyInfo: publicKey, in: token.context).kind(),
-            let digest = try? Digest.hash(publicKey, .sha256, in: token.context)
+    func placeholder(for query: KeyQuery, publicKey: [UInt8], on token: Token) -> Object? {
+        guard skipsLookup(query), !isRefused(publicKey, token),
+            let digest = try? Digest.hash(publicKey, .sha256, in: token.context),
+            let key = KeyDescription(
+                signingKey: KeyID(Hex.text(digest), .placeholder), name: token.name(in: query), publicKey: publicKey,
+                in: token.context)
         else { return nil }
         if let known = token.store.key(withPublicKey: publicKey)?.key, !known.isEnabled || known.state != .active {
             return nil
         }
-        var key = KeyDescription(
-            id: KeyID(Hex.text(digest), .placeholder), name: label, type: kind.objectType, operations: [.sign])
-        (key.publicKey, key.bits, key.curve, key.isManageable) = (publicKey, kind.bits, kind.curve, false)
         let objects = ObjectFactory.objects(
             ObjectSource(slotID: token.slotID, description: key, context: token.context))
         guard let object = objects.first(where: { $0.objectClass == CKO_PRIVATE_KEY }) else { return nil }
-        placeholders.withLock { $0[object.handle] = object }
+        placeholders.withLock { $0[object.handle] = (object, query) }
         return object
     }
 
-    func placeholder(_ handle: CK_OBJECT_HANDLE) -> Object? { placeholders.withLock { $0[handle] } }
+    func placeholder(_ handle: CK_OBJECT_HANDLE) -> Object? { placeholders.withLock { $0[handle]?.object } }
 }
 
 extension KeyInUse {

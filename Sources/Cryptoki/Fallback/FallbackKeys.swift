@@ -5,28 +5,70 @@ internal import KMSClient
 internal import KMSModel
 internal import KMSSupport
 
-/// The keys of a fallback slot, found by their public key. The slot gets no request before it is needed.
+/// The keys of a fallback slot, found by their public key.
 final class FallbackKeys: Sendable {
     let token: Token
     private let known: Locked<[[UInt8]: Object]> = Locked([:])
     private let logins: SingleFlight<Bool, CKError> = SingleFlight()
 
-    init(_ token: Token) { self.token = token }
+    /// The keys that the slot has refused to sign with. Reading a key does not show that.
+    private let denied: Locked<[[UInt8]: Deadline]> = Locked([:])
 
-    /// Lets the workers that are forked next inherit the current credentials.
-    func reloadCredential() throws(CKError) {
+    /// When a readiness check may next list all keys of the slot.
+    private let nextListing: Locked<Deadline> = Locked(Deadline(milliseconds: 0))
+
+    init(_ token: Token) {
+        self.token = token
+        token.login.pauseAfterRefusals()
+    }
+
+    /// Lets the workers that are forked next inherit the current credentials. No problem of a fallback stops a server.
+    ///
+    /// - Parameter logsIn: whether the workers also inherit the addresses and a session.
+    func reload(logsIn: Bool) {
+        defer { token.fallback?.target.reload(logsIn: logsIn) }
+        if logsIn { token.login.forgetRefusals() }
+        CallClock.restart()
         do {
-            try token.login.rereadConfigured(token.deadline())
+            try token.login.rereadConfigured(token.timeouts.failoverDeadline())
         } catch {
-            Log.error("cannot use the new credential of the fallback \"\(token.label)\": \(error.message)")
-            throw CKError(CKR_PIN_INCORRECT)
+            return Log.error(
+                "cannot use the new credential of the fallback \"\(token.label)\", so the old one stays in use: "
+                    + error.message)
         }
-        try token.fallback?.target.reloadCredential()
+        guard logsIn else { return }
+        token.lookUpAddresses()
+        if (try? token.login.canRead(deadline: token.timeouts.failoverDeadline())) != true {
+            Log.warning(
+                "the fallback \"\(token.label)\" cannot sign: it is down, or rejects the login; run `kmsctl doctor`")
+        }
+    }
+
+    /// Looks up a key before an outage needs it, or reads it again. Returns whether the slot can use it.
+    func check(_ publicKey: [UInt8], label: String) -> Bool {
+        var found: Object? = known.withLock { $0[publicKey] }
+        do throws(BackendError) {
+            if let old = found { found = try token.store.reread(old, login: token.login) }
+        } catch {
+            guard error.concernsOneKey else { return true }
+            found = nil
+            token.invalidateObjects()
+        }
+        if found?.isUsablePrivateKey != true {
+            let mayList: Bool = nextListing.withLock { $0.isOver }
+            do {
+                found = try search(publicKey, label, mayList: mayList)
+            } catch {
+                return false
+            }
+            if mayList, found?.label != label { nextListing.withLock { $0 = Deadline(milliseconds: 600_000) } }
+        }
+        known.withLock { [found] in $0[publicKey] = found }
+        return found != nil && denied.withLock { $0[publicKey]?.isOver ?? true }
     }
 
     func sign(_ prepared: PreparedSignature, like original: KeyInUse) throws(CKError) -> [UInt8] {
         let (publicKey, label) = (original.publicKeyInfo, original.object.label)
-        CallClock.restart()
         do throws(CKError) {
             var found = known.withLock { $0[publicKey] }
             if found == nil { found = try find(publicKey, label) }
@@ -44,9 +86,13 @@ final class FallbackKeys: Sendable {
                 try SignatureCheck(which: .on).check(signature, of: prepared, by: original)
             }
             if object.keyID.kind == .stored { known.withLock { $0[publicKey] = object } }
+            denied.withLock { $0[publicKey] = nil }
             return signature
         } catch {
             guard error.rv != CKR_FUNCTION_CANCELED else { throw error }
+            if error.rv == CKR_KEY_FUNCTION_NOT_PERMITTED {
+                denied.withLock { $0[publicKey] = Deadline(milliseconds: 1_800_000) }
+            }
             if known.withLock({ $0.removeValue(forKey: publicKey) }) != nil { token.invalidateObjects() }
             throw CKError(CKR_DEVICE_ERROR).logged
         }
@@ -54,7 +100,9 @@ final class FallbackKeys: Sendable {
 
     /// The fallback can be down too, and have a fallback of its own.
     private func find(_ publicKey: [UInt8], _ label: String) throws(CKError) -> Object? {
-        func placeholder() -> Object? { token.fallback?.placeholder(label: label, publicKey: publicKey, on: token) }
+        func placeholder() -> Object? {
+            token.fallback?.placeholder(for: KeyQuery(label: label), publicKey: publicKey, on: token)
+        }
         if let object = placeholder() { return object }
         do {
             return try search(publicKey, label)
@@ -64,9 +112,9 @@ final class FallbackKeys: Sendable {
         }
     }
 
-    private func search(_ publicKey: [UInt8], _ label: String) throws(CKError) -> Object? {
+    private func search(_ publicKey: [UInt8], _ label: String, mayList: Bool = true) throws(CKError) -> Object? {
         let (outcome, _) = logins.run(true, deadline: token.deadline()) { () throws(CKError) in
-            guard try !token.login.canRead(deadline: token.lookupDeadline()) else { return }
+            guard try !token.login.canRead(deadline: token.timeouts.deadline()) else { return }
             Log.error("the fallback \"\(token.label)\" has no credential; set its api_key")
             throw CKError(CKR_DEVICE_ERROR)
         }
@@ -75,14 +123,21 @@ final class FallbackKeys: Sendable {
             throw CKError(CKR_DEVICE_ERROR)
         }
         func first(_ values: [CK_ATTRIBUTE_TYPE: [UInt8]]) throws(CKError) -> Object? {
-            try token.store.find(Template(values), login: token.login).first {
-                $0.objectClass == CKO_PRIVATE_KEY && $0.key?.isEnabled == true && $0.key?.state == .active
-            }
+            try token.store.find(Template(values), login: token.login).first(where: \.isUsablePrivateKey)
         }
         // The same name is likely, and saves a listing.
         if !label.isEmpty, let object = try? first([CKA_PUBLIC_KEY_INFO: publicKey, CKA_LABEL: Array(label.utf8)]) {
             return object
         }
+        guard mayList else {
+            return token.store.key(withPublicKey: publicKey).flatMap { $0.isUsablePrivateKey ? $0 : nil }
+        }
         return try first([CKA_PUBLIC_KEY_INFO: publicKey])
+    }
+}
+
+extension Object {
+    fileprivate var isUsablePrivateKey: Bool {
+        objectClass == CKO_PRIVATE_KEY && key?.isEnabled == true && key?.state == .active && attributes.flag(CKA_SIGN)
     }
 }

@@ -120,6 +120,7 @@ final class Library: Sendable {
         for warning in configuration.warnings { Log.warning(warning) }
         state.withLock { $0.settingsDigest = configuration.digest }
         var made: [Int: Slot] = [:]
+        var hangs: [[String]: Locked<UInt64?>] = [:]
         // A fallback is created before the slot that names it. The configuration has no cycle.
         func slot(at index: Int) throws(CKError) -> Slot {
             if let slot = made[index] { return slot }
@@ -127,10 +128,12 @@ final class Library: Sendable {
             let identity = SlotIdentity(of: settings, in: configuration)
             state.withLock { $0.identities[settings.label] = identity }
             let fallback = try configuration.slots.firstIndex { $0.label == settings.fallback }.map(slot)
+            let lastHang: Locked<UInt64?> = hangs[settings.endpoints] ?? Locked(nil)
+            hangs[settings.endpoints] = lastHang
             // Slot IDs begin at 1: some hosts take 0 for «none».
             let new = try Slot(
                 id: CK_SLOT_ID(index + 1), settings: settings, log: configuration.log, context: context,
-                fallback: fallback?.token)
+                fallback: fallback?.token, lastHang: lastHang)
             made[index] = new
             return new
         }

@@ -18,12 +18,7 @@ enum PreparedSignature {
     /// Returns the signature as the KMS sends it, within the limits of the slot.
     func sign(with key: KeyInUse) throws(CKError) -> [UInt8] {
         guard !task_is_cancelled() else { throw CKError(CKR_FUNCTION_CANCELED) }
-        guard let limit = key.token.signatureLimit, key.object.keyID.kind != .local else { return try request(key) }
-        return try limit.run(before: key.token.deadline()) { () throws(CKError) in try request(key) }
-    }
-
-    /// What the KMS cannot pad is padded here and signed with raw RSA.
-    private func request(_ key: KeyInUse) throws(CKError) -> [UInt8] {
+        // What the KMS cannot pad is padded here and signed with raw RSA.
         switch self {
         case .input(let input, let algorithm):
             return try send(input, .standard(algorithm), key)
@@ -33,7 +28,7 @@ enum PreparedSignature {
             let block = try CKError.failing { () throws(CryptoError) in
                 try RSAPaddedBlock.pss(digest, hash, mgf: mgf, saltLength: salt, for: publicKey, in: key.token.context)
             }
-            return try RSARaw.sign(block, key, because: RSAPSS.reason(salt: salt, hash))
+            return try signRaw(block, key, because: RSAPSS.reason(salt: salt, hash))
         case .pkcs1(let data):
             if key.signsPKCS1Blocks { return try send(data, .pkcs1Block, key) }
             let reason = "the data for CKM_RSA_PKCS is not the DigestInfo of a hash that the KMS supports"
@@ -44,15 +39,24 @@ enum PreparedSignature {
             let block = try CKError.failing { () throws(CryptoError) in
                 try RSAPaddedBlock.pkcs1(data, size: (key.facts.bits + 7) / 8)
             }
-            return try RSARaw.sign(block, key, because: reason)
+            return try signRaw(block, key, because: reason)
         case .raw(let block, let reason):
-            return try RSARaw.sign(block, key, because: reason)
+            return try signRaw(block, key, because: reason)
         }
     }
 
     private func send(_ input: [UInt8], _ scheme: SignatureRequest.Scheme, _ key: KeyInUse) throws(CKError) -> [UInt8] {
-        guard let fallback = key.token.fallback, key.object.isToken else { return try key.sign(input, scheme) }
-        return try fallback.sign(self, SignatureRequest(input, scheme, key: key.object.keyID), with: key)
+        guard key.object.isToken else { return try limited(key) { () throws(CKError) in try key.sign(input, scheme) } }
+        return try SignatureRun(self, SignatureRequest(input, scheme, key: key.object.keyID), with: key).signature()
+    }
+
+    private func signRaw(_ block: [UInt8], _ key: KeyInUse, because reason: String) throws(CKError) -> [UInt8] {
+        try limited(key) { () throws(CKError) in try RSARaw.sign(block, key, because: reason) }
+    }
+
+    private func limited(_ key: KeyInUse, _ sign: () throws(CKError) -> [UInt8]) throws(CKError) -> [UInt8] {
+        guard key.object.keyID.kind != .local else { return try sign() }
+        return try key.token.withinLimits(before: key.token.deadline(), sign)
     }
 
     /// Verifies in this process, or at the KMS if this machine's OpenSSL lacks the algorithm.

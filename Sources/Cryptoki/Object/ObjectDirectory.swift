@@ -63,6 +63,9 @@ struct ObjectDirectory: Sendable {
         return knows(scope)
     }
 
+    /// Whether the KMS has answered this search since the last invalidation.
+    func wasConfirmed(_ scope: SearchScope) -> Bool { listed != nil || askedAt[scope] != nil }
+
     /// Whether there once was an answer.
     func knows(_ scope: SearchScope) -> Bool {
         isComplete || (scope != .everything && objects.contains(where: scope.covers))

@@ -14,9 +14,8 @@ final class ObjectStore: Sendable {
     let keys: SlotKeys
     let overlay: ObjectOverlay?
     private let rules: CacheRules
-    private let deadlineMilliseconds: Int
+    private let timeouts: LookupTimeouts
     private let context: LibraryContext
-    private let fallback: Fallback?
     /// Nanoseconds of a monotonic clock.
     private let now: @Sendable () -> UInt64
     private let directory = Locked(ObjectDirectory())
@@ -27,6 +26,8 @@ final class ObjectStore: Sendable {
     private let reported: Locked<Set<KeyID>> = Locked([])
     /// The earliest time of each key's next `recheck`.
     private let rechecks: Locked<[KeyID: Deadline]> = Locked([:])
+    /// The keys that a server has loaded without a search. Each becomes an object when a signature needs it.
+    private let listedKeys: Locked<[SearchScope: KeyDescription]> = Locked([:])
     private let generation: UInt64 = Gate.generation
     private var hasVersionIDs: Bool { backend.capabilities.contains(.versionIDs) }
 
@@ -40,16 +41,15 @@ final class ObjectStore: Sendable {
 
     init(
         slotID: CK_SLOT_ID, backend: any Backend, settings: Configuration.Slot, context: LibraryContext,
-        fallback: Fallback?, now: @escaping @Sendable () -> UInt64
+        timeouts: LookupTimeouts, now: @escaping @Sendable () -> UInt64
     ) {
         self.now = now
-        self.fallback = fallback
+        self.timeouts = timeouts
         self.slotID = slotID
         self.backend = backend
         keys = SlotKeys(backend, of: settings)
         overlay = ObjectOverlay(backend, of: settings, context: context, keys: keys)
         rules = CacheRules(seconds: settings.cacheSeconds, keys: keys)
-        deadlineMilliseconds = settings.deadlineMilliseconds
         self.context = context
     }
 
@@ -68,6 +68,20 @@ final class ObjectStore: Sendable {
             }
         }
     }
+
+    /// The private keys that a signature can use without a request.
+    var knownPublicKeys: Set<[UInt8]> {
+        let objects: [Object] = directory.withLock { $0.objects }.filter { $0.objectClass == CKO_PRIVATE_KEY }
+        let known: [[UInt8]] = objects.compactMap { $0.attributes.value(CKA_PUBLIC_KEY_INFO).map { Array($0) } }
+        return Set(known + listedKeys.withLock { $0.values.compactMap(\.publicKey) })
+    }
+
+    /// An overlay changes the descriptions, so it needs its own request.
+    func keep(listed key: KeyDescription, for query: KeyQuery) {
+        if overlay == nil { listedKeys.withLock { $0[SearchScope(Template(privateKey: query))] = key } }
+    }
+
+    func forgetListedKeys() { listedKeys.withLock { $0 = [:] } }
 
     func hasCertificate(_ der: [UInt8]) -> Bool {
         directory.withLock { directory in
@@ -98,6 +112,8 @@ final class ObjectStore: Sendable {
             let known = matching(template)
             if !known.isEmpty { return known }
         }
+        let known = withoutRequest(template)
+        guard known.isEmpty else { return known }
         let found = try search(template, login: login)
         guard found.isEmpty else { return found }
         if unlistedQuery(for: template) != nil {
@@ -115,6 +131,30 @@ final class ObjectStore: Sendable {
         return former.compactMap { current($0, login: login) }.filter(template.without(CKA_LABEL).matches)
     }
 
+    /// The key of a key reference, however old the knowledge is. The KMS still decides about each signature, and a key
+    /// that it lacks ends this trust.
+    private func withoutRequest(_ template: Template) -> [Object] {
+        let scope: SearchScope = SearchScope(template)
+        guard template.hasPublicKey, scope != .everything, Gate.isTask || Gate.generation != generation else {
+            return []
+        }
+        guard let key = listedKeys.withLock({ $0.removeValue(forKey: scope) }) else {
+            return Gate.isTask && directory.withLock { $0.wasConfirmed(scope) } ? matching(template) : []
+        }
+        insert(ObjectFactory.objects(ObjectSource(slotID: slotID, description: key, context: context)), of: key.id)
+        return matching(template)
+    }
+
+    /// Returns the object as the KMS has it now.
+    func reread(_ old: Object, login: Login) throws(BackendError) -> Object {
+        let faces = try describe(old.keyID, login: login)
+        guard let new = faces.first(where: { $0.handle == old.handle }), new.fingerprint != old.fingerprint else {
+            return old
+        }
+        insert(faces, of: old.keyID)
+        return new
+    }
+
     /// Reads a disabled or inactive key again, at most every 5 seconds. A server keeps its handles and never repeats
     /// its search, so it would not notice otherwise that the key is usable again.
     func recheck(_ old: Object, login: Login) -> Object {
@@ -124,11 +164,7 @@ final class ObjectStore: Sendable {
             rechecks[old.keyID] = Deadline(milliseconds: 5_000, since: time)
             return true
         }
-        guard isDue, let faces = try? describe(old.keyID, login: login),
-            let new = faces.first(where: { $0.handle == old.handle }), new.fingerprint != old.fingerprint
-        else { return old }
-        insert(faces, of: old.keyID)
-        return new
+        return isDue ? (try? reread(old, login: login)) ?? old : old
     }
 
     private func describe(_ key: KeyID, login: Login) throws(BackendError) -> [Object] {
@@ -171,12 +207,7 @@ final class ObjectStore: Sendable {
             }
         } catch {
             login.noteFailure(error, query: scope.query)
-            let isTemporary =
-                switch error.kind {
-                case .unavailable, .timedOut, .throttled: true
-                default: false
-                }
-            guard isTemporary, directory.withLock({ $0.knows(scope) }) else {
+            guard error.lacksVerdict, directory.withLock({ $0.knows(scope) }) else {
                 Log.error("C_FindObjects: \(error.message)")
                 throw CKError(error, .search)
             }
@@ -190,10 +221,7 @@ final class ObjectStore: Sendable {
 
     /// By when the KMS must have answered. Each answer restarts the clock, so that a long list may take its time while
     /// its pages arrive.
-    private var deadline: Deadline {
-        (Gate.isTask ? fallback?.deadline(since: CallClock.began) : nil)
-            ?? Deadline(milliseconds: deadlineMilliseconds, since: CallClock.began)
-    }
+    private var deadline: Deadline { timeouts.deadline() }
 
     private func refresh(_ scope: SearchScope) throws(BackendError) {
         try ask(scope)

@@ -1,4 +1,5 @@
 package import CPKCS11
+internal import KMSBackend
 internal import KMSSupport
 
 /// A template: the caller's attributes, copied.
@@ -88,6 +89,15 @@ package struct Template: Sendable {
 
     init(_ values: [CK_ATTRIBUTE_TYPE: [UInt8]]) {
         attributes = values.map { Attribute(type: $0.key, value: $0.value) }
+    }
+
+    /// The search of a key reference.
+    init(privateKey query: KeyQuery, publicKey: [UInt8]? = nil) {
+        var values: [CK_ATTRIBUTE_TYPE: [UInt8]] = [CKA_CLASS: withUnsafeBytes(of: CKO_PRIVATE_KEY, Array.init)]
+        values[CKA_LABEL] = query.label.map { Array($0.utf8) }
+        values[CKA_ID] = query.storedID
+        values[CKA_PUBLIC_KEY_INFO] = publicKey
+        self.init(values)
     }
 
     private init(attributes: [Attribute]) { self.attributes = attributes }

@@ -33,6 +33,7 @@ package final class KeyLoader: Sendable {
         let forks = Gate.forks
         let generation = Gate.generation
         var names: [String: [UInt8]] = [:]
+        var descriptions: [String: KeyDescription] = [:]
         var canList = true
         var nextPage: PageToken?
         var searched: Set<KeyQuery> = []
@@ -56,6 +57,11 @@ package final class KeyLoader: Sendable {
         var batch: Batch?
         /// The listing of an earlier batch, for a reload during an outage.
         var earlierNames: [String: [UInt8]] = [:]
+        /// The keys that the program has loaded, by their public keys.
+        var loadedKeys: [[UInt8]: KeyQuery] = [:]
+        var hasLoadedKeys: Bool = false
+        /// The fork generation in which a server has announced its configuration.
+        var announcer: UInt64?
     }
 
     /// A batch searches this many keys before it lists any.
@@ -65,12 +71,18 @@ package final class KeyLoader: Sendable {
 
     private let state = Locked(State())
 
+    var loadedKeys: [[UInt8]: KeyQuery] { state.withLock { $0.loadedKeys } }
+    var hasLoadedKeys: Bool { state.withLock { $0.hasLoadedKeys } }
+
     /// Begins a batch for a program that announces it, with the current credential and without cached results.
     func refresh(_ token: Token) throws(CKError) {
-        try token.fallback?.target.reloadCredential()
+        token.fallback?.target.reload(logsIn: true)
+        token.lookUpAddresses()
         token.login.forgetOutage()
+        token.login.forgetRefusals()
+        CallClock.restart()
         do throws(BackendError) {
-            try token.login.credential.reload(token.deadline())
+            try token.login.credential.reload(token.timeouts.failoverDeadline())
         } catch let error where error.isOutage {
             token.login.noteFailure(error)
             Log.warning("cannot verify the credential of the token \"\(token.label)\" now: \(error.message)")
@@ -80,8 +92,11 @@ package final class KeyLoader: Sendable {
             throw isRefusal ? CKError(CKR_PIN_INCORRECT) : CKError(error)
         }
         token.invalidateObjects()
+        token.store.forgetListedKeys()
         let now = Deadline.now
         state.withLock { state in
+            state.loadedKeys = [:]
+            state.announcer = Gate.generation
             if let names = state.batch?.names, !names.isEmpty { state.earlierNames = names }
             state.batch = Batch(began: now, lastLoad: now, hasLatest: true)
         }
@@ -89,15 +104,30 @@ package final class KeyLoader: Sendable {
 
     /// Returns the key's public key if its search can be postponed.
     func postpone(_ load: Load, on token: Token) -> [UInt8]? {
+        let publicKey: [UInt8]? = decide(load, on: token)
+        let isAnnounced: Bool = state.withLock { state in
+            state.hasLoadedKeys = true
+            if let known = load.publicKey ?? publicKey { state.loadedKeys[known] = load.query }
+            return state.announcer == Gate.generation
+        }
+        // An init script gives a server only some seconds, and the key can be loaded without its search.
+        token.timeouts.setLoading(isAnnounced && publicKey == nil && load.publicKey != nil)
+        return publicKey
+    }
+
+    private func decide(_ load: Load, on token: Token) -> [UInt8]? {
         var load = load
         // A key that the cache lacks may be newer than the cache's "not found".
         if let publicKey = load.publicKey, token.store.key(withPublicKey: publicKey) == nil { load.wantsLatest = true }
         // A reload must try the KMS again, however recent the outage at the last start was.
-        if state.withLock({ $0.batch?.hasForked == true }) { token.login.forgetOutage() }
+        if state.withLock({ $0.batch?.hasForked == true }) {
+            token.login.forgetOutage()
+            token.store.forgetListedKeys()
+        }
         let (isNewBatch, needsLatest) = state.withLock { [load] in KeyLoader.note(load, in: &$0) }
         // A program that reads its configuration again must get a replaced API key, although it is still logged in.
-        let hasNewCredential = isNewBatch && token.login.credential.follow(token.deadline())
-        if isNewBatch { try? token.fallback?.target.reloadCredential() }
+        let hasNewCredential = isNewBatch && token.login.credential.follow(token.timeouts.deadline())
+        if isNewBatch { token.fallback?.target.reload(logsIn: false) }
         if hasNewCredential || needsLatest { token.invalidateObjects() }
 
         let listing = token.store.keys.keyNames
@@ -106,7 +136,11 @@ package final class KeyLoader: Sendable {
             load.publicKey != nil || (listing.hasPublicKeys && load.query.storedID == nil)
         {
             if listed(name, for: load) == nil { listNextPage(of: listing, on: token) }
-            if let publicKey = listed(name, for: load) { return publicKey }
+            if let publicKey = listed(name, for: load) {
+                let key = state.withLock { $0.batch?.descriptions[name] } ?? described(load, by: listing, on: token)
+                if let key { token.store.keep(listed: key, for: load.query) }
+                return publicKey
+            }
         }
         if isOutage(token), let publicKey = load.publicKey ?? lastKnownKey(name, for: load) {
             warnOnce(token)
@@ -178,6 +212,16 @@ package final class KeyLoader: Sendable {
         return listed.isEmpty || listed == publicKey ? publicKey : nil
     }
 
+    /// The key of a reference that has all that a signature needs. Whether it is the latest version is unknown.
+    private func described(_ load: Load, by listing: any KeyNameListing, on token: Token) -> KeyDescription? {
+        guard let id = listing.signingKey(for: load.query), let publicKey = load.publicKey,
+            var key = KeyDescription(signingKey: id, name: id.text, publicKey: publicKey, in: token.context)
+        else { return nil }
+        key.attributes["id"] = load.query.storedID
+        if key.type == .rsa { key.operations = [.sign, .decrypt] }
+        return key
+    }
+
     private func listNextPage(of listing: any KeyNameListing, on token: Token) {
         // `canList` stays false during the request, which keeps other threads from repeating it, and after a failure.
         let batch = update { batch -> Batch? in
@@ -195,6 +239,7 @@ package final class KeyLoader: Sendable {
             update { batch in
                 guard batch.began == began else { return }
                 batch.names.merge(page.keys) { _, new in new }
+                batch.descriptions.merge(page.descriptions) { _, new in new }
                 batch.canList = page.next != nil
                 batch.nextPage = page.next
                 batch.listingTime &+= Deadline.now &- start
@@ -209,7 +254,10 @@ package final class KeyLoader: Sendable {
 
     /// Whether the KMS has failed during this batch, or just before it.
     private func isOutage(_ token: Token) -> Bool {
-        guard let outage = token.login.lastOutage, let began = state.withLock({ $0.batch?.began }) else { return false }
+        let failures: [UInt64?] = [token.login.lastOutage, token.lastHang.withLock { $0 }]
+        guard let outage = failures.compactMap(\.self).max(), let began = state.withLock({ $0.batch?.began }) else {
+            return false
+        }
         return outage &+ KeyLoader.maxPause > began
     }
 

@@ -29,6 +29,8 @@ package final class Login: Sendable {
     private let state = Locked(State())
     /// Asked by each call with a key. Changed together with `state` only.
     private let loggedIn = Atomic(false)
+    private let generation: UInt64 = Gate.generation
+    private let alwaysPauses: Atomic<Bool> = Atomic(false)
 
     private struct State {
         var accepted: Accepted?
@@ -36,6 +38,8 @@ package final class Login: Sendable {
         var isConfiguredAccepted: Bool { accepted.map { $0.pinHash == nil } ?? false }
         /// Credentials that the KMS refused since it last accepted one.
         var refusals = 0
+        /// The last of them.
+        var refused: (credential: Secret, backoff: LoginBackoff)?
         /// How many logouts have ended. One that ends during a login may have taken that login's credential.
         var logouts: UInt64 = 0
         /// When a login or search last failed because of an outage, on the clock of `Deadline.now`.
@@ -78,9 +82,22 @@ package final class Login: Sendable {
 
     /// Records a failed login or search, for `lastOutage`.
     func noteFailure(_ error: BackendError, query: KeyQuery? = nil) {
-        guard error.isOutage else { return }
-        state.withLock { $0.lastOutage = Deadline.now }
-        onOutage.withLock { $0 }?(error, query)
+        if error.isOutage { state.withLock { $0.lastOutage = Deadline.now } }
+        if error.lacksVerdict { onOutage.withLock { $0 }?(error, query) }
+    }
+
+    /// For a fallback, whose logins no program asks for.
+    func pauseAfterRefusals() { alwaysPauses.store(true, ordering: .relaxed) }
+
+    /// Lets the next login reach the KMS. An operator who reloads a server may have repaired the credential.
+    func forgetRefusals() {
+        state.withLock { $0.refused = nil }
+        backend.forgetRefusedLogins()
+    }
+
+    /// Whether clients can cause this login, as in a server's worker. A refused credential then waits before its next try.
+    private var isDrivenByTraffic: Bool {
+        Gate.isTask || Gate.generation != generation || alwaysPauses.load(ordering: .relaxed)
     }
 
     /// Tests whether a login would get a response. It leaves the credential of a PIN in place.
@@ -261,10 +278,15 @@ package final class Login: Sendable {
     }
 
     private func authenticate(_ new: Secret, from reference: Secret?, isPIN: Bool, deadline: Deadline) throws(CKError) {
+        let earlier: LoginBackoff? = state.withLock {
+            $0.refused?.credential.equals(new) == true ? $0.refused?.backoff : nil
+        }
+        if isDrivenByTraffic, let earlier, Deadline.now < earlier.until { throw CKError(CKR_PIN_INCORRECT) }
         do throws(BackendError) {
             try credential.authenticate(new, from: reference, deadline: deadline)
             state.withLock { state in
                 state.refusals = 0
+                state.refused = nil
                 state.lastOutage = nil
             }
         } catch {
@@ -275,7 +297,12 @@ package final class Login: Sendable {
                     isPIN && configured != nil
                     ? ". The PIN \"\(CredentialSource.configuredPIN)\" selects the slot's own credential." : ""
                 Log.error("C_Login: \(error.message)\(hint)")
-                state.withLock { $0.refusals += 1 }
+                var backoff: LoginBackoff = earlier ?? LoginBackoff()
+                backoff.recordRefusal()
+                state.withLock { [backoff] in
+                    $0.refusals += 1
+                    $0.refused = (new, backoff)
+                }
                 throw CKError(CKR_PIN_INCORRECT)
             // Whether it is for wrong PINs that the KMS wants us to wait, only those who gave some can tell.
             case .throttled where state.withLock({ $0.refusals > 0 }):

@@ -52,7 +52,7 @@ final class SignatureLimit: Sendable {
     }
 
     /// Waits until the limits allow a signature, and runs `sign`. Half of the time is kept for the request.
-    func run(before deadline: Deadline, _ sign: () throws(CKError) -> [UInt8]) throws(CKError) -> [UInt8] {
+    func run<Result>(before deadline: Deadline, _ sign: () throws(CKError) -> Result) throws(CKError) -> Result {
         let patience = min(deadline.remaining / 2, interval > 0 ? Self.maxWaitMilliseconds : .max)
         guard Gate.isTask else {
             try waitAsThread(milliseconds: patience)

@@ -19,7 +19,9 @@ struct Slot: Sendable {
 
     /// - Throws: CKR_GENERAL_ERROR for a configuration that cannot work, after a line in the log.
     init(
-        id: CK_SLOT_ID, settings: Configuration.Slot, log: LogSettings, context: LibraryContext, fallback target: Token?
+        id: CK_SLOT_ID, settings: Configuration.Slot, log: LogSettings, context: LibraryContext,
+        fallback target: Token?,
+        lastHang: Locked<UInt64?>
     ) throws(CKError) {
         self.id = id
         label = settings.label
@@ -36,10 +38,11 @@ struct Slot: Sendable {
             Log.error("slot \(id): \(error.message)")
             throw CKError(CKR_GENERAL_ERROR)
         }
-        let fallback = target.map { [counters] in Fallback(of: settings, to: $0, counters: counters) }
+        let fallback = target.map { [counters] in Fallback(of: settings, connection.backend, to: $0, counters: counters)
+        }
         token = Token(
             slotID: id, settings: settings, endpoint: endpoint, backend: connection.backend, context: context,
-            fallback: fallback)
+            fallback: fallback, transport: connection.transport, lastHang: lastHang)
     }
 
     var info: CK_SLOT_INFO {

@@ -29,7 +29,14 @@ extension Token {
         }
     }
 
-    private func report(_ error: BackendError, _ what: String, _ purpose: Purpose, _ mechanism: CK_MECHANISM_TYPE?)
+    /// Runs a request for a signature when the slot's limits allow it.
+    func withinLimits<Result>(before deadline: Deadline, _ sign: () throws(CKError) -> Result) throws(CKError) -> Result
+    {
+        guard let signatureLimit else { return try sign() }
+        return try signatureLimit.run(before: deadline, sign)
+    }
+
+    func report(_ error: BackendError, _ what: String, _ purpose: Purpose, _ mechanism: CK_MECHANISM_TYPE?)
         -> CKError
     {
         // The key may be gone or changed: let the next search ask.

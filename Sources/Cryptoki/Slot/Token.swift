@@ -2,6 +2,7 @@ package import CPKCS11
 package import KMSBackend
 package import KMSClient
 package import KMSSupport
+package import KMSTransport
 package import OpenSSLCrypto
 internal import Synchronization
 
@@ -20,7 +21,10 @@ package final class Token: Sendable {
     let sessionObjects = SessionObjects()
     private let givenCertificates: GivenCertificates
     let localKeys: LocalKeys
-    private let deadlineMilliseconds: Int
+    let deadlineMilliseconds: Int
+    let timeouts: LookupTimeouts
+    let schedule: SignaturePlan.Schedule
+    let hedgeBudget: HedgeBudget = HedgeBudget()
     let signatureCheck: SignatureCheck
     let signatureLimit: SignatureLimit?
     let batcher: SignatureBatcher?
@@ -32,13 +36,21 @@ package final class Token: Sendable {
     let pairs: Locked<PairHistory> = Locked(PairHistory())
     private let listsAllKeyTypes: Bool
     let keyLoader = KeyLoader()
+    let keeper: ReadinessKeeper
+    /// The fork generation that has started the readiness checks.
+    let readyGeneration: Atomic<UInt64> = Atomic(.max)
+    let transport: (any HTTPTransport)?
+    let counters: Counters
+    /// When a login or search last timed out, in any slot with these endpoints.
+    let lastHang: Locked<UInt64?>
     private let taskLogins = SingleFlight<Int, CKError>()
     /// Said once.
     private let hasAdvised = Atomic(false)
 
     package init(
         slotID: CK_SLOT_ID, settings: Configuration.Slot, endpoint: String, backend: any Backend,
-        context: LibraryContext, fallback: Fallback? = nil, now: @escaping @Sendable () -> UInt64 = { Deadline.now }
+        context: LibraryContext, fallback: Fallback? = nil, transport: (any HTTPTransport)? = nil,
+        lastHang: Locked<UInt64?> = Locked(nil), now: @escaping @Sendable () -> UInt64 = { Deadline.now }
     ) {
         self.slotID = slotID
         label = settings.label
@@ -50,6 +62,12 @@ package final class Token: Sendable {
         localKeys = LocalKeys(in: context)
         mechanisms = MechanismTable(backend.capabilities)
         deadlineMilliseconds = settings.deadlineMilliseconds
+        timeouts = LookupTimeouts(settings, hasFallback: fallback != nil)
+        schedule = SignaturePlan.Schedule(settings)
+        keeper = ReadinessKeeper(settings)
+        self.transport = transport
+        counters = transport?.counters ?? Counters()
+        self.lastHang = lastHang
         signatureCheck = SignatureCheck(which: settings.verifiedSignatures)
         signatureLimit = SignatureLimit(settings)
         batcher = SignatureBatcher(backend, settings)
@@ -58,10 +76,15 @@ package final class Token: Sendable {
             backend: backend, configured: settings.credential, reference: settings.apiKeyReference,
             missing: settings.missingCredential.map { "\($0.cause). \($0.remedy)" }, context: context)
         store = ObjectStore(
-            slotID: slotID, backend: backend, settings: settings, context: context, fallback: fallback, now: now)
+            slotID: slotID, backend: backend, settings: settings, context: context, timeouts: timeouts, now: now)
         givenCertificates = GivenCertificates(settings.certificates, slotID: slotID, context: context)
         serialNumber = Token.serialNumber(endpoint, label: settings.label, context)
-        if let fallback { login.onOutage.withLock { $0 = { fallback.noteOutage($0, of: self, query: $1) } } }
+        login.onOutage.withLock {
+            $0 = { error, query in
+                if error.kind == .timedOut { lastHang.withLock { $0 = Deadline.now } }
+                fallback?.noteOutage(error, query: query)
+            }
+        }
     }
 
     /// Sixteen characters that stay the same for the same KMS. Several tokens of one KMS differ by their labels.
@@ -72,9 +95,6 @@ package final class Token: Sendable {
 
     /// By when the C_ call that has just begun must have answered.
     func deadline() -> Deadline { Deadline(milliseconds: deadlineMilliseconds, since: CallClock.began) }
-
-    /// For a login or a search. A task is a signature, which the fallback can make without them.
-    func lookupDeadline() -> Deadline { (Gate.isTask ? fallback?.deadline(since: CallClock.began) : nil) ?? deadline() }
 
     /// For key generation: the primes of a long RSA key take a busy KMS many seconds, and a second try would make a
     /// second key.
@@ -98,7 +118,7 @@ package final class Token: Sendable {
     }
 
     private func performLogin(_ userType: CK_USER_TYPE, pin: Input) throws(CKError) {
-        let isFresh = try login.login(userType, pin: pin, deadline: lookupDeadline())
+        let isFresh = try login.login(userType, pin: pin, deadline: timeouts.deadline())
         // Another credential sees other objects.
         if isFresh { store.invalidate() }
     }
@@ -106,6 +126,7 @@ package final class Token: Sendable {
     package func logout() throws(CKError) {
         try login.logout(deadline: deadline())
         endPrivateSessionObjects()
+        store.forgetListedKeys()
         store.invalidate()
     }
 
@@ -113,6 +134,9 @@ package final class Token: Sendable {
 
     /// Returns the public key of a private key whose search the program can postpone until it uses the key.
     package func postpone(_ load: KeyLoader.Load) -> [UInt8]? { keyLoader.postpone(load, on: self) }
+
+    /// The name of the key that a search is for; empty if that is unknown.
+    func name(in query: KeyQuery) -> String { query.label ?? backend.keyNames?.listedName(for: query) ?? "" }
 
     /// Rereads the credential and invalidates the cached objects, before the program loads its keys.
     func refresh() throws(CKError) { try keyLoader.refresh(self) }

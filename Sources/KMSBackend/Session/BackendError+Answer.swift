@@ -11,7 +11,17 @@ extension BackendError {
             case .noMemory: .noMemory
             }
         self.init(kind, error.message + BackendError.note(error.trace))
-        if error.kind == .tls || error.kind == .refused { cause = .localFailure }
+        let mayBeOwnSettings: Bool = error.kind == .tls && error.tlsFailure?.isFaultOfServer != true
+        if mayBeOwnSettings || error.kind == .refused { cause = .localFailure }
+    }
+
+    /// The body is not quoted, because another server's page may repeat the credential.
+    init(unrecognized response: HTTPResponse) {
+        let type: String = response.contentType.isEmpty ? "" : " (\(response.text(message: response.contentType)))"
+        self.init(
+            .protocolViolation,
+            "the response \(response.status)\(type) is not from the KMS; check the endpoint and any proxy before it"
+                + BackendError.note(response.trace))
     }
 
     /// Where, how often and how long was asked, for the log.
@@ -38,6 +48,7 @@ extension BackendError {
         var answer = text.isEmpty ? "\(response.status)" : "\(response.status) \(text)"
         if let seconds = response.retryAfterSeconds { answer += " (retry after \(seconds) s)" }
         self.init(dialect.kind(of: response, said), "\(doing): \(answer)" + BackendError.note(response.trace))
+        retryAfterSeconds = response.retryAfterSeconds
         remedy = dialect.remedy(for: response)
         cause = dialect.cause(of: response, said)
     }

@@ -39,7 +39,7 @@ enum NodeOutcome {
     /// Whether the node has neither served nor refused the request.
     fileprivate var isInconclusive: Bool {
         guard case .failure(let error) = self, error.refusal == nil else { return false }
-        return error.isOutage || error.cause == .localFailure || error.kind == .protocolViolation
+        return error.lacksVerdict
     }
 
     fileprivate func get() throws(BackendError) -> HTTPResponse {

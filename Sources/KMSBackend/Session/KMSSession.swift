@@ -11,6 +11,7 @@ package final class KMSSession: Sendable {
     private struct Renewal {
         var number: UInt64
         var generation: UInt64
+        let began: UInt64 = Deadline.now
     }
 
     private struct State {
@@ -149,15 +150,29 @@ package final class KMSSession: Sendable {
         var request = request
         if let node { request.node = node }
         if request.headers == nil { request.headers = dialect.headers }
+        request.verifiesRefusal = request.expectsJSON
+        let response: HTTPResponse
         do throws(TransportError) {
-            let response = try transport.perform(request, deadline: deadline)
-            note(isAway: false)
-            return response
+            response = try transport.perform(request, deadline: deadline)
         } catch {
             // A request that failed here says nothing of the KMS.
             if error.kind != .refused, error.kind != .noMemory { note(isAway: true) }
             throw BackendError(error)
         }
+        note(isAway: false)
+        // These two mean the same from any server.
+        let isOutage: Bool = response.status == 408 || response.status == 429
+        guard !response.isUnrecognized || isOutage else { throw BackendError(unrecognized: response) }
+        return response
+    }
+
+    /// Renews the token well before a request would have to. Otherwise it sends `check`.
+    ///
+    /// - Returns: the milliseconds until the next renewal is due; nil if the token needs none.
+    package func keepAlive(deadline: Deadline, check: () throws(BackendError) -> Void) throws(BackendError) -> Int? {
+        let isDue: Bool = state.withLock { $0.token?.millisecondsUntilHalfLife == 0 || $0.token == nil }
+        if isDue { _ = try currentToken(deadline: deadline, isEarly: true) } else { try check() }
+        return state.withLock { $0.token?.millisecondsUntilHalfLife }
     }
 
     package func noteLogin(isRefused: Bool) {
@@ -224,10 +239,10 @@ package final class KMSSession: Sendable {
 
     // MARK: Renewal
 
-    private func currentToken(deadline: Deadline) throws(BackendError) -> SessionToken {
+    private func currentToken(deadline: Deadline, isEarly: Bool = false) throws(BackendError) -> SessionToken {
         var awaited: UInt64?
         while true {
-            switch state.withLock({ KMSSession.nextStep(&$0, awaited: awaited) }) {
+            switch state.withLock({ KMSSession.nextStep(&$0, awaited: awaited, deadline, isEarly: isEarly) }) {
             case .use(let token): return token
             case .fail(let error): throw error
             case .renew(let credential, let number, let old):
@@ -243,22 +258,26 @@ package final class KMSSession: Sendable {
         }
     }
 
-    private static func nextStep(_ state: inout State, awaited: UInt64?) -> Step {
+    private static func nextStep(_ state: inout State, awaited: UInt64?, _ deadline: Deadline, isEarly: Bool) -> Step {
         let now = Deadline.now
         let renewal = state.renewal.flatMap { $0.generation == Gate.generation ? $0 : nil }
         if let token = state.token {
             // While one thread renews a token that is still good, the others go on with it.
-            let isDue = renewal == nil && now >= state.renewalDue && token.isExpiring(at: now)
+            let isDue = renewal == nil && now >= state.renewalDue && (isEarly || token.isExpiring(at: now))
             guard isDue || token.isExpired(at: now) else { return .use(token) }
         }
-        if let renewal { return .wait(number: renewal.number) }
+        // A hedge does not wait for the login that has held up the first attempt.
+        if let renewal, awaited != nil || !deadline.suspects(requestSince: renewal.began, now: now) {
+            return .wait(number: renewal.number)
+        }
         if let awaited, let failure = state.lastFailure, failure.number == awaited { return .fail(failure.error) }
         guard let credential = state.credential else {
             return .fail(BackendError(.unauthenticated, "not logged in to the KMS"))
         }
         guard now >= state.backoff.until else {
-            let seconds = (state.backoff.until - now) / 1_000_000_000 + 1
             var error = state.lastFailure?.error ?? BackendError(.unauthenticated, "login")
+            let pause = Int(clamping: (state.backoff.until - now) / 1_000_000_000 + 1)
+            let seconds = max(pause, error.retryAfterSeconds ?? 0)
             error.kind = .unauthenticated
             error.message =
                 "the KMS rejected a credential that it had accepted before; no retry for \(seconds) s: "

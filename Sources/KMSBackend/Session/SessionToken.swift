@@ -50,6 +50,12 @@ package final class SessionToken: Sendable {
         max(0, seconds &- Int(clamping: (Deadline.now &- began.load(ordering: .relaxed)) / 1_000_000_000))
     }
 
+    /// The time until half of its life has passed; nil if it has no known end.
+    var millisecondsUntilHalfLife: Int? {
+        guard seconds > 0 else { return nil }
+        return Deadline(milliseconds: min(seconds, 1 << 32) * 500, since: began.load(ordering: .relaxed)).remaining
+    }
+
     func noteUse() { if !hasLease { began.store(Deadline.now, ordering: .relaxed) } }
 
     /// - Parameter seconds: its life from now on; nil: as long as before.

@@ -154,6 +154,10 @@ enum AWS: BackendKind {
             hiding: "Leave it out of the role's policy.", offersRotation: false)
     }
 
+    static func origin(of response: HTTPResponse) -> HTTPResponse.Origin {
+        AWSFailure(response) == nil ? .otherServer : .kms
+    }
+
     static var healthRequest: HTTPRequest {
         var request = HTTPRequest(.get, "/")
         request.expectsJSON = false

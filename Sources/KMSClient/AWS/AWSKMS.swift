@@ -73,6 +73,12 @@ package final class AWSKMS: Backend {
         }
     }
 
+    package func keepReady(deadline: Deadline) throws(BackendError) -> Int? {
+        try health(deadline: deadline)
+        _ = try credentials.current(deadline: deadline, leadSeconds: 60)
+        return nil
+    }
+
     // MARK: Requests
 
     /// One operation of the API. Credentials of a role that AWS no longer takes are replaced, once.
@@ -101,6 +107,7 @@ package final class AWSKMS: Backend {
         fill(&body)
         var request = HTTPRequest(.post, "/", body: (consume body).finish(), isRepeatable: call.isRepeatable)
         defer { request.wipeBody() }
+        request.verifiesRefusal = true
         request.headers = credential.key.headers(for: call.operation, region: region)
         let retried = call.retriedErrors + (call.key.map(recent.staleErrors) ?? [])
         var response = try send(request, deadline: deadline) { failure in
@@ -111,6 +118,7 @@ package final class AWSKMS: Backend {
             var error = BackendError(
                 response, aws: call.doing, region: region, origin: credential.origin,
                 secrets: call.secrets + credential.key.secrets)
+            error.retryAfterSeconds = response.retryAfterSeconds
             error.remedy = AWSFailure(response)?.exactRemedy(operation: call.operation)
             throw error
         }

@@ -86,6 +86,12 @@ enum Azure: BackendKind {
             hiding: "Leave it out of the keys setting.")
     }
 
+    /// Managed HSM sends 401 without a body.
+    static func origin(of response: HTTPResponse) -> HTTPResponse.Origin {
+        let isChallenge: Bool = response.status == 401 && response.body.isEmpty
+        return isChallenge || AzureFailure.detail(in: response.body) != nil ? .kms : .otherServer
+    }
+
     static var healthRequest: HTTPRequest {
         var request = HTTPRequest(.get, "/healthstatus")
         request.expectsJSON = false

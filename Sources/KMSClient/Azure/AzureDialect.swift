@@ -13,15 +13,13 @@ struct AzureDialect: OAuthDialect {
 
     /// Managed HSM can have only the outer code.
     private func code(_ response: HTTPResponse) -> String? {
-        failure(response.body).flatMap { $0.innererror?.code ?? $0.code }
-    }
-
-    private func failure(_ body: [UInt8]) -> AzureFailure.Detail? {
-        (try? JSONDecoder().decode(AzureFailure.self, from: Data(body)))?.error
+        AzureFailure.detail(in: response.body).flatMap { $0.innererror?.code ?? $0.code }
     }
 
     func message(in body: [UInt8]) -> String? {
-        failure(body).map { [$0.innererror?.code ?? $0.code, $0.message].compactMap(\.self).joined(separator: ": ") }
+        AzureFailure.detail(in: body).map {
+            [$0.innererror?.code ?? $0.code, $0.message].compactMap(\.self).joined(separator: ": ")
+        }
     }
 
     func kind(of response: HTTPResponse, _ message: String) -> BackendError.Kind { .init(status: response.status) }
@@ -72,4 +70,8 @@ struct AzureFailure: Decodable {
     }
 
     var error: Detail
+
+    static func detail(in body: [UInt8]) -> Detail? {
+        (try? JSONDecoder().decode(AzureFailure.self, from: Data(body)))?.error
+    }
 }

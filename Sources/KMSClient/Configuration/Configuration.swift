@@ -50,6 +50,8 @@ package struct Configuration: Sendable {
         /// 0: no limit.
         package var maxSignaturesPerSecond: Int = 0
         package var batchesSignatures: Bool = true
+        /// The time between two readiness checks of a worker; 0 turns them off.
+        package var keepReadySeconds: Int = 35
         /// Keeps the attributes and certificates that programs write.
         package var objectDirectory: String?
         package var listsAllKeyTypes: Bool = false

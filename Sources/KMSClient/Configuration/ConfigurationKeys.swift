@@ -58,6 +58,9 @@ package enum ConfigurationKeys {
                 .number(10...600_000) { slot, limit, _ in slot.failoverMilliseconds = limit }, standard: "2000",
                 unit: "milliseconds"),
             ConfigurationKey(
+                "keep_ready_interval", .number(0...3_600) { slot, seconds, _ in slot.keepReadySeconds = seconds },
+                standard: "35", unit: "seconds"),
+            ConfigurationKey(
                 "proxy", .text(SlotRules.proxy), standard: "HTTPS_PROXY", isSecret: true,
                 effective: { $0.proxy.address == nil ? "none" : $0.proxy.quotedAddress }),
             ConfigurationKey(

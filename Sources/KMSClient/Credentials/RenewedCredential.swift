@@ -152,6 +152,7 @@ package final class RenewedCredential: Sendable {
                 held.withLock { if $0?.credential === old.credential { $0?.hasWarned = true } }
                 Log.warning(
                     "the KMS rejects the credential; user ID \(geteuid()) cannot get a new one: \(error.description)"
+                        + "; replace the file, and reload"
                 )
                 return nil
             }

@@ -1,3 +1,4 @@
+internal import FortanixAPI
 internal import FoundationEssentials
 internal import KMSBackend
 internal import KMSSupport
@@ -59,6 +60,14 @@ enum Fortanix: BackendKind {
             keylessCredential: "app's certificate",
             exposedCredential: "Then replace the credential: `kmsctl app reset-key NAME` for an API key.",
             outdatedNode: "New keys and revocations do not reach a restored copy of kmsd. Refresh the copy")
+    }
+
+    /// The API's errors are plain text. kmsd marks each response with a request ID, which DSM does not promise.
+    static func origin(of response: HTTPResponse) -> HTTPResponse.Origin {
+        let start: UInt8? = response.body.first { $0 > 0x20 }
+        guard response.status >= 400, let start, start != UInt8(ascii: "<") else { return .otherServer }
+        let isKnown: Bool = KnownRefusal(message: response.text(FortanixDialect())) != nil
+        return isKnown || response.requestID != nil ? .kms : .unknown
     }
 
     static var healthRequest: HTTPRequest {

@@ -42,6 +42,13 @@ package final class FortanixDSM: Backend {
 
     package func endSession(deadline: Deadline) { session.end(deadline: deadline) }
 
+    /// A refresh also shows whether the KMS still knows the session.
+    package func keepReady(deadline: Deadline) throws(BackendError) -> Int? {
+        try session.keepAlive(deadline: deadline) { () throws(BackendError) in
+            try session.call(KMSCall(path: "/sys/v1/session/refresh", doing: "refresh the session"), deadline: deadline)
+        }
+    }
+
     /// The field of a response that cannot be decoded, and why. It never quotes the value.
     package static func describe(decodingError error: any Error) -> String { WireJSON.describe(error) }
 

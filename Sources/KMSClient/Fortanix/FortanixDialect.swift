@@ -21,7 +21,9 @@ struct FortanixDialect: Dialect {
             }
             var error = BackendError(response, self, doing: "login", hiding: [credential])
             // Each kmsd has its own apps. It responds with 429 after several refusals.
-            if [401, 403, 429].contains(response.status) { error.refusal = NodeRefusal(.login, at: response.node) }
+            if [401, 403, 429].contains(response.status), !response.isUnrecognized {
+                error.refusal = NodeRefusal(.login, at: response.node)
+            }
             throw error
         }
         let answer = try WireJSON.decode(AuthResponse.self, response, doing: "login")

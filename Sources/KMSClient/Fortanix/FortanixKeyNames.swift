@@ -18,6 +18,7 @@ extension FortanixDSM: KeyNameListing {
             let key = KeyDescription(sobject, id: KeyID(sobject.kid ?? ""), certificate: nil)
             if !key.isPublicOnly, key.isUsable, key.label == Array(key.name.utf8) {
                 names.keys[key.name] = key.publicKey
+                names.descriptions[key.name] = key
             }
         }
         return names

@@ -97,6 +97,10 @@ enum Google: BackendKind {
             lateStop: "Google can let a disabled or deleted version sign for about a minute, and rarely for hours")
     }
 
+    static func origin(of response: HTTPResponse) -> HTTPResponse.Origin {
+        GoogleFailure.status(in: response.body) == nil ? .otherServer : .kms
+    }
+
     static var healthRequest: HTTPRequest {
         var request = HTTPRequest(.get, "/")
         request.expectsJSON = false

@@ -10,20 +10,19 @@ struct GoogleDialect: OAuthDialect {
     let tokenCommand: String = "gcloud auth print-access-token"
     let headers: RequestHeaders?
 
-    private func failure(_ body: [UInt8]) -> GoogleFailure.Status? {
-        (try? JSONDecoder().decode(GoogleFailure.self, from: Data(body)))?.error
-    }
-
     func message(in body: [UInt8]) -> String? {
-        failure(body).map { [$0.status, $0.cause, $0.message].compactMap(\.self).joined(separator: ": ") }
+        GoogleFailure.status(in: body).map {
+            [$0.status, $0.cause, $0.message].compactMap(\.self).joined(separator: ": ")
+        }
     }
 
     func kind(of response: HTTPResponse, _ message: String) -> BackendError.Kind {
-        failure(response.body)?.status == "FAILED_PRECONDITION" ? .forbidden : .init(status: response.status)
+        GoogleFailure.status(in: response.body)?.status == "FAILED_PRECONDITION"
+            ? .forbidden : .init(status: response.status)
     }
 
     func cause(of response: HTTPResponse, _ message: String) -> BackendError.Cause? {
-        let failure = failure(response.body)
+        let failure = GoogleFailure.status(in: response.body)
         return switch (failure?.status, failure?.cause) {
         case (_, "ACCESS_TOKEN_SCOPE_INSUFFICIENT"), (_, "SERVICE_DISABLED"), (_, "USER_PROJECT_DENIED"),
             (_, "BILLING_DISABLED"), (_, "VPC_SERVICE_CONTROLS"), (_, "SECURITY_POLICY_VIOLATED"):
@@ -37,7 +36,7 @@ struct GoogleDialect: OAuthDialect {
 
     /// A plain lack of permission has none, so that the caller's remedy names the role.
     func remedy(for response: HTTPResponse) -> String? {
-        let failure = failure(response.body)
+        let failure = GoogleFailure.status(in: response.body)
         return switch (failure?.status, failure?.cause) {
         case (_, "ACCESS_TOKEN_SCOPE_INSUFFICIENT"):
             "Give the machine the access scope cloud-platform: gcloud compute instances set-service-account --scopes."
@@ -81,4 +80,8 @@ struct GoogleFailure: Decodable {
     }
 
     var error: Status
+
+    static func status(in body: [UInt8]) -> Status? {
+        (try? JSONDecoder().decode(GoogleFailure.self, from: Data(body)))?.error
+    }
 }

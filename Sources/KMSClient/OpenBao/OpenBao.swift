@@ -120,7 +120,8 @@ enum OpenBao: BackendKind {
             notForSigning:
                 "Use an RSA, ECDSA, Ed25519 or ML-DSA key. Transit does not sign with a version below the key's min_encryption_version.",
             export: "The key needs exportable=true, and the policy must grant read on MOUNT/export/signing-key/+/+.",
-            hiding: "Keep it in another mount, or deny read access to it in the policy.")
+            hiding: "Keep it in another mount, or deny read access to it in the policy.",
+            locksOutAcrossNodes: true)
     }
 
     static var healthRequest: HTTPRequest {

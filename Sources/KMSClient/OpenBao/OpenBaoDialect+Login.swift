@@ -13,12 +13,21 @@ extension OpenBaoDialect {
         switch way {
         case .token: try lookUp(credential, on: session, deadline: deadline)
         case .agent: try lookUpAgentToken(credential, on: session, deadline: deadline)
-        case .approle, .userpass: try logIn(named: credential, on: session, deadline: deadline)
+        case .approle, .userpass: try logInWithoutLockout(credential, on: session, deadline: deadline)
         case .jwt, .kubernetes: try logIn(jwt: credential, on: session, deadline: deadline)
         }
     }
 
     // MARK: Auth methods that issue a token
+
+    private func logInWithoutLockout(
+        _ credential: Secret, on session: KMSSession, deadline: Deadline
+    ) throws(BackendError) -> SessionToken {
+        guard let lockout else { return try logIn(named: credential, on: session, deadline: deadline) }
+        return try lockout.run(credential, deadline: deadline) { () throws(BackendError) in
+            try logIn(named: credential, on: session, deadline: deadline)
+        }
+    }
 
     private func logIn(
         named credential: Secret, on session: KMSSession, deadline: Deadline
@@ -39,7 +48,16 @@ extension OpenBaoDialect {
         secret.withBytes { body.add(way == .approle ? "secret_id" : "password", utf8: $0) }
         var request = HTTPRequest(.post, path.login(user: way == .approle ? nil : name), body: (consume body).finish())
         let report = LoginReport(way == .approle ? "the role ID and secret ID" : "the user name and password")
-        return try issueToken(&request, hiding: secret, report, on: session, deadline: deadline)
+        do throws(BackendError) {
+            return try issueToken(&request, hiding: secret, report, on: session, deadline: deadline)
+        } catch {
+            guard error.kind == .unauthenticated, error.remedy == nil else { throw error }
+            var refusal = error
+            refusal.remedy =
+                "Check the credential, that it has not expired, and the settings auth, auth_mount and namespace. Five"
+                + " failed logins lock it for 15 minutes; see \"Lockout\" in openbao.md."
+            throw refusal
+        }
     }
 
     /// An empty credential stands for the JWT in `jwt_file`.

@@ -7,6 +7,8 @@ struct OpenBaoDialect: Dialect {
     let settings: OpenBaoSettings
     let path: OpenBaoPath
     let lastWrite: OpenBaoLastWrite
+    /// nil if the auth method locks nobody out.
+    let lockout: LockoutGuard?
 
     var headers: RequestHeaders? { lastWrite.headers }
 

@@ -13,6 +13,11 @@ extension OpenBaoTransit: KeyNameListing {
         return text.map { OpenBaoKeyID($0)?.name ?? $0 }
     }
 
+    package func signingKey(for query: KeyQuery) -> KeyID? {
+        guard query.label == nil, let id = query.storedID else { return nil }
+        return OpenBaoKeyID(String(decoding: id, as: UTF8.self)).map { KeyID($0.text) }
+    }
+
     package func listNames(page: PageToken?, size: Int?, deadline: Deadline) throws(BackendError) -> KeyNamePage {
         let limit = size ?? 10_000
         let names = try names(after: page?.text ?? "", limit: limit, deadline)

@@ -17,6 +17,12 @@ extension OpenBao {
         }
     }
 
+    /// A refused batch has its errors in `data`.
+    static func origin(of response: HTTPResponse) -> HTTPResponse.Origin {
+        let body = try? JSONDecoder().decode(OpenBaoErrors.self, from: Data(response.body))
+        return body?.errors != nil || body?.request_id != nil ? .kms : .otherServer
+    }
+
     private static func standing(of error: String) -> Int {
         if error.contains("active cluster node not found") { return 503 }
         // Vault's response to a token whose last part is no namespace.
@@ -24,8 +30,11 @@ extension OpenBao {
         // As these begin, a request would fail at every node.
         let text = error.drop { !$0.isLetter && !$0.isNumber }
         let reason = text.hasPrefix("1 error occurred:") ? text.dropFirst(17).drop { !$0.isLetter } : text
-        let isRefusal = ["crypto/", "requested ", "unsupported ", "refusing ", "input must be ", "message too long"]
-            .contains { reason.hasPrefix($0) }
+        let isRefusal = [
+            "crypto/", "no such key version", "requested ", "unsupported ", "refusing ", "input must be ",
+            "message too long",
+        ]
+        .contains { reason.hasPrefix($0) }
         return isRefusal || OpenBaoKeySize.isExceeded(error) ? 400 : 500
     }
 
@@ -37,7 +46,8 @@ extension OpenBao {
         if missing.contains(where: { message.contains($0) }) { return .notFound }
         let forbidden = [
             "less than the minimum encryption key version", "below minimum decryption version", "disallowed by policy",
-            "soft-deleted", "does not support signing", "not supported for key type", "not exportable",
+            "no such key version", "soft-deleted", "does not support signing", "not supported for key type",
+            "not exportable",
         ]
         return forbidden.contains(where: { message.contains($0) }) ? .forbidden : .invalid
     }
@@ -49,4 +59,7 @@ extension OpenBao {
     }
 }
 
-struct OpenBaoErrors: Decodable { var errors: [String]? }
+struct OpenBaoErrors: Decodable {
+    var errors: [String]?
+    var request_id: String?
+}

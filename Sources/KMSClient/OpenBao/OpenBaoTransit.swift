@@ -10,6 +10,7 @@ package final class OpenBaoTransit: Backend {
     let path: OpenBaoPath
     let settings: OpenBaoSettings
     let lastWrite: OpenBaoLastWrite
+    private let lockout: LockoutGuard?
     /// Reads keys and certificates in PEM. Made when there are some.
     private let context = Locked<LibraryContext?>(nil)
 
@@ -17,7 +18,9 @@ package final class OpenBaoTransit: Backend {
         self.settings = settings
         path = OpenBaoPath(settings)
         lastWrite = OpenBaoLastWrite()
-        session = KMSSession(OpenBaoDialect(settings: settings, path: path, lastWrite: lastWrite), transport: transport)
+        lockout = settings.way.hasUserNames ? LockoutGuard() : nil
+        let dialect = OpenBaoDialect(settings: settings, path: path, lastWrite: lastWrite, lockout: lockout)
+        session = KMSSession(dialect, transport: transport)
     }
 
     /// Another mount in the same session.
@@ -27,6 +30,7 @@ package final class OpenBaoTransit: Backend {
         self.settings = settings
         path = OpenBaoPath(settings)
         lastWrite = other.lastWrite
+        lockout = other.lockout
         session = other.session
     }
 
@@ -58,6 +62,21 @@ package final class OpenBaoTransit: Backend {
         let response = try session.send(OpenBao.healthRequest, deadline: deadline)
         guard response.isSuccess else { throw BackendError(response, session.dialect, doing: "health check") }
     }
+
+    package func keepReady(deadline: Deadline) throws(BackendError) -> Int? {
+        try session.keepAlive(deadline: deadline) { () throws(BackendError) in
+            var request = HTTPRequest(.get, path.ownToken("lookup"))
+            do throws(BackendError) {
+                var response = try session.perform(&request, doing: "look up the token", deadline: deadline)
+                response.wipeBody()
+            } catch {
+                // A policy can deny the lookup to a valid token.
+                guard error.cause == .accessRule else { throw error }
+            }
+        }
+    }
+
+    package func forgetRefusedLogins() { lockout?.endPauses() }
 
     func libraryContext(doing: String) throws(BackendError) -> LibraryContext {
         do throws(CryptoError) {

@@ -64,6 +64,12 @@ extension VersionedBackend {
         guard status < 500 else { throw BackendError(.unavailable, "health check: \(status)") }
     }
 
+    func keepReady(deadline: Deadline) throws(BackendError) -> Int? {
+        // A token comes from another service, so its renewal does not keep the connection to the KMS open.
+        try health(deadline: deadline)
+        return try session.keepAlive(deadline: deadline) { () throws(BackendError) in }
+    }
+
     // MARK: Searches
 
     var keyNames: (any KeyNameListing)? { self }

@@ -34,6 +34,7 @@ extension Diagnosis {
         in fallback: FallbackSlot
     ) {
         let listed = signingKeys[slot.label] ?? []
+        guard served.contains(where: { $0.publicKey != nil }), canUse(fallback, of: slot) else { return }
         var seen: Set<[UInt8]> = []
         for case (let name, let file, let publicKey?) in served where seen.insert(publicKey).inserted {
             let _: Void? = run(.fallback, slot: slot.label, subject: name) { () throws(CommandFailure) in
@@ -57,7 +58,18 @@ extension Diagnosis {
                     throw CommandFailure(error)
                 }
             }
-            if (try? fallback.kms()) == nil { return }
         }
+    }
+
+    private mutating func canUse(_ fallback: FallbackSlot, of slot: Configuration.Slot) -> Bool {
+        guard var failure = refusedLogins[fallback.label] ?? fallback.loginFailure else { return true }
+        if let examined = targets.first(where: { $0.slot.label == fallback.label }) {
+            noteFailedLogin(failure, of: examined.slot)
+            failure.remedy = "The steps of the slot \"\(fallback.label)\" show the cause."
+        }
+        let _: Void? = run(.fallback, slot: slot.label, subject: fallback.label) { () throws(CommandFailure) in
+            throw fallback.unusable(because: failure)
+        }
+        return false
     }
 }

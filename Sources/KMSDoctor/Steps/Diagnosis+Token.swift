@@ -18,9 +18,17 @@ extension Diagnosis {
         let label = slot.label
         let names = names.map(backend.shortName)
         defer { backend.signOut(deadline: Deadline(milliseconds: 1000)) }
+        var refusal: CommandFailure? = refusedLogins[label]
         let authenticated: Void? = run(.authentication, slot: label) { () throws(CommandFailure) in
-            try Self.authenticate(target, at: endpoint, backend)
+            if let refusal { throw refusal }
+            do throws(CommandFailure) {
+                return try Self.authenticate(target, at: endpoint, backend)
+            } catch {
+                refusal = error
+                throw error
+            }
         }
+        if let refusal { noteFailedLogin(refusal, of: slot) }
         guard authenticated != nil else {
             skipToken([.list, .signature], label)
             return .loginFailed
@@ -49,6 +57,11 @@ extension Diagnosis {
         sign(keys, names, slot, backend, isOnlySlot: target.configuredSlotCount == 1)
         checkReferences(against: keys, isComplete: Self.listsAll(slot, backend, wanted: names), of: target, backend)
         return .loggedIn(keys)
+    }
+
+    mutating func noteFailedLogin(_ failure: CommandFailure, of slot: Configuration.Slot) {
+        guard failure.code == .unauthenticated, slot.remedies.locksOutAcrossNodes else { return }
+        refusedLogins[slot.label] = failure
     }
 
     mutating func skipToken(_ steps: [Step.Name], _ label: String) {

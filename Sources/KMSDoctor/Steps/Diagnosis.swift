@@ -46,6 +46,8 @@ package struct Diagnosis {
     var publicKeys: [String: [[UInt8]]] = [:]
     /// The keys that can sign, by the slot's label.
     var signingKeys: [String: [KeyDescription]] = [:]
+    /// The failed logins that must not be repeated, by the slot's label.
+    var refusedLogins: [String: CommandFailure] = [:]
     /// The label of the slot in which `--scratch` creates its keys.
     var scratchSlot: String?
     /// Whether that slot has no signing key, so that the scratch key takes its place.

@@ -5,7 +5,19 @@ internal import KMSSupport
 
 /// Finds the addresses of a host that connections go to, so that libcurl need not: it waits for its own lookups to end,
 /// past every deadline, before 7.87 always and later under conditions that changed twice.
-struct AddressLookup {
+///
+/// After a failed or slow lookup, it uses the last known addresses. TLS still verifies the name.
+final class AddressLookup: Sendable {
+    private struct Known {
+        let entry: String
+        /// False after a connection has failed, because the host may have moved.
+        var isReachable: Bool = true
+    }
+
+    /// How long a lookup may delay a connection to addresses that have worked.
+    private static var patienceMilliseconds: Int { 250 }
+
+    private let known: Locked<Known?> = Locked(nil)
     private let host: String
     private let port: Int
     private let isProxy: Bool
@@ -25,10 +37,31 @@ struct AddressLookup {
     ///
     /// - Parameter endpoint: for messages.
     func entry(for endpoint: String, before deadline: Deadline) throws(TransportError) -> String {
-        let pipe = name_lookup(host)
+        guard let old = known.withLock({ $0 }) else {
+            return try lookUp(for: endpoint, before: deadline, mayBlock: true)
+        }
+        let patience: Int = min(deadline.remaining / 2, old.isReachable ? Self.patienceMilliseconds : 2_000)
+        do {
+            let limit: Deadline = deadline.limited(toMilliseconds: patience)
+            return try lookUp(for: endpoint, before: limit, mayBlock: !old.isReachable)
+        } catch {
+            Log.info("using the last known addresses: \(error.message)")
+            known.withLock { $0?.isReachable = true }
+            return old.entry
+        }
+    }
+
+    func refresh(before deadline: Deadline) { _ = try? lookUp(for: host, before: deadline, mayBlock: false) }
+
+    func noteFailedConnection() { known.withLock { $0?.isReachable = false } }
+
+    private func lookUp(for endpoint: String, before deadline: Deadline, mayBlock: Bool) throws(TransportError)
+        -> String
+    {
+        let pipe = name_lookup(host, mayBlock)
         guard pipe >= 0 else {
             throw TransportError(openFiles: errno, endpoint: endpoint)
-                ?? TransportError(.refused, "\(endpoint): not enough memory to look up \(host)", wasNeverSent: true)
+                ?? TransportError(.refused, "\(endpoint): no thread or memory to look up \(host)", wasNeverSent: true)
         }
         defer { close(pipe) }
         var waiting = pollfd(fd: pipe, events: Int16(POLLIN), revents: 0)
@@ -45,9 +78,11 @@ struct AddressLookup {
                 wasNeverSent: true)
         }
         guard answer.error == 0 else { throw failure(answer.error, endpoint) }
-        return withUnsafeBytes(of: &answer.addresses) { text in
+        let entry: String = withUnsafeBytes(of: &answer.addresses) { text in
             "\(host):\(port):\(String(decoding: text.prefix { $0 != 0 }, as: UTF8.self))"
         }
+        known.withLock { $0 = Known(entry: entry) }
+        return entry
     }
 
     private func failure(_ code: Int32, _ endpoint: String) -> TransportError {

@@ -4,20 +4,19 @@ internal import KMSSupport
 final class CurlNode: Sendable {
     let url: EndpointURL
     private let threadPool: CurlPool<CurlHandle>
-    private let taskPool: CurlPool<CurlHandle>
+    private let taskConnections: TaskConnections = TaskConnections()
     /// Made at the first request.
     let settings = Locked<CurlSettings?>(nil)
 
     init(_ url: EndpointURL, maximumIdleSeconds: Int) {
         self.url = url
         threadPool = CurlPool(maximumIdleSeconds: maximumIdleSeconds)
-        taskPool = CurlPool(maximumIdleSeconds: maximumIdleSeconds)
     }
 
     /// Inside `CurlScope`: ends all idle connections.
     func close() {
         threadPool.removeAll()
-        taskPool.removeAll()
+        taskConnections.pool.removeAll()
     }
 
     /// One try, or two when a kept connection was closed by the server meanwhile. Inside `CurlScope`.
@@ -25,8 +24,10 @@ final class CurlNode: Sendable {
         _ request: HTTPRequest, _ settings: CurlSettings, _ limits: Endpoints.Limits
     ) throws(TransportError) -> HTTPResponse {
         do throws(CurlExchange.Failure) {
-            return try exchange(request, settings, limits, isFresh: false)
+            // Whatever stalls one connection may stall the others too.
+            return try exchange(request, settings, limits, isFresh: limits.deadline.hedgeDelay > 0)
         } catch {
+            if error.error.wasNeverSent { for lookup in settings.lookups { lookup.noteFailedConnection() } }
             let mayRepeat = request.isRepeatable || error.error.wasNeverSent
             guard error.isStaleConnection, mayRepeat, !limits.deadline.isOver else { throw error.error }
             settings.options.counters.count(.staleConnections)
@@ -41,18 +42,45 @@ final class CurlNode: Sendable {
     private func exchange(
         _ request: HTTPRequest, _ settings: CurlSettings, _ limits: Endpoints.Limits, isFresh: Bool
     ) throws(CurlExchange.Failure) -> HTTPResponse {
-        let began = Deadline.now
-        let pool = Gate.isTask ? taskPool : threadPool
+        guard Gate.isTask else {
+            return try exchange(request, on: threadPool.take(), settings, limits, isFresh: isFresh) {
+                threadPool.put($0)
+            }
+        }
+        let needsNewConnection: Bool = isFresh || !request.isRepeatable
+        var idle: CurlHandle? = taskConnections.pool.take()
+        if idle == nil, !needsNewConnection, settings.options.opensSpareConnections {
+            idle = taskConnections.awaitBusy(before: limits.deadline) { [self] in openSpare(settings) }
+        }
+        return try taskConnections.track(isConnected: idle != nil && !needsNewConnection) {
+            () throws(CurlExchange.Failure) in
+            try exchange(request, on: idle, settings, limits, isFresh: isFresh, taskConnections.put)
+        }
+    }
+
+    /// A handle whose request failed does not reach `keep`: it ends here, with its connection.
+    private func exchange(
+        _ request: HTTPRequest, on idle: CurlHandle?, _ settings: CurlSettings, _ limits: Endpoints.Limits,
+        isFresh: Bool, _ keep: (CurlHandle) -> Void
+    ) throws(CurlExchange.Failure) -> HTTPResponse {
         let handle: CurlHandle
         do throws(TransportError) {
-            if let idle = pool.take(now: began) { handle = idle } else { handle = try CurlHandle(settings) }
+            if let idle { handle = idle } else { handle = try CurlHandle(settings) }
         } catch {
             throw CurlExchange.Failure(error: error, isStaleConnection: false)
         }
-        // A handle whose request failed is not put back: it ends here, with its connection.
         let response = try CurlExchange(handle: handle, settings: settings, limits: limits)
-            .run(request, isFresh: isFresh, since: began)
-        pool.put(handle)
+            .run(request, isFresh: isFresh, since: Deadline.now)
+        keep(handle)
         return response
+    }
+
+    private func openSpare(_ settings: CurlSettings) {
+        guard let request = settings.options.healthRequest else { return }
+        let milliseconds: Int = settings.options.failoverMilliseconds
+        let limits = Endpoints.Limits(deadline: Deadline(milliseconds: milliseconds), connectMilliseconds: milliseconds)
+        try? CurlScope.run(refusing: TransportError.nested) { () throws(TransportError) in
+            _ = try? exchange(request, on: nil, settings, limits, isFresh: true, taskConnections.put)
+        }
     }
 }

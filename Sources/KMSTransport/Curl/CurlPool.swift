@@ -28,12 +28,15 @@ package final class CurlPool<Handle: Sendable>: Sendable {
     private let state = Locked(State(generation: Gate.generation))
     private let maximumIdle: UInt64
     private let maximumCount: Int
+    private let spareCount: Int
 
     /// How long a thread's handle is its own, in nanoseconds. A thread that signs less often gains nothing by it, and the
     /// connection that was used last is the least likely to be closed by the server.
     private static var ownNanoseconds: UInt64 { 100_000_000 }
 
-    package init(maximumIdleSeconds: Int, maximumCount: Int = 256) {
+    /// - Parameter spareCount: so many idle handles stay whatever their age.
+    package init(maximumIdleSeconds: Int, maximumCount: Int = 256, spareCount: Int = 0) {
+        self.spareCount = spareCount
         maximumIdle = UInt64(clamping: maximumIdleSeconds).multipliedReportingOverflow(by: 1_000_000_000).partialValue
         self.maximumCount = maximumCount
     }
@@ -52,7 +55,7 @@ package final class CurlPool<Handle: Sendable>: Sendable {
             let own = state.idle.lastIndex { $0.thread == thread && $0.age(now) < Self.ownNanoseconds }
             let taken = (own ?? state.idle.indices.last).map { state.idle.remove(at: $0).handle }
             // The oldest are first, so those too old are a prefix.
-            let old = state.idle.prefix { $0.age(now) > maximumIdle }.count
+            let old = state.idle.dropLast(spareCount).prefix { $0.age(now) > maximumIdle }.count
             freed += state.idle[..<old]
             state.idle.removeFirst(old)
             return taken

@@ -71,12 +71,23 @@ package final class CurlTransport: HTTPTransport {
 
     package func move(to node: Int) { endpoints.move(to: node) }
 
+    package func lookUpAddresses(deadline: Deadline) {
+        Gate.inside {
+            for node in nodes where !deadline.isOver {
+                try? CurlScope.run(refusing: TransportError.nested) { () throws(TransportError) in
+                    let settings = try settings(of: node)
+                    for lookup in settings.lookups { lookup.refresh(before: deadline) }
+                }
+            }
+        }
+    }
+
     /// Connections open now, idle or in use; for tests and diagnosis.
     package var openConnections: Int { sockets.count }
 
     package func perform(_ request: HTTPRequest, deadline: Deadline) throws(TransportError) -> HTTPResponse {
         try Gate.inside { () throws(TransportError) in
-            try RequestTrace.follow(request, options) { trace throws(TransportError) in
+            try RequestTrace.follow(request, deadline, options) { trace throws(TransportError) in
                 guard let limit else { return try perform(request, deadline: deadline, now: trace.began, &trace) }
                 // This thread may have the only place.
                 guard !CurlTransport.isInsideRequest else { throw TransportError.nested }
@@ -101,11 +112,24 @@ package final class CurlTransport: HTTPTransport {
     ) throws(TransportError) -> HTTPResponse {
         sockets.closeInherited()
         return try CurlScope.run(refusing: TransportError.nested) { () throws(TransportError) in
-            let settings = try node.settings.kept { () throws(TransportError) in try makeSettings(node.url) }
+            let settings = try settings(of: node)
             var response = try node.attempt(request, settings, limits)
             if let statusOf = options.statusOf { response.status = statusOf(response) }
+            guard request.verifiesRefusal, (300..<500).contains(response.status) else { return response }
+            switch options.originOf?(response) ?? .kms {
+            case .kms: break
+            case .otherServer: response.isUnrecognized = true
+            case .unknown:
+                // Only a response can show that another server is at this address.
+                let health = options.healthRequest.flatMap { try? node.attempt($0, settings, limits) }
+                response.isUnrecognized = (health?.status ?? 200) >= 300
+            }
             return response
         }
+    }
+
+    private func settings(of node: CurlNode) throws(TransportError) -> CurlSettings {
+        try node.settings.kept { () throws(TransportError) in try makeSettings(node.url) }
     }
 
     private func makeSettings(_ url: EndpointURL) throws(TransportError) -> CurlSettings {
@@ -141,7 +165,7 @@ package final class CurlTransport: HTTPTransport {
 }
 
 extension TransportError {
-    fileprivate static var nested: TransportError {
+    static var nested: TransportError {
         TransportError(
             .refused, "nested request: OpenSSL or libcurl in this process uses this module for its own TLS",
             wasNeverSent: true)

@@ -21,8 +21,21 @@ package final class Endpoint: Sendable {
     private let state = Locked(State())
     /// Whether `state` holds anything: each request asks, and mostly it does not.
     private let isTroubled = Atomic(false)
+    /// When the first hedged request since the last result was sent; 0 if there is none.
+    private let firstUnanswered: Atomic<UInt64> = Atomic(0)
 
     package init(_ address: String) { self.address = address }
+
+    var waitingSince: UInt64? {
+        let time: UInt64 = firstUnanswered.load(ordering: .relaxed)
+        return time == 0 ? nil : time
+    }
+
+    func noteRequest(at now: UInt64) {
+        _ = firstUnanswered.compareExchange(expected: 0, desired: now, ordering: .relaxed)
+    }
+
+    func noteResult() { firstUnanswered.store(0, ordering: .relaxed) }
 
     package enum Standing: Sendable, Equatable {
         case good

@@ -2,7 +2,8 @@ package import KMSSupport
 
 /// The equivalent endpoints of a slot: which one gets a request, and who gets it when that one fails.
 ///
-/// Knows no HTTP client: an attempt is a function that it is given. Nothing is sent twice at the same time.
+/// Knows no HTTP client: an attempt is a function that it is given. It sends nothing twice at the same time; a caller that
+/// does says so with `Deadline.isHedged`.
 package final class Endpoints: Sendable {
     /// How long one attempt may take.
     package struct Limits: Sendable {
@@ -95,6 +96,9 @@ package final class Endpoints: Sendable {
     private func send(
         _ request: HTTPRequest, to index: Int, _ limits: Limits, _ attempt: Attempt
     ) throws(TransportError) -> HTTPResponse {
+        let began: UInt64? = limits.deadline.isHedged && endpoints.count > 1 ? Deadline.now : nil
+        if let began { endpoints[index].noteRequest(at: began) }
+        defer { if began != nil { endpoints[index].noteResult() } }
         do throws(TransportError) {
             var response = try attempt(index, limits)
             guard !response.isForeign(to: request) else { throw .foreign(response, endpoints[index].address) }
@@ -102,7 +106,14 @@ package final class Endpoints: Sendable {
             record(response, from: index, mayPrefer: request.node == nil)
             return response
         } catch {
-            record(error, at: index)
+            if !limits.deadline.isAbandoned {
+                record(error, at: index)
+            } else if let began, limits.deadline.hedgeDelay == 0 {
+                let milliseconds = (Deadline.now &- began) / 1_000_000
+                setAside(index, isSilence: false) {
+                    "\(endpoints[index].address) did not respond in \(milliseconds) ms"
+                }
+            }
             throw error
         }
     }
@@ -111,7 +122,8 @@ package final class Endpoints: Sendable {
     private func tryEach(
         _ request: HTTPRequest, _ run: inout EndpointRun, now began: UInt64, _ attempt: Attempt
     ) throws(TransportError) -> HTTPResponse? {
-        let candidates = order.candidates(mayProbe: request.isRepeatable, now: began)
+        var candidates = order.candidates(mayProbe: request.isRepeatable, now: began)
+        if run.deadline.hedgeDelay > 0 { candidates = stalledLast(candidates, for: run.deadline, now: began) }
         for (position, candidate) in candidates.enumerated() {
             let others = candidates.count - position - 1
             let address = endpoints[candidate.index].address
@@ -143,6 +155,18 @@ package final class Endpoints: Sendable {
         return nil
     }
 
+    /// The order for a hedge. The node that has not responded for the longest time is the last.
+    private func stalledLast(_ candidates: [EndpointOrder.Candidate], for hedge: Deadline, now: UInt64)
+        -> [EndpointOrder.Candidate]
+    {
+        func stall(_ candidate: EndpointOrder.Candidate) -> UInt64 {
+            guard let since = endpoints[candidate.index].waitingSince, hedge.suspects(requestSince: since, now: now)
+            else { return 0 }
+            return now - since
+        }
+        return candidates.map { ($0, stall($0)) }.sorted { $0.1 < $1.1 }.map(\.0)
+    }
+
     /// While there are others to ask, an endpoint gets its share of the time and no more than the fail-over time. A
     /// request with consequences that has been sent can only be waited for, so there just connecting is limited.
     ///
@@ -154,7 +178,7 @@ package final class Endpoints: Sendable {
         let isSilent = endpoints[candidate.index].isSilent(now: now)
         let remaining = max(1, isSilent ? end.remaining(at: now) / 4 : end.remaining(at: now))
         let deadline = isSilent ? end.limited(toMilliseconds: remaining, since: now) : end
-        guard others > 0 else {
+        guard others > 0, !end.isHedged || candidate.isProbe else {
             return Limits(deadline: deadline, connectMilliseconds: min(remaining, Endpoints.connectMilliseconds))
         }
         var share = min(failoverMilliseconds, max(1, remaining / (others + 1)))

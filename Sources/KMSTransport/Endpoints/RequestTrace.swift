@@ -33,7 +33,7 @@ package struct RequestTrace: Sendable, CustomStringConvertible {
     ///
     /// - Parameter body: calls `attempt` for each of its attempts.
     static func follow(
-        _ request: HTTPRequest, _ options: TransportOptions,
+        _ request: HTTPRequest, _ deadline: Deadline, _ options: TransportOptions,
         _ body: (inout RequestTrace) throws(TransportError) -> HTTPResponse
     ) throws(TransportError) -> HTTPResponse {
         var trace = RequestTrace()
@@ -48,8 +48,10 @@ package struct RequestTrace: Sendable, CustomStringConvertible {
         } catch {
             var error = error
             trace.end(request, options)
-            options.counters.count(.failures)
-            if error.kind == .timedOut { options.counters.count(.timeouts) }
+            if !deadline.isAbandoned {
+                options.counters.count(.failures)
+                if error.kind == .timedOut { options.counters.count(.timeouts) }
+            }
             error.trace = trace
             throw error
         }

@@ -20,7 +20,7 @@ enum RetryVerdict {
         // it, that is not ready.
         case 408, 502...504: self = request.isRepeatable ? .again : .final
         case 500: self = request.isRepeatable ? .elsewhere : .final
-        default: self = .final
+        default: self = response.isUnrecognized && request.isRepeatable ? .elsewhere : .final
         }
     }
 
@@ -80,7 +80,7 @@ package struct RetrySchedule {
 
 extension HTTPResponse {
     /// The server, or the load balancer in front of it, is not ready.
-    var isOutage: Bool { (502...504).contains(status) }
+    var isOutage: Bool { (502...504).contains(status) || (isUnrecognized && status != 429) }
 }
 
 extension HTTPResponse {

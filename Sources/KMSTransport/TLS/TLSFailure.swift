@@ -33,6 +33,9 @@ package enum TLSFailure: Sendable, CaseIterable {
         }
     }
 
+    /// Whether the same settings can work again once the server is repaired.
+    package var isFaultOfServer: Bool { self == .expired || self == .notYetValid || self == .notTLS }
+
     /// The remedy in a log line.
     func remedy(server: String) -> String {
         switch self {

@@ -178,6 +178,19 @@ static void hold(int holds) {
 
 const struct kms_batching paused_job_batching = {hold};
 
+static void start_worker(void) {
+    const struct kms_tasks *tasks = module_tasks();
+    if (tasks != NULL && tasks->version.minor >= 3) tasks->keep_ready();
+}
+
+const struct kms_worker paused_job_worker = {start_worker};
+
+static CK_RV begin(const struct kms_tasks *tasks, struct errand *errand, CK_ULONG niceness) {
+    CK_SLOT_ID slot = atomic_load(&errand->request.key->private_half.slot);
+    if (tasks->version.minor >= 3) return tasks->begin_in_slot(run, errand, niceness, slot);
+    return has_version_1_1(tasks) ? tasks->begin_nice(run, errand, niceness) : tasks->begin(run, errand);
+}
+
 void paused_job_sign(const struct signing_request *request, struct signing_result *result) {
     const struct kms_tasks *tasks = module_tasks();
     if (tasks == NULL) {
@@ -197,7 +210,7 @@ void paused_job_sign(const struct signing_request *request, struct signing_resul
     }
     bell->errand = errand;
     /* The result belongs to the task from here on; it may be there before this call returns. */
-    CK_RV refusal = has_version_1_1(tasks) ? tasks->begin_nice(run, errand, niceness) : tasks->begin(run, errand);
+    CK_RV refusal = begin(tasks, errand, niceness);
     if (refusal != CKR_OK) {
         errand->result.code = refusal;
         finish(errand);

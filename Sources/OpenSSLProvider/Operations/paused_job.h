@@ -12,5 +12,6 @@
 void paused_job_sign(const struct signing_request *request, struct signing_result *result);
 
 extern const struct kms_batching paused_job_batching;
+extern const struct kms_worker paused_job_worker;
 
 #endif

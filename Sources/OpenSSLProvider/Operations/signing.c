@@ -61,11 +61,18 @@ static CK_RV sign_logged_in(const struct signing_request *request, struct signin
     int is_postponed = atomic_load(&key->private_half.object) == CK_INVALID_HANDLE;
     CK_RV code = is_postponed ? CKR_KEY_HANDLE_INVALID : sign(functions, request, result);
     if (!is_forgotten(code)) return code;
-    struct token_status lookup = token_find(key->provider, functions, &key->name, key->public_half, &key->private_half);
-    /* A failed search does not show that the key is gone. */
-    if (is_postponed || code == CKR_OBJECT_HANDLE_INVALID || lookup.kind == TOKEN_SEARCH_FAILED)
-        result->lookup = lookup;
-    return lookup.kind == TOKEN_OK ? sign(functions, request, result) : code;
+    /* A placeholder can expire during the signature, and a listing can be outdated. Each needs a second lookup. */
+    for (int lookups = 1;; lookups++) {
+        struct token_status lookup =
+            token_find(key->provider, functions, &key->name, key->public_half, &key->private_half);
+        /* A failed search does not show that the key is gone. */
+        if (is_postponed || code == CKR_OBJECT_HANDLE_INVALID || lookup.kind == TOKEN_SEARCH_FAILED)
+            result->lookup = lookup;
+        if (lookup.kind != TOKEN_OK) return code;
+        code = sign(functions, request, result);
+        int is_outdated = code == CKR_OBJECT_HANDLE_INVALID || (is_postponed && code == CKR_KEY_HANDLE_INVALID);
+        if (!is_outdated || lookups == 2) return code;
+    }
 }
 
 void signing_wait(const struct signing_request *request, struct signing_result *result) {
@@ -118,8 +125,8 @@ int signing_explain(const struct signing_request *request, const struct signing_
         case CKR_KMS_TOO_MANY_TASKS:
             return raise_error(
                 provider, ERROR_SIGNATURE,
-                "too many signatures are waiting for the KMS (limits: 256 in progress, 4096 queued, 3 s in"
-                " the queue, and those of the slot); `kmsctl doctor` measures how long one takes");
+                "too many signatures are waiting for the KMS (limits of a slot: 256 in progress, 4096 queued, 3 s"
+                " in the queue, and its settings); `kmsctl doctor` measures how long one takes");
         case CKR_FUNCTION_CANCELED: return raise_error(provider, ERROR_SIGNATURE, "the server cancelled the signature");
         case CKR_FUNCTION_NOT_SUPPORTED:
             return raise_error(

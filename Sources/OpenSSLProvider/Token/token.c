@@ -57,7 +57,9 @@ static int postpone(const struct lookup *lookup, CK_SLOT_ID slot) {
         *lookup->public_half = public_key_read(lookup->provider->library, found, load.found_length);
     }
     OPENSSL_free(found);
-    return can_postpone && *lookup->public_half != NULL;
+    if (!can_postpone || *lookup->public_half == NULL) return 0;
+    atomic_store(&lookup->key->slot, slot);
+    return 1;
 }
 
 static struct token_status find_in_slot(const struct lookup *lookup, CK_SLOT_ID slot, CK_ULONG position) {
@@ -92,7 +94,12 @@ static int use_placeholder(const struct lookup *lookup, CK_SLOT_ID slot) {
     unsigned char *der = NULL;
     int length = i2d_PUBKEY(*lookup->public_half, &der);
     if (length <= 0) return 0;
-    struct kms_key_load key = {.label = lookup->name->label, .public_key = der, .public_key_length = (CK_ULONG)length};
+    struct kms_key_load key = {
+        .label = lookup->name->label,
+        .id = lookup->name->id,
+        .id_length = lookup->name->id_length,
+        .public_key = der,
+        .public_key_length = (CK_ULONG)length};
     CK_OBJECT_HANDLE object = fallbacks()->get_placeholder(slot, &key);
     OPENSSL_free(der);
     if (object == CK_INVALID_HANDLE) return 0;

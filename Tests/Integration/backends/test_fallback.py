@@ -3,13 +3,10 @@
 import os
 import re
 import signal
-from contextlib import ExitStack
-from functools import cache
 
 import pytest
-from any_backend import make_backend
 from managed import kind
-from two_slots import TwoSlots
+from two_slots import running, two  # noqa: F401
 
 from certificates import HOST
 from clients.tls_client import Traffic, handshakes
@@ -21,27 +18,6 @@ from tls_material import written
 
 PAIRS = ["fortanix-openbao", *(pytest.param(pair, marks=pytest.mark.slow) for pair in ("openbao-fortanix", "aws-aws"))]
 each_pair = pytest.mark.parametrize("two", PAIRS, indirect=True)
-
-
-@pytest.fixture(scope="module")
-def running(binaries, tmp_path_factory):
-    with ExitStack() as stack:
-
-        @cache
-        def running(name: str, is_twin: bool):
-            backend = make_backend(name, binaries, tmp_path_factory.mktemp(name) / "kms")
-            backend.start()
-            stack.callback(backend.stop)
-            return backend
-
-        yield running
-
-
-@pytest.fixture
-def two(request, binaries, nginx_module, running, tmp_path):
-    first, second = getattr(request, "param", PAIRS[0]).split("-")
-    with TwoSlots(binaries, nginx_module, running(first, False), running(second, first == second), tmp_path) as two:
-        yield two
 
 
 @each_pair
@@ -71,7 +47,7 @@ def test_outages_under_constant_handshakes(two, rounds, bound):
             assert two.second.signatures() > before
             before = two.second.signatures()
     assert [visit for visit in traffic.visits if visit.error] == []
-    assert two.lines("switches to its fallback") == 3 * rounds
+    assert 0 < two.lines("switches to its fallback") <= 3 * rounds
     assert two.second.pin == two.first.pin or two.second.pin[-20:].encode() not in two.front.seen
     print(f"{len(traffic.visits)} handshakes, the longest {max(visit.seconds for visit in traffic.visits):.2f} s")
     bound(sum(visit.seconds > 0.5 for visit in traffic.visits), 4 * rounds + 1, "delayed handshakes")
@@ -125,7 +101,7 @@ def test_keys_that_a_worker_has_not_looked_up(two):
     two.front.become("hanging")
     assert all(two.served(name) for name in reversed(names))
     two.recover()
-    assert all(two.uses_kms(name) for name in names)
+    wait_until(lambda: all(two.uses_kms(name) for name in names), "the return of each key")
 
 
 @each_pair

@@ -58,8 +58,10 @@ final class AWSCredentials: Sendable {
     }
 
     /// The credentials for a request that begins now.
-    func current(deadline: Deadline) throws(BackendError) -> Current {
-        guard let step = state.withLock({ AWSCredentials.nextStep(&$0) }) else {
+    ///
+    /// - Parameter leadSeconds: how much earlier than a request the caller renews them.
+    func current(deadline: Deadline, leadSeconds: Int64 = 0) throws(BackendError) -> Current {
+        guard let step = state.withLock({ AWSCredentials.nextStep(&$0, leadSeconds: leadSeconds) }) else {
             throw BackendError(.unauthenticated, "not logged in to the KMS")
         }
         switch step {
@@ -85,12 +87,12 @@ final class AWSCredentials: Sendable {
         return try renew(refused, role, deadline: deadline)
     }
 
-    private static func nextStep(_ state: inout State) -> Step? {
+    private static func nextStep(_ state: inout State, leadSeconds: Int64) -> Step? {
         guard let current = state.current else { return nil }
         guard let role = current.role, let end = current.key.end else { return .use(current) }
         let now = Timestamp.now.seconds
         if now >= end { return .renew(current, role, isUrgent: true) }
-        guard now >= state.renewal else { return .use(current) }
+        guard now + leadSeconds >= state.renewal else { return .use(current) }
         // One thread asks, and the others go on with what there is. Should it fail, or its process end, another one asks.
         state.renewal = now + 10
         return .renew(current, role, isUrgent: false)

@@ -14,6 +14,7 @@ RULES = ROOT / "pkcs11-conf/prometheus/kms-alerts.yml"
 PAGE = FOLDER / "monitoring.md"
 # Each series has one sample per minute, and the alerts are checked after an hour.
 NOW, DAY = 3600, 86_400
+READY, CHECKS = 'kms_pkcs11_ready{pid="1"}', 'kms_pkcs11_readiness_checks_total{pid="1"}'
 RECENT, OLD = "0x55 5x4", "0x30 5x29"
 
 
@@ -77,6 +78,8 @@ CASES = [
     *per_process("KMSRequestsFailing", "kms_pkcs11_failures_total"),
     *per_process("KMSFallbackInUse", "kms_pkcs11_fallback_signatures_total"),
     *per_process("KMSLoginRejected", "kms_pkcs11_refused_logins_total"),
+    case("KMSSlotNotReady", READY, "1x48 0x11", "1x51 0x8", {CHECKS: "0+2x60"}),
+    case("KMSSlotNotReady", CHECKS, "0+2x60", constant(5), {READY: constant(0)}),
     case("KMSRequestsSlow", bucket("1"), "0+985x60", "0+995x60", {bucket(le): "0+1000x60" for le in ("2.5", "+Inf")}),
     case("KmsdDown", 'up{job="kmsd"}', "1x55 0x4", "1x59 0", {'up{job="other"}': constant(0)}),
     case("KmsdDown", "kmsd_ready", "1x55 0x4", "1x59 0"),

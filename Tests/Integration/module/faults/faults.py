@@ -42,7 +42,9 @@ def status(code: int, **headers: str) -> Callable:
     named = {name.replace("_", "-"): value for name, value in headers.items()}
 
     def fault(exchange):
-        exchange.send(code, {"Content-Type": "text/plain"} | named, f"spoilt with {code}".encode())
+        # The request ID marks it as the KMS's own response.
+        own = {"Content-Type": "text/plain", "X-Request-Id": "spoilt"}
+        exchange.send(code, own | named, f"spoilt with {code}".encode())
 
     return fault
 

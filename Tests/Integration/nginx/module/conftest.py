@@ -1,6 +1,5 @@
 """Fixtures for the tests of the NGINX module."""
 
-import resource
 import tempfile
 from pathlib import Path
 
@@ -21,15 +20,6 @@ def distant(kms):
 @pytest.fixture
 def contexts(authority):
     return both_versions(authority.certificate)
-
-
-@pytest.fixture
-def many_files():
-    """The test holds up to three sockets for each handshake."""
-    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, 4096), hard))
-    yield
-    resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
 
 
 @pytest.fixture

@@ -1,7 +1,9 @@
 """HTTP/3 handshakes pause. NGINX 1.26 has its own QUIC layer for OpenSSL, and 1.30 uses OpenSSL's interface."""
 
+import shutil
 import signal
 from functools import partial
+from pathlib import Path
 
 import pytest
 
@@ -158,4 +160,22 @@ def test_a_reload_closes_paused_handshakes_immediately(nginx, distant, pause, lo
     # NGINX 1.26 sends the code NO_ERROR, and 1.30 INTERNAL_ERROR. Neither is a TLS alert.
     assert {error_of(one.handshake) for one in clients} <= {0, 1}
     distant.go_on()
+    assert load() == PAGE
+
+
+def test_a_certificate_script_that_yields(nginx, load, root, tmp_path):
+    """A mock stands for OpenResty, whose patches Debian's NGINX lacks. The module's build script compiles it."""
+    sources = tmp_path / "sources"
+    sources.mkdir()
+    for name in ("build", "config", "hardening.flags"):
+        shutil.copy(root / "Sources/NginxModule" / name, sources)
+    shutil.copy(Path(__file__).with_name("yielding_script.c"), sources)
+    (sources / "script.h").touch()
+    config = (sources / "config").read_text()
+    (sources / "config").write_text(config.replace("name=$ngx_addon_name", "name=ngx_yielding_script_module"))
+    build = (sources / "build").read_text()
+    (sources / "build").write_text(build.replace("ngx_kms_pause_module", "ngx_yielding_script_module"))
+    (tmp_path / "nginx-dev").symlink_to(root / ".build/nginx/nginx-dev")
+    script = shutil.copy(run(sources / "build", tmp_path, timeout=300).stdout.decode().strip(), nginx.directory)
+    nginx.serve(nginx.quic_site(), main=f"load_module {script};")
     assert load() == PAGE

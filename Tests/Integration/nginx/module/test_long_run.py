@@ -5,6 +5,7 @@ They use TCP, upstream keys, and HTTP/3 if this NGINX has it.
 
 import os
 import re
+import signal
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
@@ -14,7 +15,7 @@ import pytest
 from clients.quic_client import QuicClient, fetch
 from clients.tls_client import REQUEST, Traffic, begin_handshake, reset, send_to, visit
 from kms import RSA_KEY
-from processes import free_port, open_files, output_of, own_kib, run, wait_until
+from processes import free_port, open_files, output_of, run, wait_until
 from services.custom_nginx import PAGE
 from services.distant_kms import DistantKMS
 from services.overlap import one_by_one
@@ -41,7 +42,7 @@ class LongRun:
     def __enter__(self):
         nginx = self.nginx
         endpoints = [relay.url for relay in self.relays.values()]
-        nginx.configure_kms(endpoints=endpoints, failover_timeout_millis=self.failover * 1000)
+        nginx.configure_kms(endpoints=endpoints, failover_timeout_millis=self.failover * 1000, keep_ready_interval=35)
         rsa_key, rsa_certificate = nginx.kms_key(RSA_KEY)
         site = nginx.quic_site if self.has_quic else nginx.site
         proxy = f"location / {{ proxy_pass https://127.0.0.1:{nginx.file_port}; {nginx.upstream_key()} }}"
@@ -129,9 +130,16 @@ class LongRun:
         self.cancellations += leaving
 
     def usage(self, pid):
-        """Memory in KiB and descriptors, while no client is connected."""
+        """Live heap in KiB and descriptors, while no client is connected. Resident memory also counts free pages."""
+
+        def reports():
+            return re.findall(rf"live heap of {pid}: (\d+)\n", self.nginx.error_log())
+
         with self.traffic.held():
-            return own_kib(pid), len(open_files(pid))
+            known = len(reports())
+            os.kill(pid, signal.SIGURG)
+            wait_until(lambda: len(reports()) > known, "the report")
+            return int(reports()[-1]) // 1024, len(open_files(pid))
 
     def failures(self):
         return [one.error for one in self.traffic.failures()]
@@ -155,6 +163,9 @@ def test_no_handshake_fails_and_nothing_grows(nginx, relays, contexts, bound):
     rounds, clients = max(2, HANDSHAKES // 10_000), 16
     for relay in relays.values():
         relay.latency = 0.01
+    reporter = nginx.directory / "live_heap.so"
+    run("cc", "-shared", "-fPIC", "-o", reporter, Path(__file__).with_name("live_heap.c"))
+    nginx.environment["LD_PRELOAD"] = str(reporter)
     of_master, of_worker = [], []
     with LongRun(nginx, relays, contexts, clients, step=HANDSHAKES // rounds // 5) as long_run:
         for _ in range(rounds):
@@ -173,7 +184,8 @@ def test_no_handshake_fails_and_nothing_grows(nginx, relays, contexts, bound):
     for usage, spare in ((of_master, 6), (of_worker, 5 * clients)):
         memory, descriptors = zip(*usage, strict=True)
         assert max(descriptors) <= descriptors[0] + spare
-        bound(max(memory) - memory[0], 1024 + 100 * spare, "growth in KiB")
+        for heap, files in usage:
+            bound(heap - memory[0], 1024 + 100 * max(0, files - descriptors[0]), "growth of the live heap in KiB")
 
 
 def run_briefly(nginx, relays, contexts, **options):

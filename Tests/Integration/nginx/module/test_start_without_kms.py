@@ -204,3 +204,19 @@ def test_slots_share_no_connection(nginx, kms, authority, contexts, outage):
     assert failures(nginx.port, contexts) == []
     assert len(failures(nginx.file_port, contexts)) == 8
     nginx.wait_for_log("set ca_certs_file")
+
+
+@pytest.mark.slow
+def test_two_slots_wait_for_a_hanging_kms_once(nginx, distant, kms):
+    """Only the failover timeout ends the wait."""
+    key, certificate = nginx.kms_key()
+    other = write_reference(reference_uri(key).replace("Fortanix%20Token", "Other"), key.with_name("other.key"))
+    common = f'ca_certs_file = "{kms.ca_file}"\nfailover_timeout_millis = 1000\nretry_timeout_millis = 3600000\n'
+    slots = (
+        f'[[slot]]\nlabel = "{label}"\napi_endpoint = "{nginx.url}"\napi_key = "file:{kms.api_key_file}"\n'
+        for label in ("Fortanix Token", "Other")
+    )
+    (nginx.directory / "kms-pkcs11.conf").write_text(common + "".join(slots))
+    distant.hang()
+    code, text = check(nginx, nginx.site(), server(nginx.file_port, other, certificate))
+    assert (code, text.count("C_Login"), text.count(WARNING)) == (0, 1, 2), text

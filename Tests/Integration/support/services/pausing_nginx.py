@@ -33,11 +33,13 @@ class PausingNginx(CustomNginx):
         self.configure_kms()
 
     def configure_kms(self, **values):
-        """Writes kms-pkcs11.conf. By default, a signature waits for the KMS without a timeout."""
+        """Writes kms-pkcs11.conf. By default, only signatures are sent, and they wait without a timeout."""
         defaults = {
             "endpoints": [self.url],
             "api_key": f"file:{self.directory}/api-key",
             "retry_timeout_millis": NEVER * 1000,
+            "failover_timeout_millis": 600_000,
+            "keep_ready_interval": 0,
         }
         path = write_configuration(
             self.directory / "kms-pkcs11.conf", self.directory / "kms-ca.pem", **defaults | values
