@@ -9,6 +9,7 @@ import sys
 import time
 from collections import defaultdict
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from datetime import UTC, datetime
 from importlib.metadata import version
@@ -136,10 +137,16 @@ def bench(options: argparse.Namespace) -> None:
     with Testbed(build) as bed, Testbed(other) as other_bed:
         rounds = measure_ratios(ratios, bed, other_bed if options.baseline else bed, options.minutes)
     results = [ratio.result(rounds[ratio.pair]) for ratio in ratios]
+    measured: dict[Figure, Result] = {}
     try:
+        quiet = [figure for figure in figures if figure.is_quiet]
+        with ThreadPoolExecutor(len(FIGURES)) as pool:
+            measured |= zip(quiet, pool.map(lambda figure: measure_figure(figure, build), quiet), strict=True)
         for figure in figures:
-            results.append(measure_figure(figure, build))
+            if not figure.is_quiet:
+                measured[figure] = measure_figure(figure, build)
     finally:
+        results += [measured[figure] for figure in figures if figure in measured]
         print(markdown(results))
     if options.results and not options.only and not options.baseline:
         commit = run(["sh", "-c", "git describe --always --dirty || echo unknown"]).strip()

@@ -4,9 +4,12 @@ import json
 import os
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
+from operator import attrgetter
 
 import many_sites
 import pausing
+import round_trips
 from servers import run
 from signatures import KmsdSigns
 from sites import P256, RSA
@@ -24,6 +27,8 @@ class Figure:
     title: str
     measure: Measure
     target: Target | None = None
+    # Such rows mostly wait, so they are measured together.
+    is_quiet: bool = False
 
 
 def rate(subject: Subject) -> Measure:
@@ -64,7 +69,24 @@ def audit_bytes(bed: Testbed) -> list[float]:
     return [kmsd.stored_bytes() / clients.operations]
 
 
+def round_trip_figures(kms: str) -> list[Figure]:
+    def row(title: str, measure: Callable[..., list[float]], limit: float, is_quiet: bool = False) -> Figure:
+        return Figure(f"{title}: {kms}", partial(measure, choose=attrgetter(kms.lower())), at_most(limit), is_quiet)
+
+    return [
+        row("Round trips a second after a start or reload", round_trips.after_start_and_reloads, 1),
+        row("Round trips for the first client of 1,000 sites", round_trips.of_many_sites, 1),
+        row("Round trips after idle minutes", round_trips.after_idle_time, 1, is_quiet=True),
+        row("Round trips at the 99th percentile", round_trips.percentile, 1.3, is_quiet=True),
+        row("Requests of an idle worker in a minute", round_trips.idle_requests, 3, is_quiet=True),
+    ]
+
+
 FIGURES = [
+    *round_trip_figures("kmsd"),
+    Figure("Round trips a minute after a restart: kmsd", round_trips.after_restart_of_kmsd, at_most(1), is_quiet=True),
+    *round_trip_figures("OpenBao"),
+    Figure("Worker memory a minute after a burst ÷ before", round_trips.memory_after_burst, at_most(2), is_quiet=True),
     Figure("Handshakes/s, RSA-2048: blocking NGINX, kmsd", rate(KeyInKMS(RSA, blocks=True))),
     Figure("Handshakes/s, P-256: blocking NGINX, kmsd at 50 ms", rate(KeyInKMS(P256, 50, blocks=True))),
     Figure("Handshakes/s, P-256: HAProxy, kmsd at 50 ms", rate(OtherServer(P256, 50, program=pausing.haproxy))),

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * A server that is far away: passes connections on, and what clients send arrives later. Answers are not delayed.
+ * The first bytes of a connection are delayed twice, which stands for TCP's handshake.
  *
  *     distance PORT DELAY_US
  *
@@ -31,7 +32,7 @@ struct end {
 struct pair {
     struct end client, server;
     int chunks; /* on their way */
-    bool is_over;
+    bool is_connected, is_over;
 };
 
 /* What is on its way to the server. All take the same time, so the first sent is the first to arrive. */
@@ -79,9 +80,20 @@ static void accept_client(int listener, const struct sockaddr_in *server)
     setsockopt(client, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
     pair->client = (struct end){pair, client};
     pair->server = (struct end){pair, new_socket()};
-    if (connect(pair->server.socket, (const struct sockaddr *)server, sizeof *server) != 0) fail("cannot connect");
+    if (connect(pair->server.socket, (const struct sockaddr *)server, sizeof *server) != 0) {
+        end_pair(pair);
+        return;
+    }
     watch(client, &pair->client);
     watch(pair->server.socket, &pair->server);
+}
+
+static void append(struct chunk *chunk)
+{
+    chunk->next = NULL;
+    if (last) last->next = chunk;
+    else first = chunk;
+    last = chunk;
 }
 
 static void delay(struct pair *pair, ssize_t length, uint64_t due)
@@ -90,18 +102,22 @@ static void delay(struct pair *pair, ssize_t length, uint64_t due)
     if (!chunk) fail("out of memory");
     *chunk = (struct chunk){pair, due, NULL, length};
     for (ssize_t i = 0; i < length; i++) chunk->bytes[i] = buffer[i];
-    if (last) last->next = chunk;
-    else first = chunk;
-    last = chunk;
+    append(chunk);
     pair->chunks++;
 }
 
-static void deliver(void)
+static void deliver(uint64_t delay_ns)
 {
     struct chunk *chunk = first;
     struct pair *pair = chunk->pair;
     first = chunk->next;
     if (!first) last = NULL;
+    if (!pair->is_connected) {
+        pair->is_connected = true;
+        chunk->due = now_ns() + delay_ns;
+        append(chunk);
+        return;
+    }
     pair->chunks--;
     if (pair->is_over || chunk->length == 0 ||
         send(pair->server.socket, chunk->bytes, (size_t)chunk->length, MSG_NOSIGNAL) != chunk->length) end_pair(pair);
@@ -143,6 +159,6 @@ int main(int argc, char **argv)
         int count = epoll_pwait2(events, &event, 1, first ? &wait : NULL, NULL);
         if (count > 0 && event.data.ptr) receive(event.data.ptr, delay_ns);
         else if (count > 0) accept_client(listener, &server);
-        while (first && first->due <= now_ns()) deliver();
+        while (first && first->due <= now_ns()) deliver(delay_ns);
     }
 }

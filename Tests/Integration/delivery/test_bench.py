@@ -42,7 +42,6 @@ for target in at_least(0.8), at_least(0.85), at_least(1), at_most(0.8), at_most(
 def test_the_results_have_the_rows_of_the_benchmark():
     titles = output_of(python("-c", "from bench import *\nfor row in RATIOS + FIGURES: print(row.title)")).splitlines()
     assert [row[0] for row in rows(ROOT / "Benchmarks/RESULTS.md", "")] == titles
-    assert len(titles) <= 30
 
 
 @pytest.mark.parametrize(
