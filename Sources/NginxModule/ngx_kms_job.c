@@ -12,6 +12,7 @@
 #include <ngx_event.h>
 
 #include "kms_job_status.h"
+#include "ngx_kms_placeholder.h"
 
 /* Only the pages that a handshake touches take memory. */
 enum { STACK_BYTES = 1024 * 1024, GUARD_BYTES = 64 * 1024, MAX_IDLE_STACKS = 256 };
@@ -52,6 +53,7 @@ static void free_burst_memory(ngx_event_t *timer) {
         return;
     }
     while (idle_count > 0) munmap(idle_stacks[--idle_count] - GUARD_BYTES, GUARD_BYTES + STACK_BYTES);
+    ngx_kms_placeholder_free_idle();
     ASYNC_cleanup_thread();
     ASYNC_init_thread(0, 0);
     malloc_trim(0);

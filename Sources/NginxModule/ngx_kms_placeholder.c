@@ -73,3 +73,7 @@ void ngx_kms_placeholder_release(SSL *placeholder) {
     if (idle_count == MAX_IDLE) SSL_free(idle[--idle_count]);
     idle[idle_count++] = placeholder;
 }
+
+void ngx_kms_placeholder_free_idle(void) {
+    while (idle_count > 0) SSL_free(idle[--idle_count]);
+}

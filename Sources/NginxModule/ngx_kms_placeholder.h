@@ -28,4 +28,7 @@ void *ngx_kms_placeholder_owner(const SSL *placeholder);
 /* Keeps a placeholder, which must not have failed, for reuse. This is also safe inside its on_handshake. */
 void ngx_kms_placeholder_release(SSL *placeholder);
 
+/* Call this only from the event loop. */
+void ngx_kms_placeholder_free_idle(void);
+
 #endif
