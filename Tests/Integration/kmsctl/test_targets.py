@@ -115,6 +115,7 @@ CONNECTION_SETTINGS = {
 # These describe the token or the content of requests. kmsctl has --timeout, and sends one request at a time.
 OTHER_SETTINGS = {
     "label", "backend", "cache_ttl", "verify_signatures", "session_keys", "certificates", "retry_timeout_millis",
+    "keep_ready_interval",
     "max_signatures_per_second", "batch_signatures", "fallback", "object_dir", "list_all_key_types",
     "key_lifetime_days", "key_group",
     "max_concurrent_requests_per_slot", "mount", "namespace", "auth", "auth_mount", "region", "profile",
