@@ -10,7 +10,7 @@ package struct ImportedKey {
     /// Type, size and value.
     package var material = SobjectRequest()
     package var isPrivate = false
-    /// The SubjectPublicKeyInfo, comparable with `Sobject.publicKeyInfo`.
+    /// The SubjectPublicKeyInfo, comparable with `Sobject.publicKeyInfo`. It is empty if this OpenSSL lacks the algorithm.
     package private(set) var publicKeyInfo: [UInt8] = []
     /// Its own certificate.
     package var certificate: Certificate?
@@ -46,7 +46,7 @@ package struct ImportedKey {
         let key = try found.privateKey(in: context)
         guard key.isConsistent() else { throw CryptoError("the components of the private key are inconsistent") }
         isPrivate = true
-        publicKeyInfo = PublicKey.normalized(try key.subjectPublicKeyInfo(), in: context)
+        if key.obstacle == nil { publicKeyInfo = PublicKey.normalized(try key.subjectPublicKeyInfo(), in: context) }
         set(key.kind, try key.der())
         guard found.isForPSSOnly else { return }
         var options = RSAOptions()
