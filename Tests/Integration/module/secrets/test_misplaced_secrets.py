@@ -113,7 +113,8 @@ KEY_COMMANDS = [
 # These name no file with a secret to read. BAO_TOKEN_PATH is ignored unless its file exists.
 OTHERS = """
     api_endpoint app_id auth auth_mount auth_role authority_host backend ca_certs_system cache_ttl client_id
-    deletion_days endpoint_choice endpoints failover_timeout_millis hsm_keys key_ring keys label managed_identity
+    deletion_days endpoint_choice endpoints failover_timeout_millis hsm_keys keep_ready_interval
+    key_ring keys label managed_identity
     --report batch_signatures key_group key_lifetime_days list_all_key_types object_dir
     max_concurrent_requests_per_slot max_signatures_per_second metadata_server min_tls_version mount namespace no_proxy
     pinned_public_keys profile protection_level proxy read_tags region retry_timeout_millis session_keys sts_endpoint

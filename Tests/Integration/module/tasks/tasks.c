@@ -51,7 +51,7 @@ static void work(void *argument) {
 }
 
 static void begin(char *number) {
-    while (task_begin(work, number, 0, refused) != 0) usleep(1000);
+    while (task_begin(work, number, 0, 0, refused) != 0) usleep(1000);
 }
 
 static void *feed(void *nothing) {
@@ -82,25 +82,28 @@ static void wait_for_gate(void *nothing) {
     sem_post(&finished);
 }
 
+static void hold(void *nothing) {
+    sem_post(&finished);
+    wait_for_gate(nothing);
+}
+
 /* While no task ends, the queue grows to its limit, and then each further task is refused at once. */
 static void fill_queue(void) {
     int count = 0, result;
     check(pipe(gate) == 0, "pipe");
-    while ((result = task_begin(wait_for_gate, NULL, 0, refused)) == 0) count++;
+    while ((result = task_begin(wait_for_gate, NULL, 0, 0, refused)) == 0) count++;
     check(result == EAGAIN && count >= 4096, "a full queue");
-    check(task_begin(wait_for_gate, &count, 1, refused) == 0, "another niceness has its own queue");
+    check(task_begin(wait_for_gate, &count, 0, 1, refused) == 0, "another niceness has its own queue");
     if (!task_cancel(&count)) count++;
+    check(task_begin(hold, NULL, 1, 0, refused) == 0, "another lane has its own queue");
+    wait_for(1);
+    count++;
     check(write(gate[1], "x", 1) == 1, "write");
     wait_for(count);
     do_many();
 }
 
 /* MARK: Niceness and cancellation */
-
-static void hold(void *nothing) {
-    sem_post(&finished);
-    wait_for_gate(nothing);
-}
 
 static void take_position(void *position) {
     static int next;
@@ -111,10 +114,10 @@ static void take_position(void *position) {
 static void overtake(void) {
     int greedy[100] = {0}, modest = 0;
     check(pipe(gate) == 0, "pipe");
-    for (int n = 0; n < 256; n++) check(task_begin(hold, NULL, 0, refused) == 0, "task_begin");
+    for (int n = 0; n < 256; n++) check(task_begin(hold, NULL, 0, 0, refused) == 0, "task_begin");
     wait_for(256);
-    for (int n = 0; n < 100; n++) check(task_begin(take_position, &greedy[n], 300, refused) == 0, "task_begin");
-    check(task_begin(take_position, &modest, 0, refused) == 0, "task_begin");
+    for (int n = 0; n < 100; n++) check(task_begin(take_position, &greedy[n], 0, 300, refused) == 0, "task_begin");
+    check(task_begin(take_position, &modest, 0, 0, refused) == 0, "task_begin");
     check(task_cancel(&greedy[0]) && task_cancel(&greedy[50]) && task_cancel(&greedy[99]), "queued tasks are removed");
     check(write(gate[1], "x", 1) == 1, "write");
     wait_for(256 + 98);
@@ -132,7 +135,7 @@ static void park(void *nothing) {
 /* More tasks are parked than can be in progress. */
 static void cancel_parked_tasks(void) {
     static char names[300];
-    for (int n = 0; n < 300; n++) check(task_begin(park, &names[n], 0, refused) == 0, "task_begin");
+    for (int n = 0; n < 300; n++) check(task_begin(park, &names[n], 0, 0, refused) == 0, "task_begin");
     wait_for(300);
     for (int n = 0; n < 300; n++) check(!task_cancel(&names[n]), "a parked task runs to its end");
     wait_for(300);
@@ -150,7 +153,7 @@ static void tear_down(void) {
 
 static void keep_busy(void *nothing) {
     check(!is_torn_down, "no task runs after the libraries are torn down");
-    check(task_begin(keep_busy, nothing, 0, refused) == 0, "task_begin");
+    check(task_begin(keep_busy, nothing, 0, 0, refused) == 0, "task_begin");
     sem_post(&finished);
 }
 
