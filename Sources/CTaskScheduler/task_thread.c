@@ -413,7 +413,7 @@ bool task_prepare(void) { return pthread_once(&follows_forks, follow_forks) == 0
 static int put_order(struct order *order) {
     bool is_first = !task_queue_has_items(order->lane);
     if (!task_queue_put(order)) return EAGAIN;
-    /* Whoever finds others in the lane knows that the thread was told of them. */
+    /* The first order in the lane has already woken the thread. */
     if (is_first && !is_held) eventfd_write(bell, 1);
     return 0;
 }

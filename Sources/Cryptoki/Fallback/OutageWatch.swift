@@ -170,7 +170,7 @@ package final class OutageWatch: Sendable {
         if isNew { Log.warning("slot \"\(slot)\" switches to its fallback \"\(fallback)\": \(failure.message)") }
     }
 
-    private static func requestedPause(after error: BackendError) -> Int {
+    static func requestedPause(after error: BackendError) -> Int {
         min(error.retryAfterSeconds ?? 0, 60) * 1_000
     }
 

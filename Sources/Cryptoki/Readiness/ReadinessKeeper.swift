@@ -95,7 +95,7 @@ final class ReadinessKeeper: Sendable {
         } catch {
             token.fallback?.noteReadiness(error)
             problem = error.message
-            pause = max(min(pause, 1_000 << min(progress.failures, 12)), min(error.retryAfterSeconds ?? 0, 60) * 1_000)
+            pause = max(min(pause, 1_000 << min(progress.failures, 12)), OutageWatch.requestedPause(after: error))
             progress.failures += 1
         }
         report(problem, token, &progress)
