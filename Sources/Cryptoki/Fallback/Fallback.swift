@@ -44,7 +44,7 @@ package final class Fallback: Sendable {
             return .failure(CKError(CKR_DEVICE_ERROR).logged)
         }
         // A task is interrupted when its time is over. A blocking caller gets the share that its plan allows.
-        let spent: Int = Gate.isTask ? 0 : target.token.deadlineMilliseconds - deadline.remaining
+        let spent: Int = Gate.isTask ? 0 : target.token.timeouts.deadlineMilliseconds - deadline.remaining
         return CallClock.run(spent: spent) {
             Result { () throws(CKError) in
                 let signature: [UInt8] = try target.sign(prepared, like: key)
@@ -130,5 +130,5 @@ package final class Fallback: Sendable {
 }
 
 extension KeyInUse {
-    var publicKeyInfo: [UInt8] { object.attributes.value(CKA_PUBLIC_KEY_INFO).map { Array($0) } ?? [] }
+    var publicKeyInfo: [UInt8] { object.publicKeyInfo ?? [] }
 }

@@ -156,3 +156,7 @@ extension AttributeSet {
         set(row.type, value)
     }
 }
+
+extension Object {
+    var publicKeyInfo: [UInt8]? { attributes.value(CKA_PUBLIC_KEY_INFO).map { Array($0) } }
+}

@@ -72,7 +72,7 @@ final class ObjectStore: Sendable {
     /// The private keys that a signature can use without a request.
     var knownPublicKeys: Set<[UInt8]> {
         let objects: [Object] = directory.withLock { $0.objects }.filter { $0.objectClass == CKO_PRIVATE_KEY }
-        let known: [[UInt8]] = objects.compactMap { $0.attributes.value(CKA_PUBLIC_KEY_INFO).map { Array($0) } }
+        let known: [[UInt8]] = objects.compactMap(\.publicKeyInfo)
         return Set(known + listedKeys.withLock { $0.values.compactMap(\.publicKey) })
     }
 

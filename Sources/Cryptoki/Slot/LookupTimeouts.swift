@@ -4,7 +4,7 @@ internal import KMSSupport
 
 /// How long a login or a search may take. A caller that can do without the result waits only for the failover timeout.
 final class LookupTimeouts: Sendable {
-    private let deadlineMilliseconds: Int
+    let deadlineMilliseconds: Int
     private let failoverMilliseconds: Int
     private let nodeCount: Int
     private let hasFallback: Bool

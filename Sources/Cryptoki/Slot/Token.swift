@@ -21,7 +21,6 @@ package final class Token: Sendable {
     let sessionObjects = SessionObjects()
     private let givenCertificates: GivenCertificates
     let localKeys: LocalKeys
-    let deadlineMilliseconds: Int
     let timeouts: LookupTimeouts
     let schedule: SignaturePlan.Schedule
     let hedgeBudget: HedgeBudget = HedgeBudget()
@@ -61,7 +60,6 @@ package final class Token: Sendable {
         self.context = context
         localKeys = LocalKeys(in: context)
         mechanisms = MechanismTable(backend.capabilities)
-        deadlineMilliseconds = settings.deadlineMilliseconds
         timeouts = LookupTimeouts(settings, hasFallback: fallback != nil)
         schedule = SignaturePlan.Schedule(settings)
         keeper = ReadinessKeeper(settings)
@@ -94,12 +92,12 @@ package final class Token: Sendable {
     }
 
     /// By when the C_ call that has just begun must have answered.
-    func deadline() -> Deadline { Deadline(milliseconds: deadlineMilliseconds, since: CallClock.began) }
+    func deadline() -> Deadline { Deadline(milliseconds: timeouts.deadlineMilliseconds, since: CallClock.began) }
 
     /// For key generation: the primes of a long RSA key take a busy KMS many seconds, and a second try would make a
     /// second key.
     func longDeadline() -> Deadline {
-        Deadline(milliseconds: max(deadlineMilliseconds, 120_000), since: CallClock.began)
+        Deadline(milliseconds: max(timeouts.deadlineMilliseconds, 120_000), since: CallClock.began)
     }
 
     package func login(_ userType: CK_USER_TYPE, pin: Input) throws(CKError) {

@@ -48,16 +48,10 @@ extension OpenBaoDialect {
         secret.withBytes { body.add(way == .approle ? "secret_id" : "password", utf8: $0) }
         var request = HTTPRequest(.post, path.login(user: way == .approle ? nil : name), body: (consume body).finish())
         let report = LoginReport(way == .approle ? "the role ID and secret ID" : "the user name and password")
-        do throws(BackendError) {
-            return try issueToken(&request, hiding: secret, report, on: session, deadline: deadline)
-        } catch {
-            guard error.kind == .unauthenticated, error.remedy == nil else { throw error }
-            var refusal = error
-            refusal.remedy =
-                "Check the credential, that it has not expired, and the settings auth, auth_mount and namespace. Five"
-                + " failed logins lock it for 15 minutes; see \"Lockout\" in openbao.md."
-            throw refusal
-        }
+        let remedy =
+            "Check the credential, that it has not expired, and the settings auth, auth_mount and namespace. Five"
+            + " failed logins lock it for 15 minutes; see \"Lockout\" in openbao.md."
+        return try issueToken(&request, hiding: secret, report, remedy: remedy, on: session, deadline: deadline)
     }
 
     /// An empty credential stands for the JWT in `jwt_file`.
@@ -79,30 +73,36 @@ extension OpenBaoDialect {
         if let role = settings.role { body.add("role", role) }
         jwt.withBytes { body.add("jwt", utf8: $0) }
         var request = HTTPRequest(.post, path.login(user: nil), body: (consume body).finish())
+        let remedy =
+            "Check auth_role and auth_mount, that the JWT has not expired, and that the role accepts its subject"
+            + " and audience."
         do throws(BackendError) {
-            return try issueToken(&request, hiding: jwt, report, on: session, deadline: deadline)
+            return try issueToken(&request, hiding: jwt, report, remedy: remedy, on: session, deadline: deadline)
         } catch {
-            guard error.kind == .unauthenticated else { throw error }
+            guard error.kind == .unauthenticated, let readFailure else { throw error }
             var refusal = error
-            refusal.remedy =
-                "Check auth_role and auth_mount, that the JWT has not expired, and that the role accepts its subject"
-                + " and audience."
-            if let readFailure { refusal.message += "; a cached JWT was used: \(readFailure.description)" }
+            refusal.message += "; a cached JWT was used: \(readFailure.description)"
             throw refusal
         }
     }
 
-    /// - Parameter request: the login, whose body is wiped.
+    /// - Parameters:
+    ///   - request: the login, whose body is wiped.
+    ///   - remedy: for a refused credential.
     private func issueToken(
-        _ request: inout HTTPRequest, hiding secret: Secret, _ report: LoginReport, on session: KMSSession,
-        deadline: Deadline
+        _ request: inout HTTPRequest, hiding secret: Secret, _ report: LoginReport, remedy: String,
+        on session: KMSSession, deadline: Deadline
     ) throws(BackendError) -> SessionToken {
         defer { request.wipeBody() }
         request.wantedHeader = OpenBaoLastWrite.indexHeader
         var response = try session.send(request, deadline: deadline)
         defer { response.wipeBody() }
         session.noteLogin(isRefused: !response.isSuccess)
-        guard response.isSuccess else { throw refusal(of: response, hiding: secret) }
+        guard response.isSuccess else {
+            var error = refusal(of: response, hiding: secret)
+            if error.kind == .unauthenticated { error.remedy = error.remedy ?? remedy }
+            throw error
+        }
         if response.wantedHeader != nil { lastWrite.note(response) }
         let answer = try WireJSON.decode(OpenBaoLogin.self, response, doing: "login")
         guard let auth = answer.auth, let token = auth.clientToken, !token.isEmpty else {

@@ -90,7 +90,15 @@ final class StoredSites {
         var chain = chain
         chain.notes.site = record
         chain.notes.site?.adoptedBy = access.file?.name
-        try ChainStore.add(chain, name: key.originalName, key: key, access.importing.get())
+        do {
+            try ChainStore.add(chain, name: key.originalName, key: key, access.importing.get())
+        } catch var failure as CommandFailure where failure.cause == .refusal(.nameTaken) {
+            let name: String = kms.certificateName(ofKey: key.originalName) ?? key.originalName
+            failure.remedy =
+                "Run this command again. If that fails too, a deleted key has left \"\(name)\", maybe in another group."
+                + " As the administrator, run: kmsctl key delete \(name.shellWord)"
+            throw failure
+        }
         byKey[key.originalName] = StoredSite(key: key.originalName, groupID: key.groupID, chain: chain, storedAt: nil)
     }
 }

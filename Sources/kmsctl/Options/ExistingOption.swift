@@ -43,6 +43,11 @@ struct ExistingOption: ParsableArguments {
     {
         let name: String = request.name ?? ""
         return try object("key", name, find: { try kms.key(name) }) { key in
+            guard publicKey?.isEmpty != true else {
+                throw CommandFailure(
+                    .refused, "the key \"\(name)\" already exists, and this OpenSSL cannot compare it with the file",
+                    cause: .refusal(.nameTaken), remedy: "Run this command with OpenSSL 3.5 or newer.")
+            }
             let view: KeyView = kms.view(key)
             let wanted: Set<KeyOperation> = request.keyOps?.values ?? []
             // A KMS without groups derives the operations from the key's type.
