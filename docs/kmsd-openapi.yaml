@@ -93,7 +93,7 @@ paths:
     get:
       tags: [system]
       summary: Count audit records by object and actor (kmsd only)
-      description: Permissions are those of /sys/v1/logs. Archived records are not counted.
+      description: Permissions are those of /sys/v1/logs. Archived routine records are not counted.
       parameters:
         - { name: size, in: query, schema: { $ref: '#/components/schemas/Count' }, description: 'Maximum number of items, up to 1000' }
         - { name: range_from, in: query, schema: { $ref: '#/components/schemas/Count' }, description: 'Earliest time, in Unix seconds' }
@@ -103,6 +103,7 @@ paths:
         - { name: actor_id, in: query, schema: { type: string } }
         - { name: object_id, in: query, schema: { type: string } }
         - { name: severity, in: query, schema: { type: string, example: INFO } }
+        - { name: include_routine, in: query, schema: { type: boolean, default: true } }
       responses:
         '200':
           description: The totals, largest first
@@ -129,6 +130,7 @@ paths:
         - { name: severity, in: query, schema: { type: string, example: INFO } }
         - { name: previous_id, in: query, schema: { $ref: '#/components/schemas/Count' }, description: Only records older than the one with this _id }
         - { name: newer_than_id, in: query, schema: { $ref: '#/components/schemas/Count' }, description: Only records newer than the one with this _id }
+        - { name: include_routine, in: query, schema: { type: boolean, default: true }, description: 'With false, only management records' }
       responses:
         '200':
           description: Records
@@ -2840,7 +2842,8 @@ components:
             type: object
             required: [_id, _source]
             properties: { _id: { type: string }, _source: { $ref: '#/components/schemas/AuditRecord' } }
-        archived_before: { allOf: [ { $ref: '#/components/schemas/Time' } ], description: Older records are archived. Absent if nothing is archived. }
+        archived_before: { allOf: [ { $ref: '#/components/schemas/Time' } ], description: Older routine records are archived. Absent if nothing is archived. }
+        management_since: { allOf: [ { $ref: '#/components/schemas/Time' } ], description: 'The time of the oldest management record. Present with archived_before, or if include_routine is false.' }
     AuditTotals:
       type: object
       required: [items, pairs, count]

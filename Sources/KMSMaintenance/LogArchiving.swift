@@ -78,8 +78,9 @@ package struct LogArchiving: Sendable {
             return try AuditStore.last(
                 before: Timestamp.now.seconds - Int64(days) * 86_400, after: archived, through: most, in: db)
         }
-        let count = try end.map { try archiver.archive(through: $0) } ?? 0
+        let count = try end.map { try archiver.archive(through: $0, copiesFirst: false) } ?? 0
         try archiver.removeArchived()
+        try archiver.copyManagementRecords()
         return count
     }
 

@@ -12,6 +12,9 @@ package struct Restoration: Sendable {
     package var file: String
     package var directory: DataDirectory
     package var masterKey: MasterKeySource
+    package var keepsRetentionFile: Bool = true
+    /// Returns what is wrong with a directory's `retention.conf`.
+    package var retentionProblem: @Sendable (DataDirectory) -> String? = { _ in nil }
 
     package init(of file: String, to directory: DataDirectory, masterKey: MasterKeySource) {
         self.file = file
@@ -127,11 +130,16 @@ package struct Restoration: Sendable {
             try SettingStore.remove(.backup, in: db)
             try temporary.makeJournal(try SettingStore.value(.journal, in: db) ?? [])
             try SettingStore.remove(.journal, in: db)
-            try RetentionFile(in: temporary).restore(from: db)
+            try RetentionFile(in: temporary).restore(from: db, isWanted: keepsRetentionFile)
             let postponed = try restartWaitingPeriods(in: db)
             try store.keys.chain.append(
                 [AuditEvent(system: "Restored from a backup of \(manifest.time)")] + postponed, in: db)
             return try TLSIdentityStore.find(.authority, in: db)
+        }
+        if let problem = retentionProblem(temporary) {
+            throw StartError(
+                "kmsd would not start with the limits in the backup \(file), so nothing was restored (\(problem)). "
+                    + "Add --ignore-retention, and set the limits in kmsd.conf", .data)
         }
         if let authority {
             let identity = try ServerIdentity(opening: authority, .authority, by: store.keys.engine)

@@ -23,7 +23,11 @@ package enum TLSKeyRotation {
         guard let authority = try TLSIdentityStore.find(.authority, in: db) else {
             throw StartError("the data directory has no CA; replace the files of tls.certificate and tls.key instead")
         }
-        let issuer = CertificateAuthority(try ServerIdentity(opening: authority, .authority, by: keys.engine))
+        var issuer = CertificateAuthority(try ServerIdentity(opening: authority, .authority, by: keys.engine))
+        if let renewed = try issuer.renewedIfDue() {
+            try keys.chain.append([try renewed.store(by: keys.engine, in: db)], in: db)
+            issuer = renewed
+        }
         // Only the server knows `tls.names`. It certifies this key for the right names when it starts.
         let server = try issuer.issue(for: ServerNames([]))
         try TLSIdentityStore.set(.server, try server.sealed(.server, by: keys.engine), in: db)

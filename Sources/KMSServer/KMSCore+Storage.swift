@@ -40,7 +40,7 @@ extension KMSCore {
     /// file alone has it.
     func checkpointWhenIdle() async {
         var status = stat()
-        guard stat(pool.path + "-wal", &status) == 0, status.st_size > 0,
+        guard !audit.hasWaitingRecords, stat(pool.path + "-wal", &status) == 0, status.st_size > 0,
             time(nil) - status.st_mtim.tv_sec >= KMSCore.idleSeconds
         else { return }
         _ = await checkpoint(waits: false)

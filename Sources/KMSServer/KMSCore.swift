@@ -55,7 +55,7 @@ package final class KMSCore: Sendable {
         audit = try AuditLog(
             pool: pool, directory: directory, chain: chain, flush: flushAudit, storage: storage,
             flusher: WALFlusher(database: pool.path, blocking: blocking, storage: storage), logger: logger)
-        sessions = Sessions(in: engine.context)
+        sessions = Sessions(in: engine.context, limits: limits, logger: logger)
         guardedGroups = try pool.read { db in try GuardedGroups(db) }
         fleet = try Fleet(databaseAt: pool.path)
         self.blocking = blocking

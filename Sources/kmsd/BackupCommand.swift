@@ -1,5 +1,6 @@
 import ArgumentParser
 import KMSMaintenance
+import KMSServer
 import KMSStore
 
 struct BackupCommand: ParsableCommand {
@@ -31,6 +32,9 @@ struct BackupCommand: ParsableCommand {
         let result = try backup.run { Output.line("deleted:        \($0), to free up space") }
         Output.line("backup:         \(file) (\(result.size) bytes)")
         Output.line("holds:          \(result.objects) objects, \(result.auditRecords) audit records")
+        if let problem = Settings.retentionProblem(in: backup.directory) {
+            Output.line("warning:        kmsd will not start, and a restore needs --ignore-retention (\(problem))")
+        }
         if let archives = result.archives {
             Output.line("does not hold:  archives of the audit log; also copy the directory \(archives)")
         }

@@ -77,7 +77,8 @@ struct Init: ParsableCommand {
         Output.line("server names:   \(result.hosts.joined(separator: " "))")
         Output.line(
             "audit log:      keeps \(RetentionFile.databaseMegabytes) MB in the database and "
-                + "\(RetentionFile.archiveMegabytes) MB of archives, then deletes the oldest records")
+                + "\(RetentionFile.archiveMegabytes) MB of archives, then deletes the oldest routine records")
+        Output.line("                keeps changes, exports and users' logins for \(RetentionFile.managementDays) days")
         Output.line("audit limits:   \(RetentionFile(in: initialization.directory).path) (kmsd.conf overrides them)")
         Output.line("account:        \(account) \(result.accountID)")
         Output.line("administrator:  \(adminEmail.lowercased())")

@@ -1,6 +1,7 @@
 import ArgumentParser
 import KMSMaintenance
 import KMSModel
+import KMSServer
 import KMSStore
 
 struct RestoreCommand: ParsableCommand {
@@ -15,6 +16,9 @@ struct RestoreCommand: ParsableCommand {
     @Flag(help: "Print progress to standard error even when it is not a terminal.")
     var progress = false
 
+    @Flag(help: "Do not restore the backup's retention.conf. The audit log then has only the limits of kmsd.conf.")
+    var ignoreRetention: Bool = false
+
     @OptionGroup var masterKey: MasterKeyOptions
 
     @Argument(help: "Backup file created by kmsd backup.")
@@ -24,7 +28,9 @@ struct RestoreCommand: ParsableCommand {
         let directory = DataDirectory(data)
         let line = ProgressLine(isWanted: progress)
         defer { line.clear() }
-        let restoration = Restoration(of: file, to: directory, masterKey: masterKey.source())
+        var restoration = Restoration(of: file, to: directory, masterKey: masterKey.source())
+        restoration.keepsRetentionFile = !ignoreRetention
+        restoration.retentionProblem = { Settings.retentionProblem(in: $0) }
         let result = try restoration.run(progress: line.show) {
             line.clear()
             Output.line($0)

@@ -31,9 +31,11 @@ import { parts, quoted } from "./words.js";
  */
 export async function search(query) {
   const answer = await ask("GET", "/sys/v1/logs", { query });
-  const before = time(answer.archived_before);
-  const isCut = before && Number(query.range_from ?? 0) * 1000 <= before.getTime();
-  return { hits: answer.hits, archived: isCut ? `Records before ${exact(before)} have been archived.` : null };
+  const [routine, management] = [time(answer.archived_before), time(answer.management_since)];
+  const oldest = query.include_routine === "false" ? management : routine;
+  const isCut = routine && management && oldest && Number(query.range_from ?? 0) * 1000 <= oldest.getTime();
+  return { hits: answer.hits, archived: isCut
+    ? `Management records reach back to ${exact(management)}. Routine records before ${exact(routine)} have been archived.` : null };
 }
 
 /** @param {LogRecord} record */

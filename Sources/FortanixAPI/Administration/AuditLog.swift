@@ -3,12 +3,15 @@ package import KMSModel
 /// GET /sys/v1/logs.
 package struct AuditResponse: Codable, Sendable {
     package var hits: [AuditHit]
-    /// Older records are not in the log any more. nil: it has all.
+    /// Older routine records are not in the log any more. nil: it has all.
     package var archivedBefore: Timestamp?
+    /// The time of the oldest management record. kmsd sends it with `archivedBefore`, and for `include_routine=false`.
+    package var managementSince: Timestamp?
 
     package enum CodingKeys: String, CodingKey {
         case hits
         case archivedBefore = "archived_before"
+        case managementSince = "management_since"
     }
 
     package init(hits: [AuditHit]) { self.hits = hits }

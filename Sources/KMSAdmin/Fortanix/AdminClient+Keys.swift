@@ -98,6 +98,9 @@ extension AdminClient: KeyManager {
         guard let record = (try? AuditPages(client: self, filter: filter).page(size: 1))?.first?.source else {
             return nil
         }
+        // An archived signature can be later than a management record.
+        let archived: Timestamp? = AuditPages.reach(self)?.archivedBefore
+        if let archived, let time = Timestamp(utc: record.time), time <= archived { return nil }
         let time = Timestamp(record.time.filter { $0 != "-" && $0 != ":" }).map(Self.ago) ?? "at \(record.time)"
         return "\(time): \(record.message)"
     }

@@ -36,9 +36,16 @@ package struct AuditPages {
         return try client.get(path, doing: "reading the audit log", as: AuditResponse.self).hits
     }
 
-    /// Since when the KMS has all entries in its log; nil: it has moved none of them to archives, or does not tell.
-    package static func archivedBefore(_ client: AdminClient) -> Timestamp? {
-        try? client.get("/sys/v1/logs?size=1", doing: "reading the audit log", as: AuditResponse.self).archivedBefore
+    /// A response that says how far back the log reaches; nil if the request fails.
+    package static func reach(_ client: AdminClient) -> AuditResponse? {
+        try? client.get("/sys/v1/logs?size=1", doing: "reading the audit log", as: AuditResponse.self)
+    }
+
+    /// Whether the KMS can leave routine entries out. Other servers and earlier releases would ignore the parameter.
+    package static func canOmitRoutine(_ client: AdminClient) throws -> Bool {
+        guard try client.isKmsd() else { return false }
+        let path: String = "/sys/v1/logs?size=0&include_routine=false"
+        return try client.get(path, doing: "reading the audit log", as: AuditResponse.self).managementSince != nil
     }
 
     /// Hands over the newest `count` entries, or all, oldest first. Two pages are in memory, however many there are:

@@ -17,7 +17,8 @@ struct ArchiveCheck {
         if place.sequence > 0 {
             findings.note(
                 "\(Findings.records(1...place.sequence)): not verified, because kmsd deleted their archives to enforce "
-                    + "audit.archive_days or audit.archive_megabytes")
+                    + "audit.archive_days or audit.archive_megabytes"
+                    + (begin.management.copied > 0 ? "; the copies of their management records were verified" : ""))
         }
         for archive in try search.archives()
         where archive.first > place.sequence && archive.first <= begin.archived.sequence {
@@ -55,7 +56,7 @@ struct ArchiveCheck {
     /// Follows the chain through one archive, from mark to mark.
     private struct Walk {
         /// The last mark.
-        var place: AuditLink.Mark
+        var place: AuditLink.Mark { part.begin }
         let archive: ArchiveFolder.Archive
         let chain: AuditChain
         let findings: Findings
@@ -63,16 +64,14 @@ struct ArchiveCheck {
         /// Records that are right.
         var count = 0
         private var hasBegun = false
-        /// Since the last mark.
-        private var records = 0
-        private var value: [UInt8] = []
+        private var part: ArchivePart
 
         init(
             _ archive: ArchiveFolder.Archive, after place: AuditLink.Mark, chain: AuditChain, findings: Findings,
             missing: @escaping (Int64, Int64) -> Void
         ) {
             self.archive = archive
-            self.place = place
+            part = ArchivePart(after: place)
             self.chain = chain
             self.findings = findings
             self.missing = missing
@@ -81,19 +80,16 @@ struct ArchiveCheck {
         mutating func take(_ line: ArchiveLine) {
             switch line {
             case .record(let record):
-                value = chain.value(of: record, after: value)
-                records += 1
+                part.append(record, chain)
             case .mark(let mark):
                 if hasBegun { finishPart(at: mark) } else { begin(at: mark) }
-                place = mark
-                value = mark.chain
-                records = 0
+                part = ArchivePart(after: mark)
             }
         }
 
         private mutating func begin(at mark: AuditLink.Mark) {
             hasBegun = true
-            if records > 0 || mark.sequence != archive.first - 1 {
+            if part.count > 0 || mark.sequence != archive.first - 1 {
                 findings.add("audit log: \(archive.path) was changed or renamed: it does not begin where it should")
             } else if mark.sequence > place.sequence {
                 missing(place.sequence + 1, mark.sequence)
@@ -103,8 +99,8 @@ struct ArchiveCheck {
         }
 
         private mutating func finishPart(at mark: AuditLink.Mark) {
-            if mark.sequence == place.sequence &+ Int64(records), mark.chain == value {
-                count += records
+            if part.ends(at: mark) {
+                count += part.count
             } else {
                 report(through: mark.sequence)
             }
@@ -119,7 +115,7 @@ struct ArchiveCheck {
 
         /// Nothing comes after the last mark.
         func end() {
-            if records > 0 { report(through: place.sequence &+ Int64(records)) }
+            if part.count > 0 { report(through: part.sequence) }
         }
     }
 }

@@ -23,7 +23,8 @@ struct AuditCheck {
             count += 1
             if count.isMultiple(of: 10_000) { findings.reached("\(count) audit records") }
             guard entry.sequence > begin.sequence else {
-                findings.add("\(label(entry)): it was inserted; the log starts at record number \(begin.sequence &+ 1)")
+                findings.add(
+                    "\(Self.label(entry)): it was inserted; the log starts at record number \(begin.sequence &+ 1)")
                 return
             }
             let expected = (last?.sequence ?? begin.sequence) &+ 1
@@ -33,11 +34,11 @@ struct AuditCheck {
                 good = entry.chain
             } else if entry.sequence == expected {
                 findings.add(
-                    "\(label(entry)): it does not continue the chain: it was changed, moved or inserted, "
+                    "\(Self.label(entry)): it does not continue the chain: it was changed, moved or inserted, "
                         + "or a record before it was")
             }
             if continues, !columnsFit {
-                findings.add("\(label(entry)): its query columns do not match the record")
+                findings.add("\(Self.label(entry)): its query columns do not match the record")
             }
             last = entry
         }
@@ -46,7 +47,7 @@ struct AuditCheck {
     }
 
     private func missing(_ numbers: ClosedRange<Int64>, before entry: AuditStore.Entry) {
-        findings.add("\(Findings.records(numbers)): removed; the next one is \(label(entry))")
+        findings.add("\(Findings.records(numbers)): removed; the next one is \(Self.label(entry))")
     }
 
     /// Compares the last record with the head.
@@ -61,16 +62,16 @@ struct AuditCheck {
         }
         let count = last?.sequence ?? begin.sequence
         if head.count > count {
-            let rest = last.map { "the log now ends with \(label($0))" } ?? "nothing is left"
+            let rest = last.map { "the log now ends with \(Self.label($0))" } ?? "nothing is left"
             findings.add("\(Findings.records((count + 1)...head.count)): removed from the end; \(rest)")
         } else if head.count < count {
             findings.add("\(Findings.records((head.count + 1)...count)): added by a program other than kmsd")
         } else if let last, head.chain != last.chain {
-            findings.add("\(label(last)): its chain value does not match the head of the log")
+            findings.add("\(Self.label(last)): its chain value does not match the head of the log")
         }
     }
 
-    private func label(_ entry: AuditStore.Entry) -> String {
+    static func label(_ entry: AuditStore.Entry) -> String {
         guard let record = try? JSONDecoder().decode(AuditRecord.self, from: Data(entry.record.utf8)) else {
             return "audit record \(entry.sequence) (not readable)"
         }

@@ -114,6 +114,9 @@ package struct Verification {
                 if findings.count == before, try db.tableExists("usage_total") {
                     try UsageCheck(findings: findings).run(in: db)
                 }
+                if try ManagementStore.exists(in: db) {
+                    result.auditRecords += try ManagementCheck(chain: keys.chain, findings: findings).run(in: db)
+                }
                 if try db.tableExists("audit_block") { try AuditIndexCheck(findings: findings).run(in: db) }
             }
         }

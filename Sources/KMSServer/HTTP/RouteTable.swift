@@ -45,6 +45,10 @@ package final class RouteTable {
         if let quick { self.quick.append(QuickRoutes.Route(path, quick)) }
         open(method, path) { [admission] request, context in
             try await admission.admit(request, context) { request, principal in
+                // Lists show the last use. Web servers read too often to commit for them.
+                if method == .get, principal.isUserOrAdministrative {
+                    try? await admission.authenticator.audit.settle()
+                }
                 do {
                     return try await handler(request, context, principal)
                 } catch let error as KMSError where error.status == .forbidden {

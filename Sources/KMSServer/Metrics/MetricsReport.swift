@@ -92,6 +92,8 @@ struct MetricsReport {
 
     private func addCore(to out: inout Exposition) async throws {
         out.add("kmsd_sessions", .gauge, "Active sessions.", core.sessions.count)
+        out.add(
+            "kmsd_sessions_evicted_total", .counter, "Sessions ended to admit new ones.", core.sessions.evicted.value)
         out.add("kmsd_keys_cached", .gauge, "Parsed keys in memory.", core.keys.count)
         out.add("kmsd_apps_cached", .gauge, "Apps in memory.", core.apps.count)
         try? await core.audit.settle()

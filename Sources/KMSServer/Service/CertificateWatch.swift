@@ -5,7 +5,7 @@ package import Logging
 internal import NIOSSL
 internal import OpenSSLCrypto
 
-/// Looks after the certificate that clients see, at the start, on SIGHUP and every day: takes the one that the settings name
+/// Looks after the certificate that clients see, at the start, on SIGHUP, every day and after a clock change: takes the one that the settings name
 /// now, has the data directory's own renewed, and tells of the end before it comes.
 package final class CertificateWatch: Sendable {
     private struct State: Sendable {
@@ -13,10 +13,14 @@ package final class CertificateWatch: Sendable {
         var served: ServedCertificate
         /// What the log has been told: the end of which certificate, and how many days before.
         var told: (end: Date, days: Int)?
+        var lastCheck: Date = .now
     }
 
     /// Days before the end at which the log has a line.
     private static var stages: [Int] { [60, 14, 0] }
+
+    /// How soon a corrected clock is noticed.
+    private static var clockInterval: Duration { .seconds(5) }
 
     let identity: TLSIdentity
     private let core: KMSCore
@@ -57,8 +61,17 @@ package final class CertificateWatch: Sendable {
 
     /// Looks again and again until the task is cancelled.
     package func run(every interval: Duration = .seconds(86_400)) async {
-        while (try? await Task.sleep(for: min(interval, untilNextStage))) != nil {
-            let (settings, old) = state.withLock { ($0.settings, $0.served) }
+        while true {
+            let stage: Duration = untilNextStage
+            let pause: Duration = min(interval, stage, CertificateWatch.clockInterval)
+            guard (try? await Task.sleep(for: pause)) != nil else { return }
+            let elapsed: Duration = .seconds(Date.now.timeIntervalSince(state.withLock { $0.lastCheck }))
+            let wasClockSetBack: Bool = elapsed < .zero
+            guard elapsed >= interval || pause == stage || wasClockSetBack else { continue }
+            let (settings, old) = state.withLock { state in
+                state.lastCheck = .now
+                return (state.settings, state.served)
+            }
             do {
                 let new = try await CertificateWatch.find(settings, core, logger)
                 // Whoever renews the files may have forgotten the signal.
@@ -73,6 +86,7 @@ package final class CertificateWatch: Sendable {
     private static func find(
         _ settings: Settings, _ core: KMSCore, _ logger: Logger
     ) async throws -> ServedCertificate {
+        await AuthorityRenewal(core: core, logger: logger).run()
         if let given = GivenCertificate(settings) { return try given.served() }
         return try await OwnCertificate(core: core, names: settings.tlsNames, logger: logger).served()
     }
@@ -82,6 +96,7 @@ package final class CertificateWatch: Sendable {
         state.withLock { state in
             state.settings = settings
             state.served = served
+            state.lastCheck = .now
         }
     }
 

@@ -49,6 +49,7 @@ struct Housekeeping: Sendable {
         return [
             "keep_days": shown(limits.keepDays), "database_megabytes": shown(limits.databaseMegabytes),
             "archive_days": shown(limits.archiveDays), "archive_megabytes": shown(limits.archiveMegabytes),
+            "management_days": shown(limits.managementDays),
         ]
     }
 
@@ -111,8 +112,11 @@ struct Housekeeping: Sendable {
                 if recorded != retention { recorded = try await recordedLimits() }
                 // The settings were reloaded meanwhile.
                 guard recorded == retention else { continue }
+                // Not at the start, when the clock is most likely to be wrong.
+                let expiryDays: Int? = isThorough && last != nil ? retention.managementDays : nil
                 isMore = try await thread.runIfActive { [core, pace, logger] in
-                    try core.archiver.keep(to: retention, pace: pace, isThorough: isThorough, logger: logger)
+                    if let expiryDays { try core.archiver.expireManagementRecords(after: expiryDays) }
+                    return try core.archiver.keep(to: retention, pace: pace, isThorough: isThorough, logger: logger)
                 }
                 complaint = ""
             } catch {

@@ -4,8 +4,8 @@ internal import KMSSupport
 internal import Logging
 internal import NIOSSL
 
-/// The server certificate from the data directory. Its CA issues another one 60 days before its end, and when it shall have
-/// other names. The key stays the same.
+/// The server certificate from the data directory. Its CA issues another one 60 days before its end, when it shall have
+/// other names, and when it is not yet valid. The key stays the same.
 struct OwnCertificate {
     let core: KMSCore
     /// The setting `tls.names`; empty: the names that `kmsd init` was given.
@@ -13,15 +13,17 @@ struct OwnCertificate {
     let logger: Logger
 
     func served() async throws -> ServedCertificate {
-        let identity = try await current()
-        let certificate = try NIOSSLCertificate(bytes: identity.certificate.der, format: .der)
+        let (identity, issuer) = try await current()
+        // Clients get a renewed CA certificate from the handshake, which works even after their copy has expired.
+        let chain: [ServerIdentity] = issuer.isRenewed ? [identity, issuer.identity] : [identity]
         return ServedCertificate(
-            chain: [certificate], key: try ServedCertificate.key(identity.key.pkcs8()), end: identity.end,
+            chain: try chain.map { try NIOSSLCertificate(bytes: $0.certificate.der, format: .der) },
+            key: try ServedCertificate.key(identity.key.pkcs8()), end: identity.end,
             // It would have been renewed otherwise.
-            remedy: "its CA also expires: set tls.certificate and tls.key to a certificate from another CA")
+            remedy: "kmsd cannot renew its CA; see the warning before this one")
     }
 
-    private func current() async throws -> ServerIdentity {
+    private func current() async throws -> (ServerIdentity, CertificateAuthority) {
         let engine = core.engine
         let (server, authority, hosts) = try await core.pool.read { db in
             (
@@ -38,8 +40,8 @@ struct OwnCertificate {
         let stored = String(decoding: hosts, as: UTF8.self).split(separator: "\n").map(String.init)
         let names = ServerNames(names.isEmpty ? stored : names)
         let soon = min(Date.now.addingTimeInterval(60 * 86_400), issuer.identity.end)
-        guard identity.end < soon || !names.areThose(of: identity) else {
-            return identity
+        guard identity.end < soon || identity.isNotYetValid || !names.areThose(of: identity) else {
+            return (identity, issuer)
         }
         let renewed = try issuer.issue(for: names, existingKey: identity.key)
         let row = try renewed.sealed(.server, by: engine)
@@ -54,6 +56,6 @@ struct OwnCertificate {
             metadata: [
                 "until": "\(renewed.end)", "names": "\(names.all.joined(separator: " "))",
             ])
-        return renewed
+        return (renewed, issuer)
     }
 }

@@ -1,5 +1,6 @@
 package import KMSStore
 internal import KMSSupport
+package import Logging
 package import OpenSSLCrypto
 
 /// The bearer sessions, in memory: a restart of the server ends them all, and clients log in again.
@@ -36,8 +37,10 @@ package final class Sessions: Sendable {
         fileprivate var lostAccounts: Set<String>?
     }
 
-    /// Sessions of one owner at a time; a further one ends the one that was idle longest.
-    package static var mostOfOne: Int { 1000 }
+    /// The sessions of one app or user. A further one ends the one that was idle longest.
+    package let maxPerOwner: Int
+    /// The live sessions that were ended for a new one.
+    package let evicted: Counter = Counter()
 
     /// SHA-256 of a token.
     private typealias ID = SIMD4<UInt64>
@@ -46,6 +49,7 @@ package final class Sessions: Sendable {
         var sessions: [ID: Session] = [:]
         var counts: [Owner: Int] = [:]
         var sweepAt = 1024
+        var lastWarning: ContinuousClock.Instant?
 
         mutating func remove(_ id: ID) {
             guard let session = sessions.removeValue(forKey: id) else { return }
@@ -58,21 +62,26 @@ package final class Sessions: Sendable {
             counts = sessions.values.reduce(into: [:]) { $0[$1.owner, default: 0] += 1 }
         }
 
-        mutating func removeIdlest(of owner: Owner) {
+        mutating func removeIdlest(of owner: Owner) -> Session? {
             let own = sessions.lazy.filter { $0.value.owner == owner }
-            guard let idlest = own.min(by: { $0.value.lastUse < $1.value.lastUse }) else { return }
+            guard let idlest = own.min(by: { $0.value.lastUse < $1.value.lastUse }) else { return nil }
             remove(idlest.key)
+            return idlest.value
         }
     }
 
     private let state = Locked(State())
     private let context: LibraryContext
+    private let logger: Logger?
     private let now: @Sendable () -> ContinuousClock.Instant
 
     /// - Parameter now: for tests that cannot wait for a day.
     package init(
-        in context: LibraryContext, now: @escaping @Sendable () -> ContinuousClock.Instant = { ContinuousClock.now }
+        in context: LibraryContext, limits: Limits = Limits(), logger: Logger? = nil,
+        now: @escaping @Sendable () -> ContinuousClock.Instant = { ContinuousClock.now }
     ) {
+        maxPerOwner = limits.sessionsPerOwner
+        self.logger = logger
         self.context = context
         self.now = now
     }
@@ -95,16 +104,36 @@ package final class Sessions: Sendable {
             owner: owner, account: account, credential: credential, idleLimit: consoleIdle ?? owner.idleLimit,
             isOfConsole: consoleIdle != nil, lastUse: now, end: lifetime.map { now + .seconds($0) })
         let id = try id(token)
-        state.withLock { state in
+        let idlest: Session? = state.withLock { state in
             if state.sessions.count >= state.sweepAt {
                 state.filter { isAlive($0) }
                 state.sweepAt = max(1024, state.sessions.count * 2)
             }
-            if state.counts[owner, default: 0] >= Sessions.mostOfOne { state.removeIdlest(of: owner) }
+            let idlest: Session? = state.counts[owner, default: 0] >= maxPerOwner ? state.removeIdlest(of: owner) : nil
             state.sessions[id] = session
             state.counts[owner, default: 0] += 1
+            return idlest
         }
+        if let idlest, isAlive(idlest) { noteEviction(of: owner, at: now) }
         return token
+    }
+
+    /// Counts each eviction, and logs one a minute.
+    private func noteEviction(of owner: Owner, at now: ContinuousClock.Instant) {
+        evicted.add()
+        let isDue: Bool = state.withLock { state in
+            if let last = state.lastWarning, now - last < .seconds(60) { return false }
+            state.lastWarning = now
+            return true
+        }
+        guard isDue else { return }
+        let id: String =
+            switch owner {
+            case .app(let id), .user(let id): id
+            }
+        logger?.warning(
+            "ended a session to admit a new one; raise limits.connections, or give each server its own app",
+            metadata: ["id": "\(id)", "sessions": "\(maxPerOwner)"])
     }
 
     /// The session of a token, its idle time started again; nil when there is none or it idled too long.

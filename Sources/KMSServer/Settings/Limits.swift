@@ -8,8 +8,8 @@ package struct Limits: Sendable {
     /// Of all header fields of a request.
     package var headerBytes = 32_768
     package var headerCount = 100
-    /// Answered at the same time; a further one is refused.
-    package var requests = 1_024
+    /// Answered at the same time; a further one is refused. The default admits 256 servers with 16 workers each.
+    package var requests = 4_096
     /// Open at the same time; a further one takes the place of the one that has waited longest, if any waits.
     package var connections = 16_384
     /// As many as in all: behind a proxy, all clients have one address.
@@ -27,6 +27,9 @@ package struct Limits: Sendable {
     /// From SIGTERM to the end, at the latest.
     package var stopSeconds = 10
     package var login = LoginRules()
+
+    /// Each connection may belong to a worker with its own session, and all workers to one app.
+    var sessionsPerOwner: Int { max(connections, 1_000) }
 
     package init() {}
 }

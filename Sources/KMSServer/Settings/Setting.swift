@@ -66,6 +66,7 @@ package struct Setting: Sendable {
             number("audit.database_megabytes", 64...1_000_000_000, \.retention.databaseMegabytes).reloaded,
             number("audit.archive_days", 1...36_500, \.retention.archiveDays).reloaded,
             number("audit.archive_megabytes", 1...1_000_000_000, \.retention.archiveMegabytes).reloaded,
+            number("audit.management_days", 1...36_500, \.retention.managementDays).reloaded,
             number("limits.body_bytes", 1_024...67_108_864, \.limits.bodyBytes),
             number("limits.all_bodies_bytes", 1_024...1_099_511_627_776, \.limits.allBodiesBytes),
             number("limits.header_field_bytes", 1_024...1_048_576, \.limits.headerFieldBytes),

@@ -54,6 +54,17 @@ package struct Settings: Sendable {
         return try Settings(layers + [try retentionLayer(retention.path)])
     }
 
+    /// What keeps a server from starting with the directory's `retention.conf`; nil if nothing does.
+    package static func retentionProblem(in directory: DataDirectory) -> String? {
+        let file: RetentionFile = RetentionFile(in: directory)
+        do {
+            if file.exists { _ = try retentionLayer(file.path) }
+            return nil
+        } catch {
+            return error.description.replacing(directory.path + "/", with: "")
+        }
+    }
+
     private static func retentionLayer(_ path: String) throws(SettingError) -> SettingLayer {
         let layer = try fileLayer(path)
         let limits = AuditRetention().limits.map(\.setting)

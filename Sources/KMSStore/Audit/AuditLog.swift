@@ -1,6 +1,6 @@
 internal import FortanixAPI
 package import GRDB
-internal import KMSModel
+package import KMSModel
 internal import KMSSupport
 package import Logging
 
@@ -8,11 +8,12 @@ package import Logging
 ///
 /// Changes of keys, apps and groups are recorded with the change, in one transaction that is flushed before the answer
 /// (`transaction`). Operations that change nothing there, signatures, logins and refusals, are written to the journal
-/// (`note`), which takes some microseconds, and many at a time into the database, where they are after `delay` at the
-/// latest. What was noted survives `kill -9`: the next start finds it in the journal.
+/// (`note`), which takes some microseconds, and many at a time into the database, where they are after `commitDelay` at
+/// the latest. What was noted survives `kill -9`: the next start finds it in the journal.
 ///
 /// Flushing to the disk takes milliseconds, ten times a signature. Unless `Flush.each` is wanted, that too happens in the
-/// background: what a power cut may cost of this log is what was noted in the last `delay`.
+/// background: what a power cut may cost of this log is what was noted in the last `delay`. Flushing the journal writes
+/// one page, and a commit at least ten.
 package final class AuditLog: Sendable {
     package enum Flush: Sendable {
         /// Before each answer.
@@ -24,6 +25,7 @@ package final class AuditLog: Sendable {
     package let batches = Histogram(bounds: [1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 1024, 2048, 4096])
 
     private static var delay: Duration { .milliseconds(100) }
+    private static var commitDelay: Duration { .seconds(5) }
     private static var retryDelay: Duration { .seconds(1) }
     /// More than can be noted between two transactions, unless the database does not take them.
     private static var mostNoted: Int { 100_000 }
@@ -79,6 +81,16 @@ package final class AuditLog: Sendable {
 
     /// How many records the log had after the last commit.
     package var count: Int64 { max(0, state.withLock { $0.settled.count }) }
+
+    /// Whether a commit will follow within seconds.
+    package var hasWaitingRecords: Bool { state.withLock { !$0.isEmpty } }
+
+    /// When an object was last used, by the records that are not in the database yet.
+    package func lastWaitingUse(ofObject kid: String) -> Timestamp? {
+        state.withLock { state in
+            (state.noted.last { $0.use?.object == kid } ?? state.settling.last { $0.use?.object == kid })?.time
+        }
+    }
 
     deinit { state.withLock { $0.journal.close() } }
 
@@ -138,7 +150,12 @@ package final class AuditLog: Sendable {
         // Here, and not by an observer of the transaction: of a commit that failed GRDB may tell observers nothing, and
         // they take the next one for theirs.
         settled(done.records, through: done.mark)
-        if done.isChange, state.withLock({ $0.becomeDue() }) { scheduleSettling() }
+        guard done.isChange else { return done.value }
+        let mustSchedule: Bool = state.withLock { state in
+            state.hasUnmarkedChange = true
+            return state.becomeDue()
+        }
+        if mustSchedule { scheduleSettling() }
         return done.value
     }
 
@@ -190,9 +207,25 @@ package final class AuditLog: Sendable {
     private func scheduleSettling() {
         Task {
             try? await Task.sleep(for: AuditLog.delay)
-            state.withLock { $0.isSettlingDue = false }
-            while await !settleAndEmpty() { try? await Task.sleep(for: AuditLog.retryDelay) }
+            if let files = state.withLock({ $0.takeFilesToFlush() }), await flusher.flush(files) {
+                scheduleCommit()
+            } else {
+                await settleUntilDone()
+            }
         }
+    }
+
+    private func scheduleCommit() {
+        guard state.withLock({ $0.becomeCommitDue() }) else { return }
+        Task { [weak self] in
+            try? await Task.sleep(for: AuditLog.commitDelay)
+            self?.state.withLock { $0.isCommitDue = false }
+            await self?.settleUntilDone()
+        }
+    }
+
+    private func settleUntilDone() async {
+        while await !settleAndEmpty() { try? await Task.sleep(for: AuditLog.retryDelay) }
     }
 
     /// Brings what was noted into the database and on the disk, and empties the journal of it.

@@ -74,7 +74,10 @@ package enum AuditStore {
     /// The whole table from its beginning, one entry at a time.
     ///
     /// - Parameter body: gets the entry, and whether the columns that queries look at say what its record says.
-    package static func forEach(in db: Database, _ body: (Entry, _ columnsFit: Bool) throws -> Void) throws {
+    package static func forEach(
+        of table: String = "audit", through last: Int64 = .max, in db: Database,
+        _ body: (Entry, _ columnsFit: Bool) throws -> Void
+    ) throws {
         let rows = try Row.fetchCursor(
             db,
             sql: """
@@ -84,8 +87,8 @@ package enum AuditStore {
                         AND object_id IS json_extract(record, '$.object_id')
                         AND time IS CAST(strftime('%s', json_extract(record, '$.time')) AS INTEGER)
                     ELSE 0 END AS fits
-                FROM audit ORDER BY sequence
-                """)
+                FROM \(table) WHERE sequence <= ? ORDER BY sequence
+                """, arguments: [last])
         while let row = try rows.next() { try body(entry(row), row["fits"] ?? false) }
     }
 

@@ -14,10 +14,7 @@ package enum CreationVerb: String, CaseIterable {
 
     /// Reads the verb after the actor's quoted name. The same words inside a name or value are ignored.
     init?(message: String) {
-        var rest = message.utf8.drop { $0 != UInt8(ascii: "\"") }.dropFirst()
-        while let byte = rest.popFirst(), byte != UInt8(ascii: "\"") {
-            if byte == UInt8(ascii: "\\") { rest = rest.dropFirst() }
-        }
+        let rest = message.utf8.afterQuotedName
         guard let verb = Self.allCases.first(where: { rest.starts(with: " \($0.rawValue) \"".utf8) }) else {
             return nil
         }

@@ -25,3 +25,14 @@ extension Sobject {
     /// For messages.
     package var quotedLabel: String { (name ?? kid).map(\.quoted) ?? "a transient key" }
 }
+
+extension Collection<UInt8> {
+    /// The rest of a message after its first quoted name.
+    var afterQuotedName: SubSequence {
+        var rest: SubSequence = drop { $0 != UInt8(ascii: "\"") }.dropFirst()
+        while let byte = rest.popFirst(), byte != UInt8(ascii: "\"") {
+            if byte == UInt8(ascii: "\\") { rest = rest.dropFirst() }
+        }
+        return rest
+    }
+}

@@ -1,3 +1,4 @@
+package import GRDB
 internal import KMSModel
 internal import KMSSupport
 package import OpenSSLCrypto
@@ -16,11 +17,37 @@ package struct CertificateAuthority: Sendable {
             serialNumber: serial,
             // The serial number tells the CAs of several data directories apart.
             subject: [.commonName("kmsd CA \(Hex.text(serial.prefix(4)))")],
-            notBefore: now - 3_600, notAfter: now + 3_652 * day,
+            notBefore: now - 3_600, notAfter: now + lifetime,
             publicKey: try PublicKey(subjectPublicKeyInfo: try key.subjectPublicKeyInfo(), in: context),
             extensions: [.isAuthority, .keyUsage([.keyCertSign, .cRLSign]), .subjectKeyIdentifier])
         let certificate = try draft.signed(by: key, .sha256, issuer: nil, in: context)
         return CertificateAuthority(try ServerIdentity(certificate: certificate, key: key))
+    }
+
+    private static var lifetime: Int64 { 3_652 * day }
+
+    /// Whether it was renewed, so that clients may still have an earlier certificate.
+    package var isRenewed: Bool { identity.notAfter - identity.notBefore > Self.lifetime + 3_600 }
+
+    /// The CA with a new certificate, if it needs one: three years before its expiry, so that every client can get it.
+    ///
+    /// The validity only grows, so a wrong clock does no harm.
+    package func renewedIfDue() throws(CryptoError) -> CertificateAuthority? {
+        let now: Int64 = Timestamp.now.seconds
+        guard identity.notAfter < now + 1_096 * day || identity.isNotYetValid else { return nil }
+        let context: LibraryContext = identity.key.context
+        let certificate: Certificate = try identity.certificate.renewed(
+            serialNumber: try Self.newSerialNumber(in: context),
+            validity: min(identity.notBefore, now - 3_600)...max(identity.notAfter, now + Self.lifetime),
+            by: identity.key, in: context)
+        return CertificateAuthority(try ServerIdentity(certificate: certificate, key: identity.key))
+    }
+
+    /// Stores a renewed CA, and returns the event for the audit log.
+    package func store(by engine: CryptoEngine, in db: Database) throws -> AuditEvent {
+        try TLSIdentityStore.set(.authority, try identity.sealed(.authority, by: engine), in: db)
+        let end: String = Timestamp(seconds: identity.notAfter).rfc3339
+        return AuditEvent(system: "The CA certificate was renewed with the same key, until \(end)")
     }
 
     /// A server certificate for the names; `serve` renews it in time.

@@ -10,6 +10,7 @@ internal import KMSSupport
 package struct RetentionFile {
     package static var databaseMegabytes: Int { 1_000 }
     package static var archiveMegabytes: Int { 5_000 }
+    package static var managementDays: Int { 3_653 }
 
     private let directory: DataDirectory
 
@@ -28,12 +29,15 @@ package struct RetentionFile {
             audit.database_megabytes = \(Self.databaseMegabytes)
             # Above this total size, the oldest archives are deleted.
             audit.archive_megabytes = \(Self.archiveMegabytes)
+            # Changes, exports, approvals and users' logins stay searchable this long, whatever the limits above.
+            audit.management_days = \(Self.managementDays)
 
             """
         try directory.write(Secret(text), to: path, mode: 0o600)
         var limits = AuditRetention()
         limits.databaseMegabytes = Self.databaseMegabytes
         limits.archiveMegabytes = Self.archiveMegabytes
+        limits.managementDays = Self.managementDays
         _ = try limits.store(in: db)
     }
 
@@ -42,9 +46,10 @@ package struct RetentionFile {
         try SettingStore.set(.retentionFile, try content(), in: backup)
     }
 
-    package func restore(from backup: Database) throws {
+    /// - Parameter isWanted: false restores the directory without limits.
+    package func restore(from backup: Database, isWanted: Bool) throws {
         guard let content = try SettingStore.value(.retentionFile, in: backup) else { return }
-        try directory.write(Secret(content), to: path, mode: 0o600)
+        if isWanted { try directory.write(Secret(content), to: path, mode: 0o600) }
         try SettingStore.remove(.retentionFile, in: backup)
     }
 

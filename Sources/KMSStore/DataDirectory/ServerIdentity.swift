@@ -9,11 +9,14 @@ package struct ServerIdentity: Sendable {
     package let key: PrivateKey
     /// When the certificate ends, in seconds since 1970.
     let notAfter: Int64
+    let notBefore: Int64
 
     package init(certificate: Certificate, key: PrivateKey) throws(CryptoError) {
         self.certificate = certificate
         self.key = key
-        notAfter = try certificate.validity(in: key.context).upperBound
+        let validity: ClosedRange<Int64> = try certificate.validity(in: key.context)
+        notBefore = validity.lowerBound
+        notAfter = validity.upperBound
     }
 
     package init(opening row: TLSIdentityStore.Row, _ name: TLSIdentityStore.Name, by engine: CryptoEngine) throws {
@@ -30,6 +33,14 @@ package struct ServerIdentity: Sendable {
     }
 
     package var end: Date { Date(timeIntervalSince1970: TimeInterval(notAfter)) }
+
+    /// Whether it was issued while the clock was ahead.
+    ///
+    /// A clock before 2026 is behind instead, as on a machine without a battery. Clients would reject a certificate for it.
+    package var isNotYetValid: Bool {
+        let now: Int64 = Int64(time(nil))
+        return now < notBefore && now >= 1_767_225_600
+    }
 
     /// Bytes of an IPv4 or IPv6 address; nil for a name.
     package static func address(_ host: String) -> [UInt8]? {

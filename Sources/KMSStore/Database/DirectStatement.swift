@@ -9,6 +9,8 @@ package struct DirectStatement {
     struct Row {
         fileprivate let statement: OpaquePointer
 
+        var columnCount: Int32 { sqlite3_column_count(statement) }
+
         func integer(_ column: Int32) -> Int64 { sqlite3_column_int64(statement, column) }
 
         /// Of a text or a blob, where SQLite has them.

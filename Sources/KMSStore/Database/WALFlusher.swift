@@ -18,13 +18,22 @@ package struct WALFlusher: Sendable {
 
     /// - Returns: whether everything that was committed before is on the disk.
     package func flush() async -> Bool {
-        // 0: it worked.
-        let result = try? await blocking.runIfActive { [path] () -> Int32 in
+        await run { [path] in
             let descriptor = open(path, O_RDONLY | O_CLOEXEC)
             guard descriptor >= 0 else { return errno == ENOENT ? 0 : errno }
             defer { close(descriptor) }
             return fdatasync(descriptor) == 0 ? 0 : errno
         }
+    }
+
+    /// Flushes the open files of the audit journal.
+    func flush(_ descriptors: [Int32]) async -> Bool {
+        await run { descriptors.allSatisfy { fdatasync($0) == 0 } ? 0 : errno }
+    }
+
+    /// - Parameter flush: returns 0 or an `errno`.
+    private func run(_ flush: @escaping @Sendable () -> Int32) async -> Bool {
+        let result = try? await blocking.runIfActive(flush)
         guard let number = result else { return false }
         guard number != 0 else { return true }
         storage.failed(.storageUnreachable, "cannot flush the audit log: \(String(cString: strerror(number)))")

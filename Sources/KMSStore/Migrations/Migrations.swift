@@ -29,6 +29,7 @@ package enum Migrations {
         migrator.registerMigration("16: index of scheduled deletions", migrate: Migrations.scheduledDeletions)
         migrator.registerMigration("17: erasure of delivered results", migrate: Migrations.deliveredResults)
         migrator.registerMigration("18: passwords that administrators chose", migrate: Migrations.passwords)
+        migrator.registerMigration("19: management records", migrate: Migrations.managementRecords)
         return migrator
     }
 

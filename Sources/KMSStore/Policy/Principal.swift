@@ -50,6 +50,13 @@ package enum Principal: Sendable, Equatable {
         }
     }
 
+    package var isUserOrAdministrative: Bool {
+        switch self {
+        case .app(let app): app.isAdministrative
+        case .user: true
+        }
+    }
+
     package func sees(group: String) -> Bool {
         switch self {
         case .app(let app): app.groups[group] != nil || app.isAdministrative

@@ -41,6 +41,8 @@ struct AuditCommand: ParsableCommand {
     var since: TimeOption?
     @Option(help: ArgumentHelp("Show only entries at or before this time.", valueName: "time"))
     var until: TimeOption?
+    @Flag(help: "Omit routine entries: uses of keys, their refusals, apps' logins and failed logins. Needs kmsd.")
+    var noRoutine: Bool = false
     @Flag(help: "Print new entries until interrupted.")
     var follow = false
     @Flag(help: "Count entries by user or app and client address, with first and last timestamps.")
@@ -110,12 +112,15 @@ struct AuditCommand: ParsableCommand {
 
     /// What no answer of the KMS has; nil: no entry of the time that is asked for is in an archive.
     private func archivesNote(_ client: AdminClient) -> String? {
-        guard let start = AuditPages.archivedBefore(client), since.map({ $0.seconds < start.seconds }) ?? true else {
-            return nil
+        guard let reach = AuditPages.reach(client), let start = reach.archivedBefore else { return nil }
+        let oldestShown: Timestamp = noRoutine ? reach.managementSince ?? start : start
+        guard since.map({ $0.seconds < oldestShown.seconds }) ?? true else { return nil }
+        let search: String = "search them on the KMS host: zgrep -h ID DIR/audit-archive/*.gz"
+        guard let management = reach.managementSince else {
+            return "entries before \(start.rfc3339) are in the archives of the KMS and not shown here; \(search)"
         }
-        return
-            "entries before \(start.rfc3339) are in the archives of the KMS and not shown here; search them on the KMS"
-            + " host: zgrep -h ID DIR/audit-archive/*.gz"
+        return "management entries reach back to \(management.rfc3339), and routine entries to \(start.rfc3339)."
+            + " Older routine entries are in the archives of the KMS, unless retention has deleted them; \(search)"
     }
 
     private func noEntry(hasArchives: Bool) -> String {
@@ -127,6 +132,12 @@ struct AuditCommand: ParsableCommand {
 
     private func filter(_ client: AdminClient) throws -> AuditFilter {
         var filter = AuditFilter()
+        guard try !noRoutine || AuditPages.canOmitRoutine(client) else {
+            throw CommandFailure(
+                .refused, "\(client.node) cannot omit routine entries",
+                remedy: "Use --action administrative instead of --no-routine, or upgrade kmsd.")
+        }
+        filter.add("include_routine", noRoutine ? "false" : nil)
         filter.add("object_id", try object.map { try objectID($0, client) })
         filter.add("actor_id", try app.map { try appID($0, client) })
         filter.add("severity", severity?.rawValue)

@@ -8,7 +8,7 @@ from kmsd_checks.audit_archives import archive_log
 
 pytestmark = pytest.mark.slow
 
-NOTE = "are in the archives of the KMS and not shown here"
+NOTE = "Older routine entries are in the archives of the KMS"
 
 
 @pytest.mark.kmsd_only("DSM has no archives of the audit log")
@@ -20,11 +20,12 @@ def test_older_entries_are_mentioned(admin, kms, name):
     archive_log(kms)
     for options in (["--summary"], ["--json"], [], ["--limit", "1"]):
         outcome = admin.done("audit", "--object", name, "--since", "7d", *options)
-        assert NOTE in outcome.err and kms.admin not in outcome.out
+        assert NOTE in outcome.err and kms.admin in outcome.out
     for options in (["--summary"], []):
-        assert "no such entry outside its archives." in admin.done("audit", "--object", name, *options).out
+        assert "no such entry outside its archives." in admin.done("audit", "--severity", "critical", *options).out
         assert "no such entry." in admin.done("audit", "--since", "2999-01-01", *options).out
-    gone = admin("audit", "--app", name)
+    assert NOTE in admin.done("audit", "--app", name).err
+    gone = admin("audit", "--app", f"{name}-never")
     assert gone.code == 5 and NOTE in gone.err
     admin.done("key", "delete", name, "--yes")
     assert NOTE not in admin.done("audit", "--since", "2999-01-01").err

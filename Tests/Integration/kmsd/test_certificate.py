@@ -190,3 +190,57 @@ def test_only_the_operator_replaces_the_key(configured, tmp_path):
     hang_up(kms, "reloaded the TLS certificate")
     wait_until(lambda: end_in_metrics(kms) > end + 365 * DAY, "the renewal")
     assert served_pin(kms) == new and kms.verify().endswith("all is well")
+
+
+def is_trusted(kms, ca_file=None) -> bool:
+    try:
+        return bool(certificate(kms, ca_file))
+    except ssl.SSLCertVerificationError:
+        return False
+
+
+@pytest.mark.parametrize("years", [2, 20])
+@pytest.mark.parametrize("restarts", [True, False], ids=["restart", "clock corrected"])
+def test_one_start_with_a_wrong_clock_heals(configured, tmp_path, years, restarts):
+    kms, clock = configured(), Clock(tmp_path / "clock")
+    clients_copy = tmp_path / "ca.pem"
+    clients_copy.write_bytes(kms.ca_file.read_bytes())
+    kms.environment = clock.environment
+    clock.advance(years * 365 * DAY)
+    kms.start()
+    assert not is_trusted(kms)
+    if restarts:
+        kms.stop()
+    clock.set(time.time())
+    if restarts:
+        kms.start()
+    wait_until(lambda: is_trusted(kms), "a valid certificate")
+    assert is_trusted(kms, clients_copy)
+
+
+def test_a_clock_without_a_battery_changes_no_certificate(configured, tmp_path):
+    kms, clock = configured(), Clock(tmp_path / "clock")
+    before = kms.ca_file.read_bytes()
+    kms.environment = clock.environment
+    clock.set(1000)
+    kms.start()
+    assert is_trusted(kms) and kms.ca_file.read_bytes() == before
+
+
+def test_the_tls_key_can_be_replaced_after_the_ca_has_expired(configured, tmp_path):
+    kms, clock = configured(), Clock(tmp_path / "clock")
+    before = kms.ca_file.read_text()
+    kms.ca_file.write_text(f"# The operator's comment\n{before}")
+    kms.environment = clock.environment
+    clock.advance(3_660 * DAY)
+    run(kms.program, "rotate-tls-key", "--data", kms.data, env=clean_environment(**clock.environment))
+    kms.start()
+    after = kms.ca_file.read_text()
+    assert after.startswith("# The operator's comment\n") and before not in after
+    fields = [
+        run("openssl", "x509", "-noout", "-subject", "-pubkey", input=text.encode()).stdout for text in (before, after)
+    ]
+    assert fields[0] == fields[1]
+    served = ssl.get_server_certificate(("127.0.0.1", kms.port)).encode()
+    run("openssl", "verify", "-attime", int(clock.now()), "-CAfile", kms.ca_file, input=served)
+    assert kms.sql("SELECT count(*) FROM audit WHERE record LIKE '%The CA certificate was renewed%'") == (1,)

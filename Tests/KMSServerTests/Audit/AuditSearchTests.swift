@@ -289,7 +289,7 @@ struct AuditSearchTests {
 }
 
 /// The same numbers each time.
-private struct Chance {
+struct Chance {
     var state: UInt64
 
     mutating func next(_ limit: Int) -> Int {

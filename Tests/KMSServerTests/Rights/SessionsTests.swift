@@ -52,7 +52,7 @@ struct SessionsTests {
 
     @Test("one owner has so many sessions; a further one ends the one that was idle longest")
     func bounded() throws {
-        let tokens = try (0..<Sessions.mostOfOne).map { _ in
+        let tokens = try (0..<sessions.maxPerOwner).map { _ in
             try sessions.create(.app("a"))
         }
         clock.advance(seconds: 1)
@@ -60,6 +60,7 @@ struct SessionsTests {
         for token in tokens.dropFirst() { #expect(sessions.use(token) != nil) }
         let more = try sessions.create(.app("a"))
         #expect(sessions.use(tokens[0]) == nil)
+        #expect(tokens.count == Limits().connections && sessions.evicted.value == 1)
         for token in tokens.dropFirst() + [more, other] { #expect(sessions.use(token) != nil) }
         // Those that have ended count no more.
         for token in tokens.dropFirst().prefix(10) { sessions.end(token) }

@@ -31,5 +31,5 @@ export async function totals(query, address) {
     { title: "Denied", kind: "number", cell: (item) => number(item.failed) },
   ], items, "No key operations match."),
   h("p", { class: "quiet" }, count > 0 && `Total: ${number(count)}, as of ${new Date().toLocaleTimeString("sv")}. Creating a key is an operation, too. `,
-    pairs > items.length && `Only the top ${items.length} of ${number(pairs)} rows are shown. `, archived && `${archived} They are not counted.`));
+    pairs > items.length && `Only the top ${items.length} of ${number(pairs)} rows are shown. `, archived && `${archived} Those are not counted.`));
 }

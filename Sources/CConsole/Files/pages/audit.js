@@ -33,7 +33,8 @@ export const records = (some, none, names) => rows("Records", [
 export async function latest(query, none) {
   const { hits, archived } = await search({ ...query, size: 10 });
   const approvers = hits.flatMap(({ _source: { message } }) => [...message.matchAll(/\{(user|app) '([\da-f-]{36})'/g)]);
-  return records(hits, archived ?? none, await namesOf(approvers.map(([, kind, id]) => ({ [kind]: id }))));
+  return h("div", {}, records(hits, archived ?? none, await namesOf(approvers.map(([, kind, id]) => ({ [kind]: id })))),
+    hits.length > 0 && archived && h("p", { class: "quiet" }, archived));
 }
 
 /** What stands in the address, and what it means to the API. */
@@ -71,7 +72,7 @@ function query(address) {
   return {
     actor_id: address.get("actor"), object_id: address.get("object"), action_type: meaning(deeds, "what"),
     severity: meaning(outcomes, "outcome"), range_from: length ? Math.floor(Date.now() / 1000) - length : bound(address, "from"),
-    range_to: bound(address, "to"),
+    range_to: bound(address, "to"), include_routine: address.has("routine") ? "false" : null,
   };
 }
 
@@ -132,11 +133,15 @@ export async function audit(place) {
     place.note({ fold: folding.checked ? null : "off" });
     log.reload();
   } });
+  const hiding = h("input", { type: "checkbox", checked: place.query.has("routine"), change() {
+    change({ routine: hiding.checked ? "off" : null });
+  } });
   const about = h("span", { class: "about" });
   const clear = () => h("button", { type: "button", click() {
     for (const element of filters) element.value = "";
+    hiding.checked = false;
     put(about);
-    change({ actor: null, what: null, outcome: null, time: null, object: null });
+    change({ actor: null, what: null, outcome: null, time: null, object: null, routine: null });
     who.focus();
   } }, "Show all");
   const log = liveLog({ query: () => query(place.query), isFolded: () => folding.checked,
@@ -195,6 +200,7 @@ export async function audit(place) {
   await log.reload();
   return view(heading("Audit Log", live, exportMenu("audit-log",
     ["time", "outcome", "action_type", "actor_type", "actor", "actor_id", "message", "object_id", "group_ids", "client_ip", "id"], () => all(place.query))),
-    h("div", { class: "toolbar filters", role: "search" }, ...filters, h("label", { class: "check" }, folding, "Fold repeats"), about),
+    h("div", { class: "toolbar filters", role: "search" }, ...filters, h("label", { class: "check" }, folding, "Fold repeats"),
+      h("label", { class: "check", title: "Uses of keys, apps' sign-ins and failed sign-ins" }, hiding, "Hide routine"), about),
     range, summary, log.element);
 }

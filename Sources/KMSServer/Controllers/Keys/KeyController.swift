@@ -100,7 +100,10 @@ struct KeyController {
         var object = try await core.key(descriptor, for: .read, by: principal).object.settled
         object.transientKey = descriptor.transientKey
         if let kid = object.kid {
-            object.lastusedAt = try await core.pool.read { db in try UsageStore.lastUse(ofObject: kid, in: db) }
+            object.lastusedAt = core.audit.lastWaitingUse(ofObject: kid)
+            if object.lastusedAt == nil {
+                object.lastusedAt = try await core.pool.read { db in try UsageStore.lastUse(ofObject: kid, in: db) }
+            }
         }
         return try .json(object)
     }

@@ -12,8 +12,7 @@ struct LogController {
         routes.on(.get, "/sys/v1/logs") { request, _, principal in
             let filter = try filter(Query(request), principal)
             try await core.audit.settle()
-            let archived = try await core.logs.read { db in try archivedBefore(db) }
-            let end = archived.map { ",\"archived_before\":\"\($0)\"" } ?? ""
+            let end: String = try await core.logs.read { db in try reach(of: filter, in: db) }
             return try await .list(from: filter, in: ListFrame(begin: "{\"hits\":[", end: "]\(end)}")) { filter in
                 try await core.logs.read { db in try part(filter, in: db) }
             }
@@ -23,6 +22,15 @@ struct LogController {
             try await core.audit.settle()
             return try .json(try await core.logs.read { db in try AuditTotals(filter, in: db) })
         }
+    }
+
+    /// The fields that say how far back each kind of record can be searched. A complete log needs none.
+    private func reach(of filter: AuditStore.Filter, in db: Database) throws -> String {
+        let archived: Timestamp? = try archivedBefore(db)
+        // By this field, a client also knows that the server has left routine records out.
+        guard archived != nil || !filter.includesRoutine else { return "" }
+        let management: String = ",\"management_since\":\"\(try ManagementStore.start(in: db) ?? .now)\""
+        return (archived.map { ",\"archived_before\":\"\($0)\"" } ?? "") + management
     }
 
     /// Since when the records are all here; nil: none has left for an archive.
@@ -55,6 +63,7 @@ struct LogController {
         filter.severity = query.text("severity")?.uppercased()
         filter.previous = try sequence("previous_id", query)
         filter.newerThan = try sequence("newer_than_id", query)
+        if query.text("include_routine") != nil { filter.includesRoutine = try query.flag("include_routine") }
         filter.groups = try Policy.auditGroups(principal)
         filter.account = principal.acctID
         return filter

@@ -36,15 +36,22 @@ package struct AuditArchiver {
 
     /// Archives the records up to `last` that are in no archive yet.
     ///
+    /// - Parameter copiesFirst: whether to copy their management records before any can leave the audit table, so that no
+    ///   search misses them. That takes space before it frees any.
     /// - Returns: how many these were.
-    package func archive(through last: Int64) throws -> Int64 {
-        let begin = try database.read { db in try link(in: db).archived }
+    package func archive(through last: Int64, copiesFirst: Bool) throws -> Int64 {
+        let old: AuditLink = try database.read { db in try link(in: db) }
+        let begin = old.archived
         guard last > begin.sequence else { return 0 }
         // Now, while their numbers still tell them from this log's archives.
         for later in try folder.archives() where later.first > begin.sequence + 1 { try setAside(later.path) }
         let path = folder.path(first: begin.sequence + 1)
         // One that is there was finished before kmsd was killed.
         guard let end = try found(path) ?? write(path, after: begin, through: last) else { return 0 }
+        if copiesFirst, !old.lacksCopies {
+            var copy: ManagementCopy = ManagementCopy(self, after: old.copyPosition, through: end.sequence)
+            try copy.run(archive: path)
+        }
         let event = AuditEvent(
             system: "Audit records \(begin.sequence + 1) to \(end.sequence) were moved to an archive")
         try database.write { db in
@@ -140,7 +147,8 @@ package struct AuditArchiver {
     /// Deletes the oldest archives, until those that are left have no more than `bytes` and are not older than `time`.
     func deleteArchives(beyond bytes: Int?, before time: Timestamp?, logger: Logger) throws {
         guard bytes != nil || time != nil else { return }
-        let archived = try database.read { db in try link(in: db).archived.sequence }
+        let current: AuditLink = try database.read { db in try link(in: db) }
+        let archived = current.archived.sequence
         // Later ones may be all that is left of the time after a backup.
         var archives = try folder.archives().filter { $0.first <= archived }[...]
         var size = archives.reduce(0) { $0 + $1.bytes }
@@ -149,6 +157,8 @@ package struct AuditArchiver {
             guard isTooOld || bytes.map({ size > $0 }) ?? false else { return }
             let setting = isTooOld ? "audit.archive_days" : "audit.archive_megabytes"
             let next = try archives.first.flatMap { try ArchiveReader.beginning($0.path) }
+            // It stays until its management records are copied.
+            guard next?.sequence ?? archived <= current.copyPosition else { return }
             // The records of a deleted archive must not stay in the database.
             if try database.read({ db in try link(in: db).removed.sequence }) < next?.sequence ?? .max {
                 try removeArchived()

@@ -7,6 +7,7 @@ extension AuditRetention {
         [
             ("audit.keep_days", keepDays), ("audit.database_megabytes", databaseMegabytes),
             ("audit.archive_days", archiveDays), ("audit.archive_megabytes", archiveMegabytes),
+            ("audit.management_days", managementDays),
         ]
     }
 

@@ -12,6 +12,8 @@ package struct AuditRetention: Sendable, Equatable {
     package var archiveDays: Int?
     /// Largest size of all archives.
     package var archiveMegabytes: Int?
+    /// The days for which management records stay searchable, whatever the other limits are.
+    package var managementDays: Int?
 
     package init() {}
 
@@ -95,14 +97,17 @@ extension AuditArchiver {
             // Archived records leave first, which may be enough.
             return (link, link.removable > 0 ? nil : due, due != nil || link.removable > 0)
         }
-        guard removes || last != nil || (isThorough && link.archived.sequence > 0) else { return false }
+        guard removes || last != nil || link.lacksCopies || (isThorough && link.archived.sequence > 0) else {
+            return false
+        }
         try folder.make()
         let hasMoved = try folder.locked(waits: false) {
-            let count = try last.map { try archive(through: $0) } ?? 0
+            let hasCopied: Bool = try copyManagementRecords()
+            let count = try last.map { try archive(through: $0, copiesFirst: true) } ?? 0
             if removes { try removeArchived() }
             try deleteArchives(beyond: retention.archiveBytes, before: retention.oldestArchive, logger: logger)
             try release(butFor: retention.spareBytes)
-            return count > 0 || (removes && link.removable > 0)
+            return hasCopied || count > 0 || (removes && link.removable > 0)
         }
         return hasMoved ?? false
     }

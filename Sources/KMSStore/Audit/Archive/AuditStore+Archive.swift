@@ -6,12 +6,17 @@ extension AuditStore {
     /// nil while no record has been archived.
     package static func link(in db: Database) throws -> AuditLink? {
         var found: AuditLink?
-        try DirectStatement("SELECT \(linkColumns) FROM audit_link", in: db).forEach([]) { row in
+        // `verify` and `archive-log` also read schemas that lack the last columns.
+        try DirectStatement("SELECT * FROM audit_link", in: db).forEach([]) { row in
             var link = AuditLink()
-            link.deleted = mark(row, at: 0)
-            link.archived = mark(row, at: 2)
-            link.removed = mark(row, at: 4)
-            link.mac = Array(row.bytes(6))
+            link.deleted = mark(row, at: 1)
+            link.archived = mark(row, at: 3)
+            link.removed = mark(row, at: 5)
+            link.mac = Array(row.bytes(7))
+            if row.columnCount > 8 {
+                link.management = ManagementLink(
+                    copied: row.integer(8), expired: mark(row, at: 9), last: mark(row, at: 11))
+            }
             found = link
         }
         return found
@@ -19,15 +24,23 @@ extension AuditStore {
 
     static func setLink(_ link: AuditLink, in db: Database) throws {
         try DirectStatement(
-            "INSERT OR REPLACE INTO audit_link (id, \(linkColumns)) VALUES (1, ?, ?, ?, ?, ?, ?, ?)", in: db
+            """
+            INSERT OR REPLACE INTO audit_link (id, deleted, deleted_chain, archived, archived_chain, removed, removed_chain, mac)
+            VALUES (1, ?, ?, ?, ?, ?, ?, ?)
+            """, in: db
         )
         .run(
             .integer(link.deleted.sequence), .blob(link.deleted.chain), .integer(link.archived.sequence),
             .blob(link.archived.chain), .integer(link.removed.sequence), .blob(link.removed.chain), .blob(link.mac))
-    }
-
-    private static var linkColumns: String {
-        "deleted, deleted_chain, archived, archived_chain, removed, removed_chain, mac"
+        let management: ManagementLink = link.management
+        guard management != ManagementLink() else { return }
+        try DirectStatement(
+            "UPDATE audit_link SET copied = ?, expired = ?, expired_chain = ?, last_copy = ?, last_copy_chain = ?",
+            in: db
+        )
+        .run(
+            .integer(management.copied), .integer(management.expired.sequence), .blob(management.expired.chain),
+            .integer(management.last.sequence), .blob(management.last.chain))
     }
 
     private static func mark(_ row: DirectStatement.Row, at column: Int32) -> AuditLink.Mark {

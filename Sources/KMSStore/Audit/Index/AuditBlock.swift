@@ -7,6 +7,8 @@ enum AuditTrait: String {
     case actorType = "actor type"
     /// The account's id; `System` for what the operator of the machine did.
     case account
+    /// Only management records have it.
+    case kind
 }
 
 /// As many records of the audit log as have places, one after the other: where among them those with each trait are.
@@ -41,7 +43,7 @@ package struct AuditBlock: Equatable {
             sql: """
                 SELECT sequence, time, object_id, actor_id, action_type, json_extract(record, '$.severity'),
                     json_extract(record, '$.actor_type'), json_extract(record, '$.acct_id'),
-                    json_extract(record, '$.group_ids')
+                    json_extract(record, '$.group_ids'), json_extract(record, '$.message') || ''
                 FROM audit WHERE sequence BETWEEN ? AND ?
                 """)
         let rows = try Row.fetchCursor(statement, arguments: [range.lowerBound, range.upperBound])
@@ -49,6 +51,7 @@ package struct AuditBlock: Equatable {
         while let row = try rows.next() {
             var traits = AuditTraits(
                 object: row[2], actor: row[3], action: row[4], severity: row[5], actorType: row[6], account: row[7])
+            traits.kind = AuditKind(message: row[9] ?? "", hasObject: traits.object != nil)
             if let text: String = row[8] {
                 traits.groups = try lists[text] ?? StoredJSON.value([String].self, text)
                 lists[text] = traits.groups
@@ -68,6 +71,14 @@ package struct AuditBlock: Equatable {
         add(range, .actorType, traits.actorType?.lowercased())
         add(range, .account, traits.account ?? traits.actorType)
         for group in traits.groups { add(range, .group, group) }
+        if traits.kind == .management { add(range, .kind, traits.kind.rawValue) }
+    }
+
+    /// The block as releases without management records have indexed it.
+    package var withoutKinds: AuditBlock {
+        var block: AuditBlock = self
+        block.places = places.filter { $0.key.trait != .kind }
+        return block
     }
 
     private mutating func add(_ range: ClosedRange<Int>, _ trait: AuditTrait, _ value: String?) {

@@ -21,6 +21,7 @@ extension AuditStore {
         package var newerThan: Int64?
         /// Only records that touch one of these groups; nil: all.
         package var groups: [String]?
+        package var includesRoutine: Bool = true
 
         package init() {}
 
@@ -40,6 +41,7 @@ extension AuditStore {
                 (.severity, severity.map { [$0] }), (.action, actionType.map { [$0] }),
                 (.actorType, actorType.map { [$0.lowercased()] }),
                 (.account, account.map { [$0, AuditEvent.systemActor] }),
+                (.kind, includesRoutine ? nil : [AuditKind.management.rawValue]),
             ]
             return traits.compactMap { trait, values in values.map { Wanted(trait, $0) } }
         }
@@ -80,13 +82,17 @@ extension AuditStore {
     ///
     /// - Parameter body: answers whether it wants another one.
     package static func forEach(_ filter: Filter, in db: Database, _ body: (Hit) throws -> Bool) throws {
-        guard filter.size > 0, let times = filter.times, let log = try AuditIndex.range(in: db),
-            let sequences = filter.sequences(of: log)
-        else { return }
-        var search = AuditSearch(
-            db: db, wanted: filter.wanted, times: times, sequences: sequences, skipped: filter.from,
-            left: filter.size)
-        try search.run(body)
+        guard filter.size > 0, let times = filter.times else { return }
+        var rest: Filter = filter
+        if let log = try AuditIndex.range(in: db), let sequences = filter.sequences(of: log) {
+            var search = AuditSearch(
+                db: db, wanted: filter.wanted, times: times, sequences: sequences, skipped: filter.from,
+                left: filter.size)
+            guard try search.run(body) else { return }
+            rest.from = search.skipped
+            rest.size = search.left
+        }
+        try ManagementSearch(rest, in: db)?.forEach(body)
     }
 }
 
@@ -129,7 +135,8 @@ private struct AuditSearch {
     /// So many more are shown.
     var left: Int
 
-    mutating func run(_ body: (AuditStore.Hit) throws -> Bool) throws {
+    /// - Returns: whether more is wanted.
+    mutating func run(_ body: (AuditStore.Hit) throws -> Bool) throws -> Bool {
         let first = AuditBlock.number(of: sequences.lowerBound)
         let last = AuditBlock.number(of: sequences.upperBound)
         let indexed = try AuditIndex.last(in: db)
@@ -138,9 +145,9 @@ private struct AuditSearch {
             let block = try AuditBlock(number, in: db)
             guard let span = block.times else { continue }
             let places = wanted.map { $0.places(in: block) }
-            guard try show(number, span, places, body) else { return }
+            guard try show(number, span, places, body) else { return false }
         }
-        guard indexed >= first else { return }
+        guard indexed >= first else { return true }
         let blocks = try blocks(first...min(indexed, last))
         while let row = try blocks.next() {
             let (number, oldest, newest): (Int64, Int64, Int64) = (row[0], row[1], row[2])
@@ -150,8 +157,9 @@ private struct AuditSearch {
                 defer { column += one.values.count }
                 return try Self.union((column..<column + one.values.count).compactMap { row[$0] as Data? })
             }
-            guard try show(number, oldest...newest, places, body) else { return }
+            guard try show(number, oldest...newest, places, body) else { return false }
         }
+        return true
     }
 
     /// The blocks that have something of all that is wanted, the newest first, with the places of what is joined.

@@ -30,6 +30,11 @@ package struct AuditTotals: Encodable, Sendable {
     package init(_ filter: AuditStore.Filter, in db: Database) throws {
         var totals: [Pair: Item] = [:]
         try Self.forEachBlock(filter, in: db) { block, places in Self.add(places, of: block, to: &totals) }
+        try ManagementSearch(filter, in: db)?.forEachTotal { object, actor, count, failed in
+            let item: Item = Item(object: object, actor: actor)
+            totals[Pair(object: object, actor: actor), default: item].count += count
+            totals[Pair(object: object, actor: actor), default: item].failed += failed
+        }
         let sorted = totals.values.sorted {
             ($1.count, $0.object ?? "", $0.actor ?? "") < ($0.count, $1.object ?? "", $1.actor ?? "")
         }

@@ -52,6 +52,9 @@ struct AuditJournal {
 
     func close() { for file in files { Glibc.close(file.descriptor) } }
 
+    /// The descriptors of the files that hold records.
+    var filesWithRecords: [Int32] { files.filter { $0.size > 0 && $0.mark == nil }.map(\.descriptor) }
+
     /// Writes records; when this returns they outlive the process.
     ///
     /// - Throws: `DatabaseError`, as if the database had failed, with nothing written.

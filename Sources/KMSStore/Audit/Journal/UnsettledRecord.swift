@@ -20,8 +20,12 @@ package final class UnsettledRecord: Sendable {
     }
 
     /// A record that was written down as its JSON; nil when it is none.
-    init?(json: [UInt8], at time: Timestamp) {
-        guard let record = try? JSONDecoder().decode(AuditRecord.self, from: Data(json)) else { return nil }
+    ///
+    /// - Parameter time: nil takes the record's own.
+    init?(json: [UInt8], at time: Timestamp? = nil) {
+        guard let record = try? JSONDecoder().decode(AuditRecord.self, from: Data(json)),
+            let time = time ?? Timestamp(utc: record.time)
+        else { return nil }
         traits = AuditTraits(record)
         use = AuditUse(record)
         self.time = time

@@ -8,6 +8,7 @@ FOLDER is new and beside this file.
 """
 
 import base64
+import gzip
 import json
 import sqlite3
 import sys
@@ -20,6 +21,7 @@ from recorded_host import record_host
 from certificates import Authority
 from interface import interface
 from kms import KMS, P256_KEY, RSA_KEY, Binaries, running_kms
+from processes import run
 
 TEXT = base64.b64encode(b"sixteen bytes...").decode()
 LISTS = ["/sys/v1/groups", "/sys/v1/apps", "/sys/v1/users", "/sys/v1/plugins", "/crypto/v1/keys"]
@@ -52,6 +54,15 @@ def fill(kms: KMS) -> list[list]:
     ]
 
 
+def record_archives(kmsd: Path, data: Path, folder: Path):
+    """Archives the log, and records the archives and the rows that this has changed."""
+    run(kmsd, "archive-log", "--data", data)
+    files = {file.name: gzip.decompress(file.read_bytes()).decode() for file in data.glob("audit-archive/*")}
+    with closing(sqlite3.connect(data / "kmsd.sqlite")) as database:
+        rows = [line for line in database.iterdump() if line.startswith('INSERT INTO "audit')]
+    (folder / "archives.json").write_text(json.dumps({"files": files, "rows": rows}, indent=1) + "\n")
+
+
 def record(clone: Path, build: Path, nginx_module: Path, folder: Path):
     binaries = Binaries(build / "libkms_pkcs11.so", build / "kmsd", build / "kmsctl")
     folder.mkdir()
@@ -68,6 +79,7 @@ def record(clone: Path, build: Path, nginx_module: Path, folder: Path):
         facts["files"] = {file.name: file.read_text() for file in files}
         with closing(sqlite3.connect(kms.data / "kmsd.sqlite")) as database:
             (folder / "kmsd.sql").write_text("\n".join(database.iterdump()) + "\n")
+        record_archives(binaries.kmsd, kms.data, folder)
     (folder / "web-server.json").write_text(json.dumps(web_server, indent=1) + "\n")
     (folder / "facts.json").write_text(json.dumps(facts, indent=1, sort_keys=True) + "\n")
 

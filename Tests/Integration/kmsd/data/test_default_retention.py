@@ -6,7 +6,7 @@ import pytest
 
 from processes import output_of, run
 
-DEFAULTS = {"database_megabytes": 1000, "archive_megabytes": 5000}
+DEFAULTS = {"database_megabytes": 1000, "archive_megabytes": 5000, "management_days": 3653}
 
 
 def limits(kms, *options) -> dict:
@@ -16,7 +16,7 @@ def limits(kms, *options) -> dict:
 
 
 def test_a_new_directory_has_limits_and_says_so(new_kms):
-    kms, expected = new_kms(initialize=False), "5000 MB of archives, then deletes the oldest records"
+    kms, expected = new_kms(initialize=False), "5000 MB of archives, then deletes the oldest routine records"
     assert expected in output_of(run(kms.program, "init", "--data", kms.data))
     assert limits(kms) == DEFAULTS
     configuration = kms.directory / "kmsd.conf"
@@ -41,6 +41,19 @@ def test_a_restore_and_a_start_add_no_limit(new_kms, tmp_path, expected):
     restored.start()
     assert limits(restored) == expected
     assert ("the audit log has no limit" in restored.log.read_text()) == (not expected)
+
+
+def test_a_restore_rejects_limits_with_which_kmsd_would_not_start(new_kms, tmp_path):
+    kms, restored, backup = new_kms(), new_kms("restored", initialize=False), tmp_path / "backup"
+    (kms.data / "retention.conf").write_text("audit.keep_days = 0\n")
+    assert "a restore needs --ignore-retention" in output_of(run(kms.program, "backup", "--data", kms.data, backup))
+    restore = (kms.program, "restore", "--data", restored.data, "--master-key-file", kms.data / "master.key", backup)
+    result = run(*restore, check=False)
+    assert result.returncode == 65 and "(retention.conf:1: audit.keep_days must be" in output_of(result)
+    assert "Add --ignore-retention" in output_of(result) and not list(restored.directory.glob("data*"))
+    run(*restore, "--ignore-retention")
+    restored.start()
+    assert limits(restored) == {}
 
 
 def test_no_package_unit_or_image_sets_a_limit(root):
