@@ -12,7 +12,9 @@ extension SlotRules {
     static func authorityFile(
         _ slot: inout Configuration.Slot, _ path: String, _ entry: ConfigurationEntry
     ) throws(ConfigurationError) {
-        try add(try entry.certificateFile(path).certificates, to: &slot, entry)
+        let file = try entry.certificateFile(path)
+        try add(file.certificates, to: &slot, entry)
+        slot.tls.authorityFile = file.path
     }
 
     static func authorityFolder(

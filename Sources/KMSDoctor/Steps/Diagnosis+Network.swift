@@ -2,6 +2,7 @@ import CommandSupport
 import Glibc
 import KMSAdmin
 import KMSClient
+import KMSModel
 import KMSSupport
 import KMSTransport
 
@@ -162,6 +163,12 @@ extension Diagnosis {
     private static var renewal: Int { 14 }
 
     private mutating func certificate(_ connection: Connection, _ url: EndpointURL, _ slot: Configuration.Slot) {
+        if let old = ExpiringCA(of: slot), old.renewal() != nil {
+            warn(
+                .tls, slot: slot.label, subject: url.text,
+                "kmsd has renewed its CA certificate, and this machine's copy expires at \(old.expiry.rfc3339)",
+                remedy: "Run `kmsctl nginx sync`, or replace the copy with ca.pem from kmsd's data directory.")
+        }
         let deadline = slot.deadline
         guard let shown = try? connection.transport.peerCertificate(deadline: deadline), shown.daysLeft < Self.renewal
         else {

@@ -113,7 +113,15 @@ package final class CurlTransport: HTTPTransport {
         sockets.closeInherited()
         return try CurlScope.run(refusing: TransportError.nested) { () throws(TransportError) in
             let settings = try settings(of: node)
-            var response = try node.attempt(request, settings, limits)
+            var response: HTTPResponse
+            do throws(TransportError) {
+                response = try node.attempt(request, settings, limits)
+            } catch {
+                // After a broken connection, libcurl's message is about that, and not about the new handshake.
+                let mayHaveExpired: Bool = error.kind == .tls && [.expired, nil].contains(error.tlsFailure)
+                guard mayHaveExpired, trustRenewedAuthorities() else { throw error }
+                response = try node.attempt(request, settings, limits)
+            }
             if let statusOf = options.statusOf { response.status = statusOf(response) }
             guard request.verifiesRefusal, (300..<500).contains(response.status) else { return response }
             switch options.originOf?(response) ?? .kms {
@@ -126,6 +134,16 @@ package final class CurlTransport: HTTPTransport {
             }
             return response
         }
+    }
+
+    /// Adds the current certificates of the CA file. OpenSSL prefers a valid one to an expired one of the same name.
+    ///
+    /// - Returns: whether the file has changed since the start.
+    private func trustRenewedAuthorities() -> Bool {
+        guard let path = options.tls.authorityFile, let pem = try? GivenFile(path: path).bytes,
+            pem != options.tls.authorities, let store = trust.withLock({ $0 })
+        else { return false }
+        return (try? store.add(pem)) != nil
     }
 
     private func settings(of node: CurlNode) throws(TransportError) -> CurlSettings {

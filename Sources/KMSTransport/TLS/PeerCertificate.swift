@@ -2,7 +2,7 @@ internal import CCurl
 internal import COpenSSL
 package import KMSSupport
 
-/// The certificate that an endpoint shows, trusted or not: for diagnosis only.
+/// The certificate that an endpoint shows, trusted or not.
 package struct PeerCertificate: Sendable {
     /// What it is for: the alternative names, else the subject.
     package var names: String
@@ -17,6 +17,8 @@ package struct PeerCertificate: Sendable {
     package var pin: String
     /// Certificates that the endpoint sends, its own included.
     package var chainLength: Int
+    /// The last of them, in PEM form.
+    package var lastOfChain: [UInt8]
 }
 
 extension CurlTransport {
@@ -51,14 +53,7 @@ extension PeerCertificate {
         guard CCurl_getinfo_certificates(easy, &information) == CURLE_OK, let found = information?.pointee,
             found.num_of_certs > 0, let first = found.certinfo?.pointee
         else { return nil }
-        var fields: [Substring: Substring] = [:]
-        var next: UnsafeMutablePointer<curl_slist>? = first
-        while let entry = next?.pointee {
-            next = entry.next
-            let text = entry.data.map { String(cString: $0) } ?? ""
-            guard let colon = text.firstIndex(of: ":") else { continue }
-            fields[text[..<colon]] = text[text.index(after: colon)...]
-        }
+        let fields: [Substring: Substring] = PeerCertificate.fields(first)
         guard let pem = fields["Cert"] else { return nil }
         var input = Array(pem.utf8)
         guard let bio = BIO_new_mem_buf(&input, Int32(clamping: input.count)) else { return nil }
@@ -69,9 +64,22 @@ extension PeerCertificate {
         issuer = String(fields["Issuer"] ?? "")
         end = String(fields["Expire date"] ?? "")
         chainLength = Int(found.num_of_certs)
+        lastOfChain = Array((PeerCertificate.fields(found.certinfo?[chainLength - 1])["Cert"] ?? "").utf8)
         daysLeft = PeerCertificate.days(until: X509_get0_notAfter(certificate))
         isEarly = X509_cmp_current_time(X509_get0_notBefore(certificate)) > 0
         pin = PeerCertificate.pin(of: certificate)
+    }
+
+    private static func fields(_ list: UnsafeMutablePointer<curl_slist>?) -> [Substring: Substring] {
+        var fields: [Substring: Substring] = [:]
+        var next: UnsafeMutablePointer<curl_slist>? = list
+        while let entry = next?.pointee {
+            next = entry.next
+            let text = entry.data.map { String(cString: $0) } ?? ""
+            guard let colon = text.firstIndex(of: ":") else { continue }
+            fields[text[..<colon]] = text[text.index(after: colon)...]
+        }
+        return fields
     }
 
     private static func days(until time: UnsafePointer<ASN1_TIME>?) -> Int {

@@ -42,7 +42,8 @@ package enum TLSFailure: Sendable, CaseIterable {
         case .notTLS: "this port does not speak TLS: check the endpoint"
         case .unknownCA:
             "set ca_certs_file to the file with \(server)'s CA certificate, or add it to the system trust store"
-        case .expired: "renew \(server)'s certificate, or correct this machine's clock"
+        case .expired:
+            "renew \(server)'s certificate or this machine's copy of its CA certificate, or correct this machine's clock"
         case .notYetValid: "correct this machine's clock"
         case .wrongName:
             "use a host name from \(server)'s certificate in the endpoint, or set it in tls_server_name"

@@ -1,6 +1,6 @@
 package import KMSSupport
 
-/// Whom a connection trusts, and as whom it appears. All of it bytes: nothing on disk is needed after fork.
+/// Whom a connection trusts, and as whom it appears. All of it bytes: no connection needs the disk after fork.
 ///
 /// There is no way to switch verification off. A KMS with a self-signed certificate is trusted by naming that
 /// certificate as its own authority.
@@ -13,6 +13,9 @@ package struct TLSOptions: Sendable {
 
     /// PEM certificates to trust; nil: the system's.
     package var authorities: [UInt8]?
+    /// The file that `authorities` came from. It is read again when a certificate has expired, because a server can outlive
+    /// its CA certificate.
+    package var authorityFile: String?
     /// Trust the system's beside `authorities`.
     package var addsSystemAuthorities = false
     /// `sha256//` and the base64 of the SHA-256 of the KMS's SubjectPublicKeyInfo. When there are any, the KMS must

@@ -10,6 +10,7 @@ final class TrustStore: @unchecked Sendable {
     let pointer: OpaquePointer
     /// One of them in PEM form; nil when there is none.
     let example: Secret?
+    private let lastAdded: Locked<[UInt8]> = Locked([])
 
     struct Source {
         /// PEM certificates, at least one.
@@ -31,6 +32,13 @@ final class TrustStore: @unchecked Sendable {
             example = first
         }
         self.example = example
+    }
+
+    /// Adds the certificates of a PEM text, unless the last call has added the same text.
+    func add(_ pem: [UInt8]) throws(TransportError) {
+        guard lastAdded.withLock({ $0 != pem }) else { return }
+        _ = try TrustStore.add(pem, to: pointer, isStrict: false)
+        lastAdded.withLock { $0 = pem }
     }
 
     deinit { X509_STORE_free(pointer) }

@@ -107,7 +107,9 @@ struct NginxAdopt: ParsableCommand {
         settings.stateDirectory = directory.state ?? settings.stateDirectory
         settings.usesTimer = !noTimer
         settings.chainURL = try chainFolder()
-        let server = try file.map(ServerFile.init(path:))
+        var server = try file.map(ServerFile.init(path:))
+        // A deployment tool can repeat this command with the same file for years.
+        try server?.connection.renewCA(proxy: .fromEnvironment())
         if let server, move || fallback {
             return try change.run(asJSON: options.json) {
                 try ConnectionChange($0, server, move ? .move : .fallback, options)

@@ -59,6 +59,7 @@ struct NginxSync: ParsableCommand {
         settings.coversGroup = options.slot == nil
         settings.metricsFile = report.metricsFile
         try LocalNginx(path: nginx.nginxConf).whileLocked { nginx in
+            CAUpdate.updateModule(isDryRun: dryRun)
             let observer = try Observer(SiteHost(nginx, options))
             let chosen = try sites.inSlot(of: options, observer.inventory.syncedSites(named: sites.names))
             let sync = SiteSync(observer, options: settings)

@@ -51,6 +51,7 @@ struct RenewerRunCommand: ParsableCommand {
         var failures: [CommandFailure] = []
         for folder in try folders() {
             do {
+                try CAUpdate.update(folder)
                 let renewer: Renewer = try Renewer(folder, options)
                 var run: RenewerRun = RenewerRun(renewer, sites: sites.names, isForced: force)
                 _ = try run.run { outcome in
