@@ -15,6 +15,7 @@ from cryptography.hazmat.primitives.serialization import load_der_public_key, lo
 
 import nginx
 from servers import Failure, Kmsd, OpenBao, Program, run
+from services.openbao import OpenBao as OpenBaoNode
 from sites import P256, RSA, Site, write_certificate
 from tokens import Token, kms_token
 
@@ -51,7 +52,7 @@ class Build:
 class Kms(ABC):
     backend: str
 
-    def __init__(self, server: Kmsd | OpenBao, credential: str, build: Build, directory: Path):
+    def __init__(self, server: Kmsd | OpenBao | OpenBaoNode, credential: str, build: Build, directory: Path):
         self.server, self._credential, self._build = server, credential, build
         self._directory = directory / f"{self.backend}-sites"
         self._directory.mkdir()
@@ -63,6 +64,12 @@ class Kms(ABC):
     @abstractmethod
     def _generate(self, name: str, kind: str) -> PublicKeyTypes:
         """Returns the public key."""
+
+    def restart(self) -> None:
+        if isinstance(self.server, OpenBao):
+            raise Failure("OpenBao's development server would lose its keys.")
+        self.server.stop()
+        self.server.start()
 
     def sites(self, kind: str, names: list[str]) -> list[Site]:
         """Each site has a new key of that name, and a key reference that kmsctl wrote."""
@@ -120,3 +127,17 @@ class OpenBaoKms(Kms):
     def _generate(self, name: str, kind: str) -> PublicKeyTypes:
         self.server.make_key(name, self.KINDS[kind])
         return load_pem_public_key(self.server.public_key(name).encode())
+
+
+class StoredOpenBaoKms(Kms):
+    """OpenBao with Raft storage, which keeps its keys through a restart."""
+
+    backend = "openbao"
+    server: OpenBaoNode
+
+    def __init__(self, server: OpenBaoNode, build: Build, directory: Path):
+        super().__init__(server, server.root, build, directory)
+
+    def _generate(self, name: str, kind: str) -> PublicKeyTypes:
+        key = self.server.ask("POST", f"transit/keys/{name}", {"type": OpenBaoKms.KINDS[kind]})
+        return load_pem_public_key(key["data"]["keys"]["1"]["public_key"].encode())

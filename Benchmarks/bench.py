@@ -91,6 +91,13 @@ def measure_figure(figure: Figure, build: Build) -> Result:
     return Result(figure.title, statistics.fmean(values), (min(values), max(values)), figure.target)
 
 
+def compare_figure(figure: Figure, build: Build, other: Build) -> Result:
+    with ThreadPoolExecutor(2) as pool:
+        own, baseline = pool.map(lambda one: measure_figure(figure, one).mean, (build, other))
+    ratio = own / baseline
+    return Result(f"{figure.title} ÷ baseline", ratio, (ratio, ratio), None, f"{own:.1f} ÷ {baseline:.1f}")
+
+
 def against_other_build(ratios: list[Ratio]) -> Iterator[Ratio]:
     """Rate and CPU time of each subject, with the same subject as its baseline."""
     seen = set()
@@ -128,7 +135,7 @@ def bench(options: argparse.Namespace) -> None:
             raise Failure(reason)
         say(reason)
     if options.baseline:
-        ratios, figures = list(against_other_build(ratios)), []
+        ratios, figures = list(against_other_build(ratios)), [figure for figure in figures if figure.is_compared]
     if not ratios and not figures:
         rows = "ratio" if options.baseline else "row"
         raise Failure(f"no {rows} has {options.only!r} in its title. RESULTS.md lists the titles.")
@@ -137,6 +144,9 @@ def bench(options: argparse.Namespace) -> None:
     with Testbed(build) as bed, Testbed(other) as other_bed:
         rounds = measure_ratios(ratios, bed, other_bed if options.baseline else bed, options.minutes)
     results = [ratio.result(rounds[ratio.pair]) for ratio in ratios]
+    if options.baseline:
+        results += [compare_figure(figure, build, other) for figure in figures]
+        figures = []
     measured: dict[Figure, Result] = {}
     try:
         quiet = [figure for figure in figures if figure.is_quiet]

@@ -2,16 +2,21 @@
 
 import json
 import os
+import random
+import re
+import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
 from operator import attrgetter
+from pathlib import Path
 
+import large_fleet
 import many_sites
 import pausing
 import round_trips
-from servers import run
-from signatures import KmsdSigns
+from servers import run, sign_body
+from signatures import MESSAGE, KmsdSigns, checked_key
 from sites import P256, RSA
 from table import Target, at_most
 from testbed import Subject, Testbed
@@ -29,6 +34,8 @@ class Figure:
     target: Target | None = None
     # Such rows mostly wait, so they are measured together.
     is_quiet: bool = False
+    # Whether BASELINE measures it in both builds.
+    is_compared: bool = False
 
 
 def rate(subject: Subject) -> Measure:
@@ -69,7 +76,29 @@ def audit_bytes(bed: Testbed) -> list[float]:
     return [kmsd.stored_bytes() / clients.operations]
 
 
-def round_trip_figures(kms: str) -> list[Figure]:
+def written_kb(bed: Testbed) -> list[float]:
+    """What kmsd sends to the disk, while ten signatures a second arrive independently of each other."""
+    kmsd, body, arrivals = bed.kmsd.server, sign_body(checked_key(bed, P256), MESSAGE), random.Random(0)
+
+    def written() -> int:
+        return int(re.findall(r"^write_bytes: (\d+)", Path(f"/proc/{kmsd.pid}/io").read_text(), re.MULTILINE)[0])
+
+    # kmsd first writes its reserve, and then a checkpoint.
+    time.sleep(15)
+    before, count = written(), 10 * min(round_trips.QUIET_SECONDS, 120)
+    for _ in range(count):
+        time.sleep(arrivals.expovariate(10))
+        kmsd.app.send("POST", "/crypto/v1/sign", body)
+    # The last commit and its checkpoint.
+    time.sleep(15)
+    return [(written() - before) / count / 1000]
+
+
+def fleet_figure(title: str, field: str, target: Target | None = None) -> Figure:
+    return Figure(title, lambda bed: [getattr(large_fleet.after_restart(bed.build), field)], target)
+
+
+def round_trip_figures(kms: str, restartable: str) -> list[Figure]:
     def row(title: str, measure: Callable[..., list[float]], limit: float, is_quiet: bool = False) -> Figure:
         return Figure(f"{title}: {kms}", partial(measure, choose=attrgetter(kms.lower())), at_most(limit), is_quiet)
 
@@ -79,13 +108,18 @@ def round_trip_figures(kms: str) -> list[Figure]:
         row("Round trips after idle minutes", round_trips.after_idle_time, 1, is_quiet=True),
         row("Round trips at the 99th percentile", round_trips.percentile, 1.3, is_quiet=True),
         row("Requests of an idle worker in a minute", round_trips.idle_requests, 3, is_quiet=True),
+        Figure(
+            f"Round trips a minute after a restart: {kms}",
+            partial(round_trips.after_restart, choose=attrgetter(restartable)),
+            at_most(1),
+            is_quiet=True,
+        ),
     ]
 
 
 FIGURES = [
-    *round_trip_figures("kmsd"),
-    Figure("Round trips a minute after a restart: kmsd", round_trips.after_restart_of_kmsd, at_most(1), is_quiet=True),
-    *round_trip_figures("OpenBao"),
+    *round_trip_figures("kmsd", restartable="kmsd"),
+    *round_trip_figures("OpenBao", restartable="stored_openbao"),
     Figure("Worker memory a minute after a burst ÷ before", round_trips.memory_after_burst, at_most(2), is_quiet=True),
     Figure("Handshakes/s, RSA-2048: blocking NGINX, kmsd", rate(KeyInKMS(RSA, blocks=True))),
     Figure("Handshakes/s, P-256: blocking NGINX, kmsd at 50 ms", rate(KeyInKMS(P256, 50, blocks=True))),
@@ -99,4 +133,10 @@ FIGURES = [
     Figure("Memory for loading the module, MiB", module_mib, at_most(8)),
     Figure(f"Memory of kmsd during {SIGNATURES:,} signatures, MiB", kmsd_mib, at_most(70)),
     Figure("Audit log for each signature, bytes", audit_bytes),
+    Figure(
+        "Disk writes for each of ten signatures a second, kB", written_kb, at_most(6.3), is_quiet=True, is_compared=True
+    ),
+    fleet_figure("Fleet: logins of each worker after a restart", "logins_per_worker", at_most(1)),
+    fleet_figure("Fleet: memory of kmsd, MiB", "peak_mib", at_most(250)),
+    fleet_figure("Fleet: memory of kmsd for each connection, KiB", "kib_per_connection"),
 ]

@@ -48,7 +48,7 @@ Choice = Callable[[Testbed], Kms]
 class Web:
     """NGINX with a distant KMS. Its default server has a key file, for a handshake without the KMS."""
 
-    def __init__(self, bed: Testbed, kms: Kms, sites: int = 1, workers: int = 1):
+    def __init__(self, bed: Testbed, kms: Kms, sites: int = 1, workers: int = 1, is_distant: bool = True):
         self.directory = bed.new_directory()
         self.names = [f"site-{number}" for number in range(sites)]
         self.port = free_port()
@@ -56,12 +56,13 @@ class Web:
         self.context.check_hostname = False
         self.context.verify_mode = ssl.CERT_NONE
         self.worker_count = workers
-        token = kms.at_distance(int(ROUND_TRIP_SECONDS * 1000), bed)
+        token = kms.at_distance(int(ROUND_TRIP_SECONDS * 1000) if is_distant else 0, bed)
         with open(token.environment["KMS_PKCS11_CONF"], "a") as settings:
             settings.write(f'[log]\ncounters_dir = "{self.directory}"\n')
+        keys = [f"{self.directory.name}-{name}" for name in self.names]
         servers = "".join(
             f"server {{ listen 127.0.0.1:{self.port}; server_name {name}; {FILES.format(site=site)} }}\n"
-            for name, site in zip(self.names, kms.sites(P256, self.names), strict=True)
+            for name, site in zip(self.names, kms.sites(P256, keys), strict=True)
         )
         main, environment = nginx.kms_setup(token, self.directory, bed.build.nginx_module)
         files = FILES.format(site=with_private_key(P256, "file", self.directory))
@@ -137,12 +138,12 @@ def after_idle_time(bed: Testbed, choose: Choice) -> list[float]:
     return [web.round_trips()]
 
 
-def after_restart_of_kmsd(bed: Testbed) -> list[float]:
-    web, values = Web(bed, bed.kmsd), []
+def after_restart(bed: Testbed, choose: Choice) -> list[float]:
+    kms = choose(bed)
+    web, values = Web(bed, kms), []
     for _ in range(max(1, QUIET_SECONDS // 120)):
         web.round_trips()
-        bed.kmsd.server.stop()
-        bed.kmsd.server.start()
+        kms.restart()
         time.sleep(60)
         values.append(web.round_trips())
     return values

@@ -7,11 +7,12 @@ from functools import cached_property
 from pathlib import Path
 from typing import Protocol, TypeVar
 
-from backends import Build, KmsdKms, OpenBaoKms
+from backends import Build, KmsdKms, OpenBaoKms, StoredOpenBaoKms
 from servers import Kmsd, OpenBao, Program
+from services.openbao import OpenBao as OpenBaoNode
 from turns import Turn
 
-Server = TypeVar("Server", bound=Program | Kmsd)
+Server = TypeVar("Server", bound=Program | Kmsd | OpenBaoNode)
 
 
 class Subject(Hashable, Protocol):
@@ -52,3 +53,10 @@ class Testbed(ExitStack):
     def openbao(self) -> OpenBaoKms:
         directory = self.new_directory()
         return OpenBaoKms(self.own(OpenBao(self.build.bao, directory)), self.build, directory)
+
+    @cached_property
+    def stored_openbao(self) -> StoredOpenBaoKms:
+        directory = self.new_directory()
+        node = self.own(OpenBaoNode(directory / "openbao"))
+        node.start()
+        return StoredOpenBaoKms(node, self.build, directory)

@@ -96,7 +96,7 @@ class Transit:
 
     # Life and death
 
-    def start(self):
+    def start(self) -> None:
         self._service.start()
         wait_until(self._is_ready, f"the server's start\n{self._service.text()[-3000:]}")
 
