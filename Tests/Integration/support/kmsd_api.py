@@ -3,6 +3,7 @@
 import base64
 import http.client
 import json
+import re
 import sqlite3
 import ssl
 from dataclasses import dataclass
@@ -84,7 +85,9 @@ class Server(KmsdProcess):
 
     def sql(self, query: str, *arguments):
         """The first row of a question to the database itself, which is read and never written; None: no row."""
-        self.settle()
+        # Only these tables wait for the journal, which can take 5 seconds.
+        if re.search(r"\baudit\b|audit_head|usage", query):
+            self.settle()
         database = sqlite3.connect(f"file:{self.data / 'kmsd.sqlite'}?mode=ro", uri=True, timeout=PATIENCE)
         try:
             return database.execute(query, arguments).fetchone()

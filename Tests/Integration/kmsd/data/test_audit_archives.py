@@ -85,7 +85,10 @@ def test_the_log_goes_on(copy, rest_client):
     admin = copy.admin_session()
     hits = admin.expect(200, "GET", "/sys/v1/logs").json()["hits"]
     numbers = [int(hit["_id"]) for hit in hits]
-    assert numbers == list(range(numbers[0], numbers[-1] - 1, -1)) and numbers[-1] > 800
+    recent = [number for number in numbers if number > 800]
+    assert recent == list(range(recent[0], recent[-1] - 1, -1))
+    # Of the archived records, only the management records of the setup are found.
+    assert numbers[len(recent) :] == [6, 5, 4, 3, 2, 1]
     admin.close()
     assert copy.stop() == 0
     assert verified_records(copy) == copy.sql("SELECT count FROM audit_head")[0]
