@@ -43,6 +43,7 @@ struct RestoreCommand: ParsableCommand {
         if let archives = result.archives {
             Output.line("not restored:   archives of the audit log; copy them to \(archives)")
         }
+        if ignoreRetention { Output.line("not restored:   retention.conf; set the audit log's limits in kmsd.conf") }
         for deletion in result.deletions {
             Output.line("postponed:      the deletion of \(deletion.name.quoted), to \(deletion.date.rfc3339)")
         }

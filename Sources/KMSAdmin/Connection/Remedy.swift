@@ -57,7 +57,9 @@ package enum Remedy {
             "The KMS's public key does not match pinned_public_keys. If the key was changed on purpose, pin the new"
                 + " one as well. Otherwise something is intercepting the connection."
         case .wrongVersion: "The KMS does not support the TLS version that min_tls_version requires."
-        case .expired: "Renew the KMS's certificate, or correct this machine's clock."
+        case .expired:
+            "Renew the KMS's certificate, or correct this machine's clock. This machine's copy of kmsd's CA certificate"
+                + " can expire too. Run `kmsctl nginx sync`, or replace it with kmsd's ca.pem."
         case .notYetValid: "Correct this machine's clock."
         case .clientCertificateRejected:
             "The KMS requires a client certificate that it trusts: check cert_file and key_file."

@@ -163,10 +163,10 @@ extension Diagnosis {
     private static var renewal: Int { 14 }
 
     private mutating func certificate(_ connection: Connection, _ url: EndpointURL, _ slot: Configuration.Slot) {
-        if let old = ExpiringCA(of: slot), old.renewal() != nil {
+        if let renewed = RenewedCA(for: slot) {
             warn(
                 .tls, slot: slot.label, subject: url.text,
-                "kmsd has renewed its CA certificate, and this machine's copy expires at \(old.expiry.rfc3339)",
+                "kmsd has renewed its CA certificate, and this machine's copy expires at \(renewed.oldExpiry.rfc3339)",
                 remedy: "Run `kmsctl nginx sync`, or replace the copy with ca.pem from kmsd's data directory.")
         }
         let deadline = slot.deadline

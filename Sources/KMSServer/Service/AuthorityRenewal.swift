@@ -18,7 +18,7 @@ struct AuthorityRenewal {
             try await core.change { [engine = core.engine] db in ((), try renewed.store(by: engine, in: db)) }
             logger.warning(
                 "renewed the CA certificate; adopted servers and renewers install it, and other clients need the new file",
-                metadata: ["file": "\(core.directory.authorityFile)", "before": "\(identity.end)"])
+                metadata: ["file": "\(core.directory.authorityFile)", "old_expiry": "\(identity.end)"])
             await AuthorityFile(directory: core.directory, core: core, logger: logger).lookAfter(isNeeded: true)
         } catch {
             logger.warning("cannot renew the CA certificate; kmsd retries daily", metadata: ["reason": "\(error)"])

@@ -17,11 +17,14 @@ struct Housekeeping: Sendable {
     let core: KMSCore
     private let retention: Locked<AuditRetention>
     let logger: Logger
+    private let lastRecordBeforeStart: Timestamp
 
     init(core: KMSCore, retention: AuditRetention, logger: Logger) {
         self.core = core
         self.retention = Locked(retention)
         self.logger = logger
+        let time: Int64? = try? core.pool.read { db in try AuditStore.time(after: core.audit.count - 1, in: db) }
+        lastRecordBeforeStart = Timestamp(seconds: time ?? 0)
     }
 
     /// Takes the limits of settings that were read again.
@@ -103,6 +106,7 @@ struct Housekeeping: Sendable {
         var recorded: AuditRetention?
         var complaint = ""
         var pace: Int64 = 0
+        var clock: ClockTrust = ClockTrust(lastSeen: lastRecordBeforeStart)
         while !Task.isCancelled {
             let retention = retention.withLock { $0 }
             let isThorough =
@@ -112,11 +116,14 @@ struct Housekeeping: Sendable {
                 if recorded != retention { recorded = try await recordedLimits() }
                 // The settings were reloaded meanwhile.
                 guard recorded == retention else { continue }
-                // Not at the start, when the clock is most likely to be wrong.
-                let expiryDays: Int? = isThorough && last != nil ? retention.managementDays : nil
+                let limits: AuditRetention = clock.isTrusted() ? retention : retention.withoutDeletionByAge
+                // A start is the most likely time for a wrong clock, and these records cannot be replaced.
+                let expiryDays: Int? = isThorough && last != nil ? limits.managementDays : nil
                 isMore = try await thread.runIfActive { [core, pace, logger] in
-                    if let expiryDays { try core.archiver.expireManagementRecords(after: expiryDays) }
-                    return try core.archiver.keep(to: retention, pace: pace, isThorough: isThorough, logger: logger)
+                    if let expiryDays, try core.archiver.expireManagementRecords(after: expiryDays) {
+                        logger.info("deleted old management records", metadata: ["setting": "audit.management_days"])
+                    }
+                    return try core.archiver.keep(to: limits, pace: pace, isThorough: isThorough, logger: logger)
                 }
                 complaint = ""
             } catch {

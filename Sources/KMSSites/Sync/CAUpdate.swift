@@ -16,17 +16,18 @@ package enum CAUpdate {
     package static func updateModule(isDryRun: Bool = false) {
         // The commands report a broken configuration themselves.
         for slot in (try? ModuleSettings.load())?.slots ?? [] {
-            guard let old = ExpiringCA(of: slot), let renewed = old.renewal() else { continue }
+            guard let renewed = RenewedCA(for: slot) else { continue }
             do {
                 guard let path = slot.tls.authorityFile,
-                    let text = try renewed.replacingPredecessor(in: GivenFile(path: path).bytes, in: ToolContext.get())
-                else { throw CommandFailure(.input, "it is not in a ca_certs_file in PEM format") }
+                    let text = try renewed.certificate.replacingPredecessor(
+                        in: GivenFile(path: path).bytes, in: ToolContext.get())
+                else { throw CommandFailure(.input, "it is not in a ca_certs_file in PEM format, as UTF-8") }
                 if !isDryRun { try Transaction(LocalNginx.absent.server).write(text, to: path) }
                 Output.note("\(isDryRun ? "would install" : "installed") kmsd's renewed CA certificate in \(path)")
             } catch {
                 Output.note(
                     "warning: cannot replace the CA certificate of slot \"\(slot.label)\": \(CommandFailure(error).message)."
-                        + " Install kmsd's ca.pem before \(old.expiry.rfc3339)")
+                        + " This copy is valid until \(renewed.oldExpiry.rfc3339). Replace it with kmsd's ca.pem")
             }
         }
     }

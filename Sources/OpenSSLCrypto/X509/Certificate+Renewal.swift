@@ -35,12 +35,18 @@ extension Certificate {
 
     /// The text of a CA file, with this certificate in place of the one that it renews.
     ///
-    /// - Returns: nil if the file has no such certificate in ordinary PEM form.
+    /// - Returns: nil if the file has no such certificate in PEM form.
     package func replacingPredecessor(in text: [UInt8], in context: LibraryContext) -> [UInt8]? {
-        guard let old = Certificate.all(in: text, in: context).first(where: { renews($0, in: context) }),
-            let oldText = try? old.pem(), let newText = try? pem(), let range = text.firstRange(of: oldText.dropLast())
-        else { return nil }
-        return Array(text[..<range.lowerBound]) + newText.dropLast() + text[range.upperBound...]
+        var rest: ArraySlice<UInt8> = text[...]
+        while let begin = rest.firstRange(of: "-----BEGIN CERTIFICATE-----".utf8)?.lowerBound,
+            let end = rest[begin...].firstRange(of: "-----END CERTIFICATE-----".utf8)?.upperBound
+        {
+            rest = text[end...]
+            let block: [Certificate] = Certificate.all(in: Array(text[begin..<end]), in: context)
+            guard let old = block.first, renews(old, in: context), let new = try? pem() else { continue }
+            return Array(text[..<begin]) + new.dropLast() + rest
+        }
+        return nil
     }
 
     /// The readable certificates of a file's content.

@@ -119,12 +119,15 @@ struct AuditCommand: ParsableCommand {
         guard let management = reach.managementSince else {
             return "entries before \(start.rfc3339) are in the archives of the KMS and not shown here; \(search)"
         }
-        return "management entries reach back to \(management.rfc3339), and routine entries to \(start.rfc3339)."
-            + " Older routine entries are in the archives of the KMS, unless retention has deleted them; \(search)"
+        let both: String =
+            "management entries reach back to \(management.rfc3339), and routine entries to \(start.rfc3339)"
+        guard !noRoutine else { return both }
+        return both
+            + ". Older routine entries are in the archives of the KMS, unless retention has deleted them; \(search)"
     }
 
     private func noEntry(hasArchives: Bool) -> String {
-        "The audit log has no such entry\(hasArchives ? " outside its archives" : "")."
+        "The audit log has no such entry\(hasArchives && !noRoutine ? " outside its archives" : "")."
     }
 
     /// nil: all.
@@ -135,7 +138,7 @@ struct AuditCommand: ParsableCommand {
         guard try !noRoutine || AuditPages.canOmitRoutine(client) else {
             throw CommandFailure(
                 .refused, "\(client.node) cannot omit routine entries",
-                remedy: "Use --action administrative instead of --no-routine, or upgrade kmsd.")
+                remedy: "Omit --no-routine. It needs kmsd 0.2.0 or newer.")
         }
         filter.add("include_routine", noRoutine ? "false" : nil)
         filter.add("object_id", try object.map { try objectID($0, client) })

@@ -36,7 +36,7 @@ struct LogController {
     /// Since when the records are all here; nil: none has left for an archive.
     private func archivedBefore(_ db: Database) throws -> Timestamp? {
         guard let last = try AuditStore.link(in: db)?.removed.sequence, last > 0 else { return nil }
-        return try AuditStore.time(after: last, in: db).map { Timestamp(seconds: $0) } ?? .now
+        return try AuditStore.time(after: last, in: db).map { min(Timestamp(seconds: $0), .now) } ?? .now
     }
 
     private func part(_ filter: AuditStore.Filter, in db: Database) throws -> ListPart<AuditStore.Filter> {

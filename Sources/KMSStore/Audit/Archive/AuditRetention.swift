@@ -17,6 +17,13 @@ package struct AuditRetention: Sendable, Equatable {
 
     package init() {}
 
+    package var withoutDeletionByAge: AuditRetention {
+        var limits: AuditRetention = self
+        limits.archiveDays = nil
+        limits.managementDays = nil
+        return limits
+    }
+
     static var megabyte: Int { 1_000_000 }
 
     /// Of the limit, this much is for the write-ahead log, and for what arrives while records are moved.
@@ -102,11 +109,14 @@ extension AuditArchiver {
         }
         try folder.make()
         let hasMoved = try folder.locked(waits: false) {
-            let hasCopied: Bool = try copyManagementRecords()
+            // A forgotten archive can return until the next one is due.
+            let missing: StartError? = try last == nil ? missingArchive(for: link) : nil
+            let hasCopied: Bool = try missing == nil && copyManagementRecords()
             let count = try last.map { try archive(through: $0, copiesFirst: true) } ?? 0
             if removes { try removeArchived() }
             try deleteArchives(beyond: retention.archiveBytes, before: retention.oldestArchive, logger: logger)
             try release(butFor: retention.spareBytes)
+            if let missing { throw missing }
             return hasCopied || count > 0 || (removes && link.removable > 0)
         }
         return hasMoved ?? false

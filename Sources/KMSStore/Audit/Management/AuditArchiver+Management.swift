@@ -18,14 +18,28 @@ extension AuditArchiver {
         return true
     }
 
+    /// The error if the archive that has to be copied next is absent, as after a restore of an earlier release's backup.
+    func missingArchive(for link: AuditLink) throws -> StartError? {
+        let next: Int64 = link.copyPosition + 1
+        guard link.lacksCopies, try !folder.archives().contains(where: { $0.first <= next }) else { return nil }
+        return StartError(
+            "the archives from record \(next) on are missing, so their management records cannot be searched; "
+                + "copy them to \(folder.path) before the next archive is due, "
+                + "or run kmsd archive-log to continue without them", .noInput)
+    }
+
     /// Deletes the copies that are older than `days`.
-    package func expireManagementRecords(after days: Int, at now: Timestamp = .now) throws {
+    ///
+    /// - Returns: whether there were any.
+    @discardableResult
+    package func expireManagementRecords(after days: Int, at now: Timestamp = .now) throws -> Bool {
         let limit: Timestamp = Timestamp(seconds: now.seconds - Int64(days) * 86_400)
         // Once a day, because each deletion is a management record itself.
         let dayBefore: Timestamp = Timestamp(seconds: limit.seconds - 86_400)
         guard try database.read({ try ManagementStore.last(before: dayBefore, at: now, limit: 10_000, in: $0) }) != nil
-        else { return }
+        else { return false }
         while try database.write({ try expirePart(before: limit, at: now, in: $0) }) {}
+        return true
     }
 
     /// - Returns: whether it deleted any.

@@ -64,6 +64,9 @@ def test_management_records_outlast_the_archives(archived, facts, tmp_path):
     shutil.copytree(before / "audit-archive", archived.data / "audit-archive")
     for path in archives(archived.data):
         os.utime(path, (1, 1))
+    # The recorded log may be so old that kmsd does not trust its clock.
+    archived.start()
+    archived.stop()
     archived.arguments = ["--set", "audit.archive_days=1"]
     archived.start()
     try:
@@ -74,12 +77,20 @@ def test_management_records_outlast_the_archives(archived, facts, tmp_path):
 
 
 @SAMPLE
-def test_a_missing_archive_is_recorded(archived):
-    shutil.rmtree(archived.data / "audit-archive")
+@pytest.mark.parametrize("returns", [True, False])
+def test_a_missing_archive_can_return_or_is_recorded(archived, facts, tmp_path, returns):
+    folder = archived.data / "audit-archive"
+    elsewhere = folder.rename(tmp_path / "elsewhere")
     archived.start()
     try:
-        (hit,) = wait_until(lambda: archived.ask("GET", "/sys/v1/logs?severity=ERROR")["hits"], "the record")
-        assert "their archive is missing" in hit["_source"]["message"]
+        wait_until(lambda: "or run kmsd archive-log to continue" in archived.log.read_text(), "the error")
+        if returns:
+            elsewhere.replace(folder)
+            assert_management_records_are_kept(archived, facts)
+        else:
+            archive_log(archived)
+            (hit,) = archived.ask("GET", "/sys/v1/logs?severity=ERROR")["hits"]
+            assert "their archive is missing" in hit["_source"]["message"]
     finally:
         archived.stop()
 

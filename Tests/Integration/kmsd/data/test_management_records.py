@@ -108,20 +108,31 @@ def test_they_outlast_their_archives_a_backup_and_a_new_master_key(kms, tmp_path
     assert result.returncode == 65 and "management records before it were removed" in output_of(result)
 
 
-def test_they_expire_by_their_own_limit_but_not_at_a_start_with_a_wrong_clock(kms, tmp_path):
+def test_they_expire_by_their_own_limit_but_nothing_does_after_a_skip_of_the_clock(kms, tmp_path):
     archive_log(kms)
-    copies = kms.sql("SELECT count(*) FROM audit_management")[0]
+    (first,), count = archives(kms.data), "SELECT count(*) FROM audit_management"
+    copies = kms.sql(count)[0]
     kms.stop()
     clock, configuration = Clock(tmp_path / "clock"), tmp_path / "kmsd.conf"
     clock.advance(3_660 * DAY)
-    configuration.write_text("audit.keep_days = 1\n")
     kms.environment, kms.arguments = clock.environment, ["--config", configuration]
+
+    def reload(keep_days: int):
+        configuration.write_text(f"audit.archive_days = 365\naudit.keep_days = {keep_days}\n")
+        kms.send_signal(signal.SIGHUP)
+
+    configuration.write_text("audit.archive_days = 365\n")
     KmsdProcess.start(kms)
-    wait_until(lambda: len(archives(kms.data)) > 1, "the first run of the archiver")
-    assert kms.sql("SELECT count(*) FROM audit_management")[0] >= copies > 5
-    configuration.write_text("audit.keep_days = 2\n")
-    kms.send_signal(signal.SIGHUP)
-    wait_until(lambda: kms.sql("SELECT count(*) FROM audit_management")[0] == 0, "their expiry")
+    reload(keep_days=1)
+    wait_until(lambda: len(archives(kms.data)) > 1, "the archiver's run after the reload")
+    assert kms.stop() == 0
+    assert first.exists() and kms.sql(count)[0] >= copies > 5
+    # The log now has records of this time.
+    KmsdProcess.start(kms)
+    wait_until(lambda: not first.exists(), "the deletion of the archive")
+    reload(keep_days=2)
+    wait_until(lambda: "deleted old management records" in kms.log.read_text(), "their expiry")
+    assert kms.sql(count)[0] == 0
     assert kms.sql("SELECT 1 FROM audit WHERE record LIKE '%were deleted, because of audit.management_days%'")
     assert kms.verify().endswith("all is well")
 

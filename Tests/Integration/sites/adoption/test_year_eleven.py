@@ -87,6 +87,19 @@ def test_an_adopted_server(aging, years):
     web.served()
 
 
+def test_a_file_from_windows_with_the_ca_of_a_second_kmsd(aging, binaries, tmp_path):
+    web, ca_file = aging, aging.settings.with_name("ca.pem")
+    web.clock.advance(YEAR)
+    run(binaries.kmsd, "init", "--data", tmp_path / "second", env=web.env)
+    second = (tmp_path / "second/ca.pem").read_bytes().replace(b"\n", b"\r\n")
+    ca_file.write_bytes(second + ca_file.read_bytes().replace(b"\n", b"\r\n"))
+    go_to_year(10.5, web.clock, web.kms)
+    assert "Run `kmsctl nginx sync`" in output_of(web.doctor())
+    web("sync")
+    assert ca_file.read_bytes() == second + web.kms.ca_file.read_bytes().rstrip() + b"\r\n"
+    web.served()
+
+
 def test_another_kms_cannot_replace_the_ca(aging, binaries, tmp_path):
     web, ca_file = aging, aging.settings.with_name("ca.pem")
     original = ca_file.read_bytes()
