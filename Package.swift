@@ -130,6 +130,26 @@ let serverPackages: [Package.Dependency] = [
     .package(url: "https://github.com/swift-server/swift-service-lifecycle", exact: "2.13.0"),
 ]
 
+/// The packages that those of the server need, each with one of its products. A commit determines their versions too.
+let indirectPackages: [(repository: String, version: Version, product: String)] = [
+    ("apple/swift-algorithms", "1.2.1", "Algorithms"),
+    ("apple/swift-asn1", "1.7.4", "SwiftASN1"),
+    ("apple/swift-async-algorithms", "1.1.4", "AsyncAlgorithms"),
+    ("apple/swift-atomics", "1.3.0", "Atomics"),
+    ("apple/swift-certificates", "1.21.1", "X509"),
+    ("apple/swift-collections", "1.6.0", "DequeModule"),
+    ("apple/swift-crypto", "4.5.2", "Crypto"),
+    ("apple/swift-distributed-tracing", "1.7.3", "Tracing"),
+    ("apple/swift-http-structured-headers", "1.7.0", "RawStructuredFieldValues"),
+    ("apple/swift-metrics", "2.13.0", "Metrics"),
+    ("apple/swift-nio-http2", "1.46.0", "NIOHPACK"),
+    ("apple/swift-nio-transport-services", "1.28.0", "NIOTransportServices"),
+    ("apple/swift-numerics", "1.1.1", "RealModule"),
+    ("apple/swift-service-context", "1.5.1", "ServiceContextModule"),
+    ("apple/swift-system", "1.8.1", "SystemPackage"),
+    ("swift-server/async-http-client", "1.37.0", "AsyncHTTPClient"),
+]
+
 let package = Package(
     name: "kms-pkcs11",
     products: [
@@ -282,6 +302,14 @@ for target in package.targets where target.swiftSettings != nil {
     let all = direct.reduce(direct) { $0.union(swiftTargetsBelow[$1] ?? []) }
     swiftTargetsBelow[target.name] = all
     target.dependencies += all.subtracting(direct).sorted().map { .byName(name: $0) }
+}
+
+// SwiftPM warns of a package that no target uses. A dependency for another platform counts, and builds nothing.
+for (repository, version, product) in indirectPackages {
+    let name: String = String(repository.drop { $0 != "/" }.dropFirst())
+    package.dependencies.append(.package(url: "https://github.com/\(repository).git", exact: version))
+    package.targets.first { $0.name == "kmsd" }?.dependencies.append(
+        .product(name: product, package: name, condition: .when(platforms: [.windows])))
 }
 
 // `make client` neither fetches nor builds anything of kmsd.
