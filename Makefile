@@ -12,6 +12,8 @@
 # make install  module, programs, samples and manual pages (DESTDIR, PREFIX); make uninstall removes them
 # make deb      packages for Debian and Ubuntu, in .build/packages; make rpm and make tarball for other systems
 # make nginx-deb only the package of the NGINX module, for this release of Debian or Ubuntu; needs no Swift
+# make release  all packages, SBOMs, checksums and an apt repository, in .build/dist (GPG_KEY=ID: signed); needs root
+# make container-release  the same with podman or docker, without Swift or root
 # make arm64    cross-compile everything for arm64, and test it under qemu; needs root and Linux 6.7
 # make reproducible  build module, provider and kmsctl a second time, and compare
 
@@ -38,7 +40,7 @@ AS_ROOT = $(if $(filter 0,$(shell id -u)),,sudo -n env PYTHONDONTWRITEBYTECODE=1
 CAPABILITIES := chown dac_override fowner fsetid kill net_bind_service setfcap setgid setpcap setuid sys_chroot
 SETPRIV = setpriv --bounding-set=-all$(shell printf ',+%s' $(CAPABILITIES))
 UNPRIVILEGED = $(AS_ROOT) $(shell $(AS_ROOT) $(SETPRIV) echo $(SETPRIV) 2>/dev/null)
-CONDA_PROGRAMS := vault-2.0.1 openssl-3.5.9 openssl-4.0.1
+CONDA_PROGRAMS := actionlint-1.7.12 vault-2.0.1 openssl-3.5.9 openssl-4.0.1
 SHARDS = $(shell sed -n 's/^\[\[\(.*\)\]\]$$/\1/p' Tests/Integration/shards.toml | uniq)
 CHOSEN_SHARDS = $(or $(SHARD),unit $(SHARDS))
 UNKNOWN_SHARDS = $(filter-out unit $(SHARDS),$(SHARD))
@@ -59,7 +61,7 @@ LIBRARIES ?= $(patsubst %/,%,$(dir $(or $(shell PATH=/usr/bin:$$PATH openssl inf
 IMAGES := pkcs11-conf/container
 AWS := pkcs11-conf/aws
 
-.PHONY: help packages test-packages test-all-packages lint-packages products nginx-module provider build lint format man pictures venv venv-all \
+.PHONY: help swift packages test-packages test-all-packages lint-packages products nginx-module provider build lint format man pictures venv venv-all \
 	client conda-programs privileges unit-tests integration-tests roots whole-tests dsm-tests test test-all sanitizer-build \
 	demo image-files image stacks install clean debian13 debian-testing tsan-build asan-build soak bench \
 	bench-packages bench-programs bench-shortcuts growth arm64 reproducible shards-check
@@ -68,6 +70,9 @@ help:
 	@sed -n 's/^# \(make .*\)/\1/p' Makefile
 	@echo 'Also: build lint format man pictures venv venv-all conda-programs clean unit-tests integration-tests packaging-tests'
 	@echo 'Shards: unit $(SHARDS)'
+
+swift:
+	@.ci/require-swift
 
 packages:
 	@.ci/packages
@@ -88,12 +93,12 @@ bench-packages:
 	@.ci/packages bench
 
 # What users get. `build` adds the tests, with the same flags, so that one release build serves everything.
-products: packages nginx-module
+products: swift packages nginx-module
 	@echo '== Building module, kmsd and kmsctl (the first time takes some minutes)'
 	@.ci/build release
 
 # The NGINX module uses the core that Swift leaves idle at times.
-client:
+client: swift
 	@.ci/packages client
 	@echo '== Building module, provider and kmsctl (the first time takes some minutes)'
 	@nice -n 19 $(NGINX_MODULE) & KMS_PKCS11_CLIENT_ONLY=1 .ci/build release && wait $$!
@@ -120,7 +125,7 @@ provider:
 		-Wl,--version-script=Sources/OpenSSLProvider/exports.map,-Bsymbolic,-z,nodelete
 	@echo '$(PROVIDER)'
 
-build: packages nginx-module
+build: swift packages nginx-module
 	@echo '== Building module, kmsd, kmsctl and tests (the first time takes some minutes)'
 	@.ci/build release --build-tests
 
@@ -180,10 +185,10 @@ conda-programs: $(CONDA_PROGRAMS:%=.build-conda/%/installed)
 
 # Debian's packages come first, because apt may replace headers that the build reads. The build leaves a core idle at
 # times, which the targets after its "+" take.
-test:
+test: swift
 	@.ci/test test-packages build+lint unit-tests integration-tests
 
-test-all:
+test-all: swift
 	$(if $(UNKNOWN_SHARDS),$(error There is no shard $(UNKNOWN_SHARDS). Set SHARD to any of: unit $(SHARDS)))
 	@.ci/test privileges test-all-packages venv-all shards-check conda-programs \
 		build$(if $(SHARD),,+lint+roots)$(if $(filter module,$(CHOSEN_SHARDS)),+sanitizer-build) $(CHOSEN_SHARDS:%=shard-%)
@@ -241,9 +246,12 @@ image-files:
 	mv "$$new"/*.tar.* $(IMAGES)/nginx && mv "$$new/kmsd.tar" $(IMAGES)/kmsd && uname -m >$(IMAGES)/nginx/architecture
 
 # podman keeps the health check only in images of Docker's format.
+PRODUCT_VERSION = $(shell .ci/version)
+build-image = BUILDAH_FORMAT=docker $(CONTAINERS) build --tag $(1) --tag $(1):$(PRODUCT_VERSION) \
+	--label org.opencontainers.image.version=$(PRODUCT_VERSION)
 image: products image-files
-	BUILDAH_FORMAT=docker $(CONTAINERS) build --tag kms-nginx $(IMAGES)/nginx
-	BUILDAH_FORMAT=docker $(CONTAINERS) build --tag kmsd $(IMAGES)/kmsd
+	$(call build-image,kms-nginx) $(IMAGES)/nginx
+	$(call build-image,kmsd) $(IMAGES)/kmsd
 
 # The templates are in pkcs11-conf/aws/cdk.out. This needs neither npm nor AWS.
 stacks: lint-packages products image-files venv .venv-aws/installed
@@ -322,7 +330,7 @@ growth: bench-packages products .venv-bench/installed
 # Nothing that changes what a program does: configurations are samples, and units are not where systemd looks. Each part is
 # also a package (pkcs11-conf/packaging).
 PARTS := kms-pkcs11 kmsctl kmsd kms-openssl-cloudhsm
-.PHONY: $(PARTS:%=install-%) install-client uninstall deb nginx-deb rpm tarball packaging-tests
+.PHONY: $(PARTS:%=install-%) install-client uninstall release container-release release-check deb nginx-deb rpm tarball packaging-tests
 install: check-kmsd install-client install-kmsd
 install-client: check-libkms_pkcs11.so check-kmsctl check-libkms_openssl.so $(filter-out install-kmsd,$(PARTS:%=install-%))
 	$(INSTALL) -d -m 0755 $(DESTDIR)/etc/kms-pkcs11
@@ -433,6 +441,22 @@ nginx-deb:
 	pkcs11-conf/packaging/build $@
 	$(APT_INDEX)
 	$(CHECKSUMS)
+
+# The last step signs, so that the key never enters a container.
+DIST := .build/dist
+SIGN = pkcs11-conf/packaging/sign
+release: release-check products
+	@.ci/packages release
+	pkcs11-conf/packaging/release $(DIST)
+	@$(SIGN) '$(GPG_KEY)' $(DIST)
+
+container-release: release-check
+	CONTAINERS='$(CONTAINERS)' pkcs11-conf/packaging/container/release $(DIST)
+	@$(SIGN) '$(GPG_KEY)' $(DIST)
+
+release-check:
+	@git diff --quiet HEAD || { echo 'A release is built from a commit. Commit or stash your changes.' >&2; exit 1; }
+	@[ -z '$(GPG_KEY)' ] || $(SIGN) '$(GPG_KEY)'
 
 reproducible: products
 	@.ci/reproducible

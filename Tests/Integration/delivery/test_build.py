@@ -68,6 +68,31 @@ def test_the_client_is_installed_without_kmsd(root, built):
     assert {"kms_pkcs11.so", "kms_openssl.so", "kmsctl"} <= {file.name for file in (built / "tree").rglob("*")}
 
 
+def test_the_manifest_fixes_the_version_of_every_package(root):
+    manifest = (root / "Package.swift").read_text().lower()
+    pins = json.loads((root / "Package.resolved").read_text())["pins"]
+    loose = [
+        pin["identity"]
+        for pin in pins
+        if not re.search(rf'/{re.escape(pin["identity"])}", (exact: )?"{pin["state"]["version"]}"', manifest)
+    ]
+    assert len(pins) > 20 and loose == []
+
+
+def test_programs_and_sboms_have_the_same_version(root, binaries):
+    version = output_of(run(root / ".ci/version")).strip()
+    sboms = [json.loads(file.read_text()) for file in binaries.kmsd.with_name("about").glob("*/sbom.cdx.json")]
+    found = [output_of(run(program, "--version")).split()[-1] for program in (binaries.kmsd, binaries.kmsctl)]
+    found += [sbom["metadata"]["component"]["version"] for sbom in sboms]
+    assert [text.partition("+")[0] for text in found] == [version] * 6
+
+
+@pytest.mark.parametrize("target", ["demo", "test", "deb", "client"])
+def test_without_swift_make_names_both_ways(root, target):
+    result = run("make", target, "SWIFT=no-swift", cwd=root, env=clean_environment(), check=False)
+    assert result.returncode != 0 and "swift.org" in output_of(result) and "make container-release" in output_of(result)
+
+
 @pytest.mark.slow
 def test_the_client_needs_no_package_of_kmsd(root, tmp_path):
     dump = swift("package", "--scratch-path", tmp_path, "dump-package", cwd=root, KMS_PKCS11_CLIENT_ONLY="1")

@@ -1,0 +1,25 @@
+name: Slow tests
+on:
+  schedule:
+    - cron: '17 3 * * 1'
+  workflow_dispatch:
+permissions:
+  contents: read
+jobs:
+  shard:
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: [kmsctl, backends, module, clients, sites, debian13, debian-testing, dsm, nginx, delivery, console, kmsd]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    container:
+      image: swift:6.3.1-bookworm
+      # The tests create namespaces and mounts, and listen on ::1.
+      options: --init --privileged --sysctl net.ipv6.conf.all.disable_ipv6=0
+    steps:
+      - run: apt-get update && apt-get install --yes --no-install-recommends make
+      - uses: actions/checkout@v4
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: mamba-org/setup-micromamba@v2
+      - run: make test-all SHARD=${{ matrix.shard }}

@@ -1,0 +1,41 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The files under .github. No test can run the workflows themselves."""
+
+import re
+
+import pytest
+
+from pages import ROOT
+from processes import clean_environment, output_of, run
+
+WORKFLOWS = sorted(ROOT.glob(".github/workflows/*.yml"))
+
+
+@pytest.mark.slow
+def test_actionlint():
+    run(ROOT / ".build-conda/actionlint/bin/actionlint", *WORKFLOWS, cwd=ROOT)
+
+
+def test_they_call_existing_targets_and_every_shard():
+    text = "".join(file.read_text() for file in WORKFLOWS)
+    described = output_of(run("make", "help", cwd=ROOT, env=clean_environment()))
+    targets = re.findall(r"run: make (\S+)", text)
+    assert len(targets) == len(WORKFLOWS) and all(f"make {target} " in described for target in targets)
+    assert re.search(r"shard: \[(.*)\]", text)[1].split(", ") == re.search(r"Shards: unit (.*)", described)[1].split()
+
+
+def test_they_use_the_swift_of_the_release():
+    files = [*WORKFLOWS, ROOT / "pkcs11-conf/packaging/container/Dockerfile"]
+    assert len({tag for file in files for tag in re.findall(r"swift:(\S+)", file.read_text())}) == 1
+
+
+def test_their_pages_link_to_existing_sections():
+    links = [
+        link
+        for page in ROOT.glob(".github/*.md")
+        for link in re.findall(r"\]\(\.\./([^)#]+)#?([^)]*)\)", page.read_text())
+    ]
+    assert links
+    for file, anchor in links:
+        headings = re.findall(r"(?m)^#+ (.*)", (ROOT / file).read_text())
+        assert anchor in {"", *(heading.lower().replace(" ", "-") for heading in headings)}
