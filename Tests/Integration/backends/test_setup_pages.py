@@ -76,7 +76,7 @@ def test_openbao_from_the_setup_to_a_break_in(shell, tmp_path, request):
     login = ("POST", "auth/approle/login", {"role_id": role, "secret_id": secret})
     sign = ("POST", f"transit/sign/{KEY}", {"input": "AAAA"}, bao.ask(*login)["auth"]["client_token"])
     bao.ask(*sign)
-    shell(shell.block("security.md", "bao delete"), **admin)
+    shell(shell.block("manual-setup.md", "bao delete"), **admin)
     assert (bao.send(*sign)[0], bao.send(*login)[0]) == (403, 400)
 
 

@@ -43,7 +43,7 @@ def reader(binaries, tmp_path_factory):
     with reader_of_the_pages(binaries, tmp_path_factory.mktemp("installed")) as reader:
         reader.follow("kmsd")
         reader.install_for_nginx()
-        reader.follow("nginx")
+        reader.set_up_nginx()
         reader.do(procedure("vendor-clients.md", "apt-get install libengine-pkcs11-openssl"), "/root/nginx")
         reader.machine.write("/etc/kms-pkcs11/agent-hosts.toml", HOSTS)
         reader.shell(AGENT, "/root/nginx")

@@ -38,7 +38,7 @@ def test_cloudhsm(reader):
     """The engine works without the NGINX module, and with CLOUDHSM_PIN as its only credential."""
     reader.follow("kmsd")
     reader.install_for_nginx()
-    reader.follow("nginx")
+    reader.set_up_nginx()
     reader.shell("systemctl stop nginx; rm /etc/nginx/modules-enabled/50-mod-kms-pause.conf")
     # The packages install these links.
     for folder in ("enginesdir", "modulesdir"):
@@ -51,16 +51,15 @@ def test_cloudhsm(reader):
 
 
 def test_our_provider(reader):
-    """Debian 12 has no pkcs11-provider. HAProxy's unit needs the system log, which the machine lacks."""
-    reader.shell("touch /dev/log; systemctl stop nginx")
+    """Debian 12 has no pkcs11-provider."""
     steps = [block for block in examples(FOLDER / "provider.md") if block.section != "pkcs11-provider"]
     text = reader.do(steps, "/root/nginx")
-    reader.shell("systemctl stop haproxy")
     assert "Certificate request self-signature ok" in text
-    assert PAGE in text
 
 
 def test_haproxy_in_front_of_nginx(reader):
+    # HAProxy's unit needs the system log, which the machine lacks.
+    reader.shell("touch /dev/log; systemctl stop nginx")
     text = reader.follow("async")
     assert "The private key of this page is in the KMS. You are 127.0.0.1." in text
     for protocol in ("--http1.1", "--http2"):

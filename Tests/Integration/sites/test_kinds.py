@@ -14,7 +14,7 @@ from managed import pem
 
 from clients.tls_client import both_versions, connect
 from isolated_host import IsolatedHost
-from pages import ROOT, code_block
+from pages import ROOT, code_block, inline_code
 from processes import output_of, wait_until
 from reader import ENVIRONMENT, reader_of_the_pages
 from services.pebble import Pebble
@@ -80,7 +80,7 @@ class Server:
             kmsctl app create web1 --group web1=SIGN
             kmsctl app show-key web1 --output /etc/kms-pkcs11/api-key
             cp /var/lib/kmsd/data/ca.pem /etc/kms-pkcs11""")
-        self.machine.write("/etc/kms-pkcs11/kms-pkcs11.conf", code_block("nginx.md", "api_endpoint ="))
+        self.machine.write("/etc/kms-pkcs11/kms-pkcs11.conf", code_block("manual-setup.md", "api_endpoint ="))
 
     def set_up_units(self):
         self.store_by_hand()
@@ -200,12 +200,12 @@ def test_renew(server):
 def test_roll_back(server):
     current, previous, *_ = json.loads(server(f"kmsctl cert list {SITE} --json"))
     assert int(current["serial"], 16) == server.served().serial_number
-    steps = code_block("renewal.md", "cert rollback --site")
+    steps = code_block("emergencies.md", "cert rollback --site")
     if server.renews:
         server(steps)
     else:
         assert "administrator's machine" in server(steps, code=1)
-        server.admin(code_block("renewal.md", f"cert rollback {KEY}"))
+        server.admin(inline_code("emergencies.md", f"kmsctl cert rollback {KEY}"))
         server("kmsctl nginx sync")
     assert server.served().serial_number == int(previous["serial"], 16)
     assert server(f"kmsctl nginx sync {SITE}") == ""
@@ -213,7 +213,7 @@ def test_roll_back(server):
 
 def test_revoke(server):
     wrong = json.loads(server(f"kmsctl cert list {SITE} --json"))[0]["serial"]
-    command = code_block("renewal.md", "cert revoke --site").strip().replace("HEX", wrong) + " --yes"
+    command = code_block("emergencies.md", "cert revoke --site").strip().replace("HEX", wrong) + " --yes"
     if not server.renews:
         assert "no ACME account" in server(command, code=2)
         return

@@ -105,13 +105,21 @@ class Reader(Operator):
         self.machine.write(module, (ROOT / ".build/nginx" / version / Path(module).name).read_bytes())
         self.machine.write("/etc/nginx/modules-enabled/50-mod-kms-pause.conf", f"load_module {module};\n")
 
-    def follow(self, page: str, **environment: str) -> str:
-        """Does all that a page says, in its order, in a folder with the site's files."""
-        folder = f"/root/{page}"
+    def follow(self, page: str, without: tuple[str, ...] = (), **environment: str) -> str:
+        """Follows a page in a folder with the site's files. `without` names headings to skip."""
+        steps = [step for step in examples(FOLDER / f"{page}.md") if step.section not in without]
+        assert steps, f"{page}.md has no examples"
+        return self._do_with_site(steps, f"/root/{page}", **environment)
+
+    def set_up_nginx(self) -> str:
+        """Does the manual setup in /root/nginx, from which the pages for other programs continue."""
+        first_words = ("kmsctl key import", "kmsctl cert request", "two-sites.conf")
+        steps = [step for words in first_words for step in procedure("manual-setup.md", words)]
+        return self._do_with_site(steps, "/root/nginx")
+
+    def _do_with_site(self, steps: list[Block], folder: str, **environment: str) -> str:
         self.machine("mkdir", folder)
         self._copy(self.site, folder)
-        steps = examples(FOLDER / f"{page}.md")
-        assert steps, f"{page}.md has no examples"
         return self.do(steps, folder, **environment)
 
 

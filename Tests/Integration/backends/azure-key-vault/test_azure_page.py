@@ -42,7 +42,7 @@ def test_setup(vault, slot, binaries, nginx_module, authority, tmp_path, pauses)
 
     env = slot.environment() | {"OPENSSL_MODULES" if pauses else "OPENSSL_ENGINES": str(tmp_path)}
     nginx = CustomNginx(tmp_path / "nginx", env, nginx_module if pauses else None)
-    site = block("# /etc/nginx/conf.d/www.conf", FOLDER / "nginx.md")
+    site = block("# /etc/nginx/conf.d/www.conf", FOLDER / "manual-setup.md")
     site = site.replace("443", f"127.0.0.1:{nginx.port}").replace("/etc/nginx", str(tmp_path))
     nginx.configure(("" if pauses else "ssl_engine kms;") + http(site), workers=2)
     vault.api.calls.clear()

@@ -64,7 +64,7 @@ def site(slot, nginx_module):
     nginx = CustomNginx(slot.folder / "nginx", slot.env | {"OPENSSL_MODULES": str(slot.folder)}, nginx_module)
 
     def configure(lines: str = "") -> CustomNginx:
-        server = example(slot, "# /etc/nginx/conf.d/www.conf", FOLDER / "nginx.md")
+        server = example(slot, "# /etc/nginx/conf.d/www.conf", FOLDER / "manual-setup.md")
         server = server.replace("443 ssl;", f"127.0.0.1:{nginx.port} ssl; {lines}")
         return nginx.configure(http(server), workers=2)
 
@@ -154,7 +154,7 @@ def test_renewal(google, slot, authority):
     follow_setup(slot, authority)
     # The site starts without a certificate: Pebble's would be a downgrade from another CA's.
     (slot.folder / "www.crt").unlink()
-    renew, deploy = commands(slot, "--chain-file", FOLDER / "renewal.md")
+    renew, deploy = commands(slot, "--chain-file", FOLDER / "manual-setup.md")
     rotator = set(re.search(r"--permissions (\S+)", example(slot, "roles create"))[1].split(","))
     assert rotator == PERMISSIONS["rotate"]
     with Pebble(slot.folder / "pebble") as pebble:

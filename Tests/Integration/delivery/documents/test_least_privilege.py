@@ -33,13 +33,14 @@ def grants(path) -> list[str]:
 
 def test_every_app_gets_named_permissions():
     found = [(str(path.relative_to(ROOT)), grant) for path in PAGES + SCRIPTS for grant in grants(path)]
-    assert {"pkcs11-conf/demo/demo", "docs/nginx.md"} <= {place for place, _ in found}
+    assert {"pkcs11-conf/demo/demo", "docs/manual-setup.md"} <= {place for place, _ in found}
     assert [(place, grant) for place, grant in found if "=" not in grant or "MANAGE" in grant.upper()] == []
 
 
-@pytest.mark.parametrize("place", ["pkcs11-conf/demo/demo", "docs/nginx.md", "docs/container.md", "docs/ecs.md"])
+@pytest.mark.parametrize("place", ["pkcs11-conf/demo/demo", "docs/manual-setup.md", "docs/container.md", "docs/ecs.md"])
 def test_a_web_server_only_signs(place):
-    assert {grant.partition("=")[2] for grant in grants(ROOT / place)} == {"SIGN"}
+    apps = [command for command in commands(ROOT / place, "app create|app update") if "create renewal" not in command]
+    assert {grant.partition("=")[2] for command in apps for grant in groups(command)} == {"SIGN"}
 
 
 def test_the_key_of_the_ca_has_its_own_group():

@@ -10,7 +10,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.provider]
 def test_ml_dsa(reader):
     reader.follow("kmsd")
     reader.install_for_nginx()
-    reader.follow("nginx")
+    reader.set_up_nginx()
     text = reader.follow("ml-dsa")
     for words in ("self-signature verify OK", "CMS Verification successful", "Signature Verified Successfully"):
         assert words in text

@@ -46,9 +46,9 @@ def test_kmsd(reader):
     assert "# KMSD_LIMITS_REQUESTS" in text
 
 
-def test_nginx(reader):
+def test_manual_setup(reader):
     reader.install_for_nginx()
-    text = reader.follow("nginx")
+    text = reader.set_up_nginx()
     for seen in ("The private key of this page is in the KMS.", "NGINX starts without the KMS", "All steps pass."):
         assert seen in text, text
     assert "www-example-com" in reader.shell("kmsctl audit --app web1 --object www-example-com")
@@ -158,22 +158,23 @@ def test_troubleshooting(reader):
     assert "All steps pass." in reader.follow("troubleshooting")
 
 
-def test_security(reader):
+def test_a_revoked_credential(reader):
     """The API key on the web server is the stolen one."""
     doctor = "kmsctl doctor --key www-example-com --api-key-file"
     reader.shell(f"{doctor} /etc/kms-pkcs11/api-key")
     for denied in ("audit", "key delete www-example-com --yes"):
         assert "403" in reader.shell(f"! kmsctl {denied} {AS_WEB_SERVER}")
-    reader.follow("security")
-    assert "www-example-com" in reader.machine.read("/root/security/web1-audit.jsonl")
+    reader.do(procedure("manual-setup.md", "--disable-login"))
+    assert "www-example-com" in reader.machine.read("/root/web1-audit.jsonl")
     assert "401" in reader.shell(f"! {doctor} /etc/kms-pkcs11/api-key")
-    reader.shell(f"{doctor} web1.api-key; install -m 0600 web1.api-key /etc/kms-pkcs11/api-key", "/root/security")
+    reader.shell(f"{doctor} web1.api-key; install -m 0600 web1.api-key /etc/kms-pkcs11/api-key")
 
 
 def test_backup(reader):
     data = "/var/lib/kmsd/data"
     reader.shell(f"mkdir /backup; install -D -m 0600 {data}/master.key /safe/master.key")
-    text = reader.follow("backup")
+    # test_guides.py has the adopted sites for that section.
+    text = reader.follow("backup", without=("After a restore",))
     assert "audit records" in text
     reader.shell(f"(! cmp {data}/master.key /safe/master.key); kmsctl login --user admin@localhost")
     reader.shell("kmsctl key show www-example-com")

@@ -6,6 +6,20 @@ from processes import wait_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.provider]
 PAGE = "The private key of this page is in the KMS."
+HAPROXY = f"""
+global
+    user haproxy
+    group haproxy
+    ssl-default-bind-ciphers HIGH:!aNULL:!kRSA
+defaults
+    mode http
+    timeout connect 5s
+    timeout client 30s
+    timeout server 30s
+frontend www
+    bind :443 ssl crt /etc/haproxy/www.pem
+    http-request return status 200 content-type text/plain string "{PAGE}"
+"""
 
 
 def haproxy_workers(reader) -> set[bytes]:
@@ -16,13 +30,20 @@ def haproxy_workers(reader) -> set[bytes]:
 def test_provider(reader):
     reader.follow("kmsd")
     reader.install_for_nginx()
-    assert PAGE in reader.follow("nginx")
+    assert PAGE in reader.set_up_nginx()
     # HAProxy's unit needs the log, which no other test does.
     reader.shell("systemctl stop nginx; systemctl start systemd-journald-dev-log.socket")
     text = reader.follow("provider")
     assert "the provider pkcs11 loads /usr/lib/kms-pkcs11/kms_pkcs11.so" in text
-    # Both providers serve the page.
-    assert text.count(PAGE) == 2
+    reader.machine.write("/etc/haproxy/haproxy.cfg", HAPROXY)
+    reader.shell(
+        "cp www.crt /etc/haproxy/www.pem; cp /etc/nginx/www-kms.key /etc/haproxy/www.pem.key", "/root/provider"
+    )
+    for sample in ("cloudhsm", "provider"):
+        unit = f"[Service]\nEnvironment=OPENSSL_CONF=/usr/share/kms-pkcs11/openssl-{sample}.cnf\n"
+        reader.machine.write("/etc/systemd/system/haproxy.service.d/kms-pkcs11.conf", unit)
+        reader.shell("systemctl daemon-reload; systemctl restart haproxy")
+        assert PAGE in reader.shell("curl --cacert ca.crt https://www.example.com/", "/root/provider")
     old = haproxy_workers(reader)
     assert old
     reader.shell("systemctl reload haproxy")

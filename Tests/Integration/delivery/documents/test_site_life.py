@@ -1,4 +1,4 @@
-"""A site follows nginx.md, renewal.md and migration.md on one machine with systemd. The tests build on each other."""
+"""A site follows manual-setup.md and migration.md on one machine with systemd. The tests build on each other."""
 
 import dataclasses
 import ssl
@@ -8,7 +8,7 @@ import pytest
 
 from clients.tls_client import Traffic, both_versions, connect
 from isolated_host import IsolatedHost
-from pages import FOLDER, blocks, examples
+from pages import FOLDER, blocks, code_block, examples
 from processes import wait_until
 from services.openbao import PROGRAM
 from services.pebble import Pebble
@@ -16,6 +16,7 @@ from services.pebble import Pebble
 pytestmark = pytest.mark.slow
 
 NODES = {f"bao{number}": f"127.0.0.1{number}" for number in (1, 2, 3)}
+MANUAL = FOLDER / "manual-setup.md"
 FILE = "/etc/nginx/kms-www-example-com.pem"
 
 
@@ -111,10 +112,10 @@ def follow_renewal_on_an_existing_site(reader, pebble):
     before, site = what_clients_see(reader), SITE
     assert (before.count(" 301 https://"), before.count(" 200 "), before.count("client ")) == (2, 3, 3)
     ca = f"LEGO_CA_CERTIFICATES=/etc/pebble.pem\nLEGO_SERVER=https://127.0.0.1:{pebble.port}/dir\n"
-    for block in blocks(FOLDER / "renewal.md"):
+    for block in (block for block in blocks(MANUAL) if block.section == "Per-site timers"):
         if block.language:
             reader.do([dataclasses.replace(block, text=block.text + ca * (block.language == "ini"))])
-        elif block.section == "Setup":
+        else:
             old, kept = ("return 301", "return 301") if "include" in block.text else (TLS, "")
             site = site.replace(old, block.text + kept)
             reader.machine.write("/etc/nginx/conf.d/www.conf", site)
@@ -125,7 +126,7 @@ def follow_renewal_on_an_existing_site(reader, pebble):
 def test_renewal(reader, pebble):
     reader.install_for_nginx()
     reader.follow("kmsd")
-    reader.follow("nginx")
+    reader.set_up_nginx()
     follow_renewal_on_an_existing_site(reader, pebble)
     first = wait_until_served(reader, pebble)
     folder = "/var/lib/prometheus/node-exporter"
@@ -175,7 +176,7 @@ def test_the_unit_writes_to_a_web_root_and_names_a_wrong_file(reader, pebble):
 
 
 def add_shop(reader):
-    """A second site with all that renewal.md sets up. Its certificate is self-signed, and not due for renewal."""
+    """A second site with its own timers. Its certificate is self-signed, and not due for renewal."""
     tls = (
         "ssl_certificate /etc/nginx/kms-shop-example-com.pem; ssl_certificate_key /etc/nginx/kms-shop-example-com.pem;"
     )
@@ -213,9 +214,7 @@ def test_a_missing_key_costs_only_its_site(reader, pebble):
 
 
 def test_removing_a_site(reader, pebble):
-    steps = "".join(
-        block.text for block in blocks(FOLDER / "nginx.md") if block.section == "If the site was not adopted"
-    )
+    steps = code_block(MANUAL.name, "systemctl disable --now")
     files = (
         "find",
         "/etc/nginx",
@@ -263,8 +262,8 @@ def test_migration(reader, pebble):
     certificate = wait_until_served(reader, pebble)
     with constant_handshakes(reader, pebble):
         # delivery/packages/test_fleet.py moves adopted servers.
-        skipped = for_each_node + examples(page, "Move the renewer and the servers")
-        text = reader.do([step for step in examples(page) if step not in skipped])
+        steps = examples(page, "Prepare the cluster") + examples(page, "Copy the keys")
+        text = reader.do(steps + examples(MANUAL, "Move to another KMS") + examples(page, "Retire kmsd"))
         assert "www-example-com: copied: verified by a signature" in text and "www-example-com-cert: copied" in text
         assert reader.machine.property("kmsd", "ActiveState") == "inactive"
         reader.shell("systemctl start kms-deploy@www-example-com; systemctl stop kms-deploy@www-example-com.timer")

@@ -15,7 +15,7 @@ from managed import pem
 
 from certificates import HOST
 from clients.tls_client import Traffic, both_versions
-from pages import ROOT, code_block, inline_code
+from pages import ROOT, code_block
 from processes import clean_environment, output_of, run, wait_until
 from services.custom_nginx import PAGE
 from services.data_center import KMS_ADDRESS, DataCenter, network
@@ -30,12 +30,12 @@ FAST_TIMER = "[Timer]\nOnUnitInactiveSec=3s\n"
 
 
 def step(words: str, site: str = SHOP, server: str = "web1") -> str:
-    """A command of the page, from a block or a table."""
-    try:
-        command = code_block("fleet.md", words)
-    except AssertionError:
-        command = inline_code("fleet.md", words)
-    return command.strip().replace(SHOP, site).replace("web1", server)
+    """A command of fleet.md."""
+    return code_block("fleet.md", words).strip().replace(SHOP, site).replace("web1", server)
+
+
+def emergency(words: str, site: str) -> str:
+    return code_block("emergencies.md", words).strip().replace("www.example.com", site)
 
 
 def start_cluster(center):
@@ -252,7 +252,7 @@ def test_a_bought_certificate_and_a_rollback(center):
         )
         center.kms.shell(step("kmsctl cert import --site", name))
         served.append(wait_for_all(center, name, served[-1], client))
-    center.kms.shell(step("kmsctl cert rollback --site", name))
+    center.kms.shell(emergency("kmsctl cert rollback", name))
     assert wait_for_all(center, name, served[2], client) == served[1]
     for web in center.servers.values():
         web.shell(f"rm /etc/nginx/conf.d/{name}.conf; kmsctl nginx sync")
@@ -261,7 +261,7 @@ def test_a_bought_certificate_and_a_rollback(center):
 
 def test_a_compromised_key(center):
     (old,) = serials(center, SHOP)
-    center.kms.shell(step("kmsctl site rotate shop.example.com --compromised") + " --yes")
+    center.kms.shell(emergency("kmsctl site rotate", SHOP) + " --yes")
     (new,) = serials(center, SHOP)
     assert new != old and center.is_revoked(old)
 
@@ -269,7 +269,7 @@ def test_a_compromised_key(center):
 def test_a_compromised_key_that_certbot_has_used(center):
     """Pebble lets only certbot's own account revoke its certificate, so that step is left."""
     (old,) = serials(center)
-    command = step("kmsctl site rotate shop.example.com --compromised", HOST)
+    command = emergency("kmsctl site rotate", HOST)
     assert "certbot revoke" in center.kms.shell(f"! {command} --yes")
     (new,) = serials(center)
     assert new != old and center.is_revoked(old)

@@ -6,7 +6,7 @@ import pytest
 
 from clients.tls_client import Traffic, both_versions, connect
 from isolated_host import IsolatedHost
-from pages import FOLDER, blocks
+from pages import FOLDER, blocks, code_block, procedure
 from processes import run, wait_until
 from services.bare_server import bare_server, put_packages
 from services.custom_nginx import PAGE
@@ -62,9 +62,9 @@ def constant_handshakes(server, pebble):
 
 
 def adopt(server) -> str:
-    as_administrator, on_the_server = steps("nginx.md", "Setup")
-    server.shell(as_administrator)
-    command = "umask 077\n" + on_the_server.replace(" adopt ", " adopt --yes ")
+    server.shell(code_block("nginx.md", "kmsctl server add"))
+    server.shell("apt-get install kms-nginx")
+    command = "umask 077\n" + code_block("nginx.md", "kmsctl nginx adopt").replace(" adopt ", " adopt --yes ")
     return server.shell(command, KMSCTL_SESSION="/root/none", LEGO_CA_CERTIFICATES="/etc/pebble.pem")
 
 
@@ -117,7 +117,7 @@ def test_removal(server):
     adopt(server)
     server.shell("apt-get install --reinstall kmsctl; systemctl is-active kms-nginx-sync.timer")
     server.shell("kmsctl nginx delete-key-files --yes; systemctl restart nginx; systemctl start kms-nginx-sync")
-    for step in steps("nginx.md", "Remove a site"):
-        server.shell(step.rstrip() + " --yes")
+    for step in procedure("nginx.md", "kmsctl nginx remove"):
+        server.shell(step.text.rstrip() + " --yes")
     left = server.shell("kmsctl key list; systemctl list-timers --all; find /etc/nginx /var/lib/kms-renew /run/nginx*")
     assert "shop" not in left and "-sync" not in left and "nginx/kms" not in left

@@ -1,4 +1,4 @@
-"""A site with automatic renewal: a renewal machine and web servers, with the permissions of docs/renewal.md."""
+"""A site with automatic renewal: a renewal machine and web servers, with the permissions of docs/manual-setup.md."""
 
 import os
 import re
@@ -39,12 +39,12 @@ def credentials(backend, key: str) -> tuple[str, str]:
     if kind(backend) in CLOUDS:
         return backend.pin, backend.pin
     if kind(backend) == "fortanix":
-        grant = re.search(r"renewal --group (\S+)", code_block("renewal.md", "app create renewal"))[1]
+        grant = re.search(r"renewal --group (\S+)", code_block("manual-setup.md", "app create renewal"))[1]
         grants = {f"{key}-renewal": grant, f"{key}-web": "web=SIGN"}
         for app, grant in grants.items():
             kms.run_kmsctl("app", "create", app, "--group", grant)
         return tuple(kms.run_kmsctl("app", "show-key", app).stdout.decode().strip() for app in grants)
-    policy = code_block("renewal.md", "/set-certificate")
+    policy = code_block("manual-setup.md", "/set-certificate")
     kms.ask("POST", f"sys/policies/acl/{key}", {"policy": policy.replace("www-example-com", key)})
     role = f"auth/approle/role/{key}"
     kms.ask("POST", role, {"token_policies": key, "token_no_default_policy": True})

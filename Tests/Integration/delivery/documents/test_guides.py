@@ -1,0 +1,333 @@
+"""A reader follows the guides and the emergency steps, and gets their output. The tests build on each other."""
+
+import re
+
+import pytest
+from cryptography import x509
+from managed import pem
+
+from guides import Machines
+from pages import FOLDER, SHELL, blocks, code_block
+from services.data_center import KMS_ADDRESS, network
+from services.openbao import Cluster
+from tls_material import DAY, NOW, make_ca
+
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
+
+ONE, MANY, CLUSTER, EMERGENCIES = "nginx.md", "fleet.md", "migration.md", "emergencies.md"
+WWW, SHOP = "www.example.com", "shop.example.com"
+DATA = "/var/lib/kmsd/data"
+
+
+@pytest.fixture(scope="module")
+def center(binaries, tmp_path_factory):
+    with Machines(tmp_path_factory.mktemp("guides"), binaries) as center:
+        start_kmsd(center)
+        add_server_with_certbot(center)
+        yield center
+
+
+def start_kmsd(center):
+    center.kms.shell(code_block("kmsd.md", "kmsd init") + f"cp {DATA}/ca.pem .")
+
+
+def add_site_with_certbot(center, web, name: str):
+    site = f"server {{\n listen 80;\n server_name {name};\n}}\n"
+    web.machine.write(f"/etc/nginx/conf.d/{name.partition('.')[0]}.conf", site)
+    with center.resolving_to(web):
+        web.shell(f"""
+            systemctl restart nginx
+            certbot --nginx -n --agree-tos --register-unsafely-without-email --server {center.directory} -d {name}
+        """)
+
+
+def add_server_with_certbot(center):
+    web = center.add_server()
+    add_site_with_certbot(center, web, WWW)
+    center.balance(web)
+    return web
+
+
+def with_pebble(center) -> dict[str, str]:
+    return {"--acme-email": f"--acme-server {center.directory} --acme-email"}
+
+
+def served(center, name: str = WWW) -> str:
+    """The serial number that all servers agree on."""
+    (serial,) = {center.serial(web, name) for web in center.servers.values()}
+    return serial
+
+
+def sync(center):
+    for web in center.servers.values():
+        web.shell("kmsctl nginx sync")
+
+
+def back_up(center):
+    center.kms.shell(f"""
+        install -D -m 0600 {DATA}/master.key /safe/master.key
+        mkdir -p /backup
+        kmsd backup --data {DATA} --force /backup/kmsd-monday
+    """)
+
+
+def test_one_server(center):
+    web = center.servers["web1"]
+    first = served(center)
+    center.follow(center.kms, ONE, "kmsctl login")
+    center.follow(center.kms, ONE, "server add")
+    center.hand_over(web)
+    center.follow(web, ONE, "adopt web1.kms")
+    center.follow(web, ONE, "nginx status")
+    center.follow(web, ONE, "--undo")
+    assert "/etc/nginx/kms" not in web.machine.read("/etc/nginx/conf.d/www.conf")
+    center.kms.shell("kmsctl server add web1 --group web")
+    center.hand_over(web)
+    center.follow(web, ONE, "adopt web1.kms")
+    center.stop_timers()
+    assert served(center) == first
+
+
+def test_removing_a_site_of_one_server(center):
+    web = center.servers["web1"]
+    add_site_with_certbot(center, web, SHOP)
+    center.kms.shell("kmsctl server add web1 --group web")
+    center.hand_over(web)
+    web.shell("kmsctl nginx adopt web1.kms --acme-email admin@example.com --yes")
+    center.stop_timers()
+    printed = center.follow(web, ONE, "nginx remove")
+    assert code_block(ONE, "key delete").strip() in printed
+    center.follow(center.kms, ONE, "key delete")
+    assert "shop" not in center.kms.shell("kmsctl key list")
+
+
+def test_replacing_the_imported_key(center):
+    web, old = center.servers["web1"], served(center)
+    center.follow(center.kms, ONE, "key rotate")
+    center.follow(web, ONE, "Replace the imported keys: nginx sync")
+    assert served(center) != old
+    back_up(center)
+    center.follow(web, ONE, "delete-key-files")
+
+
+def test_a_wrong_certificate_on_one_server(center):
+    web, good = center.servers["web1"], served(center)
+    center.follow(web, ONE, "--force")
+    wrong = served(center)
+    assert wrong in center.follow(web, EMERGENCIES, "cert list")
+    center.follow(web, EMERGENCIES, "cert rollback")
+    assert served(center) == good != wrong
+    center.follow(web, EMERGENCIES, "--serial HEX", HEX=wrong)
+    assert center.is_revoked(wrong)
+
+
+def test_a_stolen_key_on_one_server(center):
+    web, old = center.servers["web1"], served(center)
+    key = re.search(r"Kid +(\S+)", center.follow(center.kms, EMERGENCIES, "key rotate"))[1]
+    center.follow(web, EMERGENCIES, "--previous")
+    center.follow(center.kms, EMERGENCIES, "key revoke", OLD_KEY_ID=key)
+    assert "Compromised" in center.kms.shell(f"kmsctl key show {key}")
+    assert center.is_revoked(old) and not center.is_revoked(served(center))
+
+
+def test_a_name_a_csr_and_an_api_key(center):
+    web = center.servers["web1"]
+    center.follow(web, ONE, "--domain")
+    assert ", example.com" in web.shell(f"kmsctl cert list --site {WWW}")
+    web.shell(f"kmsctl nginx sync --site {WWW} --force --allow-downgrade --domain {WWW}")
+    center.follow(web, ONE, "cert request")
+    center.follow(center.kms, ONE, "reset-key")
+    center.hand_over(web, "api-key")
+    center.follow(web, ONE, "install -m")
+
+
+def test_another_program_on_an_adopted_server(center):
+    for words in ("key reference", "openssl req"):
+        center.follow(center.servers["web1"], "provider.md", words)
+
+
+def test_the_kms_is_down(center):
+    web = center.servers["web1"]
+    center.kms.shell("systemctl stop kmsd")
+    center.follow(web, EMERGENCIES, "kmsctl doctor", fails=True)
+    center.follow(center.kms, EMERGENCIES, "The KMS is down: systemctl start")
+    center.follow(web, EMERGENCIES, "The KMS is down: nginx check")
+
+
+def test_from_one_server_to_many(center):
+    first = served(center)
+    add_server_with_certbot(center)
+    center.follow(center.kms, MANY, "kmsctl login")
+    center.follow(center.kms, MANY, "renewer setup", **with_pebble(center))
+    for web in center.servers.values():
+        center.follow(center.kms, MANY, "server add", web1=web.name)
+        center.hand_over(web)
+        center.follow(web, MANY, "nginx adopt", web1=web.name)
+    center.stop_timers()
+    sync(center)
+    assert served(center) == first
+    center.follow(center.kms, MANY, "site rotate")
+    sync(center)
+    assert served(center) != first
+    center.follow(center.kms, MANY, "site list")
+
+
+def test_a_new_site(center):
+    with center.syncing():
+        center.follow(center.kms, MANY, "Add a site: site add")
+    for web in center.servers.values():
+        web.machine.write("/etc/nginx/conf.d/shop.conf", code_block(MANY, "ssl_certificate_key"))
+        center.follow(web, MANY, "Add a site: nginx sync")
+    first = served(center, SHOP)
+    center.follow(center.kms, MANY, "renewer run")
+    sync(center)
+    assert served(center, SHOP) != first
+
+
+def test_a_stolen_key_on_many_servers(center):
+    """Only the renewer has ordered this site's certificates."""
+    old = served(center, SHOP)
+    with center.syncing():
+        center.follow(center.kms, EMERGENCIES, "With a renewer: site rotate", **{WWW: SHOP})
+    assert center.is_revoked(old) and not center.is_revoked(served(center, SHOP))
+
+
+def test_a_restore(center):
+    """The backup lacks the current key of one site, and a name of the other."""
+    back_up(center)
+    old = served(center)
+    center.kms.shell(f"kmsctl site rotate {WWW}")
+    with center.syncing():
+        center.follow(center.kms, MANY, "www.shop.example.com")
+    sync(center)
+    assert served(center) != old
+    center.follow(center.kms, "backup.md", "kmsd restore")
+    center.follow(center.kms, "backup.md", "Restore: systemctl start")
+    for web in center.servers.values():
+        center.follow(web, "backup.md", "nginx sync")
+    assert served(center) == old
+    with center.syncing():
+        center.follow(center.kms, MANY, "www.shop.example.com")
+    sync(center)
+    center.kms.shell("kmsctl site list")
+
+
+def test_a_bought_certificate_and_the_end_of_a_site(center):
+    ca = make_ca(end=NOW + 400 * DAY)
+    for machine in (center.kms, *center.servers.values()):
+        machine.machine.write("/usr/local/share/ca-certificates/bought.crt", ca.pem)
+        machine.shell("update-ca-certificates")
+    center.follow(center.kms, MANY, "cert request")
+    request = x509.load_pem_x509_csr(center.kms.machine.read("/root/shop.csr").encode())
+    center.kms.machine.write("/root/shop.crt", pem(ca.issue(f"{SHOP} www.{SHOP}", request, NOW - DAY, NOW + 200 * DAY)))
+    center.follow(center.kms, MANY, "cert import")
+    for web in center.servers.values():
+        center.follow(web, MANY, "Remove a site: nginx sync")
+    center.follow(center.kms, MANY, "site remove")
+    assert SHOP not in center.kms.shell("kmsctl site list")
+
+
+def test_a_wrong_certificate_on_many_servers(center):
+    good = served(center)
+    center.kms.shell(f"kmsctl renewer run --site {WWW} --force")
+    sync(center)
+    wrong = served(center)
+    assert wrong in center.follow(center.kms, EMERGENCIES, "cert list")
+    center.follow(center.kms, EMERGENCIES, "cert rollback")
+    for web in center.servers.values():
+        center.follow(web, EMERGENCIES, "A wrong certificate: nginx sync")
+    assert served(center) == good != wrong
+    center.follow(center.kms, EMERGENCIES, "--serial HEX", HEX=wrong)
+    assert center.is_revoked(wrong)
+
+
+def test_a_break_in_on_a_web_server(center):
+    web = center.servers["web1"]
+    center.follow(center.kms, EMERGENCIES, "server remove")
+    with pytest.raises(OSError):
+        center.serial(web, WWW)
+    center.follow(center.kms, EMERGENCIES, "--summary")
+    assert "www-example-com" in center.kms.machine.read("/root/web1-audit.jsonl")
+    web.shell("systemctl stop nginx; rm -r /etc/nginx/kms /etc/kms-pkcs11/{api-key,ca.pem,kms-pkcs11.conf}")
+    center.follow(center.kms, EMERGENCIES, "A break-in on a web server: server add")
+    center.hand_over(web)
+    center.follow(web, EMERGENCIES, "A break-in on a web server: nginx adopt")
+    center.stop_timers()
+    served(center)
+
+
+def test_a_break_in_on_the_renewer(center):
+    old = served(center)
+    center.follow(center.kms, EMERGENCIES, "app update web-renewer")
+    center.kms.shell("! kmsctl renewer run; rm -r /var/lib/kms-renewer/*")
+    center.follow(center.kms, EMERGENCIES, "--new-account", **with_pebble(center))
+    for web in center.servers.values():
+        center.follow(web, EMERGENCIES, "A break-in on the renewer: nginx sync")
+    with center.syncing():
+        # Pebble lets only the old account revoke its certificate.
+        assert old in center.follow(center.kms, EMERGENCIES, "--again", fails=True)
+    assert served(center) != old
+
+
+def test_a_break_in_on_the_kms(center):
+    old = served(center)
+    center.kms.shell(f"systemctl disable --now kmsd; rm -r {DATA} /var/lib/kms-renewer/* /root/.config/kmsctl")
+    start_kmsd(center)
+    center.follow(center.kms, MANY, "kmsctl login")
+    center.follow(center.kms, EMERGENCIES, "--csr", **with_pebble(center))
+    center.kms.shell("kmsctl server add web2 --group web")
+    for web in center.servers.values():
+        center.hand_over(web)
+        center.follow(web, EMERGENCIES, "old-sites", web1=web.name)
+    with center.syncing():
+        center.follow(center.kms, EMERGENCIES, "--challenge http")
+    sync(center)
+    assert served(center) != old
+
+
+def test_a_stolen_password(center):
+    kms = center.kms
+    kms.shell('echo "$KMSCTL_PASSWORD" | kmsctl user create alice@example.com --role administrator --password-file -')
+    kms.shell(
+        code_block(ONE, "kmsctl login").replace("admin@localhost", "alice@example.com"), KMSCTL_SESSION="/root/alice"
+    )
+    center.follow(kms, EMERGENCIES, "user update")
+    kms.shell("! kmsctl user list", KMSCTL_SESSION="/root/alice")
+    password = re.search(r"password: +(\S+)", center.follow(kms, EMERGENCIES, "reset-password"))[1]
+    kms.variables = {"KMSCTL_PASSWORD": password}
+    center.follow(kms, EMERGENCIES, "user list")
+    assert "alice@example.com" in kms.machine.read("/root/users.json")
+
+
+def test_the_move_to_a_cluster(center):
+    """test_site_life.py starts the nodes as the page does."""
+    kms, first = center.kms, served(center)
+    cluster = Cluster(center.folder / "openbao", KMS_ADDRESS)
+    center.callback(cluster.stop)
+    with network(kms):
+        cluster.start()
+        token = cluster.leader().token_for(code_block("openbao.md", "# administrator.hcl"))
+        kms.variables = kms.variables | {
+            "BAO_ADDR": cluster.leader().url,
+            "BAO_CACERT": "/etc/bao-ca.pem",
+            "BAO_TOKEN": token,
+        }
+    kms.machine.write("/etc/bao-ca.pem", cluster.nodes[0].ca_file.read_text())
+    for words in ("data --group web", "kmsctl key copy", "--undo --all", "renewer setup"):
+        center.follow(kms, CLUSTER, words)
+    kms.shell("kmsctl server add web2 --group web --slot openbao")
+    for web in center.servers.values():
+        center.hand_over(web)
+        center.follow(web, CLUSTER, "--move", web1=web.name)
+    center.follow(kms, CLUSTER, "kmsctl logout")
+    assert served(center) == first
+    kms.shell(f"kmsctl renewer run --site {WWW} --force")
+    sync(center)
+    assert served(center) != first
+
+
+def test_every_command_has_run(center):
+    steps = {
+        block.place for page in (ONE, MANY, EMERGENCIES) for block in blocks(FOLDER / page) if block.language == SHELL
+    }
+    assert steps - center.followed == set()
