@@ -173,6 +173,7 @@ def test_from_one_server_to_many(center):
 
 
 def test_a_new_site(center):
+    back_up(center)
     with center.syncing():
         center.follow(center.kms, MANY, "Add a site: site add")
     for web in center.servers.values():
@@ -193,23 +194,22 @@ def test_a_stolen_key_on_many_servers(center):
 
 
 def test_a_restore(center):
-    """The backup lacks the current key of one site, and a name of the other."""
-    back_up(center)
+    """The backup lacks the current key of one site, and all of the other."""
     old = served(center)
     center.kms.shell(f"kmsctl site rotate {WWW}")
-    with center.syncing():
-        center.follow(center.kms, MANY, "www.shop.example.com")
     sync(center)
     assert served(center) != old
     center.follow(center.kms, "backup.md", "kmsd restore")
     center.follow(center.kms, "backup.md", "Restore: systemctl start")
     for web in center.servers.values():
-        center.follow(web, "backup.md", "nginx sync")
+        assert "[key-missing]" in web.shell("! kmsctl nginx sync")
     assert served(center) == old
     with center.syncing():
+        center.follow(center.kms, MANY, "Add a site: site add")
         center.follow(center.kms, MANY, "www.shop.example.com")
-    sync(center)
-    center.kms.shell("kmsctl site list")
+    for web in center.servers.values():
+        center.follow(web, "backup.md", "nginx sync")
+    served(center, SHOP)
 
 
 def test_a_bought_certificate_and_the_end_of_a_site(center):
