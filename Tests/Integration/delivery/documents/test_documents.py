@@ -15,7 +15,7 @@ def test_the_readme_begins_with_the_backends_and_tested_commands():
     for text in ("OpenBao", "Vault", "AWS KMS", "Fortanix DSM", "kmsd", "make demo", "make test", "docs/security.md"):
         assert text in introduction
     # The tests run these lines as part of the NGINX page.
-    for line in blocks(README)[0].text.splitlines():
+    for line in blocks(README)[1].text.splitlines():
         assert line.partition("#")[0].strip() in (FOLDER / "nginx.md").read_text()
 
 
