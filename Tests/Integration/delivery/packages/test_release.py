@@ -88,7 +88,7 @@ def test_a_bare_server_installs_it_and_refuses_changes(release, suite, tmp_path)
         server.shell(f"cp {package} package; printf changed | dd of=$(ls {package}) bs=1 seek=99999 conv=notrunc")
         assert "Hash Sum mismatch" in refusal(install)
         server.shell(f"cp package {package}; {install}; apt-get install kmsd; nginx -t")
-        assert f"\n{VERSION}" in server.shell("kmsctl --version")
+        assert server.shell("kmsctl --version").startswith(VERSION)
         assert "ngx_kms_pause_module" in server.shell("nginx -T")
 
 
