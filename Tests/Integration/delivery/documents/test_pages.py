@@ -105,13 +105,15 @@ def test_configuration(reader):
 
 
 def test_kmsctl(reader):
-    text = reader.follow("kmsctl")
+    text = reader.shell(f"kmsctl doctor --key www-example-com {AS_WEB_SERVER}")
     # NGINX has the set-up of vendor-clients.md, with libp11.
     assert re.findall(r"(?m)^(?:warn|!) +(.*)", text) == [LIBP11_BLOCKS] and "No step fails" in text
+    assert re.search(r"(?m)^web1 ", reader.follow("kmsctl"))
     listed = reader.shell("kmsctl key list")
-    assert re.search(r"(?m)^shop-example-com-rsa +RSA ", listed) and re.search(
-        r"(?m)^shop-example-com-rsa-cert +CERTIFICATE ", listed
-    )
+    assert re.search(r"(?m)^shop-example-com +RSA ", listed)
+    assert re.search(r"(?m)^shop-example-com-cert +CERTIFICATE ", listed)
+    # The PFX file has the key of www.example.com, which later programs must find only once.
+    reader.shell("kmsctl key delete --yes shop-example-com shop-example-com-cert")
 
 
 def test_a_certificate_from_nothing(reader):
@@ -183,17 +185,17 @@ def test_backup(reader):
 def test_approvals(reader):
     """Each step is somebody else's; `ID` and `KID` are what the steps before printed."""
     for person in ("alice", "bob"):
-        create = f"kmsctl user create {person}@example.com --group web=administrator --password-file -"
+        create = f"kmsctl user create {person}@example.com --group example-ca=administrator --password-file -"
         reader.shell(f'echo "$KMSCTL_PASSWORD" | {create}')
         reader.shell(f"kmsctl login --user {person}@example.com", KMSCTL_SESSION=f"/root/{person}")
     (policy, request, decision, result) = (block.text for block in examples(FOLDER / "approvals.md"))
     reader.shell(policy)
-    key = re.search(r'"kid" ?: ?"([^"]+)"', reader.shell("kmsctl key show www-example-com --json"))[1]
+    key = re.search(r'"kid" ?: ?"([^"]+)"', reader.shell("kmsctl key show ca --json"))[1]
     number = re.search(r"Approval request (\S+) is PENDING", reader.shell(request.replace("KID", key)))[1]
     for person in ("alice", "bob"):
         assert "replaced by a new one" in reader.shell(decision.replace("ID", number), KMSCTL_SESSION=f"/root/{person}")
     reader.shell(result.replace("ID", number))
-    reader.shell("! kmsctl key show www-example-com")
+    reader.shell("! kmsctl key show ca")
 
 
 def test_console(reader):
