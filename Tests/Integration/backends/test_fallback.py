@@ -213,7 +213,7 @@ def test_configuration_errors(binaries, tmp_path, top, fallbacks, cause):
 
 def test_the_examples_of_the_manual(binaries, two, tmp_path):
     examples = [block.text for block in blocks(FOLDER / "failover.md") if block.section == "Fallback"]
-    assert len(examples) == 3
+    assert len(examples) == 2
     for text in examples:
         text = re.sub(r"/etc/kms-pkcs11/\w+-key", str(two.credentials[0]), text).replace(
             "/etc/kms-pkcs11", str(tmp_path)

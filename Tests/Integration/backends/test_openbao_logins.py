@@ -245,8 +245,8 @@ def test_kubernetes(bao, program, doctor, tmp_path):
         ask("POST", "sys/auth/kubernetes", {"type": "kubernetes"})
         cluster = {"kubernetes_host": api.url, "kubernetes_ca_cert": bao.server.ca_file.read_text()}
         ask("POST", "auth/kubernetes/config", cluster | {"disable_local_ca_jwt": True})
-        _, _, path, *fields = code_block("openbao.md", "bao write auth/kubernetes").replace("\\", "").split()
-        ask("POST", path, dict(field.split("=") for field in fields))
+        role = {"bound_service_account_names": "www", "bound_service_account_namespaces": "web"}
+        ask("POST", "auth/kubernetes/role/www", role | {"token_policies": "kms-pkcs11", "token_ttl": "1h"})
 
         api.valid = write(file, ISSUER.issue(), 0o644).read_text()
         with program(environment(bao, tmp_path, **settings, jwt_file="token")) as (host, key):

@@ -15,6 +15,7 @@ from tls_material import written
 
 pytestmark = pytest.mark.slow
 KEY = "www-example-com"
+REFERENCE_AND_CSR = ("manual-setup.md", "--domain www.example.com --output")
 
 
 class Shell:
@@ -70,7 +71,7 @@ def test_openbao_from_the_setup_to_a_break_in(shell, tmp_path, request):
     (tmp_path / "ca.pem").symlink_to(bao.ca_file)
     settings = shell.block("openbao.md", 'auth = "approle"')
     shell.configuration.write_text(settings.replace("https://bao.example.com:8200", bao.url))
-    shell(shell.block("openbao.md", "kmsctl cert request"))
+    shell(shell.block(*REFERENCE_AND_CSR))
     shell.check_request_and_reference(public_key_file(bao, KEY))
 
     login = ("POST", "auth/approle/login", {"role_id": role, "secret_id": secret})
@@ -83,25 +84,29 @@ def test_openbao_from_the_setup_to_a_break_in(shell, tmp_path, request):
 def test_aws(shell, aws):
     key = aws.make_key("ECC_NIST_P256", KEY)
     shell.configuration.write_text(shell.block("aws-kms.md", 'backend = "aws"'))
-    shell(shell.block("aws-kms.md", "kmsctl cert request"))
+    shell(shell.block(*REFERENCE_AND_CSR))
     shell.check_request_and_reference(aws.public_key_file(key))
 
 
-def test_ecs_with_aws(shell, aws, tmp_path):
+def test_aws_with_an_arn_and_no_alias(shell, aws):
     key = aws.make_key("ECC_NIST_P256")
-    (tmp_path / "pkcs11-conf/aws").mkdir(parents=True)
-    script = shell.block("ecs.md", "cert request $KEY") + shell.block("ecs.md", "key reference $KEY")
-    shell(script.replace("us-east-1", REGION), KEY=f"arn:aws:kms:{REGION}:{OWN_ACCOUNT}:key/{key}")
-    for command in ("req -in www.csr", "x509 -in pkcs11-conf/aws/web.crt"):
-        assert shell(f"openssl {command} -noout -pubkey") == aws.public_key_file(key).read_text()
+    arn = f"arn:aws:kms:{REGION}:{OWN_ACCOUNT}:key/{key}"
+    shell.env |= {"KMS_PKCS11_BACKEND": "aws", "AWS_REGION": REGION, "KMS_PKCS11_KEYS": arn}
+    shell(shell.block(*REFERENCE_AND_CSR).replace(KEY, arn))
+    shell.check_request_and_reference(aws.public_key_file(key))
 
 
-def test_ecs_with_kmsd(shell, binaries, tmp_path, request):
+def test_ecs_with_kmsd(shell, binaries, authority, tmp_path, request):
     kms = KMS(binaries, tmp_path / "kms")
     request.addfinalizer(kms.stop)
     kms.initialize()
     kms.start()
-    shell(shell.block("ecs.md", "kmsctl app create"), KMSCTL_SESSION=str(kms.directory / "session.json"))
+    kms.run_kmsctl("group", "create", "web")
+    kms.run_kmsctl("site", "add", "www.example.com", "--csr", tmp_path / "www.csr")
+    certificate = authority.issue(kms.public_key_file(KEY), "ecs", "www.example.com")
+    kms.run_kmsctl("cert", "import", "--site", "www.example.com", "--file", certificate)
+    shell(shell.block("ecs.md", "kmsctl server add"), KMSCTL_SESSION=str(kms.directory / "session.json"))
+    assert shell("openssl x509 -in www.crt") == shell(f"openssl x509 -in {certificate}")
     shell.env |= {"KMS_PKCS11_API_ENDPOINT": kms.url, "KMS_PKCS11_CA_CERTS_FILE": str(kms.ca_file)}
-    shell.env["CLOUDHSM_PIN"] = (tmp_path / "web1.api-key").read_text()
+    shell.env["CLOUDHSM_PIN"] = (tmp_path / "ecs.api-key").read_text()
     shell.check_request_and_reference(kms.public_key_file(KEY))

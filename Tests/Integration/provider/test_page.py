@@ -38,7 +38,7 @@ def test_cloudhsm(reader):
     """The engine works without the NGINX module, and with CLOUDHSM_PIN as its only credential."""
     reader.follow("kmsd")
     reader.install_for_nginx()
-    reader.set_up_nginx()
+    reader.adopt_site()
     reader.shell("systemctl stop nginx; rm /etc/nginx/modules-enabled/50-mod-kms-pause.conf")
     # The packages install these links.
     for folder in ("enginesdir", "modulesdir"):

@@ -114,6 +114,9 @@ def test_a_whole_life_with_the_printed_policies(web, backend, binaries, nginx_mo
     assert second.uses_kms() and second("sync") == ""
 
     first = web.served()
+    export = code_block("ecs.md", "cert export --site").replace("web.crt", f"{tmp_path}/web.crt")
+    web.cert(*export.replace("--site www.example.com", "").split()[2:])
+    assert x509.load_pem_x509_certificate((tmp_path / "web.crt").read_bytes()) == first
     web("sync", "--site", HOST, "--force")
     renewed, chain_file = web.served(), web.root / f"kms/{KEY}.crt"
     assert renewed != first and renewed.public_key() == first.public_key()

@@ -113,9 +113,16 @@ class Reader(Operator):
 
     def set_up_nginx(self) -> str:
         """Does the manual setup in /root/nginx, from which the pages for other programs continue."""
-        first_words = ("kmsctl key import", "kmsctl cert request", "two-sites.conf")
+        first_words = ("kmsctl key import", "--domain example.com", "two-sites.conf")
         steps = [step for words in first_words for step in procedure("manual-setup.md", words)]
         return self._do_with_site(steps, "/root/nginx")
+
+    def adopt_site(self) -> str:
+        """Serves the site from its key file, and adopts it into the group `web`. Its files stay in /root/nginx."""
+        self._do_with_site(procedure("tutorial.md", "# /etc/nginx/conf.d/www.conf")[:1], "/root/nginx")
+        script = """install -m 0600 www.key www.crt /etc/nginx; systemctl restart nginx
+            kmsctl server add web1 --group web; kmsctl nginx adopt web1.kms --no-renewal --yes"""
+        return self.shell(script, "/root/nginx")
 
     def _do_with_site(self, steps: list[Block], folder: str, **environment: str) -> str:
         self.machine("mkdir", folder)

@@ -11,7 +11,7 @@ from cryptography.hazmat.primitives.asymmetric.padding import PKCS1v15
 
 import cryptoki as ck
 from clients.tls_client import both_versions, handshakes
-from pages import FOLDER, blocks, rows
+from pages import FOLDER, blocks, code_block, rows
 from services.azure_key_vault import ACTIONS, SIGNER
 from services.custom_nginx import CustomNginx, http
 from services.pebble import Pebble
@@ -33,7 +33,8 @@ def test_setup(vault, slot, binaries, nginx_module, authority, tmp_path, pauses)
     assert json.loads(role.split("'")[1])["DataActions"] == SIGNER
     slot.use("vm", SIGNER, re.search(r'--scope "\$vault(\S+)"', role)[1])
     slot.settings |= tomllib.loads(block("# /etc/kms-pkcs11")) | {"api_endpoint": vault.url}
-    commands = block("kmsctl doctor").replace("/etc/nginx", str(tmp_path)).splitlines()
+    script = code_block("manual-setup.md", "--domain www.example.com --output")
+    commands = script.replace("/etc/nginx", str(tmp_path)).replace("www.csr", f"{tmp_path}/www.csr").splitlines()
     assert "All steps pass" in "".join(slot.kmsctl(line.removeprefix("kmsctl")) for line in commands)
     csr = x509.load_pem_x509_csr((tmp_path / "www.csr").read_bytes())
     assert csr.is_signature_valid and csr.public_key() == key.key.public_key()
@@ -70,9 +71,10 @@ def test_each_task_works_with_its_permission(vault, slot, rsa_key, tmp_path):
     host, ciphertext = slot.host(), rsa_key.public_key().encrypt(b"text", PKCS1v15())
     assert host.call("decrypt", mechanism("RSA_PKCS"), host.key(key.name), ciphertext) == b"text"
     file = written(tmp_path / "www.key", key_der(rsa_key))
-    for line in block("kmsctl key generate").replace("www.key", str(file)).splitlines():
-        allow(" ".join(line.split()[1:3]))
-        slot.kmsctl(line.removeprefix("kmsctl"))
+    changes = [f"{verb} {key.name}" for verb in ("rotate", "disable", "enable", "delete --yes")]
+    for command in ("generate new-key --type ec", f"import old-key --file {file}", "list", *changes):
+        allow(f"key {command.split()[0]}")
+        slot.kmsctl(f"key {command}")
     allow("certificates")
     vault.find("old-key").certificate = make_ca().issue("www", rsa_key)
     assert list(host.ids(ck.CKO_CERTIFICATE)) == ["old-key"]

@@ -42,7 +42,7 @@ def commands(slot, marker: str, page=PAGE) -> list[list[str]]:
 
 
 def follow_setup(slot, authority, algorithm: str | None = None):
-    """Steps 1 to 5, and the certificate."""
+    """The manual setup, up to the certificate."""
     name, default = re.search(r"keys create (\S+) .* --default-algorithm (\S+)", example(slot, "keys create")).groups()
     algorithm = algorithm or default.upper().replace("-", "_")
     slot.google.ring.collections.clear()
@@ -50,7 +50,7 @@ def follow_setup(slot, authority, algorithm: str | None = None):
     key, role = re.search(r"binding (\S+) .* --role (\S+)", example(slot, "add-iam-policy-binding")).groups()
     slot.use("metadata", Principal(set(ROLES[role]), key))
     slot.configure(**tomllib.loads(example(slot, "key_ring =")))
-    for command in commands(slot, "kmsctl doctor"):
+    for command in commands(slot, "--domain www.example.com --output", FOLDER / "manual-setup.md"):
         slot.kmsctl(*command)
     csr = x509.load_pem_x509_csr((slot.folder / "www.csr").read_bytes())
     assert csr.is_signature_valid
@@ -59,7 +59,7 @@ def follow_setup(slot, authority, algorithm: str | None = None):
 
 @pytest.fixture
 def site(slot, nginx_module):
-    """Configures NGINX as in step 6, with additional lines in the server block."""
+    """Configures NGINX as in the manual setup, with additional lines in the server block."""
     shutil.copy(slot.binaries.module.with_name("libkms_openssl.so"), slot.folder / "kms.so")
     nginx = CustomNginx(slot.folder / "nginx", slot.env | {"OPENSSL_MODULES": str(slot.folder)}, nginx_module)
 

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from container_host import ContainerHost
-from pages import FOLDER, blocks
+from pages import code_block
 from processes import clean_environment, run
 
 
@@ -28,14 +28,23 @@ def no_containers_left(host):
 
 
 @pytest.fixture(scope="module")
-def first_site(host):
-    """A reader has followed the quick start of container.md. Returns its last command."""
-    host.self_signed("www")
-    start, keys, server = (block.text for block in blocks(FOLDER / "container.md") if block.section == "Quick start")
-    *start, login = start.splitlines()
-    host.environment["KMSCTL_PASSWORD"] = re.search(r"(?m)^password: +(\S+)$", host.shell("\n".join(start)))[1]
+def first_site(host, binaries):
+    """A reader has followed container.md, with a site from `site add`. `www.crt` is that site's CA certificate.
+
+    The folder `kms` also gets the API key and kmsd's CA, for containers that take their settings from variables.
+    """
+    started = host.shell(code_block("container.md", "kmsd init"))
+    host.environment["KMSCTL_PASSWORD"] = re.search(r"(?m)^password: +(\S+)$", started)[1]
     host.wait_for("podman healthcheck run kms")
-    host.shell(login.replace("--interactive --tty", "--env KMSCTL_PASSWORD"))
-    host.shell(keys + server)
+    host.shell(f"""PATH={binaries.kmsctl.parent}:$PATH; export KMSCTL_SESSION=$PWD/session.json
+        podman exec --env KMSCTL_PASSWORD kms kmsctl login --user admin@localhost
+        kmsctl login --user admin@localhost --endpoint https://localhost:8443 --ca-file ca.pem
+        kmsctl group create web
+        kmsctl site add www.example.com --csr www.csr
+        openssl req -x509 -newkey rsa:2048 -noenc -days 365 -subj /CN=CA -keyout www.key -out www.crt
+        openssl x509 -req -in www.csr -copy_extensions copy -days 90 -CA www.crt -CAkey www.key -out issued.crt
+        kmsctl cert import --site www.example.com --file issued.crt
+        {code_block("container.md", "kmsctl server add")}
+        kmsctl app show-key web3 >kms/api-key; cp ca.pem kms; rm session.json www.csr
+        {code_block("container.md", "--name web")}""")
     host.wait_for_page("www")
-    return server

@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from isolated_host import IsolatedHost
-from pages import code_block
+from pages import code_block, inline_code
 from processes import output_of, wait_until
 from services.kubernetes import Kubernetes
 from services.openbao import PROGRAM, OpenBao
@@ -40,7 +40,6 @@ def bao(host, api, binaries):
         bao.ask("POST", "sys/auth/kubernetes", {"type": "kubernetes"})
         cluster = {"kubernetes_host": api.url, "kubernetes_ca_cert": api.ca_file.read_text()}
         bao.ask("POST", "auth/kubernetes/config", cluster | {"token_reviewer_jwt": api.token})
-        bao.ask("PUT", "sys/policies/acl/kms-pkcs11", {"policy": code_block("openbao.md", "# kms-pkcs11.hcl")})
         bao.login = f"""export BAO_ADDR={bao.url} BAO_CACERT={bao.ca_file} BAO_TOKEN={bao.root}
             PATH={PROGRAM.parent}:{binaries.kmsctl.parent}:$PATH
             """
@@ -69,8 +68,11 @@ def run_job(host, api, pebble) -> str:
 def test_the_restricted_level_accepts_the_manifests(api, bao, pebble, root, tmp_path):
     folder = shutil.copytree(root / "pkcs11-conf/kubernetes", tmp_path / "copy")
     shutil.copy(bao.ca_file, folder / "ca.pem")
+    job = folder / "renewal.yaml"
+    job.write_text(job.read_text().replace("--group transit", inline_code("kubernetes.md", "--group")))
     file = folder / "kustomization.yaml"
     text = file.read_text().replace("https://bao.example.com:8200", bao.url)
+    text = text.replace("literals:", f"literals:\n      - {inline_code('kubernetes.md', 'KMS_PKCS11_MOUNT')}")
     file.write_text(re.sub("ACME_SERVER=.*", f"ACME_SERVER=https://127.0.0.1:{pebble.port}/dir", text))
     api("apply", "--kustomize", folder)
     assert api("get", "secrets", "--output=name").stdout == b""
@@ -107,7 +109,7 @@ def test_a_new_pod_waits_for_the_kms_and_serves(host, api, bao, pebble):
     # Sync deploys the certificate first, and then answers the challenges.
     host.wait_for("podman exec web kmsctl nginx status")
     assert "All steps pass" in host.shell(f"{probe(api, 'startup')}; podman exec web kmsctl doctor")
-    assert bao.requests("auth/kubernetes/login") and bao.requests("transit/sign/www-example-com")
+    assert bao.requests("auth/kubernetes/login") and bao.requests("web/sign/www-example-com")
 
 
 def test_an_outage_fails_no_probe_that_restarts(host, api, bao, pebble):
@@ -133,11 +135,11 @@ def test_the_workers_use_a_rotated_token(host, api, bao, pebble):
 def test_the_pods_follow_a_renewal_with_a_new_key(host, api, bao, pebble):
     file = api.folder / "web/run/tls/kms-www-example-com.pem"
     old = file.read_text()
-    bao.ask("POST", "transit/keys/www-example-com/rotate")
+    bao.ask("POST", "web/keys/www-example-com/rotate")
     assert "renewed" in run_job(host, api, pebble)
     wait_until(lambda: file.read_text() != old, "the pod's sync")
     host.wait_for("podman exec web kmsctl nginx status")
-    bao.ask("POST", "transit/keys/www-example-com/config", {"min_encryption_version": 2})
+    bao.ask("POST", "web/keys/www-example-com/config", {"min_encryption_version": 2})
     host.wait_for_page("www", 8443, ca=pebble.root)
     assert pebble.issued() == 2
 

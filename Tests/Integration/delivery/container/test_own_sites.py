@@ -10,6 +10,10 @@ from processes import output_of, run
 
 pytestmark = [pytest.mark.slow, pytest.mark.soak, pytest.mark.timeout(1800)]
 
+RUN = """podman run --detach --name web --network host \
+    --volume $PWD/kms/api-key:/api-key:ro --env KMS_PKCS11_API_KEY_FILE=/api-key \
+    --volume $PWD/kms/ca.pem:/ca.pem:ro --env KMS_PKCS11_CA_CERTS_FILE=/ca.pem \
+    --env KMS_PKCS11_API_ENDPOINT=https://localhost:8443 --env KMS_NGINX_SITES=www-example-com"""
 RESTRICTED = "--read-only --tmpfs /run:mode=1777 --user 54321 --cap-drop all"
 OWN = "--volume $PWD/own:/own:ro --volume $PWD/own/nginx.conf:/etc/nginx/nginx.conf:ro"
 SITES = "--env KMS_NGINX_SITES='www-example-com, shop=/own/shop.crt' --env KMS_NGINX_POLL_SECONDS=1"
@@ -33,7 +37,7 @@ def start(host, first_site):
     (host.folder / "own/nginx.conf").write_text(text)
 
     def start(options: str, image: str = "kms-nginx"):
-        host.shell("podman rm --force --time 0 web; " + first_site.replace("kms-nginx", f"{options} {image}"))
+        host.shell(f"podman rm --force --time 0 web; {RUN} {options} {image}")
 
     return start
 

@@ -37,7 +37,7 @@ def test_every_app_gets_named_permissions():
     assert [(place, grant) for place, grant in found if "=" not in grant or "MANAGE" in grant.upper()] == []
 
 
-@pytest.mark.parametrize("place", ["pkcs11-conf/demo/demo", "docs/manual-setup.md", "docs/container.md", "docs/ecs.md"])
+@pytest.mark.parametrize("place", ["pkcs11-conf/demo/demo", "docs/manual-setup.md"])
 def test_a_web_server_only_signs(place):
     apps = [command for command in commands(ROOT / place, "app create|app update") if "create renewal" not in command]
     assert {grant.partition("=")[2] for command in apps for grant in groups(command)} == {"SIGN"}

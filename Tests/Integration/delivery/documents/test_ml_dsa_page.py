@@ -10,11 +10,12 @@ pytestmark = [pytest.mark.slow, pytest.mark.provider]
 def test_ml_dsa(reader):
     reader.follow("kmsd")
     reader.install_for_nginx()
-    reader.set_up_nginx()
+    reader.adopt_site()
     text = reader.follow("ml-dsa")
     for words in ("self-signature verify OK", "CMS Verification successful", "Signature Verified Successfully"):
         assert words in text
     assert "Signature type: mldsa65" in text and "Signature type: rsa_pss_rsae_sha256" in text
+    reader.shell("kmsctl nginx sync; kmsctl nginx status")
 
     # The old client is the host's OpenSSL: 3.0 on Debian 12. A newer one must be told to omit ML-DSA.
     is_new = "ML-DSA" in output_of(run("openssl", "list", "-signature-algorithms"))
