@@ -1,4 +1,5 @@
 import ArgumentParser
+import FoundationEssentials
 import KMSMaintenance
 import KMSStore
 
@@ -28,6 +29,9 @@ struct VerifyCommand: ParsableCommand {
     func run() throws {
         let directory = DataDirectory(data)
         try directory.checkModes()
+        for path in archives where !FileManager.default.fileExists(atPath: path) {
+            Output.line("--archives: cannot find the directory \(path)")
+        }
         var search = ArchiveSearch(directory, others: archives)
         search.allowsMissing = allowMissingArchives
         let line = ProgressLine(isWanted: progress)

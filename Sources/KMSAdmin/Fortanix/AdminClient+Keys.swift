@@ -100,9 +100,9 @@ extension AdminClient: KeyManager {
         }
         // An archived signature can be later than a management record.
         let archived: Timestamp? = AuditPages.reach(self)?.archivedBefore
-        if let archived, let time = Timestamp(utc: record.time), time <= archived { return nil }
-        let time = Timestamp(record.time.filter { $0 != "-" && $0 != ":" }).map(Self.ago) ?? "at \(record.time)"
-        return "\(time): \(record.message)"
+        guard let time = Timestamp(utc: record.time) else { return "at \(record.time): \(record.message)" }
+        if let archived, time <= archived { return nil }
+        return "\(Self.ago(time)): \(record.message)"
     }
 
     private static func ago(_ time: Timestamp) -> String {

@@ -41,9 +41,8 @@ package struct AuditPages {
         try? client.get("/sys/v1/logs?size=1", doing: "reading the audit log", as: AuditResponse.self)
     }
 
-    /// Whether the KMS can leave routine entries out. Other servers and earlier releases would ignore the parameter.
+    /// Whether this kmsd can leave routine entries out. Earlier releases would ignore the parameter.
     package static func canOmitRoutine(_ client: AdminClient) throws -> Bool {
-        guard try client.isKmsd() else { return false }
         let path: String = "/sys/v1/logs?size=0&include_routine=false"
         return try client.get(path, doing: "reading the audit log", as: AuditResponse.self).managementSince != nil
     }

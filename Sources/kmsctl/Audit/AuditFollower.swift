@@ -3,6 +3,7 @@ import FortanixAPI
 import FoundationEssentials
 import Glibc
 import KMSAdmin
+import KMSModel
 
 /// `kmsctl audit --follow`: prints every new entry once, over restarts of the KMS and new sessions.
 struct AuditFollower {
@@ -27,9 +28,11 @@ struct AuditFollower {
             last = hit.id
         }
         var trouble: CommandFailure.Code?
+        var lastPoll: Timestamp = .now
         while true {
             sleep(Self.pause)
             do {
+                let start: Timestamp = .now
                 let (hits, newest) = try AuditPages(client: client, filter: filter)
                     .newer(than: last, isSameLog: trouble == nil)
                 for hit in hits {
@@ -37,6 +40,8 @@ struct AuditFollower {
                     try show(hit, names)
                 }
                 last = newest
+                noteArchiving(since: lastPoll, client)
+                lastPoll = start
                 if trouble != nil { Output.note("following again") }
                 trouble = nil
             } catch let failure as CommandFailure where failure.code.mayPass {
@@ -45,6 +50,13 @@ struct AuditFollower {
                 if failure.code == .unauthenticated { client = try renewed(client) }
             }
         }
+    }
+
+    /// kmsd archives its oldest entries, so only a follower that has fallen behind can miss some.
+    private func noteArchiving(since lastPoll: Timestamp, _ client: AdminClient) {
+        let isBehind: Bool = Timestamp.now.seconds - lastPoll.seconds > 2 * Int64(Self.pause)
+        guard isBehind, let archived = AuditPages.reach(client)?.archivedBefore, archived >= lastPoll else { return }
+        Output.note("routine entries before \(archived.rfc3339) were archived meanwhile, and may be missing here")
     }
 
     private func show(_ hit: AuditHit, _ names: AuditNames) throws {

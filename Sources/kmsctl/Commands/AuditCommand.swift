@@ -135,10 +135,13 @@ struct AuditCommand: ParsableCommand {
 
     private func filter(_ client: AdminClient) throws -> AuditFilter {
         var filter = AuditFilter()
-        guard try !noRoutine || AuditPages.canOmitRoutine(client) else {
-            throw CommandFailure(
-                .refused, "\(client.node) cannot omit routine entries",
-                remedy: "Omit --no-routine. It needs kmsd 0.2.0 or newer.")
+        if noRoutine {
+            try client.requireKmsd(for: "--no-routine", remedy: "Omit it, and select entries with --action.")
+            guard try AuditPages.canOmitRoutine(client) else {
+                throw CommandFailure(
+                    .refused, "\(client.node) cannot omit routine entries",
+                    remedy: "Omit --no-routine. It needs kmsd 0.2.0 or newer.")
+            }
         }
         filter.add("include_routine", noRoutine ? "false" : nil)
         filter.add("object_id", try object.map { try objectID($0, client) })

@@ -10,6 +10,8 @@ import urllib.request
 
 import pytest
 from kms import KMS
+from kmsd_checks.audit_archives import archive_log
+from kmsd_checks.fake_clock import Clock
 from processes import PATIENCE, clean_environment, wait_until, wait_until_settled
 
 pytestmark = pytest.mark.slow
@@ -310,3 +312,19 @@ def test_following_over_a_restore_repeats_nothing(own_kms, key, follow):
     added = follower.ids()[len(before) :]
     assert newest(own_kms) < before[-1] and added == sorted(set(added)) and added[-1] == newest(own_kms)
     follower.interrupt()
+
+
+@pytest.mark.kmsd_only("archives")
+def test_following_reports_what_was_archived_meanwhile(own_kms, key, follow, tmp_path):
+    clock = Clock(tmp_path / "clock")
+    clock.advance(-60)
+    follower = follow("--json", "--api-key-file", own_kms.api_key_file, **clock.environment)
+    for _ in range(2):
+        use(own_kms, key["kid"], 1)
+        follower.waits_for(newest(own_kms))
+    follower.process.send_signal(signal.SIGSTOP)
+    use(own_kms, key["kid"], 3)
+    archive_log(own_kms)
+    clock.advance(60)
+    follower.process.send_signal(signal.SIGCONT)
+    wait_until(lambda: "were archived meanwhile" in follower.errors.read_text(), "the note")

@@ -71,6 +71,7 @@ plugin invoke ca --input {folder}/input
 plugin delete ca --yes
 audit --limit 5 --object b --severity INFO --action ADMINISTRATIVE --since 1h --until 2100-01-01
 audit --app till --summary
+audit --no-routine
 group update other --approver admin@localhost --approver invited@x --required 1
 approval request PATCH /sys/v1/groups/{other} --body {folder}/no-policy --description d
 approval list --status pending

@@ -197,6 +197,7 @@ def test_moved_archives(copy, tmp_path):
     first, _ = archives(copy.data)
     shutil.move(first, elsewhere)
     assert "--archives" in verify(copy, code=DATA)[0]
+    assert "cannot find the directory" in verify(copy, "--archives", tmp_path / "mistyped", code=DATA)[0]
     (line,) = verify(copy, "--archives", elsewhere)
     assert line.endswith("all is well")
     note, line = verify(copy, "--allow-missing-archives")

@@ -18,6 +18,7 @@ from services.tls_front import Relay
 CHOSEN_PASSWORD = "chosen after the invitation"
 KMSD_PAGE = 1000
 KMSD_ONLY_COMMANDS = {
+    "audit --no-routine",
     "key delete --after",
     "key restore",
     "plugin install",
