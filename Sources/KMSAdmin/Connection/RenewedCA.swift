@@ -38,7 +38,8 @@ package struct RenewedCA {
     {
         let all: [Certificate] = Certificate.all(in: pem, in: context).filter { $0.subject.contains("kmsd CA ".utf8) }
         return all.compactMap { old in
-            guard let end = try? old.validity(in: context).upperBound, end < Timestamp.now.seconds + 1_096 * 86_400,
+            guard let end = try? old.validity(in: context).upperBound,
+                end < Timestamp.now.seconds + Certificate.caRenewalPeriod,
                 !all.contains(where: { $0.renews(old, in: context) })
             else { return nil }
             return (old, end)

@@ -238,12 +238,12 @@ package struct TargetResolver {
     private func trust(_ slot: inout Configuration.Slot, _ login: UserSession?) throws -> String? {
         let usesVariable = slot.hasFortanixAPI && ignoredEndpoint == nil
         if let file = options.caFile ?? (usesVariable ? variable("KMSCTL_CA_FILE") : nil) {
-            slot.tls.authorities = try KeyFileInput.authorities(file)
+            slot.tls.replaceAuthorities(with: try KeyFileInput.authorities(file))
             return Target.absolute(file)
         }
         guard let file = login?.caFile else { return nil }
         do {
-            slot.tls.authorities = try KeyFileInput.authorities(file)
+            slot.tls.replaceAuthorities(with: try KeyFileInput.authorities(file))
             return file
         } catch let failure as CommandFailure {
             Output.noteOnce("last login: \(failure.message)")

@@ -24,6 +24,9 @@ package enum CAUpdate {
                 else { throw CommandFailure(.input, "it is not in a ca_certs_file in PEM format, as UTF-8") }
                 if !isDryRun { try Transaction(LocalNginx.absent.server).write(text, to: path) }
                 Output.note("\(isDryRun ? "would install" : "installed") kmsd's renewed CA certificate in \(path)")
+                if isDryRun, renewed.oldExpiry < Timestamp.now {
+                    Output.note("the installed one has expired, so only a sync without --dry-run can reach the KMS")
+                }
             } catch {
                 Output.note(
                     "warning: cannot replace the CA certificate of slot \"\(slot.label)\": \(CommandFailure(error).message)."

@@ -34,7 +34,7 @@ package struct CertificateAuthority: Sendable {
     /// The validity only grows, so a wrong clock does no harm.
     package func renewedIfDue() throws(CryptoError) -> CertificateAuthority? {
         let now: Int64 = Timestamp.now.seconds
-        guard identity.notAfter < now + 1_096 * day || identity.isNotYetValid else { return nil }
+        guard identity.notAfter < now + Certificate.caRenewalPeriod || identity.isNotYetValid else { return nil }
         let context: LibraryContext = identity.key.context
         let certificate: Certificate = try identity.certificate.renewed(
             serialNumber: try Self.newSerialNumber(in: context),

@@ -33,6 +33,12 @@ package struct TLSOptions: Sendable {
 
     package init(authorities: [UInt8]?) { self.authorities = authorities }
 
+    /// Trusts these certificates instead of the configured ones, whose file is then never read again.
+    package mutating func replaceAuthorities(with pem: [UInt8]) {
+        authorities = pem
+        authorityFile = nil
+    }
+
     package var needsSystemAuthorities: Bool { authorities == nil || addsSystemAuthorities }
 
     /// A pin in libcurl's form.

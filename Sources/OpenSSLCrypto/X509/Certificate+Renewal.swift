@@ -4,6 +4,9 @@ internal import KMSSupport
 
 /// A self-signed CA certificate can be renewed with the same name and key. Both versions then verify the same certificates.
 extension Certificate {
+    /// How long before its expiry kmsd renews its CA certificate, in seconds.
+    package static var caRenewalPeriod: Int64 { 1_096 * 86_400 }
+
     /// A copy with another serial number and validity.
     package func renewed(
         serialNumber: [UInt8], validity: ClosedRange<Int64>, by key: PrivateKey, in context: LibraryContext

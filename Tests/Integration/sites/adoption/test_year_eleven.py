@@ -72,7 +72,8 @@ def test_an_adopted_server(aging, years):
         assert is_outdated == (year > 7 and ca_file.read_bytes() == original)
         if is_outdated:
             assert year > 10 or "kmsd has renewed its CA certificate" in output_of(web.doctor())
-            assert "would install" in output_of(run(*web.command("sync", "--dry-run"), env=web.env, check=False))
+            plan = output_of(run(*web.command("sync", "--dry-run"), env=web.env, check=False))
+            assert "would install" in plan and ("without --dry-run" in plan) == (year > 10)
             assert ca_file.read_bytes() == original
         assert ("installed kmsd's renewed CA certificate" in web("sync")) == is_outdated
         assert ca_file.read_bytes() == web.kms.ca_file.read_bytes()
@@ -98,6 +99,17 @@ def test_a_file_from_windows_with_the_ca_of_a_second_kmsd(aging, binaries, tmp_p
     web("sync")
     assert ca_file.read_bytes() == second + web.kms.ca_file.read_bytes().rstrip() + b"\r\n"
     web.served()
+
+
+def test_an_expired_ca_file_does_not_fall_back_to_the_configured_one(aging, binaries, tmp_path):
+    web = aging
+    expired = written(tmp_path / "expired.pem", web.kms.ca_file.read_bytes())
+    go_to_year(10.5, web.clock, web.kms)
+    web("sync")
+    command = (binaries.kmsctl, "key", "list", "--api-key-file", web.settings.with_name("api-key"))
+    run(*command, env=web.env)
+    result = run(*command, "--ca-file", expired, env=web.env, check=False)
+    assert result.returncode != 0 and "expired" in output_of(result)
 
 
 def test_another_kms_cannot_replace_the_ca(aging, binaries, tmp_path):
