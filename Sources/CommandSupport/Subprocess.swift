@@ -74,12 +74,24 @@ package enum Subprocess {
         let deadline = Deadline(milliseconds: seconds * 1_000)
         var status: CInt = -1
         while waitpid(child, &status, WNOHANG) == 0 {
-            if deadline.isOver || shouldKill() { kill(child, SIGKILL) }
+            if deadline.isOver || shouldKill() { killTree(child) }
             Gate.pause(milliseconds: 10)
         }
         guard status != 0 else { return }
         guard !deadline.isOver else { throw Failure(reason: "timed out after \(seconds) s") }
         let number = status & 0x7F
         throw Failure(reason: number == 0 ? "exited with status \(status >> 8)" : "was killed by signal \(number)")
+    }
+
+    /// The program can be a wrapper script, whose child would keep an inherited lock. A process group would not get Ctrl-C.
+    private static func killTree(_ root: pid_t) {
+        kill(root, SIGSTOP)
+        let parentLine: String = "\nPPid:\t\(root)\n"
+        let processes: [pid_t] = ((try? GivenFile.names(inFolder: "/proc")) ?? []).compactMap { pid_t($0) }
+        for process in processes {
+            let status: [UInt8] = (try? GivenFile(path: "/proc/\(process)/status").bytes) ?? []
+            if status.firstRange(of: parentLine.utf8) != nil { killTree(process) }
+        }
+        kill(root, SIGKILL)
     }
 }

@@ -16,7 +16,7 @@ from legos import install_lego, lego_command
 
 from certificates import HOST
 from kmsd_checks.fake_clock import Clock
-from processes import free_port, output_of, run
+from processes import free_port, output_of, run, wait_until
 from services.custom_nginx import CustomNginx, http
 from services.pebble import Pebble, PebbleFront
 from tls_material import written
@@ -88,6 +88,7 @@ def test_a_rate_limit_stops_one_site_until_the_cas_time(web, pebble, front, vers
     )
     web("sync", "--site", SHOP, code=6)
     assert len(refused) == 2
+    wait_until(lambda: run("pgrep", "-f", f"lego.*{front.url}/", check=False).returncode == 1, "the wrapped lego's end")
 
 
 @pytest.mark.parametrize("version", ["debian", "newest"])
