@@ -43,7 +43,8 @@ spec:
                 - -ec
                 - |
                   state=/var/lib/kms-renew/renewer
-                  kmsctl renewer setup --group transit --state $state --no-timer --http-port 8080 --sync-wait 2m \
+                  group=${KMS_PKCS11_MOUNT:-transit}
+                  kmsctl renewer setup --group "$group" --state $state --no-timer --http-port 8080 --sync-wait 2m \
                       --acme-email "$ACME_EMAIL" --acme-server "$ACME_SERVER"
                   exec kmsctl renewer run --state $state
               resources:

@@ -68,8 +68,6 @@ def run_job(host, api, pebble) -> str:
 def test_the_restricted_level_accepts_the_manifests(api, bao, pebble, root, tmp_path):
     folder = shutil.copytree(root / "pkcs11-conf/kubernetes", tmp_path / "copy")
     shutil.copy(bao.ca_file, folder / "ca.pem")
-    job = folder / "renewal.yaml"
-    job.write_text(job.read_text().replace("--group transit", inline_code("kubernetes.md", "--group")))
     file = folder / "kustomization.yaml"
     text = file.read_text().replace("https://bao.example.com:8200", bao.url)
     text = text.replace("literals:", f"literals:\n      - {inline_code('kubernetes.md', 'KMS_PKCS11_MOUNT')}")
