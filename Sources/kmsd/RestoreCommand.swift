@@ -44,6 +44,7 @@ struct RestoreCommand: ParsableCommand {
             Output.line("not restored:   archives of the audit log; copy them to \(archives)")
         }
         if ignoreRetention { Output.line("not restored:   retention.conf; set the audit log's limits in kmsd.conf") }
+        Output.line("valid again:    any key or credential that was revoked after the backup; revoke it again")
         for deletion in result.deletions {
             Output.line("postponed:      the deletion of \(deletion.name.quoted), to \(deletion.date.rfc3339)")
         }

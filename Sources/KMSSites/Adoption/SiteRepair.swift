@@ -205,7 +205,11 @@ final class SiteRepair {
         try ModuleSettings.checkLoaded(by: nginx)
         // NGINX reads a new credential, and looks for an imported key, when it loads the keys.
         let lacksFiles = lacksSnippet || statuses.contains { $0.observation.defect != nil }
-        if hasSites, settings != nil || !lostKeys.isEmpty, !lacksFiles {
+        // It rejects a new credential while a file names a lost key. Sync replaces that file, and reloads.
+        let replacesLostKey: Bool = statuses.contains { status in
+            status.state == .keyMissing && status.steps.contains { $0 != .renew }
+        }
+        if hasSites, settings != nil || !lostKeys.isEmpty, !lacksFiles, !replacesLostKey {
             try Transaction(nginx.server).testAndReload(nginx)
         }
         let (outcomes, groupFailure) = try sync(files: Set(statuses.map(\.site.keyFile)))

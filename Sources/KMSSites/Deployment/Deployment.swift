@@ -232,9 +232,7 @@ package final class Deployment {
             !chain.history.contains(where: { $0.leaf.der == installed.leaf.der })
         else { return }
         // A chain whose key no longer signs is worse than an older one.
-        let installedName: String =
-            KeyFileKind.referenceURI(inFile: file).flatMap { ReferenceURI($0).keyName(expected: name) } ?? name
-        guard try kms.version(ofKey: installedName, for: installed)?.canSign == true else { return }
+        guard try kms.version(ofKey: installedKeyName, for: installed)?.canSign == true else { return }
         throw CommandFailure(
             .data, "\(store.chainFile ?? name) has an older certificate than \(file), which was not changed",
             remedy: "Publish the current chain file. If the change is intended, add --allow-downgrade.")
@@ -249,7 +247,27 @@ package final class Deployment {
                 .data, "\(file) belongs to another site (\(installed.names.text)), and was not changed",
                 remedy: "Check the key's name and --output. If the change is intended, add --allow-downgrade.")
         }
-        if !isAllowed(stored, over: installed) { throw refusal(problem) }
+        guard !isAllowed(stored, over: installed) else { return }
+        var problem: ChainProblem = problem
+        if problem.cause == .droppedName, stored.notes.site?.renewal == .renewer {
+            let names: [String] = (stored.names + installed.names).map(\.text.shellWord).unique
+            let remedy: String = "On the renewer, run `kmsctl site add \(names.joined(separator: " "))`."
+            problem = ChainProblem(.droppedName, problem.message, remedy: remedy)
+        }
+        guard try hasLostKey(installed, kms) else { throw refusal(problem) }
+        Output.noteOnce(
+            "warning: the KMS has lost the key of \(file), so the stored chain replaces it, although \(problem.message). "
+                + problem.remedy)
+    }
+
+    /// Whether the installed chain serves no client, as after a restore. The handshake rules out that this is the wrong KMS.
+    private func hasLostKey(_ installed: CertificateChain, _ kms: any KeyManager) throws -> Bool {
+        guard case .handshakeFailed? = before, installedKeyName == name, !kms.isAtFallbackNode else { return false }
+        return try kms.version(ofKey: name, for: installed) == nil
+    }
+
+    private var installedKeyName: String {
+        KeyFileKind.referenceURI(inFile: file).flatMap { ReferenceURI($0).keyName(expected: name) } ?? name
     }
 
     private func isAllowed(_ stored: CertificateChain, over old: CertificateChain) -> Bool {

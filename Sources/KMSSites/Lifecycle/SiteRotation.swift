@@ -22,8 +22,6 @@ package final class SiteRotation {
 
     /// How long a finished procedure is taken for the one that the command means, in seconds.
     private static var repeatWindow: Int64 { 86_400 }
-    /// RFC 5280, section 5.3.1.
-    private static var keyCompromise: Int { 1 }
 
     package init(_ site: StoredSite, _ fleet: FleetAccess, _ wait: SiteWait) throws {
         self.site = site
@@ -180,7 +178,7 @@ package final class SiteRotation {
             }
             do {
                 if try !renewer.state(ofKey: site.key).isConfirmedRevoked(old) {
-                    try renewer.revoke(old, ofKey: site.key, reason: Self.keyCompromise)
+                    try renewer.revoke(old, ofKey: site.key, reason: RenewalState.keyCompromise)
                     isChanged = true
                 }
                 revokedSerials.append(old.serial)

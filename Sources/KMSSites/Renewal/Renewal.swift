@@ -267,6 +267,7 @@ package final class Renewal {
             key = try withKMS { try $0.rotate(key: keyName) }
             onRotation()
         }
+        try refuseCompromised(key)
         do {
             return try order(for: key, in: state.emptied(state.orderDirectory)) {
                 if !options.isForced { record.backoff.count(at: rules.now) }
@@ -284,6 +285,16 @@ package final class Renewal {
             try state.write(record)
             throw failure
         }
+    }
+
+    private func refuseCompromised(_ key: Sobject) throws {
+        guard try state.isCompromised(publicKey: key.publicKeyDigest()) else { return }
+        let hasRenewer: Bool = current?.notes.site?.renewal == .renewer
+        throw CommandFailure(
+            .refused, "nothing was ordered, because the key \"\(keyName)\" was reported to the CA as compromised",
+            remedy: hasRenewer
+                ? "Run `kmsctl site rotate \(keyName.shellWord) --compromised --again`."
+                : "Replace it: see \"A stolen key\" in emergencies.md.")
     }
 
     /// An order that the web servers cannot validate would only count against the CA's limits.

@@ -121,6 +121,14 @@ package struct RenewalState {
 
     // MARK: Revocations
 
+    /// The reason code of RFC 5280, section 5.3.1.
+    static var keyCompromise: Int { 1 }
+
+    /// Whether this machine has reported the key with this digest as stolen. A restored KMS has forgotten that.
+    func isCompromised(publicKey digest: String) -> Bool { Path.isTaken(compromiseFile(of: digest)) }
+
+    private func compromiseFile(of digest: String) -> String { "\(own)/\(digest).compromised" }
+
     /// Whether `cert revoke` has revoked it on this machine.
     package func isRevoked(_ chain: CertificateChain) -> Bool { Path.isTaken(revocationFile(of: chain)) }
 
@@ -133,6 +141,9 @@ package struct RenewalState {
     package func revoke(_ chain: CertificateChain, reason: Int, with lego: Lego) throws {
         try whileLocked {
             try lego.checkReady()
+            if reason == Self.keyCompromise {
+                try PrivateFile.replace(compromiseFile(of: chain.publicKeyDigest), with: [], mode: 0o600)
+            }
             try withScratchDirectory { try lego.revoke(chain, reason: reason, in: $0) }
             try markRevoked(chain)
         }

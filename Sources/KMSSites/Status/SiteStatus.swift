@@ -162,9 +162,12 @@ private struct Findings {
             case nil:
                 let reimport =
                     " If its key file still exists, `kmsctl nginx adopt` with a new server file or --api-key-file imports it again."
+                let readdition: String = " If a restore has lost the site, repeat `kmsctl site add` on the renewer."
+                let recovery: String =
+                    if case .joined = site.origin { readdition } else { site.entry == nil ? "" : reimport }
                 return finding(
                     .keyMissing, .notFound, "the KMS does not show \(subject) \"\(keyName)\"",
-                    "Check its name and this server's access, or restore it." + (site.entry == nil ? "" : reimport)
+                    "Check its name and this server's access, or restore it." + recovery
                         + moveRemedy)
             }
         }
