@@ -92,7 +92,11 @@ package struct SiteWait {
                 ? forNextSync(seconds: renewer.syncWait) : nil
         }
         return try until {
-            let servers: [String] = try renewer.servers().unready(
+            let group: GroupServers = try renewer.servers()
+            if group.awaitsFirstAdoption {
+                return "for `kmsctl nginx adopt` on \(Output.firstFew(group.unknown)), to answer the CA's challenges"
+            }
+            let servers: [String] = group.unready(
                 for: chain.siteNames, after: chain, thumbprint: renewer.settings.account)
             guard !servers.isEmpty else { return nil }
             return

@@ -23,6 +23,9 @@ struct GroupServers {
     /// The servers that have never reported, such as those that are not adopted.
     var unknown: [String] { servers.filter { $0.last_report == nil }.map(\.name) }
 
+    /// Whether the group has servers, but none of them has ever reported.
+    var awaitsFirstAdoption: Bool { !servers.isEmpty && unknown.count == servers.count }
+
     /// The live servers that would fail an HTTP challenge for one of these names.
     func unready(for names: [String], after chain: CertificateChain?, thumbprint: String) -> [String] {
         let served: Set<String> = Set(chain?.isPlaceholder == false ? chain?.names.map(\.text) ?? [] : [])
