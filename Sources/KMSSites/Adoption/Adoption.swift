@@ -381,6 +381,7 @@ package final class Adoption: SiteChange {
             report.notes.append(
                 "Other servers cannot follow \(Output.firstFew(unstored.map(\.key))), because no chain was stored: \(failure.message)."
             )
+            if let remedy = failure.remedy { report.notes.append("  " + remedy) }
         }
         if renewed.count + followers.count < plan.items.count {
             report.notes.append(

@@ -168,7 +168,7 @@ struct AdoptionPlan {
                     path,
                     CommandFailure(
                         .input, "no local handshake can verify a key for upstream connections",
-                        remedy: "Follow the manual steps in nginx.md.")
+                        remedy: "Follow manual-setup.md.")
                 ))
         }
     }

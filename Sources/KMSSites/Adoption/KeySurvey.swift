@@ -73,7 +73,7 @@ struct KeySurvey {
         guard !values.contains(where: { $0.contains("$") || $0.hasPrefix("data:") }) else {
             throw CommandFailure(
                 .input, "a variable or inline data supplies its key or certificate",
-                remedy: "Name the files directly, or follow the manual steps in nginx.md.")
+                remedy: "Name the files directly, or follow manual-setup.md.")
         }
         let files = ([directive.value] + nginx.values(of: "ssl_password_file", in: block)).map(nginx.resolve)
         let read = keys[files] ?? Result { try Self.key(in: files[0], passwordFile: files.dropFirst().first) }

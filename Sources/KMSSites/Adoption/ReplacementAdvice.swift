@@ -55,7 +55,7 @@ struct ReplacementAdvice {
         let name: String = "\(site.key)-\(Timestamp.now.description.prefix(8))"
         let command: String = "kmsctl key generate \(name.shellWord) \(Self.typeOptions(of: item.key))"
         guard item.isCombined else {
-            return (command, ["Then obtain its certificates, and follow the manual steps in nginx.md."])
+            return (command, ["Then obtain its certificates, and follow manual-setup.md."])
         }
         let request: [String] =
             site.renewal == nil ? [KeyMove.requestAdvice(key: name, names: item.chain.names, edits: site.edits)] : []

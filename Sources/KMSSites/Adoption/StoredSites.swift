@@ -95,7 +95,7 @@ final class StoredSites {
         } catch var failure as CommandFailure where failure.cause == .refusal(.nameTaken) {
             let name: String = kms.certificateName(ofKey: key.originalName) ?? key.originalName
             failure.remedy =
-                "Run this command again. If that fails too, a deleted key has left \"\(name)\", maybe in another group."
+                "Adopt again, with a new server file. If that fails too, a deleted key has left \"\(name)\", maybe in another group."
                 + " As the administrator, run: kmsctl key delete \(name.shellWord)"
             throw failure
         }

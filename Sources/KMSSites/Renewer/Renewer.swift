@@ -133,7 +133,7 @@ package final class Renewer {
 
     static func revocationRemedy(for chain: CertificateChain, ofKey key: String) -> String {
         "Save it with `kmsctl cert export \(key.shellWord) --serial \(chain.serial) --output old.crt`. If certbot ordered it,"
-            + " run `certbot revoke --cert-path old.crt --reason keycompromise --no-delete-after-revoke` on that machine."
+            + " run `certbot revoke --cert-path old.crt --reason keycompromise --no-delete-after-revoke` on \(chain.notes.site?.adoptedBy ?? "that machine")."
             + " Otherwise ask its CA."
     }
 

@@ -97,6 +97,6 @@ extension KeyManager {
         guard type == .rsa, hasFixedAlgorithms else { return }
         throw CommandFailure(
             .refused, "this KMS limits an RSA key to one padding, which some clients lack",
-            remedy: "Use an EC key, or follow the manual steps in nginx.md.")
+            remedy: "Use an EC key, or follow manual-setup.md.")
     }
 }

@@ -69,3 +69,10 @@ def test_opensc_and_gnutls(token):
         ["p11tool", "--provider", token.module, "--login", "--set-pin", token.pin, "--list-all"],
     ]:
         assert len(re.findall(r"(?im)label: +p256(-cert)?$", output_of(run(*command, env=token.env)))) == 3
+
+
+def test_kmsctl_says_that_it_cannot_compare_an_existing_key(token, backends, tmp_path):
+    file = written(tmp_path / "key", pkcs8(private_key(44)))
+    command = ("key", "import", "issued", "--file", file, "--group", "web", "--if-not-exists")
+    result = backends("kmsd").server.run_kmsctl(*command, check=False)
+    assert result.returncode == 1 and "OpenSSL 3.5 or newer" in output_of(result)

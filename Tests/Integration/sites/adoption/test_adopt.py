@@ -246,3 +246,17 @@ def test_a_site_that_cannot_resume_sessions(web, directives):
             get(first)
             with connect(web.port, client, session=first.session) as second:
                 assert second.session_reused
+
+
+@kmsd
+@pytest.mark.slow
+def test_a_deleted_key_has_left_its_chain_in_another_group(web):
+    files = web.pair("left.example.com")
+    web.add_site("left.example.com", files)
+    web.start()
+    web.kms.run_kmsctl("group", "create", f"{web.name}-other")
+    web.kms.run_kmsctl("cert", "import", "left-example-com-cert", "--file", files[1], "--group", f"{web.name}-other")
+    advice = re.search(r"run: kmsctl (key delete \S+)", web.adopt(web.enroll()))[1]
+    web.kms.run_kmsctl(*advice.split(), "--yes")
+    web.adopt(web.enroll())
+    assert "left-example-com-cert" in [one["name"] for one in web.kms.json("key", "list", "--group", web.name)]
