@@ -70,12 +70,6 @@ class Machines(DataCenter):
         self.followed.add(step.place)
         return output
 
-    def hand_over(self, web: Operator, suffix: str = "kms"):
-        """Moves the server's file from the administrator's machine."""
-        path = f"/root/{web.name}.{suffix}"
-        web.machine.write(path, self.kms.machine.read(path), "600")
-        self.kms.shell(f"rm {path}")
-
     def stop_timers(self):
         """A timer could do a step before the reader does, whose command would then print nothing."""
         for machine in (self.kms, *self.servers.values()):

@@ -8,6 +8,7 @@ import pytest
 
 from debian_roots import in_root
 from processes import clean_environment, run
+from services.bare_server import RELEASE_KEY
 
 # When the commit was made, in seconds since 1970.
 COMMIT = 1_750_000_000
@@ -52,13 +53,30 @@ def module_package(root, pack, tmp_path_factory):
 
 @pytest.fixture(scope="session")
 def debs(pack, module_package, tmp_path_factory):
-    """A folder with all packages for a Debian release. `later` is as in `pack`."""
-    common = cache(lambda later: pack("deb", later))
+    """A folder with all packages for a Debian release."""
+    common = cache(lambda: pack("deb"))
 
-    def debs(suite: str, later: int = 0) -> Path:
+    def debs(suite: str) -> Path:
         folder = tmp_path_factory.mktemp("debs")
-        for package in (*common(later).iterdir(), module_package(suite, later)):
+        for package in (*common().iterdir(), module_package(suite)):
             shutil.copy(package, folder)
         return folder
 
     return debs
+
+
+@pytest.fixture(scope="session")
+def gnupg(tmp_path_factory):
+    environment = clean_environment(HOME=str(Path.home()), GNUPGHOME=str(tmp_path_factory.mktemp("gpg")))
+    run("gpg", "--batch", "--passphrase", "", "--quick-generate-key", RELEASE_KEY, "ed25519", env=environment)
+    yield environment
+    run("gpgconf", "--kill", "all", env=environment)
+
+
+@pytest.fixture(scope="session")
+def release(root, binaries, gnupg, tmp_path_factory) -> Path:
+    """The working tree may have changes, which `release-check` would refuse."""
+    folder = tmp_path_factory.mktemp("release") / "dist"
+    settings = (f"DIST={folder}", f"GPG_KEY={RELEASE_KEY}", f"BUILT={binaries.kmsd.parent}", "COMPRESSION=-Zgzip -z1")
+    run("make", "-o", "release-check", "-o", "products", "release", *settings, cwd=root, env=gnupg, timeout=1800)
+    return folder

@@ -13,7 +13,7 @@ import pytest
 from isolated_host import NO_TIMEOUT, IsolatedHost
 from pages import FOLDER, examples
 from processes import wait_until
-from services.bare_server import bare_server, put_packages
+from services.bare_server import add_release, bare_server, offline, put_packages
 from tutorial import follow_tutorial
 
 # They take some minutes: `make packaging-tests`.
@@ -42,16 +42,10 @@ def server(suite, debs, tmp_path_factory):
         yield server
 
 
-@pytest.fixture(scope="module")
-def newer(suite, debs):
-    # Twenty years: later than any commit that OLD_PACKAGES may be of.
-    return debs(suite, later=20 * 365 * 86_400)
-
-
 def do(server, section: str) -> str:
     steps = examples(FOLDER / "install.md", section)
     assert steps, section
-    return server.do(steps)
+    return server.shell(offline("".join(step.script for step in steps)))
 
 
 def test_from_nothing_to_a_page(server, bound, tmp_path):
@@ -119,10 +113,10 @@ def test_the_vendors_path(server):
 
 
 @pytest.mark.soak
-def test_upgrade_without_a_failed_handshake(server, newer):
+def test_upgrade_without_a_failed_handshake(server, release):
     before = server.machine.read("/etc/kms-pkcs11/kms-pkcs11.conf")
     version = version_of_kmsd(server)
-    put_packages(server, newer)
+    add_release(server, release)
     server.machine("systemd-run", "--unit=visits", "sh", "-c", VISITS)
     visits = count_visits(server)
     master = server.machine.read("/run/nginx.pid")

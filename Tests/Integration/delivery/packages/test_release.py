@@ -9,33 +9,13 @@ import pytest
 
 from container_host import ContainerHost
 from pages import ROOT, code_block
-from processes import clean_environment, output_of, run
-from services.bare_server import bare_server
+from processes import output_of, run
+from services.bare_server import RELEASE_KEY, add_release, bare_server, offline
 
 pytestmark = [pytest.mark.slow, pytest.mark.soak, pytest.mark.timeout(3600)]
 
-KEY = "release@example.com"
 PARTS = ("kms-pkcs11", "kmsctl", "kmsd", "kms-openssl-cloudhsm")
 VERSION = output_of(run(ROOT / ".ci/version")).strip()
-# The server cannot reach Debian's mirror.
-UPDATE = "apt-get update --no-list-cleanup -o Dir::Etc::SourceList=sources.list.d/kms.list -o Dir::Etc::SourceParts=-"
-
-
-@pytest.fixture(scope="module")
-def gnupg(tmp_path_factory):
-    environment = clean_environment(HOME=str(Path.home()), GNUPGHOME=str(tmp_path_factory.mktemp("gpg")))
-    run("gpg", "--batch", "--passphrase", "", "--quick-generate-key", KEY, "ed25519", env=environment)
-    yield environment
-    run("gpgconf", "--kill", "all", env=environment)
-
-
-@pytest.fixture(scope="module")
-def release(binaries, gnupg, tmp_path_factory) -> Path:
-    """The working tree may have changes, which `release-check` would refuse."""
-    folder = tmp_path_factory.mktemp("release") / "dist"
-    settings = (f"DIST={folder}", f"GPG_KEY={KEY}", f"BUILT={binaries.kmsd.parent}", "COMPRESSION=-Zgzip -z1")
-    run("make", "-o", "release-check", "-o", "products", "release", *settings, cwd=ROOT, env=gnupg, timeout=1800)
-    return folder
 
 
 def assert_complete_and_signed(folder: Path, gnupg):
@@ -68,21 +48,18 @@ def test_a_wrong_key_and_a_changed_tree_are_refused_before_the_build(gnupg, tmp_
 
 @pytest.mark.parametrize("suite", ["bookworm", "trixie"])
 def test_a_bare_server_installs_it_and_refuses_changes(release, suite, tmp_path):
-    *setup, update, install = code_block("install.md", "signed-by").strip().splitlines()
-    assert update == "apt-get update"
+    update, install = offline(code_block("install.md", "signed-by")).strip().splitlines()[-2:]
     with bare_server(suite, tmp_path / "machine") as server:
 
         def refusal(command: str) -> str:
             return server.shell(f"if {command} 2>&1; then exit 1; fi")
 
-        server.shell("mkdir /srv/kms-packages")
-        server.machine("tar", "-C", "/srv/kms-packages", "-x", input=run("tar", "-C", release, "-c", ".").stdout)
-        server.shell("\n".join(setup))
+        add_release(server, release)
 
         index = f"/srv/kms-packages/{suite}/InRelease"
         server.shell(f"cp {index} index; sed -i 's/^Date: .../Date: Day/' {index}")
-        assert "is not signed" in refusal(UPDATE)
-        server.shell(f"cp index {index}; {UPDATE}")
+        assert "is not signed" in refusal(update)
+        server.shell(f"cp index {index}; {update}")
 
         package = "/srv/kms-packages/common/kmsctl_*.deb"
         server.shell(f"cp {package} package; printf changed | dd of=$(ls {package}) bs=1 seek=99999 conv=notrunc")
@@ -101,7 +78,9 @@ def test_a_container_builds_it_without_swift_on_the_host(gnupg, tmp_path):
     environment = host.environment | {"GNUPGHOME": gnupg["GNUPGHOME"], "PATH": "/usr/sbin:/usr/bin"}
     assert not shutil.which("swift", path=environment["PATH"])
     try:
-        run("make", "container-release", f"GPG_KEY={KEY}", cwd=tmp_path / "clone", env=environment, timeout=3300)
+        run(
+            "make", "container-release", f"GPG_KEY={RELEASE_KEY}", cwd=tmp_path / "clone", env=environment, timeout=3300
+        )
     finally:
         shutil.rmtree(tmp_path / "containers/storage", ignore_errors=True)
     assert_complete_and_signed(tmp_path / "clone/.build/dist", gnupg)

@@ -7,8 +7,8 @@ import pytest
 from clients.tls_client import Traffic, both_versions, connect
 from isolated_host import IsolatedHost
 from pages import FOLDER, blocks, code_block, procedure
-from processes import run, wait_until
-from services.bare_server import bare_server, put_packages
+from processes import wait_until
+from services.bare_server import add_release, bare_server, offline
 from services.custom_nginx import PAGE
 from services.pebble import Pebble
 
@@ -27,11 +27,9 @@ def steps(page: str, section: str) -> list[str]:
 
 
 @pytest.fixture(scope="module", params=["bookworm", "trixie"])
-def server(request, root, debs, tmp_path_factory):
+def server(request, release, tmp_path_factory):
     with bare_server(request.param, tmp_path_factory.mktemp("server") / "machine") as server:
-        run(root / "pkcs11-conf/packaging/index", folder := debs(request.param))
-        put_packages(server, folder)
-        server.shell("install -D -m 0644 -t /srv/kms-packages *.deb Packages Release")
+        add_release(server, release)
         yield server
 
 
@@ -77,12 +75,8 @@ def test_a_site_and_a_kms(server, pebble):
         REQUESTS_CA_BUNDLE=/etc/pebble.pem certbot --nginx -n --agree-tos --register-unsafely-without-email \
             --server https://127.0.0.1:{pebble.port}/dir -d {NAME} -d example.com
     """)
-    # The machine cannot reach Debian's mirror.
-    update = (
-        "apt-get update --no-list-cleanup -o Dir::Etc::SourceList=sources.list.d/kms.list -o Dir::Etc::SourceParts=-"
-    )
     with constant_handshakes(server, pebble):
-        server.shell(steps("install.md", "Install on Debian and Ubuntu")[0].replace("apt-get update", update))
+        server.shell(offline(code_block("install.md", "signed-by")))
     server.shell("""
         apt-get install kmsd
         kmsd init --data /var/lib/kmsd/data

@@ -3,10 +3,13 @@
 from contextlib import contextmanager
 from pathlib import Path
 
-from pages import ROOT
+from pages import ROOT, code_block
 from processes import clean_environment, run
 from reader import Operator
 from systemd_machine import SystemdMachine
+
+# The GnuPG key of the tests' release.
+RELEASE_KEY = "release@example.com"
 
 
 @contextmanager
@@ -26,3 +29,17 @@ def put_packages(server: Operator, folder: Path):
     server.shell("rm -f *.deb *.rpm *.tar.gz")
     archive = run("tar", "-C", folder, "-c", ".").stdout
     server.machine("tar", "-C", "/root", "--no-same-owner", "-x", input=archive)
+
+
+def offline(script: str) -> str:
+    """The script with an `apt-get update` of only our repository, because the server cannot reach Debian's mirror."""
+    options = "--no-list-cleanup -o Dir::Etc::SourceList=sources.list.d/kms.list -o Dir::Etc::SourceParts=-"
+    return script.replace("apt-get update", f"apt-get update {options}")
+
+
+def add_release(server: Operator, release: Path):
+    """Copies the folder of `make release`, and follows install.md up to its `apt-get update`."""
+    server.shell("rm -rf /srv/kms-packages; mkdir /srv/kms-packages")
+    archive = run("tar", "-C", release, "--exclude=*.rpm", "--exclude=*.tar.gz", "-c", ".").stdout
+    server.machine("tar", "-C", "/srv/kms-packages", "-x", input=archive)
+    server.shell(code_block("install.md", "signed-by").partition("apt-get update")[0])

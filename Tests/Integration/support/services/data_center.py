@@ -10,7 +10,7 @@ from clients.tls_client import both_versions, connect
 from isolated_host import IsolatedHost
 from processes import Service, clean_environment, is_listening, wait_until
 from reader import Operator
-from services.bare_server import bare_server, put_packages
+from services.bare_server import bare_server, offline, put_packages
 from services.pebble import Pebble
 
 KMS_ADDRESS = "10.73.0.1"
@@ -60,12 +60,8 @@ class DataCenter(ExitStack):
         put_packages(machine, self.packages)
         machine.machine.write("/etc/hosts", f"127.0.0.1 localhost {name}\n{KMS_ADDRESS} kms.example.com\n")
         machine.machine.write("/etc/apt/sources.list.d/kms.list", "deb [trusted=yes] file:/srv/kms-packages ./\n")
-        # The machine cannot reach Debian's mirror.
-        machine.shell(f"""
-            hostname {name}
-            install -D -m 0644 -t /srv/kms-packages *.deb Packages Release
-            apt-get update --no-list-cleanup -o Dir::Etc::SourceList=sources.list.d/kms.list -o Dir::Etc::SourceParts=-
-        """)
+        machine.shell(f"hostname {name}; install -D -m 0644 -t /srv/kms-packages *.deb Packages Release")
+        machine.shell(offline("apt-get update"))
         return machine
 
     def _trust_pebble(self, machine: Operator):
@@ -95,6 +91,12 @@ class DataCenter(ExitStack):
         relay = f"listen ca\n bind 127.0.0.1:{self.pebble.port}\n server ca {KMS_ADDRESS}:14000\n"
         self._proxy(web, DEFAULTS + relay, self.pebble.port)
         return web
+
+    def hand_over(self, web: Operator, suffix: str = "kms"):
+        """Moves the server's file from the administrator's machine."""
+        path = f"/root/{web.name}.{suffix}"
+        web.machine.write(path, self.kms.machine.read(path), "600")
+        self.kms.shell(f"rm {path}")
 
     def balance(self, web: Operator, state: str = "ready"):
         """With "maint", the server gets no new connection."""

@@ -1,0 +1,197 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Three servers on the last release's packages upgrade from the signed repository. The tests build on each other.
+
+They have a site of each kind that its manual describes: an adopted one that web1 renews, and one with per-site timers.
+"""
+
+import os
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+
+from clients.tls_client import both_versions, connect
+from pages import ROOT, code_block
+from processes import output_of, run, wait_until
+from services.bare_server import add_release, offline
+from services.data_center import KMS_ADDRESS, DataCenter, network
+
+pytestmark = [pytest.mark.slow, pytest.mark.soak, pytest.mark.timeout(5400)]
+
+LAST_RELEASE = "67051451"
+WWW, SHOP = "www.example.com", "shop.example.com"
+DATA = "/var/lib/kmsd/data"
+LOGIN = f"kmsctl login --user admin@localhost --endpoint https://kms.example.com:8443 --ca-file {DATA}/ca.pem"
+TLS_BLOCK = "server {{\n listen 443 ssl;\n server_name {};\n ssl_certificate {};\n ssl_certificate_key {};\n}}\n"
+FORWARDING_BLOCK = f"""server {{
+    listen 80;
+    server_name {SHOP};
+    set $kms_renewal {KMS_ADDRESS}:8402;
+    include /usr/share/kms-pkcs11/nginx/acme-challenge.conf;
+}}
+"""
+
+
+def adopt(center, web, options: str = ""):
+    center.kms.shell(f"kmsctl server add {web.name} --group web")
+    center.hand_over(web)
+    web.shell(f"kmsctl nginx adopt {web.name}.kms --yes {options}")
+
+
+def set_up_adopted_site(center):
+    first, *others = center.servers.values()
+    for web in center.servers.values():
+        web.machine.write("/etc/nginx/conf.d/www.conf", f"server {{\n listen 80;\n server_name {WWW};\n}}\n")
+    with center.resolving_to(first):
+        first.shell(f"""
+            apt-get install python3-certbot-nginx
+            systemctl restart nginx
+            certbot --nginx -n --agree-tos --register-unsafely-without-email --server {center.directory} -d {WWW}
+        """)
+        adopt(center, first, "--acme-email admin@example.com")
+    for web in others:
+        files = ("fullchain.pem", "privkey.pem")
+        for file in files:
+            web.machine.write(f"/etc/nginx/{file}", first.machine.read(f"/etc/letsencrypt/live/{WWW}/{file}"), "600")
+        web.machine.write("/etc/nginx/conf.d/www-tls.conf", TLS_BLOCK.format(WWW, *files))
+        web.shell("systemctl restart nginx")
+        adopt(center, web)
+
+
+def set_up_site_with_timers(center):
+    for web in center.servers.values():
+        web.machine.write("/etc/nginx/conf.d/shop.conf", FORWARDING_BLOCK)
+        web.shell("systemctl restart nginx")
+        center.balance(web)
+    center.kms.machine.write(
+        "/etc/kms-pkcs11/kms-pkcs11.conf",
+        'api_endpoint = "https://kms.example.com:8443"\nca_certs_file = "/etc/kms-pkcs11/ca.pem"\n',
+    )
+    center.kms.machine.write(
+        "/etc/kms-pkcs11/renew/shop.conf",
+        f"KMSCTL_OPTIONS=--domain {SHOP} --new-key --api-key-file /etc/kms-pkcs11/renewal-key\n"
+        f"LEGO_OPTIONS=--email admin@example.com --accept-tos --http --http.port :8402 --server {center.directory}\n",
+    )
+    center.kms.shell(f"""
+        install -m 0644 {DATA}/ca.pem /etc/kms-pkcs11
+        kmsctl key generate shop --type ec --group web --manageable
+        kmsctl app create renewal --group web=SIGN,CREATE_SOBJECTS,ROTATE_SOBJECTS,REVOKE_SOBJECTS
+        kmsctl app show-key renewal --output /etc/kms-pkcs11/renewal-key
+    """)
+    start(center.kms, "kms-renew@shop")
+    center.kms.shell("systemctl enable --now kms-renew@shop.timer")
+    for web in center.servers.values():
+        web.shell("systemctl start kms-deploy@shop")
+        web.machine.write("/etc/nginx/conf.d/shop-tls.conf", TLS_BLOCK.format(SHOP, *["/etc/nginx/kms-shop.pem"] * 2))
+        start(web, "kms-deploy@shop")
+        web.shell("systemctl enable --now kms-deploy@shop.timer")
+
+
+def start(machine, unit: str):
+    """The first call can join a run that a timer has started earlier."""
+    machine.shell(f"""
+        systemctl reset-failed
+        systemctl start {unit} && systemctl start {unit} || {{ journalctl --identifier kmsctl --lines 30; false; }}
+    """)
+
+
+@pytest.fixture(scope="module")
+def old_packages() -> Path:
+    made = run(Path(__file__).with_name("make-released"), LAST_RELEASE, env=dict(os.environ), timeout=3600)
+    return Path(made.stdout.decode().strip())
+
+
+@pytest.fixture(scope="module", params=["kmsd first", "kmsd last"])
+def center(request, old_packages, tmp_path_factory):
+    with DataCenter(tmp_path_factory.mktemp("upgrade"), old_packages) as center:
+        center.kms.shell(f"""
+            apt-get install kmsd kmsctl lego ca-certificates
+            kmsd init --data {DATA} --host kms.example.com
+            systemctl enable --now kmsd
+            {LOGIN}
+        """)
+        servers = [center.add_server() for _ in range(3)]
+        for web in servers:
+            web.shell("apt-get install kms-nginx ca-certificates")
+        set_up_adopted_site(center)
+        set_up_site_with_timers(center)
+        center.order = [center.kms, *servers] if request.param == "kmsd first" else [*servers, center.kms]
+        yield center
+
+
+@pytest.fixture(autouse=True)
+def no_handshake_fails(center):
+    """The clients connect to each server directly, because the balancer would retry a refused connection."""
+    is_over = threading.Event()
+
+    def handshakes(web) -> int:
+        contexts = both_versions(center.pebble.root)
+        count = 0
+        with network(web):
+            while not is_over.wait(0.05):
+                connect(443, contexts[count % 2], (WWW, SHOP)[count // 2 % 2]).close()
+                count += 1
+        return count
+
+    with ThreadPoolExecutor(len(center.servers)) as pool:
+        counts = pool.map(handshakes, center.servers.values())
+        yield
+        is_over.set()
+        counts = list(counts)
+    print("handshakes:", counts)
+    assert min(counts) >= 4
+
+
+def wait_for_new_certificate(center, name: str, old: str):
+    def has_arrived() -> bool:
+        serials = {center.serial(web, name) for web in center.servers.values()}
+        return len(serials) == 1 and old not in serials
+
+    wait_until(has_arrived, f"the new certificate of {name} on all servers")
+
+
+def renew_both_sites(center):
+    first = center.servers["web1"]
+    old = {name: center.serial(first, name) for name in (WWW, SHOP)}
+    center.kms.shell(f"{LOGIN}; kmsctl key rotate shop --yes")
+    start(center.kms, "kms-renew@shop")
+    for web in center.servers.values():
+        start(web, "kms-deploy@shop")
+    wait_for_new_certificate(center, SHOP, old[SHOP])
+    with center.resolving_to(first):
+        first.shell(f"kmsctl nginx sync --site {WWW} --force")
+    wait_until(lambda: center.serial(first, WWW) != old[WWW], "the renewed certificate on web1")
+
+
+def test_sites_renew_after_each_machines_upgrade(center, release):
+    version = output_of(run(ROOT / ".ci/version")).strip()
+    center.kms.shell(code_block("install.md", "before-upgrade"))
+    for machine in center.order:
+        assert LAST_RELEASE in machine.shell("kmsctl --version")
+        add_release(machine, release)
+        machine.shell(offline(code_block("install.md", "--only-upgrade")))
+        assert machine.shell("kmsctl --version").startswith(version)
+        assert LAST_RELEASE not in machine.shell("dpkg-query --show '*kms*'")
+        if machine is not center.kms:
+            machine.shell(code_block("install.md", "service nginx upgrade"))
+            machine.shell(code_block("install.md", "sync --dry-run"))
+        renew_both_sites(center)
+    center.servers["web1"].shell("systemctl is-active kms-nginx-sync.timer; systemctl is-enabled kms-nginx-files")
+    for web in center.servers.values():
+        assert "kms_pkcs11.so (deleted)" not in web.shell("cat /proc/$(cat /run/nginx.pid)/maps")
+    assert "all is well" in center.kms.shell(f"kmsd verify --data {DATA}")
+
+
+def test_a_renewer_takes_over_the_adopted_site(center):
+    setup = code_block("fleet.md", "kmsctl renewer setup").strip()
+    center.kms.shell(f"{setup} --acme-server {center.directory}")
+    for web in center.servers.values():
+        adopt(center, web)
+        start(web, "kms-nginx-sync")
+    old = center.serial(center.servers["web1"], WWW)
+    center.kms.shell(f"kmsctl renewer run --site {WWW} --force")
+    for web in center.servers.values():
+        start(web, "kms-nginx-sync")
+    wait_for_new_certificate(center, WWW, old)
+    assert "3 current" in center.kms.shell(f"kmsctl site list {WWW}")
