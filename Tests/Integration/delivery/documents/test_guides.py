@@ -6,6 +6,7 @@ import pytest
 from cryptography import x509
 from managed import pem
 
+from clients.tls_client import both_versions
 from guides import Machines
 from pages import FOLDER, SHELL, blocks, code_block
 from services.data_center import KMS_ADDRESS, network
@@ -28,7 +29,8 @@ def center(binaries, tmp_path_factory):
 
 
 def start_kmsd(center):
-    center.kms.shell(code_block("kmsd.md", "kmsd init") + f"cp {DATA}/ca.pem .")
+    center.follow(center.kms, MANY, "kmsd init")
+    center.kms.shell(f"cp {DATA}/ca.pem .")
 
 
 def add_site_with_certbot(center, web, name: str):
@@ -69,6 +71,12 @@ def back_up(center):
         mkdir -p /backup
         kmsd backup --data {DATA} --force /backup/kmsd-monday
     """)
+
+
+def restore(center):
+    center.kms.shell(f"rm -rf {DATA}-before")
+    center.follow(center.kms, "backup.md", "kmsd restore")
+    center.follow(center.kms, "backup.md", "Restore: systemctl start")
 
 
 def test_one_server(center):
@@ -130,12 +138,37 @@ def test_a_stolen_key_on_one_server(center):
     assert center.is_revoked(old) and not center.is_revoked(served(center))
 
 
-def test_a_name_a_csr_and_an_api_key(center):
+def test_a_bought_certificate_on_one_server(center):
+    web, name, ca = center.servers["web1"], "bank.example.com", make_ca(end=NOW + 400 * DAY)
+    (center.folder / "bank-ca.pem").write_bytes(ca.pem)
+    web.shell(f"openssl req -newkey rsa:2048 -nodes -subj /CN={name} -keyout /etc/nginx/bank.key -out bank.csr")
+
+    def buy(path: str, days: int) -> int:
+        request = x509.load_pem_x509_csr(web.machine.read("/root/bank.csr").encode())
+        chain = pem(ca.issue(name, request, NOW - DAY, NOW + days * DAY))
+        web.machine.write(path, chain)
+        web.shell("rm bank.csr")
+        return x509.load_pem_x509_certificate(web.machine.read(path).encode()).serial_number
+
+    buy("/etc/nginx/bank.crt", 100)
+    web.machine.write("/etc/nginx/conf.d/bank.conf", code_block("tutorial.md", "listen 443").replace("www", "bank"))
+    center.kms.shell("kmsctl server add web1 --group web")
+    center.hand_over(web)
+    web.shell(f"systemctl restart nginx; kmsctl nginx adopt web1.kms --site {name} --yes")
+    center.stop_timers()
+    center.follow(web, ONE, "cert request", www="bank")
+    serial = buy("/root/bank.crt", 200)
+    center.follow(web, ONE, "cp www.crt", www="bank")
+    assert int(center.serial(web, name, both_versions(center.folder / "bank-ca.pem")[1]), 16) == serial
+    center.follow(web, ONE, "nginx remove", shop="bank")
+    center.follow(center.kms, ONE, "key delete", shop="bank")
+
+
+def test_a_name_and_an_api_key(center):
     web = center.servers["web1"]
     center.follow(web, ONE, "--domain")
     assert ", example.com" in web.shell(f"kmsctl cert list --site {WWW}")
     web.shell(f"kmsctl nginx sync --site {WWW} --force --allow-downgrade --domain {WWW}")
-    center.follow(web, ONE, "cert request")
     center.follow(center.kms, ONE, "reset-key")
     center.hand_over(web, "api-key")
     center.follow(web, ONE, "install -m")
@@ -170,6 +203,8 @@ def test_from_one_server_to_many(center):
     sync(center)
     assert served(center) != first
     center.follow(center.kms, MANY, "site list")
+    center.follow(center.kms, MANY, "start kmsd-backup")
+    center.follow(center.servers["web2"], MANY, "delete-key-files")
 
 
 def test_a_new_site(center):
@@ -183,6 +218,15 @@ def test_a_new_site(center):
     center.follow(center.kms, MANY, "renewer run")
     sync(center)
     assert served(center, SHOP) != first
+
+
+def test_a_block_with_another_sites_file(center):
+    web, file = center.servers["web1"], "/etc/nginx/conf.d/shop.conf"
+    block = web.machine.read(file)
+    web.machine.write(file, block.replace("shop-example", "www-example"))
+    assert f"is not a certificate for {SHOP}" in web.shell("systemctl restart nginx; ! kmsctl nginx check")
+    web.machine.write(file, block)
+    web.shell("systemctl restart nginx")
 
 
 def test_a_stolen_key_on_many_servers(center):
@@ -199,17 +243,36 @@ def test_a_restore(center):
     center.kms.shell(f"kmsctl site rotate {WWW}")
     sync(center)
     assert served(center) != old
-    center.follow(center.kms, "backup.md", "kmsd restore")
-    center.follow(center.kms, "backup.md", "Restore: systemctl start")
+    restore(center)
     for web in center.servers.values():
         assert "[key-missing]" in web.shell("! kmsctl nginx sync")
     assert served(center) == old
     with center.syncing():
         center.follow(center.kms, MANY, "Add a site: site add")
-        center.follow(center.kms, MANY, "www.shop.example.com")
     for web in center.servers.values():
         center.follow(web, "backup.md", "nginx sync")
     served(center, SHOP)
+
+
+def test_a_restore_loses_a_name_and_brings_back_a_stolen_key(center):
+    stolen = served(center, SHOP)
+    back_up(center)
+    with center.syncing():
+        center.follow(center.kms, MANY, "www.shop.example.com")
+        center.kms.shell(f"kmsctl site rotate {SHOP} --compromised --yes")
+    restore(center)
+    for web in center.servers.values():
+        assert code_block("backup.md", "site add").strip() in center.follow(web, "backup.md", "nginx sync")
+    assert served(center, SHOP) == stolen
+    issued = center.pebble.issued()
+    assert "--compromised --again" in center.kms.shell("! kmsctl renewer run")
+    assert center.pebble.issued() == issued
+    with center.syncing():
+        center.follow(center.kms, "backup.md", "site rotate")
+        center.follow(center.kms, "backup.md", "site add")
+    sync(center)
+    assert not center.is_revoked(served(center, SHOP))
+    center.kms.shell("kmsctl renewer run; kmsctl site list")
 
 
 def test_a_bought_certificate_and_the_end_of_a_site(center):
@@ -243,17 +306,50 @@ def test_a_wrong_certificate_on_many_servers(center):
 
 def test_a_break_in_on_a_web_server(center):
     web = center.servers["web1"]
+    back_up(center)
+    web.shell("cp /etc/kms-pkcs11/api-key stolen")
     center.follow(center.kms, EMERGENCIES, "server remove")
     with pytest.raises(OSError):
         center.serial(web, WWW)
     center.follow(center.kms, EMERGENCIES, "--summary")
     assert "www-example-com" in center.kms.machine.read("/root/web1-audit.jsonl")
+    center.follow(web, EMERGENCIES, "certbot revoke", **{"--reason": f"-n --server {center.directory} --reason"})
     web.shell("systemctl stop nginx; rm -r /etc/nginx/kms /etc/kms-pkcs11/{api-key,ca.pem,kms-pkcs11.conf}")
     center.follow(center.kms, EMERGENCIES, "A break-in on a web server: server add")
     center.hand_over(web)
     center.follow(web, EMERGENCIES, "A break-in on a web server: nginx adopt")
     center.stop_timers()
     served(center)
+
+
+def test_a_restore_after_that_break_in(center):
+    """The backup has web1's stolen credential, and lacks its new one, the current key and a whole site."""
+    web, other = center.servers.values()
+    attack = "kmsctl key list --api-key-file stolen"
+    with center.syncing():
+        center.kms.shell(f"kmsctl site rotate {WWW}; kmsctl site add blog.example.com")
+    block = code_block(MANY, "ssl_certificate_key").replace("shop", "blog")
+    for server in (web, other):
+        server.machine.write("/etc/nginx/conf.d/blog.conf", block)
+    sync(center)
+    restore(center)
+    web.shell(f"{attack}; ! kmsctl nginx sync")
+    assert "repeat `kmsctl site add`" in other.shell("! kmsctl nginx sync")
+    center.follow(center.kms, "backup.md", "server remove")
+    web.shell(f"! {attack}")
+    center.balance(web, "maint")
+    with center.syncing():
+        center.follow(center.kms, "backup.md", "site add", shop="blog")
+    center.follow(center.kms, "backup.md", "server add")
+    center.hand_over(web)
+    center.follow(web, "backup.md", "nginx adopt")
+    center.balance(web)
+    center.stop_timers()
+    sync(center)
+    assert served(center) != served(center, "blog.example.com")
+    for server in (web, other):
+        center.follow(server, MANY, "Remove a site: nginx sync", shop="blog")
+    center.follow(center.kms, MANY, "site remove", shop="blog")
 
 
 def test_a_break_in_on_the_renewer(center):
@@ -276,6 +372,10 @@ def test_a_break_in_on_the_kms(center):
     center.follow(center.kms, MANY, "kmsctl login")
     center.follow(center.kms, EMERGENCIES, "--csr", **with_pebble(center))
     center.kms.shell("kmsctl server add web2 --group web")
+    early = center.kms.shell(
+        f"! kmsctl site add {WWW} --challenge http --wait 1s; kmsctl site add {WWW} --csr early.csr"
+    )
+    assert "waiting for `kmsctl nginx adopt` on web1" in early
     for web in center.servers.values():
         center.hand_over(web)
         center.follow(web, EMERGENCIES, "old-sites", web1=web.name)
@@ -297,6 +397,23 @@ def test_a_stolen_password(center):
     kms.variables = {"KMSCTL_PASSWORD": password}
     center.follow(kms, EMERGENCIES, "user list")
     assert "alice@example.com" in kms.machine.read("/root/users.json")
+
+
+def test_a_stolen_backup(center):
+    kms, password = center.kms, "a password that is in no backup"
+    back_up(center)
+    kms.machine.write("/root/old", kms.variables["KMSCTL_PASSWORD"], "600")
+    kms.machine.write("/root/new", password, "600")
+    typed = "password --current-password-file old --password-file new"
+    center.follow(kms, EMERGENCIES, "kmsctl password", password=typed)
+    kms.variables = {"KMSCTL_PASSWORD": password}
+    for words in ("rotate-master-key", "kmsd restore", "master.key.old"):
+        center.follow(kms, EMERGENCIES, words)
+    assert "master key" in kms.shell(
+        "! kmsd restore --data old-data --master-key-file /safe/master.key /backup/*monday"
+    )
+    center.follow(kms, MANY, "kmsctl login")
+    served(center)
 
 
 def test_the_move_to_a_cluster(center):
