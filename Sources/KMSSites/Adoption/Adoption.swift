@@ -146,8 +146,9 @@ package final class Adoption: SiteChange {
                 try list.save(nginx, in: transaction)
             }
         }
-        let repaired = try repair.apply(slot: access.slot.label)
-        siteFailure = repaired.failure ?? siteFailure
+        // The plan's edits need the files as they were read, so the renewer's challenges wait until afterwards.
+        let hasEdits: Bool = !plan.items.isEmpty
+        var repaired = try repair.apply(slot: access.slot.label, coversGroup: !hasEdits)
         list = try SiteList(nginx)
         list.setChainURL(options.chainURL)
         var files = newFiles
@@ -173,6 +174,8 @@ package final class Adoption: SiteChange {
             throw failure
         }
         if !plan.items.isEmpty { try finish() }
+        if hasEdits, repaired.failure != nil { repaired = try repair.syncSites(coversGroup: true) }
+        siteFailure = repaired.failure ?? siteFailure
         summarize(verified: verified, others: repaired.entries)
         // The next attempt may need the permission.
         guard failure == nil, let note = try access.revokeImport() else { return }
@@ -188,7 +191,7 @@ package final class Adoption: SiteChange {
             try site.renewalState.forget()
             if let file = site.store?.chainFile { _ = try PrivateFile.remove(file) }
         }
-        let groupFailure = try repair.sync(files: []).failure
+        let groupFailure = try repair.sync(files: [], coversGroup: true).failure
         siteFailure = siteFailure ?? groupFailure
     }
 

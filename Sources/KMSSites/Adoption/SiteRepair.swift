@@ -25,6 +25,8 @@ final class SiteRepair {
     private let module: String?
     private let lacksSnippet: Bool
     private let hasNewSites: Bool
+    /// The names of the sites that needed a repair.
+    private var repaired: Set<String> = []
 
     private var nginx: LocalNginx { host.nginx }
     var hasSites: Bool { !statuses.isEmpty }
@@ -185,9 +187,12 @@ final class SiteRepair {
 
     // MARK: The repair
 
-    /// Returns an entry for each site, and the first failure.
-    func apply(slot: String) throws -> (entries: [SiteReport.Entry], failure: CommandFailure?) {
-        let repaired = Set(statuses.filter { settings != nil || !repairs(of: $0).isEmpty }.map(\.site.name))
+    /// An entry for each site, and the first failure.
+    typealias Result = (entries: [SiteReport.Entry], failure: CommandFailure?)
+
+    /// - Parameter coversGroup: whether it also answers the renewer's challenges, which can edit NGINX's configuration.
+    func apply(slot: String, coversGroup: Bool) throws -> Result {
+        repaired = Set(statuses.filter { settings != nil || !repairs(of: $0).isEmpty }.map(\.site.name))
         var imported: Set<String?> = []
         for lost in lostKeys where imported.insert(lost.site.key).inserted {
             let name = lost.site.key ?? lost.site.name
@@ -212,7 +217,11 @@ final class SiteRepair {
         if hasSites, settings != nil || !lostKeys.isEmpty, !lacksFiles, !replacesLostKey {
             try Transaction(nginx.server).testAndReload(nginx)
         }
-        let (outcomes, groupFailure) = try sync(files: Set(statuses.map(\.site.keyFile)))
+        return try syncSites(coversGroup: coversGroup)
+    }
+
+    func syncSites(coversGroup: Bool) throws -> Result {
+        let (outcomes, groupFailure) = try sync(files: Set(statuses.map(\.site.keyFile)), coversGroup: coversGroup)
         let entries = outcomes.map {
             Self.entry(
                 $0.status, failure: Self.failure(of: $0),
@@ -262,11 +271,14 @@ final class SiteRepair {
         }
     }
 
-    /// Syncs the sites with these key files, follows the renewer, and sends the report.
-    func sync(files: Set<String>) throws -> (outcomes: [SiteSync.Outcome], failure: CommandFailure?) {
+    /// Syncs the sites with these key files. With `coversGroup`, it also follows the renewer, and sends the report.
+    func sync(files: Set<String>, coversGroup: Bool) throws -> (outcomes: [SiteSync.Outcome], failure: CommandFailure?)
+    {
         host.nginx = try nginx.reread()
         let observer = try Observer(host)
-        let sync = SiteSync(observer, options: .deployment)
+        var options: SiteSync.Options = .deployment
+        options.coversGroup = coversGroup
+        let sync = SiteSync(observer, options: options)
         return (try sync.run(observer.inventory.sites.filter { files.contains($0.keyFile) }), sync.failure)
     }
 }
