@@ -197,13 +197,13 @@ privileges:
 	@unshare --mount --net --pid --fork true || { echo 'The slow tests need namespaces and mounts. Run them as root,' \
 		'on a machine or in a privileged container. `make test` needs neither.' >&2; exit 1; }
 
-# With all tests at once, each would take as long as the whole run.
+# With all tests at once, each would take as long as the whole run. The arrow marks a skip; logs can interrupt any line.
 unit-tests: export SWT_EXPERIMENTAL_MAXIMUM_PARALLELIZATION_WIDTH = 8
 unit-tests: export NO_COLOR = 1
 unit-tests: build
 	@echo '== Unit tests'
 	@$(BUILT)/kms-pkcs11PackageTests.xctest --testing-library swift-testing 2>&1 | \
-		awk '{ print } /^[^ ]+ (Test|Suite) .* skipped[.:]/ { skipped = 1 } END { if (skipped) print "No unit test may skip."; exit skipped }'
+		awk '{ print } /➜ (Test|Suite) / { skipped = 1 } END { if (skipped) print "No unit test may skip."; exit skipped }'
 
 integration-tests: test-packages build venv
 	@echo '== Integration tests of the quick tier'
