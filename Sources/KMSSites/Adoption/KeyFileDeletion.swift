@@ -181,7 +181,7 @@ package final class KeyFileDeletion: SiteChange {
             isEmpty
             ? ["No key file was deleted."]
             : caveats + [
-                "Backups and ACME clients can have copies, as in certbot's directories keys and archive. They can impersonate the site until their certificates expire or are revoked, so replace the key."
+                "Backups and ACME clients can have copies, as in certbot's directories keys and archive. A copy is harmless once the site has a new key, and the old certificate has expired or is revoked."
             ]
     }
 }

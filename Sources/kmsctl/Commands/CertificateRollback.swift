@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import ArgumentParser
 import CommandSupport
+import FortanixAPI
 import KMSAdmin
 import KMSChains
 import KMSSites
@@ -59,6 +60,11 @@ struct CertificateRollback: ParsableCommand {
             }
             (chain.notes.isRestored, chain.notes.predecessor) = (true, old.notes.predecessor)
             try store.write(chain, name: keyName, key: key, kms)
+            if let current, key.origin == .external, !current.isFor(key) {
+                Output.note(
+                    "warning: the site returns to an imported key, and another program may have revoked its certificate."
+                        + " To undo that, repeat this command with --serial \(current.serial)")
+            }
             return (chain, true)
         }
         try Output.show(
@@ -67,7 +73,7 @@ struct CertificateRollback: ParsableCommand {
         ) {
             Output.printable(
                 "\(name): the stored certificate is \(isChanged ? "now" : "already") \(chain.summary)."
-                    + (subject.isServedHere ? "" : " The agents install it at their next run.")
+                    + (subject.isServedHere ? "" : " Each server installs it at its next sync.")
             )
         }
         try subject.deploy(allowsDowngrade: downgrade.allowDowngrade)

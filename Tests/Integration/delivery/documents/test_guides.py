@@ -113,7 +113,12 @@ def test_replacing_the_imported_key(center):
     web, old = center.servers["web1"], served(center)
     center.follow(center.kms, ONE, "key rotate")
     center.follow(web, ONE, "Replace the imported keys: nginx sync")
-    assert served(center) != old
+    new = served(center)
+    assert new != old
+    rollback = f"kmsctl cert rollback --site {WWW}"
+    undo = re.search(r"returns to an imported key.* (--serial \w+)", web.shell(rollback))[1]
+    web.shell(f"{rollback} {undo}")
+    assert served(center) == new
     back_up(center)
     center.follow(web, ONE, "delete-key-files")
 
