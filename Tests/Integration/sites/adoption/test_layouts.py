@@ -39,6 +39,9 @@ class Machine:
         self.folders = ["etc/nginx", "etc/systemd/system", "usr/lib/nginx/modules", "run", "srv", "var/log", "var/lib"]
         for folder in (*self.folders, "var/log/nginx", "var/lib/nginx"):
             (self.root / folder).mkdir(parents=True, exist_ok=True)
+        # The mounts would hide a clone in /srv or /var/lib.
+        self.program = shutil.copy(web.binaries.kmsctl, self.root)
+        web.env["KMS_PKCS11_MODULE"] = shutil.copy(web.binaries.module, self.root)
 
     def write(self, path: str, content: str | Path):
         file = self.root / path
@@ -66,7 +69,7 @@ class Machine:
 
     def kmsctl(self, *arguments) -> str:
         enter = ("nsenter", "--mount", "--target", self.nginx.process.pid)
-        return output_of(run(*enter, self.web.binaries.kmsctl, *arguments, env=self.web.env, timeout=120))
+        return output_of(run(*enter, self.program, *arguments, env=self.web.env, timeout=120))
 
     def check_adoption(self, configuration: str, pid_file: str):
         def snapshot() -> dict:
