@@ -39,11 +39,11 @@ package final class KMSCore: Sendable {
 
     package init(
         store: DataStore, flushAudit: AuditLog.Flush = .soon, limits: Limits = Limits(), logger: Logger,
-        blocking: NIOThreadPool = .singleton,
+        blocking: NIOThreadPool = .singleton, logSearchLimit: Duration = LogReaders.defaultLimit,
         throttleClock: @escaping @Sendable () -> ContinuousClock.Instant = { ContinuousClock.now }
     ) throws {
         pool = store.pool
-        logs = LogReaders(try KMSDatabase.readers(pool.path, most: LogReaders.most))
+        logs = LogReaders(try KMSDatabase.readers(pool.path, most: LogReaders.most), limit: logSearchLimit)
         pulse = try KMSDatabase.openForReading(pool.path)
         engine = store.keys.engine
         transientKeys = store.keys.transientKeys

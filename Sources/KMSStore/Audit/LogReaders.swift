@@ -5,18 +5,20 @@ package import GRDB
 package struct LogReaders: Sendable {
     /// At the same time; a further query waits.
     package static var most: Int { 2 }
-    package static var limit: Duration { .seconds(10) }
+    package static var defaultLimit: Duration { .seconds(10) }
 
     private let pool: DatabasePool
+    /// The time from a call of `read` until the end of its query.
+    package var limit: Duration
 
     /// - Parameter pool: with `most` readers, for nothing else.
-    package init(_ pool: DatabasePool) { self.pool = pool }
+    package init(_ pool: DatabasePool, limit: Duration) {
+        self.pool = pool
+        self.limit = limit
+    }
 
-    /// - Parameter limit: from now until the end of the query.
     /// - Throws: `KMSError` 503 at the limit.
-    package func read<Value: Sendable>(
-        limit: Duration = LogReaders.limit, _ query: @escaping @Sendable (Database) throws -> Value
-    ) async throws -> Value {
+    package func read<Value: Sendable>(_ query: @escaping @Sendable (Database) throws -> Value) async throws -> Value {
         try await withThrowingTaskGroup(of: Value.self) { group in
             // GRDB interrupts what a cancelled task has SQLite do.
             defer { group.cancelAll() }

@@ -249,7 +249,7 @@ struct AuditSearchTests {
             try await withThrowingTaskGroup(of: Void.self) { group in
                 for _ in 0..<32 {
                     group.addTask {
-                        _ = try? await kms.core.logs.read(limit: .seconds(3_600)) { db in
+                        _ = try? await kms.core.logs.read { db in
                             try Int.fetchOne(db, sql: AuditSearchTests.endless)
                         }
                         ended.withLock { $0 += 1 }
@@ -274,9 +274,11 @@ struct AuditSearchTests {
     @Test("a search that takes too long ends with a sentence, and leaves its connection to others")
     func limit() async throws {
         try await TestKMS.run { kms in
+            var impatient = kms.core.logs
+            impatient.limit = .milliseconds(50)
             for _ in 0..<4 {
                 let error = await #expect(throws: KMSError.self) {
-                    try await kms.core.logs.read(limit: .milliseconds(50)) { db in
+                    try await impatient.read { db in
                         try Int.fetchOne(db, sql: AuditSearchTests.endless)
                     }
                 }

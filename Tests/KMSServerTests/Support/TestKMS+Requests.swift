@@ -16,8 +16,18 @@ extension TestKMS {
         var text: String { String(buffer: body) }
 
         func json<Value: Decodable>(_ type: Value.Type) throws -> Value {
-            try JSONDecoder().decode(type, from: Data(body.readableBytesView))
+            do {
+                return try JSONDecoder().decode(type, from: Data(body.readableBytesView))
+            } catch {
+                throw UnexpectedAnswer(status: status, text: text, cause: error)
+            }
         }
+    }
+
+    struct UnexpectedAnswer: Error {
+        let status: Int
+        let text: String
+        let cause: any Error
     }
 
     /// The context of such a request. Hummingbird looks for the request's ID in the logger's metadata.

@@ -33,10 +33,11 @@ struct TestKMS {
         let directory = try TestDirectory.make()
         defer { try? FileManager.default.removeItem(atPath: directory.path) }
         let store = try DataStore.open(directory, masterKey: MasterKeySource())
-        // The clock is frozen, so that a login delay cannot expire while other tests have the CPU.
+        // Neither a login delay nor a search of the audit log may expire while other tests occupy Swift's threads.
         let now = ContinuousClock.now
         let core = try KMSCore(
-            store: store, flushAudit: flush, logger: logger, blocking: blocking, throttleClock: { now })
+            store: store, flushAudit: flush, logger: logger, blocking: blocking, logSearchLimit: .seconds(3_600),
+            throttleClock: { now })
         core.status.become(.serving)
         try await body(TestKMS(core: core, directory: directory, responder: Routes.router(for: core).buildResponder()))
         try core.pool.close()
