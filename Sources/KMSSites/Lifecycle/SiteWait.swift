@@ -93,12 +93,12 @@ package struct SiteWait {
         }
         return try until {
             let group: GroupServers = try renewer.servers()
-            if group.awaitsFirstAdoption {
-                return "for `kmsctl nginx adopt` on \(Output.firstFew(group.unknown)), to answer the CA's challenges"
-            }
             let servers: [String] = group.unready(
                 for: chain.siteNames, after: chain, thumbprint: renewer.settings.account)
             guard !servers.isEmpty else { return nil }
+            if group.awaitsFirstAdoption {
+                return "for `kmsctl nginx adopt` on \(Output.firstFew(servers)), to answer the CA's challenges"
+            }
             return
                 "for \(Output.firstFew(servers)) to answer the CA's challenges; `kmsctl nginx sync` there does it now"
         }

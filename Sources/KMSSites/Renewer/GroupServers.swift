@@ -26,8 +26,13 @@ struct GroupServers {
     /// Whether the group has servers, but none of them has ever reported.
     var awaitsFirstAdoption: Bool { !servers.isEmpty && unknown.count == servers.count }
 
-    /// The live servers that would fail an HTTP challenge for one of these names.
+    /// The servers that an order for these names waits for.
     func unready(for names: [String], after chain: CertificateChain?, thumbprint: String) -> [String] {
+        awaitsFirstAdoption ? unknown : unsynced(for: names, after: chain, thumbprint: thumbprint)
+    }
+
+    /// The live servers that would fail an HTTP challenge for one of these names.
+    private func unsynced(for names: [String], after chain: CertificateChain?, thumbprint: String) -> [String] {
         let served: Set<String> = Set(chain?.isPlaceholder == false ? chain?.names.map(\.text) ?? [] : [])
         let new: [String] = names.filter { !served.contains($0) }
         return live.filter { server in
@@ -41,7 +46,7 @@ struct GroupServers {
         let outdated: [String] = live.filter { $0.challenges == nil }.map(\.name)
         let groups: [(cause: String, servers: [String])] = [
             ("Not adopted", unknown),
-            ("Not synced", (unready(for: names, after: chain, thumbprint: thumbprint) + outdated).unique),
+            ("Not synced", (unsynced(for: names, after: chain, thumbprint: thumbprint) + outdated).unique),
             ("No recent report", servers.filter { $0.is_silent && $0.last_report != nil }.map(\.name).unique),
         ]
         return "The names must lead to this group's web servers, and every server behind the load balancer must answer:"

@@ -247,10 +247,11 @@ def test_other_legos_register_the_same_account(host, version):
 def test_orders_wait_for_the_servers_and_the_run_is_reported(host, pebble):
     host.setup()
     web1, web2 = ReportingServer(host, "web1"), ReportingServer(host, "web2")
-    web1.report()
-    web2.report(thumbprint="A" * 43)
     host.adopt("www.example.com", days_left=10)
     issued = pebble.issued()
+    assert json.loads(host.renew("--json"))["sites"][0]["waiting_for"] == ["web1", "web2"]
+    web1.report()
+    web2.report(thumbprint="A" * 43)
     assert host.renew() == "" and json.loads(host.renew("--json"))["sites"][0]["waiting_for"] == ["web2"]
     assert pebble.issued() == issued
 
