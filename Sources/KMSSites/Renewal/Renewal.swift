@@ -108,6 +108,7 @@ package final class Renewal {
         try state.whileLocked {
             let key = try begin().key
             if let failure = droppedNames { throw failure }
+            try refuseCompromised(key)
             try acme.checkReady()
             do {
                 let chain = try state.withScratchDirectory { try order(for: key, in: $0) }

@@ -122,10 +122,14 @@ package struct RenewalState {
     // MARK: Revocations
 
     /// The reason code of RFC 5280, section 5.3.1.
-    static var keyCompromise: Int { 1 }
+    package static var keyCompromise: Int { 1 }
 
     /// Whether this machine has reported the key with this digest as stolen. A restored KMS has forgotten that.
     func isCompromised(publicKey digest: String) -> Bool { Path.isTaken(compromiseFile(of: digest)) }
+
+    package func markKeyCompromised(of chain: CertificateChain) throws {
+        try PrivateFile.replace(compromiseFile(of: chain.publicKeyDigest), with: [], mode: 0o600)
+    }
 
     private func compromiseFile(of digest: String) -> String { "\(own)/\(digest).compromised" }
 
@@ -141,9 +145,7 @@ package struct RenewalState {
     package func revoke(_ chain: CertificateChain, reason: Int, with lego: Lego) throws {
         try whileLocked {
             try lego.checkReady()
-            if reason == Self.keyCompromise {
-                try PrivateFile.replace(compromiseFile(of: chain.publicKeyDigest), with: [], mode: 0o600)
-            }
+            if reason == Self.keyCompromise { try markKeyCompromised(of: chain) }
             try withScratchDirectory { try lego.revoke(chain, reason: reason, in: $0) }
             try markRevoked(chain)
         }

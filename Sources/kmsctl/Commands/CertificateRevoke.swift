@@ -24,7 +24,7 @@ struct CertificateRevoke: ParsableCommand {
         var code: Int {
             switch self {
             case .unspecified: 0
-            case .keyCompromise: 1
+            case .keyCompromise: RenewalState.keyCompromise
             case .affiliationChanged: 3
             case .superseded: 4
             case .cessationOfOperation: 5
@@ -91,7 +91,10 @@ struct CertificateRevoke: ParsableCommand {
         // Another account can have another --state, but sync and undo read only the site's.
         if let site = subject.site {
             let own = try RenewalState(directory: site.stateDirectory, key: name)
-            try own.whileLocked { try own.markRevoked(chain) }
+            try own.whileLocked {
+                if reason == .keyCompromise { try own.markKeyCompromised(of: chain) }
+                try own.markRevoked(chain)
+            }
         }
         if reason == .keyCompromise, chain.publicKeyInfo == current?.publicKeyInfo {
             let step: String =

@@ -195,6 +195,21 @@ def test_undo_refuses_a_revoked_certificate_and_keeps_the_chain(renewed):
 
 
 @kmsd
+@slow
+def test_no_order_uses_a_key_that_another_account_reported_as_stolen(renewed, pebble):
+    web = renewed
+    web.cert("renew", "--force")
+    other_state = shutil.copytree(web.folder / "acme", web.folder / "other")
+    web.cert("revoke", "--reason", "keyCompromise", "--yes", "--state", other_state)
+    issued = pebble.issued()
+    for option in ("--force", "--dry-run"):
+        assert "reported to the CA as compromised" in web.cert("renew", option, code=1)
+    assert pebble.issued() == issued
+    web.kms.run_kmsctl("key", "rotate", web.key, "--yes")
+    assert "deployed" in web("sync")
+
+
+@kmsd
 def test_a_bought_certificate_is_followed_and_undone(web):
     key = make_key()
     web.add_site(files=web.pair(HOST, key=key))
