@@ -1,5 +1,6 @@
 """The image with the variables of the released versions."""
 
+import json
 import re
 import shlex
 
@@ -154,3 +155,10 @@ def test_it_starts_while_the_kms_is_unreachable(site):
     restart(site, "")
     site.shell("podman start kms")
     wait_until(lambda: PAGE in output_of(site.run(f"{FETCH} https://localhost/", check=False)), "the page")
+
+
+@pytest.mark.parametrize("image", ["kms-nginx", "kmsd"])
+def test_tag_label_and_program_have_the_same_version(host, image):
+    version = host.shell(f"podman run --rm --entrypoint kmsctl {image} --version").strip().partition("+")[0]
+    (details,) = json.loads(host.shell(f"podman image inspect {image}:{version}"))
+    assert details["Labels"]["org.opencontainers.image.version"] == version
