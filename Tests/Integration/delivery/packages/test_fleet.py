@@ -134,13 +134,15 @@ def listing(center) -> str:
 
 
 @contextmanager
-def without_leader(center):
+def after_leader_crash(center):
     if not center.cluster:
         yield
         return
     with network(center.kms):
         leader = center.cluster.leader()
-    leader.kill9()
+        leader.kill9()
+        # Handshakes go on during the election, but a login needs a leader.
+        center.cluster.leader()
     yield
     with network(center.kms):
         leader.start()
@@ -190,7 +192,7 @@ def test_a_renewal_is_one_order(center):
     (old,), issued, down = serials(center), center.pebble.issued(), center.servers["web3"]
     center.balance(down, "maint")
     down.shell("systemctl stop kms-nginx-sync.timer kms-nginx-sync; nginx -s quit; systemctl stop nginx")
-    with without_leader(center):
+    with after_leader_crash(center):
         center.kms.shell(step("kmsctl renewer run --site", HOST))
     assert (down.address if center.cluster else "web3") in center.kms.shell(f"! {listing(center)}")
     # As after a boot.

@@ -110,6 +110,9 @@ class Transit:
     def stop(self):
         self._service.stop()
 
+    def is_running(self) -> bool:
+        return self._service.is_running()
+
     def kill9(self):
         self._service.stop(signal.SIGKILL)
 
@@ -233,7 +236,8 @@ class Cluster:
         return wait_until(self._leader, "an election")
 
     def _leader(self) -> OpenBao | None:
-        return next((node for node in self.nodes if node.send("GET", "sys/leader")[1].get("is_self")), None)
+        running = [node for node in self.nodes if node.is_running()]
+        return next((node for node in running if node.send("GET", "sys/leader")[1].get("is_self")), None)
 
     def follower(self) -> OpenBao:
         leader = self.leader()
