@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
-from processes import PATIENCE, clean_environment
+from processes import PATIENCE, clean_environment, without_progress
 from stored_sites import SiteGroup
 
 
@@ -18,7 +18,11 @@ from stored_sites import SiteGroup
 class Outcome:
     code: int
     out: str
-    err: str
+    err_with_progress: str
+
+    @property
+    def err(self) -> str:
+        return without_progress(self.err_with_progress.encode()).decode()
 
     @property
     def json(self):
@@ -32,11 +36,11 @@ class Outcome:
     @property
     def error(self) -> dict:
         """The error under --json."""
-        return json.loads(self.err)["error"]
+        return json.loads(self.err_with_progress)["error"]
 
     @property
     def all(self) -> str:
-        return self.out + self.err
+        return self.out + self.err_with_progress
 
 
 class Kmsctl:

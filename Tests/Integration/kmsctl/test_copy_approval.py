@@ -88,7 +88,7 @@ def test_the_key_reaches_neither_terminal_nor_disk(move, destination):
     command = ["prlimit", "--fsize=0", move.tool.binary, *move.arguments]
     result = run(*command, env=clean_environment(**move.tool.environment))
     assert result.stdout.decode() == f"[1/1] {move.name}: copied: verified by a signature\n1 copied.\n"
-    assert all(line.endswith(b"is still in progress") for line in result.stderr.splitlines())
+    assert result.stderr == b""
     public_key = base64.b64decode(destination.json("key", "show", move.name)["pub_key"])
     assert public_key.endswith(move.key.public_key().public_numbers().y.to_bytes(32))
     move.copy("present")

@@ -134,9 +134,9 @@ def test_timeout_and_progress(kmsctl, kms):
     try:
         arguments = ("key", "list", "--api-key-file", kms.api_key_file, "--timeout", "3")
         outcome = kmsctl(*arguments)
-        assert outcome.code == 3 and "still in progress" in outcome.err
+        assert outcome.code == 3 and "still in progress" in outcome.all
         outcome = kmsctl(*arguments, "--json")
-        assert outcome.code == 3 and outcome.error["code"] == "unreachable" and "still in progress" not in outcome.err
+        assert outcome.code == 3 and outcome.error["code"] == "unreachable" and "still in progress" not in outcome.all
     finally:
         kms.resume()
 

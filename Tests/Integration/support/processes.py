@@ -2,6 +2,7 @@
 
 import itertools
 import os
+import re
 import shutil
 import signal
 import socket
@@ -28,6 +29,11 @@ def clean_environment(**values: str) -> dict[str, str]:
     return base | values
 
 
+def without_progress(stderr: bytes) -> bytes:
+    """kmsctl reports any request that takes a second, so these lines depend on the machine's speed."""
+    return re.sub(rb"(?m)^kmsctl: .* is still in progress\n", b"", stderr)
+
+
 def run(*command, env=None, check=True, timeout=PATIENCE, input=None, cwd=None) -> subprocess.CompletedProcess[bytes]:
     """Runs a command to its end; output is bytes, in `stdout` and `stderr`."""
     command = [str(word) for word in command]
@@ -42,6 +48,7 @@ def run(*command, env=None, check=True, timeout=PATIENCE, input=None, cwd=None) 
     )
     if check and result.returncode != 0:
         raise AssertionError(f"{' '.join(command)}\nexit code {result.returncode}\n{output_of(result)}")
+    result.stderr = without_progress(result.stderr)
     return result
 
 
