@@ -12,6 +12,8 @@ package struct NginxConfiguration {
         package var reason: String
         /// Whether the file's text is at fault, and not its path or permissions.
         package var isSyntax: Bool
+        /// If an included file does not exist, the file that includes it.
+        fileprivate var includer: String?
 
         package init(path: String, reason: String, isSyntax: Bool = false) {
             self.path = path
@@ -21,9 +23,13 @@ package struct NginxConfiguration {
 
         /// - Parameter remedy: the advice for a wrong path or permission.
         package func described(remedy: String) -> CommandFailure {
-            CommandFailure(
-                .input, "cannot read \(path): \(reason)",
-                remedy: isSyntax ? "Correct that file, and check it with `nginx -t`." : remedy)
+            CommandFailure(.input, "cannot read \(path): \(reason)", remedy: ownRemedy ?? remedy)
+        }
+
+        /// The advice if the configuration itself is at fault.
+        private var ownRemedy: String? {
+            if let includer { return "Restore that file, or remove its include from \(includer)." }
+            return isSyntax ? "Correct that file, and check it with `nginx -t`." : nil
         }
     }
 
@@ -85,7 +91,7 @@ package struct NginxConfiguration {
 
     package init(path: String) throws(Failure) {
         folder = path.lastIndex(of: "/").map { String(path[...$0]) } ?? ""
-        main = try read(path, in: nil, depth: 0)
+        main = try read(path, includedBy: nil, in: nil, depth: 0)
     }
 
     /// A configuration without directives.
@@ -152,10 +158,15 @@ package struct NginxConfiguration {
     package func resolve(_ path: String) -> String { path.hasPrefix("/") ? path : folder + path }
 
     /// Returns the indices of the directives that the file adds to the block that includes it.
-    private mutating func read(_ path: String, in parent: Int?, depth: Int) throws(Failure) -> [Int] {
+    private mutating func read(_ path: String, includedBy includer: String?, in parent: Int?, depth: Int)
+        throws(Failure) -> [Int]
+    {
         var status = stat()
         guard stat(path, &status) == 0 else {
-            throw Failure(path: Redaction.path(path), reason: String(cString: strerror(errno)))
+            let code: CInt = errno
+            var failure: Failure = Failure(path: Redaction.path(path), reason: String(cString: strerror(code)))
+            if code == ENOENT { failure.includer = includer }
+            throw failure
         }
         // A link to /dev/null masks a packaged file.
         if depth > 0, status.st_mode & S_IFMT == S_IFCHR, path.realPath == "/dev/null" { return [] }
@@ -203,7 +214,7 @@ package struct NginxConfiguration {
                 guard directive.words.count == 2, directive.name == "include" else { continue }
                 for included in try Self.includedFiles(resolve(directive.value)) {
                     guard included.fileName != Self.challengeFileName || Path.isTaken(included) else { continue }
-                    scope.members += try read(included, in: scope.block, depth: depth + 1)
+                    scope.members += try read(included, includedBy: directive.file, in: scope.block, depth: depth + 1)
                 }
             case .openingBrace:
                 outerScopes.append(scope)
