@@ -61,9 +61,10 @@ struct CertificateRollback: ParsableCommand {
             (chain.notes.isRestored, chain.notes.predecessor) = (true, old.notes.predecessor)
             try store.write(chain, name: keyName, key: key, kms)
             if let current, key.origin == .external, !current.isFor(key) {
+                let canUndo: Bool = try !subject.isRevoked(current)
                 Output.note(
                     "warning: the site returns to an imported key, and another program may have revoked its certificate."
-                        + " To undo that, repeat this command with --serial \(current.serial)")
+                        + (canUndo ? " To undo that, repeat this command with --serial \(current.serial)" : ""))
             }
             return (chain, true)
         }

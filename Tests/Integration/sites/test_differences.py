@@ -210,6 +210,18 @@ def test_no_order_uses_a_key_that_another_account_reported_as_stolen(renewed, pe
 
 
 @kmsd
+@slow
+def test_a_rollback_offers_no_return_to_a_revoked_certificate(renewed):
+    web = renewed
+    web.cert("renew", "--force")
+    web.kms.run_kmsctl("key", "rotate", web.key, "--yes")
+    web("sync")
+    web.cert("revoke", "--yes")
+    output = web.cert("rollback")
+    assert "returns to an imported key" in output and "--serial" not in output
+
+
+@kmsd
 def test_a_bought_certificate_is_followed_and_undone(web):
     key = make_key()
     web.add_site(files=web.pair(HOST, key=key))
