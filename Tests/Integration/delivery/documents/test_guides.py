@@ -220,6 +220,9 @@ def test_a_new_site(center):
         web.machine.write("/etc/nginx/conf.d/shop.conf", code_block(MANY, "ssl_certificate_key"))
         center.follow(web, MANY, "Add a site: nginx sync")
     first = served(center, SHOP)
+    center.follow(center.kms, MANY, "--dry-run")
+    sync(center)
+    assert served(center, SHOP) == first
     center.follow(center.kms, MANY, "renewer run")
     sync(center)
     assert served(center, SHOP) != first
@@ -318,12 +321,17 @@ def test_a_break_in_on_a_web_server(center):
         center.serial(web, WWW)
     center.follow(center.kms, EMERGENCIES, "--summary")
     assert "www-example-com" in center.kms.machine.read("/root/web1-audit.jsonl")
+    center.follow(center.kms, EMERGENCIES, "Exportable")
     center.follow(web, EMERGENCIES, "certbot revoke", **{"--reason": f"-n --server {center.directory} --reason"})
     web.shell("systemctl stop nginx; rm -r /etc/nginx/kms /etc/kms-pkcs11/{api-key,ca.pem,kms-pkcs11.conf}")
     center.follow(center.kms, EMERGENCIES, "A break-in on a web server: server add")
     center.hand_over(web)
+    web.shell("mv /etc/letsencrypt certbot")
+    assert "remove its include from /etc/nginx/conf.d/www.conf" in web.shell("! kmsctl nginx adopt web1.kms --yes")
+    web.shell("install -D -t /etc/letsencrypt certbot/{options-ssl-nginx.conf,ssl-dhparams.pem}")
     center.follow(web, EMERGENCIES, "A break-in on a web server: nginx adopt")
     center.stop_timers()
+    assert "2 current" in center.follow(center.kms, EMERGENCIES, "site list")
     served(center)
 
 
