@@ -33,6 +33,7 @@ def test_older_entries_are_mentioned(admin, kms, name):
     assert wrong.code == 64 and "--since is later than --until" in wrong.err
 
 
+@pytest.mark.kmsd_only("DSM has no archives of the audit log")
 def test_the_last_use_is_told_before_a_deletion(admin, kms, name):
     admin.done("key", "generate", name, "--type", "ec", "--group", kms.group)
     signing = {"key": {"name": name}, "hash_alg": "SHA256", "data": "AAAA"}
