@@ -10,7 +10,7 @@ import pytest
 from clients.reference_pem import write_reference
 from clients.tls_client import REQUEST, begin_handshake, client_hello, connect, get, handshakes, reset, send_to, visit
 from kms import RSA_KEY, toml
-from processes import PATIENCE, wait_until
+from processes import NEVER, PATIENCE, wait_until
 from services.custom_nginx import PAGE, server
 from services.overlap import pause_handshakes
 
@@ -47,7 +47,7 @@ def flood(port, rate, source=lambda number: "127.0.0.2"):
 
 @pytest.mark.parametrize("addresses", [1, 250])
 def test_a_key_file_serves_every_client_while_the_kms_hangs(nginx, distant, contexts, addresses):
-    nginx.configure_kms(retry_timeout_millis=10_000)
+    nginx.configure_kms(retry_timeout_millis=NEVER * 1000)
     nginx.serve(nginx.site(), nginx.file_site(), events=DEBIAN)
     assert visit(nginx.port, contexts[0]).error is None
     idle = connect(nginx.file_port, contexts[0])
