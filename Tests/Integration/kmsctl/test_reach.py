@@ -134,7 +134,7 @@ def test_timeout_and_progress(kmsctl, kms):
     try:
         arguments = ("key", "list", "--api-key-file", kms.api_key_file, "--timeout", "3")
         outcome = kmsctl(*arguments)
-        assert outcome.code == 3 and "still in progress" in outcome.all
+        assert outcome.code == 3 and "still in progress" in outcome.err_with_progress
         outcome = kmsctl(*arguments, "--json")
         assert outcome.code == 3 and outcome.error["code"] == "unreachable" and "still in progress" not in outcome.all
     finally:
