@@ -59,13 +59,15 @@ struct CertificateRollback: ParsableCommand {
                 throw refusal(failure.message, or: "add --allow-downgrade")
             }
             (chain.notes.isRestored, chain.notes.predecessor) = (true, old.notes.predecessor)
-            try store.write(chain, name: keyName, key: key, kms)
+            var warning: String?
             if let current, key.origin == .external, !current.isFor(key) {
                 let canUndo: Bool = try !subject.isRevoked(current)
-                Output.note(
+                warning =
                     "warning: the site returns to an imported key, and another program may have revoked its certificate."
-                        + (canUndo ? " To undo that, repeat this command with --serial \(current.serial)" : ""))
+                    + (canUndo ? " To undo that, repeat this command with --serial \(current.serial)" : "")
             }
+            try store.write(chain, name: keyName, key: key, kms)
+            if let warning { Output.note(warning) }
             return (chain, true)
         }
         try Output.show(
