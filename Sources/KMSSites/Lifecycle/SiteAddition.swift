@@ -146,7 +146,7 @@ package struct SiteAddition {
             return record
         }
         guard let renewer = fleet.contents.renewer(ofGroup: group) else { throw Self.lackOfRenewer }
-        let kept: [AlternativeName] = site?.chain.isPlaceholder == false ? site?.chain.names ?? [] : []
+        let kept: [AlternativeName] = site?.chain.issuedNames ?? []
         let hasWildcard: Bool = (kept + options.names).contains { $0.text.hasPrefix("*") }
         let hasAddress: Bool = options.names.contains { AlternativeName(address: $0.text) != nil }
         let prefersDNS: Bool = site == nil ? renewer.usesDNS && !hasAddress : record.needsDNS == true

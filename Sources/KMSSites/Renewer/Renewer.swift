@@ -72,7 +72,7 @@ package final class Renewer {
 
     /// Whether an order needs what the web servers may not have seen yet: a new name, or a new account.
     func needsSync(for names: [String], after chain: CertificateChain?) -> Bool {
-        let served: [String] = chain?.isPlaceholder == false ? chain?.names.map(\.text) ?? [] : []
+        let served: [String] = chain?.issuedNames.map(\.text) ?? []
         let hasNewAccount: Bool = settings.accountTime ?? .min > Timestamp.now.seconds - max(syncWait, 0)
         return syncWait > 0 && (hasNewAccount || !Set(served).isSuperset(of: names))
     }
