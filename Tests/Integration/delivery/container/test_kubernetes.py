@@ -58,10 +58,10 @@ def probe(api, kind: str) -> str:
     return f"curl -fsS --max-time {settings['timeoutSeconds']} http://127.0.0.1:{port}{settings['httpGet']['path']}"
 
 
-def run_job(host, api, pebble) -> str:
+def run_job(host, api, pebble, setup_options: str = "") -> str:
     """One run of the CronJob. The kubelet applies fsGroup at each mount."""
     trust = (f"--volume={pebble.ca_file}:/acme.pem:ro", "--env=LEGO_CA_CERTIFICATES=/acme.pem")
-    job = api.podman_run("renewal", "--rm", *trust).replace("--sync-wait 2m", "--sync-wait 5s")
+    job = api.podman_run("renewal", "--rm", *trust).replace("--sync-wait 2m", f"--sync-wait 5s {setup_options}")
     return host.shell(f"chmod -R g+rwX {api.folder}/renewal/state; {job}")
 
 
@@ -140,6 +140,16 @@ def test_the_pods_follow_a_renewal_with_a_new_key(host, api, bao, pebble):
     bao.ask("POST", "web/keys/www-example-com/config", {"min_encryption_version": 2})
     host.wait_for_page("www", 8443, ca=pebble.root)
     assert pebble.issued() == 2
+
+
+def test_the_job_recovers_from_a_lost_volume(host, api, bao, pebble):
+    host.shell(f"rm -r {api.folder}/renewal/state/renewer")
+    with pytest.raises(AssertionError, match="--replace"):
+        run_job(host, api, pebble)
+    assert "This machine renews" in run_job(host, api, pebble, inline_code("kubernetes.md", "--replace"))
+    bao.ask("POST", "web/keys/www-example-com/rotate")
+    wait_until(lambda: "renewed" in run_job(host, api, pebble), "the order")
+    assert pebble.issued() == 3
 
 
 def test_the_images_own_configuration_answers_challenges(host, api, bao, pebble):

@@ -298,6 +298,33 @@ def test_a_bought_certificate_and_the_end_of_a_site(center):
     assert SHOP not in center.kms.shell("kmsctl site list")
 
 
+def test_a_site_from_a_pfx_file(center):
+    kms, name, ca = center.kms, "outlet.example.com", make_ca()
+    (center.folder / "outlet-ca.pem").write_bytes(ca.pem)
+    kms.shell(f"openssl req -newkey rsa:2048 -nodes -subj /CN={name} -keyout outlet.key -out outlet.csr")
+    certificate = ca.issue(name, x509.load_pem_x509_csr(kms.machine.read("/root/outlet.csr").encode()))
+    kms.machine.write("/root/outlet.crt", pem(certificate))
+    kms.machine.write("/root/pfx-password", "the outlet's passphrase", "600")
+    kms.shell("openssl pkcs12 -export -inkey outlet.key -in outlet.crt -passout file:pfx-password -out site.pfx")
+    center.follow(kms, "kmsctl.md", "site.pfx", shop="outlet")
+    block = code_block(MANY, "ssl_certificate_key").replace("shop", "outlet")
+    client = both_versions(center.folder / "outlet-ca.pem")[1]
+    for web in center.servers.values():
+        web.machine.write("/etc/nginx/conf.d/outlet.conf", block)
+        center.follow(web, MANY, "Add a site: nginx sync", shop="outlet")
+        assert int(center.serial(web, name, client), 16) == certificate.serial_number
+        center.follow(web, MANY, "Remove a site: nginx sync", shop="outlet")
+    center.follow(kms, MANY, "site remove", shop="outlet")
+
+
+def test_the_units_write_metrics(center):
+    folder, options = "/var/lib/prometheus/node-exporter", code_block("monitoring.md", "KMSCTL_OPTIONS")
+    for machine, unit, job in ((center.kms, "renewer", "renewal"), (center.servers["web1"], "nginx-sync", "deploy")):
+        machine.machine.write(f"/etc/kms-pkcs11/{unit}.conf", options)
+        machine.shell(f"install -d -o nobody {folder}; systemctl start kms-{unit}; rm /etc/kms-pkcs11/{unit}.conf")
+        assert f'kms_{job}_success{{key="www-example-com"}} 1' in machine.shell(f"cat {folder}/*.prom")
+
+
 def test_a_wrong_certificate_on_many_servers(center):
     good = served(center)
     center.kms.shell(f"kmsctl renewer run --site {WWW} --force")
