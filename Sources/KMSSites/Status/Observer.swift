@@ -180,6 +180,12 @@ package final class Observer {
 
     private func askNginx(about site: Site, _ depth: Depth, into seen: inout Observation) {
         guard site.usesKMS, case .ownFiles = seen.use else { return }
+        let blocks = inventory.uses.sites(using: site.certificateFile)
+        if let covered = seen.installed?.names {
+            // A block without a domain name, as with `localhost`, can have any certificate.
+            let domains = blocks.map { $0.names.filter { $0.text.contains(".") } }
+            seen.foreignName = domains.first { !$0.isEmpty && $0.notCovered(by: covered) == $0 }?.first?.text
+        }
         guard depth == .full, let chain = try? chain(in: site.certificateFile) else {
             if !isRunning { seen.served = .stopped }
             if isRunning, inventory.uses.awaitsReload(site.certificateFile) { seen.served = .notLoaded }
@@ -189,13 +195,8 @@ package final class Observer {
             file: site.certificateFile, chain: chain, server: host.nginx.server, uses: inventory.uses, maxProbes: 1)
         seen.probe = check.probes.first
         seen.served = check.now()
-        let blocks = inventory.uses.sites(using: site.certificateFile)
         guard !blocks.isEmpty, !chain.isPlaceholder else { return }
         seen.flaw = Replacement(of: nil, by: chain, rules: host.rules).flaw
-        // A block without a domain name, as with `localhost`, can have any certificate.
-        let covered = chain.names
-        let domains = blocks.map { $0.names.filter { $0.text.contains(".") } }
-        seen.foreignName = domains.first { !$0.isEmpty && $0.notCovered(by: covered) == $0 }?.first?.text
     }
 
     // MARK: Renewal

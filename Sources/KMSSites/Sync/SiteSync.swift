@@ -49,6 +49,13 @@ package final class SiteSync {
             let awaitsStart = status.state == .nginxStopped && completed != nil
             return status.severity == .failure && !awaitsStart ? status.problem : error
         }
+
+        /// A wrong name can be intended, as in a catch-all block. So only a run that sees a change warns of it.
+        package var warning: CommandFailure? {
+            let hasNewState: Bool = status.observation.attempts.state.map { $0 != status.state } ?? false
+            let hasChanged: Bool = hasNewState || completed != nil
+            return status.state == .wrongName && hasChanged && failure == nil ? status.problem : nil
+        }
     }
 
     /// A failure that concerns no single site.

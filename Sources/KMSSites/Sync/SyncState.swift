@@ -59,8 +59,8 @@ struct SyncState: Codable {
     mutating func remember(_ status: SiteStatus, _ depth: Observer.Depth) {
         let seen = status.observation
         var entry = self[status.site]
-        // A quick check cannot see that these have ended.
-        let isUnseen = entry.state == .wrongName || (entry.state == .keyRotated && seen.keys == nil)
+        // A quick check cannot see that this has ended.
+        let isUnseen = entry.state == .keyRotated && seen.keys == nil
         if depth == .full || !isUnseen { entry.state = status.state }
         if depth == .full {
             entry.checked = seen.now

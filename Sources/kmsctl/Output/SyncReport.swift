@@ -31,6 +31,7 @@ enum SyncReport {
                 )
             }
         }
+        for warning in outcomes.compactMap(\.warning) where !asJSON { Output.note("warning: \(warning.sentence)") }
         try fail(outcomes, asJSON: asJSON)
     }
 
