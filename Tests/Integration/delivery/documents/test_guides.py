@@ -232,9 +232,12 @@ def test_a_block_with_another_sites_file(center):
     web, file = center.servers["web1"], "/etc/nginx/conf.d/shop.conf"
     block = web.machine.read(file)
     web.machine.write(file, block.replace("shop-example", "www-example"))
-    assert f"is not a certificate for {SHOP}" in web.shell("systemctl restart nginx; ! kmsctl nginx check")
+    assert re.search(f"warning: .* is not a certificate for {SHOP}", web.shell("kmsctl nginx sync"))
+    assert web.shell("kmsctl nginx sync") == ""
+    assert f"is not a certificate for {SHOP}" in web.shell("! kmsctl nginx check")
     web.machine.write(file, block)
-    web.shell("systemctl restart nginx")
+    assert "warning" not in web.shell("kmsctl nginx sync; kmsctl nginx check")
+    served(center, SHOP)
 
 
 def test_a_stolen_key_on_many_servers(center):
@@ -251,6 +254,7 @@ def test_a_restore(center):
     center.kms.shell(f"kmsctl site rotate {WWW}")
     sync(center)
     assert served(center) != old
+    center.kms.shell(f"systemctl stop kmsd; rm -r {DATA}")
     restore(center)
     for web in center.servers.values():
         assert "[key-missing]" in web.shell("! kmsctl nginx sync")
