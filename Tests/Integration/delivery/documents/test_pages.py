@@ -174,7 +174,7 @@ def test_a_revoked_credential(reader):
 
 def test_backup(reader):
     data = "/var/lib/kmsd/data"
-    reader.shell(f"mkdir /backup; install -D -m 0600 {data}/master.key /safe/master.key")
+    reader.shell("mkdir -p /backup /safe")
     # test_guides.py has the adopted sites for that section.
     text = reader.follow("backup", without=("After a restore",))
     assert "audit records" in text
