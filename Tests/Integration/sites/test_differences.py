@@ -14,7 +14,7 @@ from managed import VERSIONED, Manager, full_access, pem
 
 from certificates import HOST
 from kmsd_checks.fake_clock import Clock
-from processes import output_of, run
+from processes import output_of, run, wait_until
 from services.custom_nginx import server
 from tls_material import DAY, NOW, make_key, written
 
@@ -118,7 +118,10 @@ def test_a_reference_that_nginx_has_not_loaded(web, backend, binaries, command):
     nginx = f"nginx -c {web.nginx.configuration}"
     commands = (f"--test-command={nginx} -t", f"--reload-command={nginx} -s reload")
     deploy = (binaries.kmsctl, "agent", "deploy", web.name, "--output", file, *commands)
+    old_workers = set(web.nginx.workers())
     run(*deploy, env=web.env)
+    # No block uses the file yet, so the agent cannot wait for its reload.
+    wait_until(lambda: old_workers.isdisjoint(web.nginx.workers()), "the end of the reload")
     web.add_site(files=(file, file))
     assert "has not loaded the key reference" in web("check", code=3) and not web.uses_kms()
     assert "deployed" in (web("sync") if command == "sync" else output_of(run(*deploy, env=web.env)))
