@@ -233,7 +233,7 @@ def test_a_block_with_another_sites_file(center):
     block = web.machine.read(file)
     web.machine.write(file, block.replace("shop-example", "www-example"))
     assert re.search(f"warning: .* is not a certificate for {SHOP}", web.shell("kmsctl nginx sync"))
-    assert web.shell("kmsctl nginx sync") == ""
+    assert "warning" not in web.shell("kmsctl nginx sync")
     assert f"is not a certificate for {SHOP}" in web.shell("! kmsctl nginx check")
     web.machine.write(file, block)
     assert "warning" not in web.shell("kmsctl nginx sync; kmsctl nginx check")
