@@ -19,5 +19,7 @@ def test_the_same_as_tasks_of_one_thread(host):
     assert any("400 verified signatures by 16 threads" in line for line in lines)
 
 
+@pytest.mark.timeout(1000)
 def test_sessions_closed_and_logouts_from_another_thread(host):
-    host("threads", "--threads", 8, "--signatures", 200, "--disturb")
+    """Under qemu, a logout interrupts most signatures, so the threads need minutes."""
+    host("threads", "--threads", 8, "--signatures", 200, "--disturb", "--deadline", 600, timeout=660)
