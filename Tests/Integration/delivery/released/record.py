@@ -16,6 +16,7 @@ import tempfile
 from contextlib import closing
 from pathlib import Path
 
+from recorded_fleet import record_fleet
 from recorded_host import record_host
 
 from certificates import Authority
@@ -54,6 +55,13 @@ def fill(kms: KMS) -> list[list]:
     ]
 
 
+def record_backup(kms: KMS, folder: Path):
+    """An SQL dump would lose the file's header."""
+    backup = kms.directory / "backup"
+    run(kms.program, "backup", "--data", kms.data, backup)
+    (folder / "backup.gz.base64").write_bytes(base64.encodebytes(gzip.compress(backup.read_bytes(), mtime=0)))
+
+
 def record_archives(kmsd: Path, data: Path, folder: Path):
     """Archives the log, and records the archives and the rows that this has changed."""
     run(kmsd, "archive-log", "--data", data)
@@ -72,8 +80,10 @@ def record(clone: Path, build: Path, nginx_module: Path, folder: Path):
             kms.populate(Authority(Path(place, "ca")))
             facts = {"api_key": kms.api_key, "password": kms.password_file.read_text(), "uses": fill(kms)}
             web_server = record_host(kms, nginx_module, Path(place))
+            fleet = record_fleet(kms, nginx_module, Path(place))
             facts["lists"] = {path: kms.ask("GET", path) for path in LISTS}
             facts["log"] = kms.ask("GET", "/sys/v1/logs")["hits"]
+            record_backup(kms, folder)
         # The reserve is 8 MiB of zeros, which kmsd writes again.
         files = [file for file in kms.data.iterdir() if ".sqlite" not in file.name and file.name != "reserve"]
         facts["files"] = {file.name: file.read_text() for file in files}
@@ -81,6 +91,7 @@ def record(clone: Path, build: Path, nginx_module: Path, folder: Path):
             (folder / "kmsd.sql").write_text("\n".join(database.iterdump()) + "\n")
         record_archives(binaries.kmsd, kms.data, folder)
     (folder / "web-server.json").write_text(json.dumps(web_server, indent=1) + "\n")
+    (folder / "fleet.json").write_text(json.dumps(fleet, indent=1) + "\n")
     (folder / "facts.json").write_text(json.dumps(facts, indent=1, sort_keys=True) + "\n")
 
 

@@ -4,6 +4,7 @@ record.py has made a folder for each release. Its keys and passwords protect not
 """
 
 import base64
+import gzip
 import json
 import os
 import shutil
@@ -16,6 +17,7 @@ import pytest
 from interface import interface
 from processes import clean_environment, output_of, run
 
+WITH_BACKUP = sorted(file.parent.name for file in Path(__file__).parent.glob("format-*/backup.gz.base64"))
 # Use changes them.
 MOVING = {"lastused_at", "last_logged_in_at"}
 
@@ -37,12 +39,29 @@ def test_commands_options_routes_and_settings(root, binaries, release):
     assert set((release / "interface.txt").read_text().splitlines()) - interface(root, binaries) == set()
 
 
-def test_data(binaries, upgraded, facts):
+def assert_is_whole(kms, facts):
     for path, answer in facts["lists"].items():
-        assert_kept(answer, upgraded.ask("GET", path), path)
-    assert upgraded.ask("GET", "/sys/v1/logs")["hits"][-len(facts["log"]) :] == facts["log"]
+        assert_kept(answer, kms.ask("GET", path), path)
+    assert kms.ask("GET", "/sys/v1/logs")["hits"][-len(facts["log"]) :] == facts["log"]
     for path, body, answer in facts["uses"]:
-        assert_kept(answer, upgraded.ask("POST", path, body, f"Basic {facts['api_key']}"), path)
+        assert_kept(answer, kms.ask("POST", path, body, f"Basic {facts['api_key']}"), path)
+
+
+@pytest.mark.parametrize("release", WITH_BACKUP, indirect=True)
+def test_a_released_backup_is_restored(old, release, facts, tmp_path):
+    backup = tmp_path / "backup"
+    backup.write_bytes(gzip.decompress(base64.b64decode((release / "backup.gz.base64").read_bytes())))
+    master_key = old.data.rename(tmp_path / "lost") / "master.key"
+    run(old.program, "restore", "--data", old.data, "--master-key-file", master_key, backup)
+    old.start()
+    try:
+        assert_is_whole(old, facts)
+    finally:
+        old.stop()
+
+
+def test_data(binaries, upgraded, facts):
+    assert_is_whole(upgraded, facts)
     upgraded.run_kmsctl("login", "--user", "member@example.org", "--password-file", upgraded.password_file)
     upgraded.stop()
     run(binaries.kmsd, "rotate-master-key", "--data", upgraded.data)

@@ -7,15 +7,17 @@ from pathlib import Path
 
 import pytest
 from cryptography import x509
-from recorded_host import BOUGHT, RENEWED, make_host, renewal_record, restore_host
+from recorded_host import BOUGHT, RENEWED, renewal_record, restored_host
 
-from clients.tls_client import both_versions
 from processes import output_of, run
 from services.pebble import Pebble
-from tls_material import written
 
 RELEASES = sorted(file.parent for file in Path(__file__).parent.glob("format-*/web-server.json"))
-pytestmark = pytest.mark.parametrize("release", RELEASES, ids=lambda folder: folder.name)
+
+
+@pytest.fixture(params=RELEASES, ids=lambda folder: folder.name)
+def release(request):
+    return request.param
 
 
 @pytest.fixture
@@ -26,13 +28,8 @@ def pebble(tmp_path):
 
 @pytest.fixture
 def web(release, upgraded, nginx_module, pebble, tmp_path):
-    with make_host(upgraded, nginx_module, tmp_path / "web") as web:
-        web.originals = restore_host(json.loads((release / "web-server.json").read_text()), web, pebble)
-        trusted = written(tmp_path / "trusted.pem", (web.folder / "ca.pem").read_bytes() + pebble.root.read_bytes())
-        web.env["SSL_CERT_FILE"] = str(trusted)
-        web.clients = both_versions(trusted)
-        web.nginx.worker_count = 1
-        web.enter_context(web.nginx)
+    sample = json.loads((release / "web-server.json").read_text())
+    with restored_host(sample, upgraded, nginx_module, pebble, tmp_path / "web") as web:
         yield web
 
 
@@ -78,7 +75,9 @@ def test_undo_restores_the_original_files(web):
     assert [path for path in own_files if path.exists()] == []
 
 
+@pytest.mark.parametrize("release", RELEASES[:1], ids=["67051451"])
 def test_doctor_shows_the_way_to_both_certificate_lines(web):
+    """That release adopted only the key's line of a bought certificate."""
     (advice,) = re.findall("`kmsctl nginx (adopt --site .*?)`", output_of(web.doctor()))
     with web.traffic():
         web(*shlex.split(advice), "--yes")
@@ -89,15 +88,20 @@ def test_doctor_shows_the_way_to_both_certificate_lines(web):
 
 
 @pytest.mark.slow
-def test_the_sites_are_handed_to_a_renewer(web, pebble, tmp_path):
+def test_the_sites_are_handed_to_a_renewer(web, release, pebble, tmp_path):
     def admin(*arguments):
         web.kms.run_kmsctl(*arguments, LEGO_CA_CERTIFICATES=str(pebble.ca_file), SSL_CERT_FILE=web.env["SSL_CERT_FILE"])
 
     state, old = f"--state={tmp_path}/renewer", web.served(RENEWED)
     account = ("--acme-email=admin@example.com", f"--acme-server=https://127.0.0.1:{pebble.port}/dir")
     admin("renewer", "setup", "--group=web1", *account, f"--http-port={pebble.challenge_port}", state, "--no-timer")
-    assert "new file from `kmsctl server add`" in web.adopt(web.file, "--no-timer")
-    admin("server", "add", "web1", "--output", web.file)
+    advice = web.adopt(web.file, "--no-timer")
+    if release == RELEASES[0]:
+        assert "new file from `kmsctl server add`" in advice
+        admin("server", "add", "web1", "--output", web.file)
+    else:
+        # The site got its renewal after the adoption, so the KMS still calls it manual.
+        admin(*shlex.split(re.search("`kmsctl (site add .*?)`", advice)[1]), "--group=web1")
     with web.traffic():
         web.adopt(web.file, "--no-timer")
         assert web.served(RENEWED) == old and web("sync") == "" and not renewal_record(web).exists()

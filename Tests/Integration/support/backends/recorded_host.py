@@ -2,6 +2,7 @@
 
 import hashlib
 import re
+from contextlib import contextmanager
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -9,6 +10,7 @@ from key_file_host import Host
 from managed import pem
 
 from certificates import HOST
+from clients.tls_client import both_versions
 from services.pebble import Pebble
 from tls_material import DAY, NOW, make_ca, make_key, written
 
@@ -41,11 +43,32 @@ def record_host(kms, nginx_module: Path, folder: Path) -> dict:
             web.add_site(name, (key_file, certificate))
         written(web.folder / "ca.pem", ca.pem + pebble.root.read_bytes())
         web.start(f"server {{ listen {pebble.challenge_port}; }}")
-        originals = {name: file["text"] for name, file in _files(web).items() if name.startswith(("nginx/", "etc/"))}
+        originals = text_of_configuration(web)
         web.adopt(web.enroll())
         web.adopt("--site", RENEWED, *web.renewal(pebble))
         web("sync", "--site", RENEWED, "--force", "--metrics-file", web.folder / "sites.prom")
-        return {"places": _places(web, pebble), "originals": originals, "files": _files(web)}
+        return sample_of(web, pebble, originals)
+
+
+def text_of_configuration(web: Host) -> dict:
+    return {name: file["text"] for name, file in _files(web).items() if name.startswith(("nginx/", "etc/"))}
+
+
+def sample_of(web: Host, pebble: Pebble, originals: dict) -> dict:
+    return {"places": _places(web, pebble), "originals": originals, "files": _files(web)}
+
+
+@contextmanager
+def restored_host(sample: dict, kms, nginx_module: Path, pebble: Pebble, folder: Path):
+    """The recorded server, with NGINX running. It also trusts the new Pebble."""
+    with make_host(kms, nginx_module, folder) as web:
+        web.originals = restore_host(sample, web, pebble)
+        trusted = written(folder / "ca.pem", (folder / "ca.pem").read_bytes() + pebble.root.read_bytes())
+        web.env["SSL_CERT_FILE"] = str(trusted)
+        web.clients = both_versions(trusted)
+        web.nginx.worker_count = 1
+        web.enter_context(web.nginx)
+        yield web
 
 
 def restore_host(sample: dict, web: Host, pebble: Pebble) -> dict[Path, str]:

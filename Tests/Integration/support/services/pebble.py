@@ -22,10 +22,11 @@ class Pebble:
         program="pebble",
         eab=None,
         reuses_authorizations: bool = True,
+        port: int | None = None,
     ):
         """With `eab`, a MAC key for each key identifier, it requires external account binding."""
         folder.mkdir()
-        self.port, self._management, dns = free_port(), free_port(), free_port()
+        self.port, self._management, dns = port or free_port(), free_port(), free_port()
         self.challenge_port = challenge_port or free_port()
         # The certificate of the ACME API, and the root of the issued ones.
         self.ca_file, self.root = folder / "api.pem", folder / "root.pem"

@@ -1,0 +1,63 @@
+"""The files that a release's kmsctl left on a renewer, and on a web server that follows it."""
+
+import socket
+from contextlib import contextmanager, suppress
+from pathlib import Path
+
+from key_file_host import Host
+from recorded_host import LIFETIME, make_host, sample_of, text_of_configuration
+
+from processes import clean_environment, output_of, run, wait_until
+from services.pebble import Pebble
+from tls_material import written
+
+GROUP = "fleet"
+SITE = "fleet.example.com"
+# The records in the KMS name these ports, so a test cannot choose others. `free_port` never returns them.
+ACME_PORT = 19443
+HTTP_PORT = 19080
+
+
+@contextmanager
+def recorded_ca(folder: Path):
+    """Pebble on the recorded ports. Another run of the tests on this machine waits for them."""
+    with socket.socket(socket.AF_UNIX) as claim:
+
+        def is_claimed():
+            with suppress(OSError):
+                claim.bind(f"\0kms-pkcs11-ports-{ACME_PORT}")
+                return True
+
+        wait_until(is_claimed, "the release of the recorded ports", timeout=300)
+        with Pebble(folder, HTTP_PORT, int(LIFETIME.total_seconds()), port=ACME_PORT) as pebble:
+            yield pebble
+
+
+def as_renewer(web: Host, *arguments) -> str:
+    """Runs kmsctl as the timer does, with only the renewer's folder. That lies within the web server's."""
+    environment = clean_environment(SSL_CERT_FILE=web.env["SSL_CERT_FILE"])
+    return output_of(run(web.binaries.kmsctl, *arguments, f"--state={web.folder}/renewer", env=environment))
+
+
+def record_fleet(kms, nginx_module: Path, folder: Path) -> dict:
+    """The renewer renews an adopted site twice, and revokes the first of these certificates."""
+    with recorded_ca(folder / "fleet-ca") as pebble, make_host(kms, nginx_module, folder / "follower") as web:
+        web.name = "follower"
+        web.add_site(SITE)
+        web.start(f"server {{ listen {HTTP_PORT}; }}")
+        originals = text_of_configuration(web)
+        web.renewal(pebble)
+        web.env["SSL_CERT_FILE"] = str(written(web.folder / "ca.pem", web.ca.pem + pebble.root.read_bytes()))
+        trust = {name: web.env[name] for name in ("LEGO_CA_CERTIFICATES", "SSL_CERT_FILE")}
+        ca = f"--acme-server=https://127.0.0.1:{ACME_PORT}/dir"
+        place = (f"--group={GROUP}", f"--http-port={HTTP_PORT}", f"--state={web.folder}/renewer", "--no-timer")
+        kms.run_kmsctl("renewer", "setup", "--acme-email=admin@example.com", ca, *place, **trust)
+        web.adopt(web.enroll("--group", GROUP), "--no-timer", "--site", SITE, ca)
+        web("sync")
+        serials = []
+        for _ in range(2):
+            as_renewer(web, "renewer", "run", "--site", SITE, "--force")
+            web("sync")
+            serials.append(f"{web.served(SITE).serial_number:X}")
+        as_renewer(web, "cert", "revoke", "--site", SITE, "--serial", serials[0], "--yes")
+        return sample_of(web, pebble, originals) | {"revoked": serials[0], "served": serials[1]}
