@@ -47,7 +47,7 @@ package struct ChildEnvironment: Sendable {
     /// Searches the child's PATH, if that can differ from this process's. Returns nil if the program is not there.
     func path(of program: String) -> String? {
         guard let directories = source?["PATH"], !program.contains("/") else { return program }
-        return directories.split(separator: ":").map { "\($0)/\(program)" }.first { access($0, X_OK) == 0 }
+        return Subprocess.programs(named: program, in: directories).first
     }
 
     private static let kmsPrefixes: [String] = ["FORTANIX_", "CLOUDHSM_", "KMS_PKCS11_", "KMSCTL_", "KMSD_"]

@@ -17,6 +17,17 @@ package enum Subprocess {
         }
     }
 
+    /// Whether the path leads to an executable file. A directory has the same permission.
+    package static func isProgram(_ path: String) -> Bool {
+        var status = stat()
+        return stat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFREG && access(path, X_OK) == 0
+    }
+
+    /// The programs with this name in a list of directories such as PATH.
+    package static func programs(named name: String, in directories: String) -> [String] {
+        directories.split(separator: ":").map { "\($0)/\(name)" }.filter(isProgram)
+    }
+
     /// Runs a program, and returns what it prints.
     ///
     /// - Parameters:

@@ -32,8 +32,7 @@ package struct NginxProgram: Sendable {
     }
 
     private init?(searching folders: String) {
-        let candidates: [String] = folders.split(separator: ":").map { "\($0)/nginx" }
-        let programs = candidates.filter { access($0, X_OK) == 0 }
+        let programs = Subprocess.programs(named: "nginx", in: folders)
         guard let path = programs.first,
             let result = try? Subprocess.capture(environment: .basic, { _ in [path, "-V"] }),
             result.failure == nil

@@ -20,7 +20,7 @@ extension OtherACMEClient {
         }
         for stage in ["pre", "deploy", "post"] {
             let scripts = NginxConfiguration.expand("\(home)/renewal-hooks/\(stage)/*")
-            sharedHooks += scripts.filter { !$0.hasSuffix("~") && access($0, X_OK) == 0 }.map(Hook.init(script:))
+            sharedHooks += scripts.filter { !$0.hasSuffix("~") && Subprocess.isProgram($0) }.map(Hook.init(script:))
         }
         sharedHooks += jobs.filter { $0.client == .certbot }.flatMap(\.hooks)
         return files.compactMap { certbot($0, home: home, defaults: defaults, sharedHooks) }
