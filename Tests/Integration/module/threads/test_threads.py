@@ -1,5 +1,7 @@
 """Hosts of many threads."""
 
+import platform
+
 import pytest
 from host_program import host, program_directory  # noqa: F401, fixtures
 
@@ -22,4 +24,5 @@ def test_the_same_as_tasks_of_one_thread(host):
 @pytest.mark.timeout(1000)
 def test_sessions_closed_and_logouts_from_another_thread(host):
     """Under qemu, a logout interrupts most signatures, so the threads need minutes."""
-    host("threads", "--threads", 8, "--signatures", 200, "--disturb", "--deadline", 600, timeout=660)
+    deadline = 120 if platform.machine() == "x86_64" else 600
+    host("threads", "--threads", 8, "--signatures", 200, "--disturb", "--deadline", deadline, timeout=deadline + 60)
