@@ -8,7 +8,7 @@ package final class KeyedHash: Sendable {
         var codes: [MessageAuthentication] = []
     }
 
-    /// They have taken in the key, which takes longer than most messages.
+    /// Objects for reuse. Creating one takes longer than hashing most messages.
     private let idle = Locked(Idle())
     private let key: Secret
     private let context: LibraryContext
@@ -31,7 +31,7 @@ package final class KeyedHash: Sendable {
             if let ready = idle.withLock({ $0.codes.popLast() }) { code = ready } else { code = try make() }
             try message.withBytes { bytes throws(CryptoError) in try code.update(bytes) }
             let result = try code.finish()
-            if (try? code.restart()) != nil { idle.withLock { $0.codes.append(code) } }
+            if (try? code.restart(key: key)) != nil { idle.withLock { $0.codes.append(code) } }
             return result
         } catch {
             // Only for want of memory, at which Swift's arrays end the process, too.

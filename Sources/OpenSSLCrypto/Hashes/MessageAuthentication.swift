@@ -66,11 +66,11 @@ package final class MessageAuthentication {
         return code
     }
 
-    /// Begins anew under the same key, which takes less than half as long as with a new object.
-    func restart() throws(CryptoError) {
-        guard context.asDefault({ EVP_MAC_init(pointer, nil, 0, nil) == 1 }) else {
-            throw CryptoError("OpenSSL cannot reinitialize the MAC")
-        }
+    /// Restarts an HMAC, which is faster than a new object. Without the key, OpenSSL before 3.0.3 would reset nothing
+    /// (openssl#17811).
+    func restart(key: Secret) throws(CryptoError) {
+        let isReady = context.asDefault { key.withBytes { EVP_MAC_init(pointer, $0.bytes, $0.count, nil) == 1 } }
+        guard isReady else { throw CryptoError("OpenSSL cannot reinitialize the MAC") }
         isFinished = false
     }
 
