@@ -2,6 +2,7 @@ import ArgumentParser
 import CProcess
 import Glibc
 import KMSServer
+import KMSStore
 
 /// The embedded KMS as a program.
 @main
@@ -25,6 +26,7 @@ struct KMSD: AsyncParsableCommand {
         setenv("LIBDISPATCH_LOG", "NO", 0)
         do {
             var command = try parseAsRoot(Array(arguments.dropFirst()))
+            try KMSDatabase.requireSupportedSQLite()
             if var asynchronous = command as? any AsyncParsableCommand {
                 try await asynchronous.run()
             } else {

@@ -1,5 +1,6 @@
 internal import FoundationEssentials
 package import GRDB
+internal import GRDBSQLite
 internal import KMSSupport
 
 /// The one SQLite file. WAL with synchronous=FULL: what was answered survives `kill -9` and a power cut.
@@ -10,6 +11,13 @@ package enum KMSDatabase {
     private static var logLimit: Int { 16_777_216 }
     /// Seconds that a writer waits for another one.
     package static var patience: Int { 5 }
+
+    /// The tables are STRICT. An older SQLite would report them as damaged.
+    package static func requireSupportedSQLite() throws(StartError) {
+        guard sqlite3_libversion_number() < 3_037_000 else { return }
+        let version = String(cString: sqlite3_libversion())
+        throw StartError("this system has SQLite \(version), but kmsd needs 3.37; run kmsd on a newer system")
+    }
 
     /// Opens the database to work with it, and brings it up to date.
     ///

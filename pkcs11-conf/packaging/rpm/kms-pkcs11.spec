@@ -50,7 +50,7 @@ Requires(pre): shadow-utils
 %description -n kmsd
 The server keeps private keys in an encrypted database and signs with them for
 apps that log in over HTTPS. It provides a Fortanix DSM-compatible API and a
-web console.
+web console. It needs SQLite 3.37, which RHEL 9 lacks.
 
 %package -n kms-openssl-cloudhsm
 License: %{license_kms_openssl_cloudhsm}
