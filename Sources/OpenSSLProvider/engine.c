@@ -148,7 +148,8 @@ static EVP_PKEY *load_key(ENGINE *engine, const char *key_id, UI_METHOD *method,
     const OSSL_PARAM parameters[] = {
         OSSL_PARAM_construct_utf8_string(STORE_ENGINE_KEY, (char *)(key_id != NULL ? key_id : ""), 0),
         OSSL_PARAM_construct_utf8_string(STORE_ENGINE_PIN, pin != NULL ? pin : "", 0), OSSL_PARAM_END};
-    OSSL_STORE_CTX *store = OSSL_STORE_open_ex("kms:engine", NULL, NULL, NULL, NULL, parameters, NULL, NULL);
+    /* Without the property, OpenSSL before 3.0.4 would get the key from the store as a reference, which has no PIN. */
+    OSSL_STORE_CTX *store = OSSL_STORE_open_ex("kms:engine", NULL, "provider=kms", NULL, NULL, parameters, NULL, NULL);
     if (store == NULL) return NULL;
     OSSL_STORE_INFO *found = OSSL_STORE_load(store);
     EVP_PKEY *key = found != NULL ? OSSL_STORE_INFO_get1_PKEY(found) : NULL;

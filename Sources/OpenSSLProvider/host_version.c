@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "host_version.h"
 
+#include <openssl/crypto.h>
 #include <openssl/opensslv.h>
 #include <stdio.h>
 
 #include "errors.h"
+
+int host_version_precedes_3_0(unsigned patch) { return OpenSSL_version_num() < (0x30000000UL | patch << 4); }
 
 int host_version_check(const struct provider *provider, unsigned long major) {
     if (major == OPENSSL_VERSION_MAJOR) return 1;

@@ -13,4 +13,7 @@
  */
 int host_version_check(const struct provider *provider, unsigned long major);
 
+/* Whether the program's OpenSSL is older than 3.0.PATCH. */
+int host_version_precedes_3_0(unsigned patch);
+
 #endif

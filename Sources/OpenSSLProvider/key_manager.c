@@ -8,6 +8,7 @@
 #include <openssl/params.h>
 #include <string.h>
 
+#include "host_version.h"
 #include "key.h"
 
 static void release(void *key) { key_release(key); }
@@ -36,10 +37,18 @@ static int match(const void *one, const void *other, int selection) {
     return EVP_PKEY_parameters_eq(first->public_half, second->public_half) == 1;
 }
 
+/* OpenSSL before 3.0.8 selects all parts, even to compare a certificate's public key with ours (openssl#19648). */
+static int is_private_import(int selection, const OSSL_PARAM parameters[]) {
+    if ((selection & OSSL_KEYMGMT_SELECT_PRIVATE_KEY) == 0) return 0;
+    if (!host_version_precedes_3_0(8)) return 1;
+    return OSSL_PARAM_locate_const(parameters, OSSL_PKEY_PARAM_PRIV_KEY) != NULL ||
+        OSSL_PARAM_locate_const(parameters, OSSL_PKEY_PARAM_RSA_D) != NULL;
+}
+
 static int import(void *data, int selection, const OSSL_PARAM parameters[]) {
     struct key *key = data;
     /* A private key stays with the provider that has it. */
-    if (key->public_half != NULL || (selection & OSSL_KEYMGMT_SELECT_PRIVATE_KEY) != 0) return 0;
+    if (key->public_half != NULL || is_private_import(selection, parameters)) return 0;
     EVP_PKEY_CTX *context = EVP_PKEY_CTX_new_from_name(key->provider->library, key_kinds[key->kind].name, NULL);
     int is_done =
         context != NULL && EVP_PKEY_fromdata_init(context) > 0 &&
@@ -108,8 +117,22 @@ static const OSSL_PARAM *gettable(void *provider) {
     return parameters;
 }
 
-/* For NULL, OpenSSL uses the name of the key. */
+/*
+ * OpenSSL before 3.0.4 empties and miscounts its cache of key managers when it loads a key (openssl#18150). The second
+ * insertion after that drops random entries. If ours then precedes the default one, OpenSSL asks ours for ephemeral
+ * keys, and all handshakes with ECDH fail. So two other queries come first, and the third caches the default one.
+ */
+static void cache_default_key_manager(enum key_kind kind) {
+    if (!host_version_precedes_3_0(4)) return;
+    const char *const queries[] = {"?provider=kms", "?provider=default", NULL};
+    for (size_t index = 0; index < sizeof queries / sizeof *queries; index++) {
+        EVP_KEYMGMT_free(EVP_KEYMGMT_fetch(NULL, key_kinds[kind].name, queries[index]));
+    }
+}
+
+/* OpenSSL calls this before it fetches anything for an operation. For NULL, it uses the name of the key. */
 static const char *operation_name(enum key_kind kind, int operation) {
+    cache_default_key_manager(kind);
     if (operation == OSSL_OP_SIGNATURE) return key_kinds[kind].signature_name;
     return operation == OSSL_OP_KEYEXCH ? key_kinds[kind].exchange_name : NULL;
 }

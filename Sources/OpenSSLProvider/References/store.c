@@ -6,9 +6,11 @@
 #include <openssl/evp.h>
 #include <openssl/params.h>
 #include <openssl/store.h>
+#include <openssl/x509.h>
 #include <string.h>
 
 #include "../errors.h"
+#include "../host_version.h"
 #include "../key.h"
 #include "store.h"
 
@@ -60,6 +62,34 @@ static int hand_over_certificate(struct key *key, OSSL_CALLBACK *callback, void 
     return result;
 }
 
+/* Gives OpenSSL what a key file would contain. */
+static int hand_over_encoded(const struct key *key, OSSL_CALLBACK *callback, void *argument) {
+    int type = OSSL_OBJECT_PKEY;
+    size_t length = 0;
+    unsigned char *der = NULL;
+    if (key->is_private) {
+        der = reference_write(&key->name, key->public_half, &length);
+    } else {
+        length = (size_t)i2d_PUBKEY(key->public_half, &der);
+    }
+    const char *kind = key_kinds[key->kind].name;
+    const OSSL_PARAM found[] = {
+        OSSL_PARAM_int(OSSL_OBJECT_PARAM_TYPE, &type),
+        OSSL_PARAM_utf8_string(OSSL_OBJECT_PARAM_DATA_TYPE, (char *)kind, strlen(kind)),
+        OSSL_PARAM_octet_string(OSSL_OBJECT_PARAM_DATA, der, length), OSSL_PARAM_END};
+    int result = der != NULL && callback(found, argument);
+    OPENSSL_free(der);
+    return result;
+}
+
+/* OpenSSL before 3.0.4 refuses a store's key if the default provider has the same algorithm (openssl#17531). */
+static int hand_over_key(struct key *key, OSSL_CALLBACK *callback, void *argument) {
+    int result = key_hand_over(key_retain(key), callback, argument);
+    if (!result && host_version_precedes_3_0(4)) result = hand_over_encoded(key, callback, argument);
+    key_release(key);
+    return result;
+}
+
 static int load(
     void *data, OSSL_CALLBACK *callback, void *argument, OSSL_PASSPHRASE_CALLBACK *passphrase,
     void *passphrase_argument) {
@@ -67,7 +97,7 @@ static int load(
     struct address *address = data;
     struct key *next = address->next;
     address->next = NULL;
-    if (next != NULL) return key_hand_over(next, callback, argument);
+    if (next != NULL) return hand_over_key(next, callback, argument);
     address->is_loaded = 1;
     if (address->name.label == NULL && address->name.id == NULL) {
         /* The key ID can contain a PIN, so the message does not repeat it. */
@@ -83,7 +113,7 @@ static int load(
     if (address->expected == OSSL_STORE_INFO_CERT) return hand_over_certificate(key, callback, argument);
     /* OpenSSL skips an object that it does not expect. */
     if (address->expected == 0 || address->expected == OSSL_STORE_INFO_PUBKEY) address->next = public_key_of(key);
-    return key_hand_over(key, callback, argument);
+    return hand_over_key(key, callback, argument);
 }
 
 static int is_at_end(void *data) {

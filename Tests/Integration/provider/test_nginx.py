@@ -160,3 +160,17 @@ def test_without_engine_directive(site, authority):
         assert_all_served(server, handshakes(40, server.port, both_versions(authority.certificate)), 40)
     finally:
         server.stop()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("first_version", ["-tls1_2", "-tls1_3"])
+def test_ecdh_after_any_first_handshake(nginx, first_version):
+    """OpenSSL 3.0.2 can cache our EC key manager in place of its own, which must generate the ephemeral keys."""
+    nginx.configure_keys(P256_KEY)
+    nginx.start()
+    client = ("openssl", "s_client", "-connect", f"127.0.0.1:{nginx.port}")
+    for _ in range(12):
+        run(*client, first_version, "-groups", "X25519:P-256")
+        for version in ("-tls1_2", "-tls1_3") * 2:
+            run(*client, version, "-groups", "P-256")
+        nginx.reload()
