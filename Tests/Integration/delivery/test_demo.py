@@ -27,43 +27,61 @@ def environment(binaries) -> dict[str, str]:
     )
 
 
-def checked_run(root, environment) -> str:
-    """Returns the output of a run that served the page with libp11 and with key references, and left nothing running."""
+STORY = [
+    "kmsctl key generate www",
+    r"pkcs11-tool .* --list-objects.*\n +Private Key Object; EC",
+    "pkcs11-tool .* --sign",
+    "Verified OK",
+    "engine:pkcs11:label_www;|ssl_engine kms;",
+    "Hello from www.example.com",
+    r"kmsctl server add.*\n.*kmsctl nginx adopt.*\n.*: adopted",
+    'App "web1" signed with',
+    r"kmsctl server remove.*\n.*curl.*\n.*alert internal error",
+    r"Hello from www.example.com.*\n\nAll checks passed",
+]
+
+
+def checked_run(root, environment) -> tuple[str, str]:
+    """Returns the screen and the log of a run that told the whole story, and left nothing running."""
     text = output_of(run(root / DEMO, env=environment, cwd=root, timeout=300))
-    assert "All checks passed." in text and "is not a setting" not in text
-    for part in text.split("NGINX with libp11's engine")[1].split("with two commands"):
+    assert re.search("(?s:.*)".join(f"(?:{step})" for step in STORY), text), text
+    assert len(text.splitlines()) <= 50
+    directory = root / DIRECTORY
+    log = (directory / "log").read_text()
+    assert "is not a setting" not in log and log.count("The audit log has one new signature") == 7
+    for part in log.split("Two commands"):
         for version in ("TLSv1.2", "TLSv1.3"):
-            assert f"Hello from app.aserracorp.com over {version}." in part
-    served = (root / DIRECTORY / "nginx/nginx.conf").read_text()
+            assert f"Hello from www.example.com over {version}." in part
+    served = (directory / "site/nginx.conf").read_text()
     assert ("ssl_engine kms;" in served) != ("\nload_module" in served)
-    assert served.count("/nginx/kms/") == 2 * text.count("The KMS signed a handshake") == 4
-    assert not list((root / DIRECTORY / "site").glob("key*"))
+    assert served.count("/site/kms/") == 2 * log.count("The KMS signed a handshake") == 4
+
+    assert not list(directory.glob("site/key*")) and not (directory / "rsa.key").exists()
+    assert directory.stat().st_mode & 0o077 == 0
+    for secret in ("api-key", "admin-password"):
+        assert (directory / secret).read_text().strip() not in text + log
     assert not is_listening(int(environment["PORT"])), "NGINX was left running"
-    assert run("pgrep", "-f", f"{DIRECTORY}/kms", check=False).returncode == 1, "kmsd was left running"
-    return text
+    assert run("pgrep", "-f", f"{directory}/kms", check=False).returncode == 1, "kmsd was left running"
+    return text, log
 
 
-def test_twice_in_a_row_with_and_without_the_nginx_module(root, environment, tmp_path):
-    """The relay's count of concurrent requests proves the gain. The rates depend on the machine."""
-    served = root / DIRECTORY / "nginx/nginx.conf"
-    text = checked_run(root, environment)
-    overlap = dict(re.findall(r"(\w+) the NGINX module: +\d+ handshakes per second \(.*KMS: (\d+)\)", text))
-    assert int(overlap["Without"]) == 1 and int(overlap["With"]) > 1, text
-    assert "\nload_module" in served.read_text()
-    relay = re.search(r"\$ (\S+/relay.py \d+ 50)\n", text)[1]
+def test_the_story(root, environment):
+    """The relay's count of concurrent requests proves the NGINX module's gain. The rates depend on the machine."""
+    text, log = checked_run(root, environment)
+    assert ("through libp11's engine" in text) != ("This libp11 cannot sign" in text)
+    overlap = dict(re.findall(r"(\w+) the NGINX module: \d+ handshakes per second \(.*KMS: (\d+)\)", log))
+    assert int(overlap["Without"]) == 1 and int(overlap["With"]) > 1, log
+    assert "\nload_module" in (root / DIRECTORY / "site/nginx.conf").read_text()
+    relay = re.search(r"\$ (relay.py \d+ 50)\n", log)[1]
     assert run("pgrep", "-f", relay, check=False).returncode == 1, "the relay was left running"
-
-    text = checked_run(root, environment | {"KMS_PKCS11_NGINX_BUILDS": str(tmp_path)})
-    assert "The NGINX module was not built" in text and "handshakes per second" not in text
-    assert "\nload_module" not in served.read_text()
 
 
 @pytest.mark.slow
-def test_leaves_no_private_key_and_no_readable_secret(root, environment):
-    run(root / DEMO, env=environment, cwd=root, timeout=300)
-    directory = root / DIRECTORY
-    assert directory.stat().st_mode & 0o077 == 0
-    assert not (directory / "rsa.key").exists()
+def test_twice_in_a_row_without_the_nginx_module(root, environment, tmp_path):
+    for _ in range(2):
+        text, log = checked_run(root, environment | {"KMS_PKCS11_NGINX_BUILDS": str(tmp_path)})
+        assert "The NGINX module was not built" in text and "handshakes per second" not in log
+        assert "\nload_module" not in (root / DIRECTORY / "site/nginx.conf").read_text()
 
 
 @pytest.mark.slow
@@ -82,7 +100,7 @@ def test_stays_until_interrupted(root, environment, tmp_path):
             lambda: demo.poll() is not None or "Ctrl-C ends the demo." in log.read_text(), "the demo's last line", 300
         )
         port = environment["PORT"]
-        assert f"https://app.aserracorp.com:{port}/" in log.read_text()
+        assert f"https://www.example.com:{port}/" in log.read_text()
         console = re.search(r"https://localhost:\d+/console/", log.read_text())[0]
         assert b"<title>kmsd</title>" in run("curl", "--silent", "--cacert", root / DIRECTORY / "kms/ca.pem", console).stdout
         session = run(
@@ -90,11 +108,10 @@ def test_stays_until_interrupted(root, environment, tmp_path):
             f"admin@localhost:{(root / DIRECTORY / 'admin-password').read_text().strip()}", f"{console}session",
         )  # fmt: skip
         assert b"access_token" in session.stdout
-        page = run(
-            "curl", "--silent", "--cacert", root / DIRECTORY / "ca/ca.pem",
-            "--resolve", f"app.aserracorp.com:{port}:127.0.0.1", f"https://app.aserracorp.com:{port}/",
-        )  # fmt: skip
-        assert page.stdout.startswith(b"Hello from app.aserracorp.com")
+        advice = re.search(r"after: (.*)", log.read_text())[1]
+        commands = re.findall(r"\$ ((?:pkcs11-tool|openssl|curl|kmsctl audit) .*)", log.read_text())
+        assert b"Hello from www.example.com" in run("bash", "-ec", "\n".join([advice, *commands]), cwd=root).stdout
+        assert "Another demo is running" in output_of(run(root / DEMO, env=environment, check=False))
         assert demo.poll() is None
         os.killpg(demo.pid, signal.SIGINT)
         assert demo.wait(timeout=PATIENCE) == 0, log.read_text()
@@ -117,13 +134,20 @@ def test_a_busy_port_is_named(root, environment):
 def test_a_missing_build_is_named(root, environment, tmp_path):
     result = run(root / DEMO, env=environment | {"KMS_PKCS11_BUILD": str(tmp_path)}, cwd=root, check=False)
     assert result.returncode != 0
-    assert f"{tmp_path}/kmsd is missing: build it with `make products`." in result.stderr.decode()
+    assert f"{tmp_path}/kmsd is missing: run `make demo`" in result.stderr.decode()
 
 
 def test_a_missing_tool_is_named(root, environment, tmp_path):
     """A PATH that holds what the script itself needs, but no curl."""
-    for name in ("bash", "dirname", "realpath", "env", "id", "sed", "openssl", "rm"):
+    for name in ("bash", "dirname", "realpath", "env", "id", "sed", "openssl", "flock"):
         (tmp_path / name).symlink_to(run("sh", "-c", f"command -v {name}").stdout.decode().strip())
     result = run(tmp_path / "bash", root / DEMO, env=environment | {"PATH": str(tmp_path)}, cwd=root, check=False)
     assert result.returncode != 0
-    assert "curl is missing: install it with `make packages`." in result.stderr.decode()
+    assert "curl is missing. Install it" in result.stderr.decode()
+
+
+def test_a_foreign_folder_is_kept(root, environment, tmp_path):
+    (tmp_path / "notes").touch()
+    result = run(root / DEMO, env=environment | {"KMS_PKCS11_DEMO": str(tmp_path)}, check=False)
+    assert result.returncode == 1 and "was not created by the demo" in output_of(result)
+    assert (tmp_path / "notes").exists()

@@ -7,7 +7,7 @@ from processes import clean_environment, run
 
 
 def functions(root, line: str, **environment: str):
-    script = f"set -euo pipefail; build=/nowhere; demo=/nowhere; . pkcs11-conf/demo/functions; {line}"
+    script = f"set -euo pipefail; build=/nowhere; cd pkcs11-conf/demo; . ./output; . ./preflight; {line}"
     return run("bash", "-c", script, cwd=root, env=clean_environment(**environment), check=False)
 
 
@@ -52,5 +52,5 @@ def test_nothing_of_the_users_environment_leaks_in(root):
         "KMS_PKCS11_CONF KMS_PKCS11_LOG FORTANIX_API_ENDPOINT FORTANIX_API_KEY KMSCTL_ENDPOINT KMSCTL_CA_FILE"
         " KMSCTL_SESSION KMSCTL_PASSWORD KMSD_ADMIN_PASSWORD OPENSSL_CONF https_proxy HTTPS_PROXY ALL_PROXY no_proxy"
     ).split()
-    left = functions(root, "env", **dict.fromkeys(names, "leaked"))
+    left = functions(root, "reset_environment; env", **dict.fromkeys(names, "leaked"))
     assert left.returncode == 0 and "leaked" not in left.stdout.decode()
