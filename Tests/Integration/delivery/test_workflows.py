@@ -25,7 +25,7 @@ def test_they_call_existing_targets_and_every_shard():
 
 
 def test_they_use_the_swift_of_the_release():
-    files = [*WORKFLOWS, ROOT / "pkcs11-conf/packaging/container/Dockerfile"]
+    files = [*WORKFLOWS, ROOT / "pkcs11-conf/packaging/container/Dockerfile", ROOT / ".ci/require-swift"]
     assert len({tag for file in files for tag in re.findall(r"swift:(\S+)", file.read_text())}) == 1
 
 
