@@ -33,9 +33,9 @@ let linkMaps: [String] = Context.environment["KMS_PKCS11_LINK_MAPS"].map { ["-Xl
 let qrCodeLibrary: String = Context.environment["KMS_PKCS11_QRCODEGEN"] ?? ":libqrcodegen.a"
 
 /// `bfd`: the default linker does not understand the script.
-let hardenedLink: LinkerSetting = .unsafeFlags(
+let hardenedLink: [String] =
     ["-use-ld=bfd", "-Xlinker", "--script=\(Context.packageDirectory)/Include/relro.ld"] + linkMaps
-        + hardening.filter { $0.hasPrefix("-Wl,") }.flatMap { ["-Xclang-linker", $0] })
+    + hardening.filter { $0.hasPrefix("-Wl,") }.flatMap { ["-Xclang-linker", $0] }
 
 /// The shell of the module carries every link flag, so that tests, server and command line tool link normally.
 ///
@@ -44,7 +44,7 @@ let hardenedLink: LinkerSetting = .unsafeFlags(
 /// version script. `-Bsymbolic`: a host that exports C_* functions of its own must not intercept ours.
 /// `nodelete`: the Swift runtime cannot be unloaded. `defs`: a missing archive fails the link instead of dlopen.
 let moduleLinkerSettings: [LinkerSetting] = [
-    hardenedLink,
+    .unsafeFlags(hardenedLink),
     .unsafeFlags([
         "-static-stdlib",
         "-Xlinker", "--version-script=\(Context.packageDirectory)/Include/exports.map",
@@ -59,9 +59,9 @@ let moduleLinkerSettings: [LinkerSetting] = [
 ]
 
 /// kmsd and kmsctl run on machines without Swift, as the module does. The archives behind Foundation are not found
-/// automatically in a static link.
+/// automatically in a static link. A debug build is never installed, so it can use a faster linker.
 let programLinkerSettings: [LinkerSetting] = [
-    hardenedLink,
+    .unsafeFlags(hardenedLink, .when(configuration: .release)),
     .unsafeFlags(["-static-stdlib"]),
     .linkedLibrary("CoreFoundation"),
     .linkedLibrary("_FoundationICU"),
@@ -74,7 +74,7 @@ let programLinkerSettings: [LinkerSetting] = [
 /// the host gets is only what OpenSSL looks for. `nodelete`: NGINX frees an engine at once, and the provider stays.
 let providerLinkerSettings: [LinkerSetting] = [
     .linkedLibrary("crypto"),
-    hardenedLink,
+    .unsafeFlags(hardenedLink),
     .unsafeFlags([
         "-nostartfiles", "-static-stdlib",
         "-Xlinker", "--version-script=\(Context.packageDirectory)/Sources/OpenSSLProvider/exports.map",
@@ -278,6 +278,8 @@ let package = Package(
         .testTarget(name: "KMSSitesTests", dependencies: ["KMSSites", "TestSupport"], swiftSettings: unoptimised),
         .testTarget(name: "KMSChainsTests", dependencies: ["KMSChains", "TestSupport"], swiftSettings: unoptimised),
         .testTarget(name: "KMSClientTests", dependencies: ["KMSClient", "TestSupport"], swiftSettings: unoptimised),
+        // It loads the library at run time, so it does not depend on the module's targets.
+        .testTarget(name: "LibraryTests", dependencies: ["CPKCS11"], swiftSettings: unoptimised),
         .testTarget(name: "KMSSupportTests", dependencies: ["KMSSupport"], swiftSettings: unoptimised),
         .testTarget(
             name: "KMSServerTests",
@@ -325,7 +327,7 @@ if sanitizer != nil && sanitizer != "unit" { package.targets += hostPrograms }
 
 // Sanitizers of the unit tests: their runtime belongs to the program, and libraries are linked without undefined symbols.
 if sanitizer == "unit" {
-    package.targets.removeAll { ["PKCS11Module", "OpenSSLProvider"].contains($0.name) }
+    package.targets.removeAll { ["PKCS11Module", "OpenSSLProvider", "LibraryTests"].contains($0.name) }
     package.products.removeAll { ["kms_pkcs11", "kms_openssl"].contains($0.name) }
 }
 

@@ -39,17 +39,27 @@ def test_the_manifest_names_every_import(root):
     assert imports - set(re.findall(r'"(\w+)"', (root / "Package.swift").read_text())) == TOOLCHAIN
 
 
-@pytest.mark.parametrize("name", ["libkms_pkcs11.so", "kmsctl", "kmsd"])
-def test_nothing_is_installed_if_a_product_lacks_the_workaround(root, binaries, built, name):
+@pytest.mark.parametrize("name", PRODUCTS)
+def test_nothing_is_installed_if_a_product_is_no_release_build(root, binaries, built, name):
     (built / name).unlink()
-    (built / name).write_bytes(binaries.kmsd.with_name(name).read_bytes().replace(b"kms_safe_metadata", bytes(17)))
+    (built / name).write_bytes(binaries.kmsd.with_name(name).read_bytes().replace(b"kms_release_build", bytes(17)))
     result = install(root, built, built / "tree")
-    assert result.returncode != 0 and f"{name} was not built by make" in output_of(result)
+    assert result.returncode != 0 and f"{name} is not a release build" in output_of(result)
     assert not (built / "tree").exists()
 
 
+@pytest.mark.parametrize("part", ["kms-pkcs11", "kmsctl", "kmsd", "kms-openssl-cloudhsm"])
+def test_only_an_optimized_build_is_installed(root, binaries, tmp_path, part):
+    """`make test` runs this with the quick build, and the shard with the release build."""
+    build = binaries.kmsd.parent
+    is_optimized = build.name == "release"
+    result = install(root, build, tmp_path, f"install-{part}")
+    assert (result.returncode == 0) == any(tmp_path.iterdir()) == is_optimized
+    assert ("is not a release build" in output_of(result)) != is_optimized
+
+
 def test_without_apt_the_build_names_what_is_missing(root, tmp_path):
-    for name in "bash dirname gcc g++ ld.bfd readelf strip openssl pkg-config python3".split():
+    for name in "bash dirname gcc g++ git ld.bfd readelf strip openssl pkg-config python3".split():
         (tmp_path / name).symlink_to(f"/usr/bin/{name}")
     env = {"PATH": str(tmp_path), "CPATH": str(tmp_path)}
     assert output_of(run(root / ".ci/packages", env=env)) == ""
@@ -104,7 +114,7 @@ def test_the_client_needs_no_package_of_kmsd(root, tmp_path):
 @pytest.mark.timeout(0)
 def test_swift_build_and_swift_test(clone, tmp_path):
     swift("build", cwd=clone)
-    assert "was not built by make" in output_of(install(clone, ".build/debug", tmp_path / "tree"))
+    assert "is not a release build" in output_of(install(clone, ".build/debug", tmp_path / "tree"))
     assert re.search(rb"Test run with \d{3,} tests.* passed", swift("test", cwd=clone))
 
 
