@@ -1,5 +1,5 @@
-# make demo     NGINX in front of a key in a KMS, from nothing, on this machine (CHECK=1: verify and exit)
-# make test     lint, build and the quick tests, as continuous integration runs them
+# make demo     pkcs11-tool and NGINX use a key in a KMS, all in the folder .demo (CHECK=1: verify and exit)
+# make test     lint, build and the quick tests, as continuous integration runs them (TEST=Suite or TEST=path.py: only that)
 # make test-all also the slow tests, in shards (SHARD=nginx: only that one; RESUME=1: those that have not passed); needs root
 # make soak     the long tests, or one of them (TEST=fuzz)
 # make bench    NGINX with a key in the KMS beside a key file and SoftHSM; kmsd and the module beside their alternatives
@@ -29,18 +29,14 @@ CONTAINERS ?= $(shell command -v podman || echo docker)
 INSTALL ?= install
 MICROMAMBA ?= micromamba
 BUILT := .build/release
+# The unoptimized build of `make demo` and `make test`.
+QUICK := .build-quick/debug
 GROWTH_KEYS ?= 100000
 GROWTH_RECORDS ?= 1000000
 # Tests wait about half of their time.
 TEST_PROCESSES ?= $(shell echo $$((2 * $$(nproc) + 1)))
-PARALLEL := --numprocesses=$(TEST_PROCESSES) --dist=loadfile
-# Servers of the tests change their user, which needs root. It leaves no cache in another user's clone.
-AS_ROOT = $(if $(filter 0,$(shell id -u)),,sudo -n env PYTHONDONTWRITEBYTECODE=1 PYTEST_ADDOPTS="-p no:cacheprovider $${PYTEST_ADDOPTS:-}")
-# The quick tier has only the capabilities of an unprivileged container, so a test that needs more fails everywhere.
-CAPABILITIES := chown dac_override fowner fsetid kill net_bind_service setfcap setgid setpcap setuid sys_chroot
-SETPRIV = setpriv --bounding-set=-all$(shell printf ',+%s' $(CAPABILITIES))
-UNPRIVILEGED = $(AS_ROOT) $(shell $(AS_ROOT) $(SETPRIV) echo $(SETPRIV) 2>/dev/null)
-CONDA_PROGRAMS := actionlint-1.7.12 vault-2.0.1 openssl-3.5.9 openssl-4.0.1
+PARALLEL = --numprocesses=$(TEST_PROCESSES) --dist=loadfile
+CONDA_PROGRAMS := actionlint-1.7.12 vault-2.0.1 openssl-3.0.2 openssl-3.0.13 openssl-3.5.9 openssl-4.0.1
 SHARDS = $(shell sed -n 's/^\[\[\(.*\)\]\]$$/\1/p' Tests/Integration/shards.toml | uniq)
 CHOSEN_SHARDS = $(or $(SHARD),unit $(SHARDS))
 UNKNOWN_SHARDS = $(filter-out unit $(SHARDS),$(SHARD))
@@ -64,15 +60,19 @@ AWS := pkcs11-conf/aws
 .PHONY: help swift packages test-packages test-all-packages lint-packages products nginx-module provider build lint format man pictures venv venv-all \
 	client conda-programs privileges unit-tests integration-tests roots whole-tests dsm-tests test test-all sanitizer-build \
 	demo image-files image stacks install clean debian13 debian-testing tsan-build asan-build soak bench \
-	bench-packages bench-programs bench-shortcuts growth arm64 reproducible shards-check
+	bench-packages bench-programs bench-shortcuts growth arm64 reproducible shards-check python quick-products quick-build
 
 help:
 	@sed -n 's/^# \(make .*\)/\1/p' Makefile
-	@echo 'Also: build lint format man pictures venv venv-all conda-programs clean unit-tests integration-tests packaging-tests'
+	@echo 'Also: build quick-products lint format man pictures venv venv-all conda-programs clean unit-tests integration-tests packaging-tests'
 	@echo 'Shards: unit $(SHARDS)'
 
 swift:
 	@.ci/require-swift
+
+python:
+	@! command -v $(PYTHON) >/dev/null || $(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || \
+		{ echo "The tests need Python 3.11 or newer, and this is $$($(PYTHON) --version). Set PYTHON, or use Debian 12 or 13." >&2; exit 1; }
 
 packages:
 	@.ci/packages
@@ -128,6 +128,12 @@ provider:
 build: swift packages nginx-module
 	@echo '== Building module, kmsd, kmsctl and tests (the first time takes some minutes)'
 	@.ci/build release --build-tests
+
+quick-products: swift packages
+	@.ci/build quick
+
+quick-build: swift packages
+	@.ci/build quick --build-tests
 
 # Swift's formatter for all Swift files; ruff, mypy and shellcheck for what is not in .ci/lint-exempt; the types of the
 # console's modules.
@@ -185,39 +191,41 @@ conda-programs: $(CONDA_PROGRAMS:%=.build-conda/%/installed)
 
 # Debian's packages come first, because apt may replace headers that the build reads. The build leaves a core idle at
 # times, which the targets after its "+" take.
-test: swift
-	@.ci/test test-packages build+lint unit-tests integration-tests
+test: swift python
+ifeq ($(origin TEST),command line)
+	@$(MAKE) --no-print-directory $(if $(findstring Tests/Integration,$(TEST)),integration-tests,unit-tests)
+else
+	@.ci/packages lint tests
+	@TEST= .ci/test quick-products+nginx-module+venv quick-build+lint integration-tests+unit-tests
+endif
 
-test-all: swift
+test-all: swift python
 	$(if $(UNKNOWN_SHARDS),$(error There is no shard $(UNKNOWN_SHARDS). Set SHARD to any of: unit $(SHARDS)))
 	@.ci/test privileges test-all-packages venv-all shards-check conda-programs \
-		build$(if $(SHARD),,+lint+roots)$(if $(filter module,$(CHOSEN_SHARDS)),+sanitizer-build) $(CHOSEN_SHARDS:%=shard-%)
+		$(if $(filter unit,$(CHOSEN_SHARDS)),build,products)$(if $(SHARD),,+lint+roots)$(if $(filter module,$(CHOSEN_SHARDS)),+sanitizer-build) $(CHOSEN_SHARDS:%=shard-%)
 
 privileges:
 	@unshare --mount --net --pid --fork true || { echo 'The slow tests need namespaces and mounts. Run them as root,' \
 		'on a machine or in a privileged container. `make test` needs neither.' >&2; exit 1; }
 
-# With all tests at once, each would take as long as the whole run. The arrow marks a skip; logs can interrupt any line.
-unit-tests: export SWT_EXPERIMENTAL_MAXIMUM_PARALLELIZATION_WIDTH = 8
-unit-tests: export NO_COLOR = 1
-unit-tests: build
-	@echo '== Unit tests'
-	@$(BUILT)/kms-pkcs11PackageTests.xctest --testing-library swift-testing 2>&1 | \
-		awk '{ print } /➜ (Test|Suite) / { skipped = 1 } END { if (skipped) print "No unit test may skip."; exit skipped }'
+# Tests/quick.toml lists the quick tier. TEST replaces that list.
+unit-tests: quick-build
+	@.ci/unit-tests $(QUICK) --filter $(if $(TEST),'$(TEST)',"$$($(PYTHON) -B Tests/Integration/support/quick_list.py)")
 
-integration-tests: test-packages build venv
-	@echo '== Integration tests of the quick tier'
+integration-tests: test-packages quick-products nginx-module venv
 	@mkdir -p .build-test
-	@$(UNPRIVILEGED) .venv/bin/pytest $(PARALLEL) --quick --junitxml=.build-test/$@.xml
+	@.ci/confined env KMS_PKCS11_BUILD=$(QUICK) .venv/bin/pytest --junitxml=.build-test/$@.xml $(if $(TEST),'$(TEST)',$(PARALLEL) --no-loadscope-reorder --quick)
 
 # Tests/Integration/shards.toml defines the shards.
-shard-%: privileges test-all-packages build venv-all conda-programs
+shard-%: privileges test-all-packages products venv-all conda-programs
 	@.venv/bin/python Tests/Integration/support/shards.py $* $(PARALLEL) --no-loadscope-reorder $(if $(WHOLE_TABLES),,--short-tables)
 
 shards-check: venv
 	@.venv/bin/python Tests/Integration/support/shards.py
 
-shard-unit: unit-tests ;
+shard-unit: build
+	@.ci/unit-tests $(BUILT)
+
 shard-module: sanitizer-build
 debian13 debian-testing: %: shard-%
 dsm-tests: shard-dsm
@@ -266,9 +274,9 @@ stacks: lint-packages products image-files venv .venv-aws/installed
 	.venv-aws/bin/pip install --no-compile --quiet --disable-pip-version-check --no-input -r $<
 	@touch $@
 
-demo:
+demo: swift
 	@.ci/prepare-demo
-	@KMS_PKCS11_BUILD='$(BUILT)' pkcs11-conf/demo/demo
+	@KMS_PKCS11_BUILD='$(QUICK)' pkcs11-conf/demo/demo
 
 # The module as a plain library in C hosts, under a sanitizer. The module's own build is not touched.
 sanitizer-build: tsan-build asan-build
@@ -338,8 +346,8 @@ install-client: check-libkms_pkcs11.so check-kmsctl check-libkms_openssl.so $(fi
 check-%:
 	@test -e $(BUILT)/$* || { echo '$* is not built: run `make products` first. Without kmsd, run `make client` and' \
 		'`make install-client`.' >&2; exit 1; }
-	@grep -qa kms_safe_metadata $(BUILT)/$* || { echo '$(BUILT)/$* was not built by make, so it lacks the workaround for' \
-		'a crash in Swift: run `make products` or `make client`.' >&2; exit 1; }
+	@grep -qa kms_release_build $(BUILT)/$* || { echo '$(BUILT)/$* is not a release build of make. Only that is optimized, hardened,' \
+		'and has the workaround for a crash in Swift: run `make products` or `make client`.' >&2; exit 1; }
 
 INSTALL_NOTICES = $(INSTALL) -D -m 0644 -t $(DESTDIR)$(PREFIX)/share/doc/$(@:install-%=%) $(BUILT)/about/$(@:install-%=%)/*
 
@@ -385,7 +393,7 @@ install-kmsd: check-kmsd
 	$(call install-completions,kmsd)
 	$(INSTALL_NOTICES)
 
-install-kms-openssl-cloudhsm:
+install-kms-openssl-cloudhsm: check-libkms_openssl.so
 	$(INSTALL) -D -m 0644 -s $(BUILT)/libkms_openssl.so $(DESTDIR)$(MODULE_DIR)/kms_openssl.so
 	$(INSTALL_NOTICES)
 
@@ -462,9 +470,9 @@ reproducible: products
 	@.ci/reproducible
 
 # The packages in bare roots of Debian 12 and 13, those for rpm, the archive, and what lintian and rpmlint say.
-packaging-tests: build venv-all .build-conda/kubernetes/installed
+packaging-tests: products venv-all .build-conda/kubernetes/installed
 	@.ci/packages packaging-tests
 	.venv/bin/pytest -m 'soak or not soak' --bounds Tests/Integration/delivery/packages Tests/Integration/delivery/container Tests/Integration/delivery/stacks
 
 clean:
-	rm -rf .build .build-arm64 .build-demo .build-test .build-conda .build-tsan .build-asan .venv .venv-aws .venv-bench .bench .demo .pytest_cache
+	rm -rf .build .build-arm64 .build-demo .build-quick .build-test .build-conda .build-tsan .build-asan .venv .venv-aws .venv-bench .bench .demo .pytest_cache

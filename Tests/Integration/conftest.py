@@ -4,7 +4,6 @@ import fcntl
 import os
 import pickle
 import resource
-import platform
 import secrets
 import shutil
 from pathlib import Path
@@ -28,7 +27,7 @@ def root() -> Path:
 
 @pytest.fixture(scope="session")
 def binaries() -> Binaries:
-    """What `make build` made. KMS_PKCS11_BUILD names another directory than .build/release."""
+    """What `make products` built. KMS_PKCS11_BUILD names another directory than .build/release."""
     build = ROOT / os.environ.get("KMS_PKCS11_BUILD", ".build/release")
     found = Binaries(
         module=ROOT / os.environ.get("KMS_PKCS11_MODULE", build / "libkms_pkcs11.so"),
@@ -37,15 +36,18 @@ def binaries() -> Binaries:
     )
     for path in (found.module, found.kmsd, found.kmsctl):
         if not path.exists():
-            pytest.exit(f"{path} is missing: run `make build` first.", returncode=1)
+            pytest.exit(f"{path} is missing: run `make products` first.", returncode=1)
     return found
+
+
+def nginx_version() -> str:
+    return output_of(run("nginx", "-v")).partition("nginx/")[2].split()[0]
 
 
 @pytest.fixture(scope="session")
 def nginx_module() -> Path:
     """The NGINX module that `make nginx-module` built for the installed NGINX."""
-    version = output_of(run("nginx", "-v")).partition("nginx/")[2].split()[0]
-    path = ROOT / ".build/nginx" / version / "ngx_kms_pause_module.so"
+    path = ROOT / ".build/nginx" / nginx_version() / "ngx_kms_pause_module.so"
     assert path.exists(), f"{path} is missing: run `make nginx-module` first."
     return path
 
@@ -132,8 +134,8 @@ def canary() -> str:
 
 
 def pytest_collection_modifyitems(config, items):
-    """Debian 12's NGINX has no QUIC. On any other system, a lack of it fails the tests marked `http3`."""
-    if platform.freedesktop_os_release().get("VERSION_CODENAME") == "bookworm":
+    """NGINX has QUIC from 1.25 on. With such a version, a lack of it fails the tests marked `http3`."""
+    if [int(part) for part in nginx_version().split(".")] < [1, 25]:
         config.hook.pytest_deselected(items=[item for item in items if item.get_closest_marker("http3")])
         items[:] = [item for item in items if not item.get_closest_marker("http3")]
 

@@ -5,6 +5,7 @@ checks the table. As a pytest plugin, it selects the tests of one run, and rejec
 """
 
 import os
+import shutil
 import subprocess
 import sys
 import tomllib
@@ -34,6 +35,7 @@ class Run:
     first: Sequence[str] = ()
     root: str | None = None
     boots: str | None = None
+    openssl: str | None = None
     options: Sequence[str] = ()
 
     @property
@@ -52,8 +54,7 @@ class Run:
         return can_run and self.includes(item.nodeid.removeprefix(f"{TESTS}/"))
 
     def rank(self, item: pytest.Item) -> int:
-        test = item.nodeid.removeprefix(f"{TESTS}/")
-        return next((index for index, place in enumerate(self.first) if is_within(test, place)), len(self.first))
+        return position(item, self.first)
 
     def execute(self, options: list[str]) -> int:
         files = dict.fromkeys(str(TESTS / place.partition("::")[0]) for place in self.tests)
@@ -61,11 +62,28 @@ class Run:
         arguments = [*files, f"--shard-run={self.name}", "-m", marks, f"--junitxml=.build-test/{self.name}.xml"]
         program = [SCRIPTS / "pytest-in-root", self.root] if self.root else [sys.executable, "-m", "pytest"]
         variables = {"DEBIAN13_ROOT": str(root_folder(self.boots))} if self.boots else {}
+        if self.openssl:
+            variables |= openssl_variables(self.openssl)
         return subprocess.run([*program, *arguments, *options, *self.options], env=os.environ | variables).returncode
+
+
+def openssl_variables(version: str) -> dict[str, str]:
+    """Makes every program use an OpenSSL of `make conda-programs`. That gets the system's libp11."""
+    prefix = Path.cwd() / f".build-conda/openssl-{version}"
+    (engine,) = Path("/usr/lib").glob("*/engines-3/pkcs11.so")
+    (prefix / "lib/engines-3").mkdir(exist_ok=True)
+    shutil.copy(engine, prefix / "lib/engines-3")
+    return {"PATH": f"{prefix}/bin:{os.environ['PATH']}", "LD_LIBRARY_PATH": str(prefix / "lib")}
 
 
 def is_within(test: str, place: str) -> bool:
     return test == place or test.startswith((f"{place}/", f"{place}::", f"{place}["))
+
+
+def position(item: pytest.Item, places: Sequence[str]) -> int:
+    """The index of the first place that has the test, or else the number of places."""
+    test = item.nodeid.removeprefix(f"{TESTS}/")
+    return next((index for index, place in enumerate(places) if is_within(test, place)), len(places))
 
 
 def marks_of(item: pytest.Item) -> set[str]:
@@ -83,12 +101,14 @@ def table_errors(clone: Path) -> list[str]:
     runs = all_runs(clone)
     files = sorted(str(file.relative_to(clone / TESTS)) for file in (clone / TESTS).rglob("test_*.py"))
     errors = [f"No shard has {file}." for file in files if not any(run.includes(file) for run in runs)]
-    for place in sorted({place for run in runs for place in (*run.tests, *run.without, *run.first)}):
-        name, _, test = place.partition("::")
-        path = clone / TESTS / name
-        if not path.exists() or (test and f"def {test}(" not in path.read_text()):
-            errors.append(f"{place} does not exist.")
-    return errors
+    places = sorted({place for run in runs for place in (*run.tests, *run.without, *run.first)})
+    return errors + [f"{place} does not exist." for place in places if not exists(clone, place)]
+
+
+def exists(clone: Path, place: str) -> bool:
+    name, _, test = place.partition("::")
+    path = clone / TESTS / name
+    return path.exists() and (not test or f"def {test}(" in path.read_text())
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

@@ -23,20 +23,23 @@ def test_short(first, second):
 @pytest.fixture
 def project(root, tmp_path):
     """Writes test files, and returns a function that runs pytest on them and returns the exit code and output."""
-    (tmp_path / "pytest.ini").write_text("[pytest]\nexpected_skips = skips.txt\n")
-    (tmp_path / "skips.txt").write_text("# A comment.\ntest_a.py::test_listed: a reason\n")
+    (tmp_path / "pytest.ini").write_text("[pytest]\nexpected_skips = Tests/Integration/skips.txt\n")
+    folder = tmp_path / "Tests/Integration"
+    folder.mkdir(parents=True)
+    (tmp_path / "Tests/quick.toml").write_text('integration = ["test_a.py", "test_b.py::test_chosen"]')
+    (folder / "skips.txt").write_text("# A comment.\ntest_a.py::test_listed: a reason\n")
     support = str(root / "Tests/Integration/support")
     environment = clean_environment(PYTHONPATH=support, PYTEST_DISABLE_PLUGIN_AUTOLOAD="1")
 
     def run_pytest(*arguments):
         command = [sys.executable, "-m", "pytest", "-ptiers", "-pbounds", "-pexpected_skips", "-rA", *arguments]
-        result = run(*command, env=environment, cwd=tmp_path, check=False)
+        result = run(*command, env=environment, cwd=folder, check=False)
         return result.returncode, output_of(result)
 
     def write(files):
         for name, text in files.items():
-            (tmp_path / name).parent.mkdir(exist_ok=True)
-            (tmp_path / name).write_text(f"import pytest\n{text}\n")
+            (folder / name).parent.mkdir(exist_ok=True)
+            (folder / name).write_text(f"import pytest\n{text}\n")
         return run_pytest
 
     return write
@@ -57,18 +60,18 @@ def test_a_short_table_keeps_each_value(project, option):
     assert len(whole) == 80 + 8
 
 
-def test_the_quick_tier_neither_runs_nor_imports_what_is_slow(project):
-    slow_file = "import not_installed\npytestmark = pytest.mark.slow"
+def test_the_quick_tier_runs_and_imports_only_what_is_listed(project):
     run_pytest = project(
         {
             "test_a.py": "def test_quick(): pass\n@pytest.mark.slow\ndef test_slow(): pass",
-            "test_b.py": slow_file,
+            "test_b.py": "def test_chosen(): pass\ndef test_chosen_not(): pass",
+            "test_c.py": "import not_installed",
             "browser/conftest.py": "import not_installed",
-            "browser/test_c.py": slow_file,
+            "browser/test_d.py": "",
         }
     )
     code, output = run_pytest("--quick")
-    assert (code, names("PASSED", output)) == (0, {"test_quick"}), output
+    assert (code, names("PASSED", output)) == (0, {"test_quick", "test_chosen"}), output
     assert names("PASSED", run_pytest("test_a.py", "--short-tables")[1]) == {"test_quick", "test_slow"}
 
 
@@ -100,4 +103,4 @@ def test_bounds_are_checked_on_request(project):
 )
 def test_only_listed_tests_may_skip(project, text, code):
     found, output = project({"test_a.py": text})()
-    assert found == code and ("not listed in skips.txt" in output) == bool(code), output
+    assert found == code and ("not listed in Tests/Integration/skips.txt" in output) == bool(code), output

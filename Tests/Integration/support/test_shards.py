@@ -7,7 +7,8 @@ import sys
 import pytest
 
 from processes import clean_environment, output_of, run, wait_until
-from shards import TESTS, table_errors
+from quick_list import quick_list
+from shards import TESTS, exists, table_errors
 
 TABLE = """
 [[first]]
@@ -18,9 +19,7 @@ without = ["first/test_a.py", "first/test_b.py::test_elsewhere"]
 [[second]]
 tests = ["first/test_b.py::test_elsewhere"]
 """
-NOISY_BUILD = """Get:1 file:/packages stable/main nginx
-Unpacking nginx ...
-Fetching https://github.com/apple/swift-nio
+NOISY_BUILD = """Fetching https://github.com/apple/swift-nio
 warning: 'swift-nio': found 1 file(s) which are unhandled
     /clone/.build/checkouts/swift-nio/Docs.docc
 /clone/.build/checkouts/swift-nio/A.swift:1:1: warning: this is deprecated
@@ -67,6 +66,16 @@ def test_every_file_is_in_a_shard(root):
     assert table_errors(root) == []
 
 
+def test_the_quick_list_names_existing_tests(root):
+    listed = quick_list(root)
+    assert [place for place in listed["integration"] if not exists(root, place)] == []
+    suites = set()
+    for file in root.glob("Tests/*Tests/**/*.swift"):
+        target = file.relative_to(root).parts[1]
+        suites |= {target, *(f"{target}.{name}" for name in re.findall(r"(?:struct|class) (\w+)", file.read_text()))}
+    assert set(listed["unit"]) - suites == set()
+
+
 @pytest.mark.slow
 def test_a_failure_stops_nothing_and_the_run_resumes_on_the_same_tree(project):
     assert project.summary(BROKEN="1", code=1) == [("FAILED", "1 failed, 1 passed"), ("ok", "1 passed")]
@@ -82,7 +91,7 @@ def test_a_failure_stops_nothing_and_the_run_resumes_on_the_same_tree(project):
     assert "set RESUME=1" in project(".ci/test", "shard-second", RESUME="yes", code=64)
 
 
-@pytest.mark.parametrize("target", ["conda-programs", "shards-check", "build"])
+@pytest.mark.parametrize("target", ["conda-programs", "shards-check", "build", "products", "quick-build"])
 def test_no_shard_runs_without_its_prerequisites(project, target):
     project.write("Makefile", f"{target}:\n\tfalse\n")
     assert "shard first" not in project(".ci/test", target, "shard-first", code=1)
@@ -123,11 +132,16 @@ def test_a_variable_in_lower_case_is_refused(root):
     assert re.search(r"no variable shard.* SHARD", output_of(result))
 
 
-def test_the_demo_prints_a_line_for_each_stage_and_only_the_errors(project):
+def test_the_demo_checks_before_it_builds_and_prints_only_the_errors(project):
+    for script in (".ci/packages", "pkcs11-conf/demo/demo"):
+        project.write(script, '#!/bin/sh\necho "${1:-packages}"; test "$BROKEN" != "${1:-packages}"\n')
+        (project.folder / script).chmod(0o755)
     project.write("output", NOISY_BUILD)
-    project.write("Makefile", 'packages nginx-module products:\n\t@cat output; test "$$BROKEN" != $@\n')
-    stages = project(".ci/prepare-demo").splitlines()
-    assert [line[:3] for line in stages] == ["== "] * 3
+    project.write("Makefile", 'nginx-module quick-products:\n\t@cat output; test "$$BROKEN" != $@\n')
+    *checks, build = project(".ci/prepare-demo").splitlines()
+    assert checks == ["--check-settings", "packages", "--check-programs"] and build.startswith("== Building")
+    for check in checks:
+        assert project(".ci/prepare-demo", BROKEN=check, code=1).splitlines()[-1] == check
     *lines, of_make, last = project(".ci/prepare-demo", BROKEN="nginx-module", code=1).splitlines()
-    assert lines == [*stages[:2], NOISY_BUILD.splitlines()[-1]] and "Error 1" in of_make
+    assert lines == [*checks, build, NOISY_BUILD.splitlines()[-1]] and "Error 1" in of_make
     assert NOISY_BUILD in (project.folder / last.split()[-1].rstrip(".")).read_text()

@@ -1,17 +1,18 @@
-"""A pytest plugin for the quick tier: `--quick` runs the tests without the mark `slow`, and shortens long tables.
-`--short-tables` does only the latter.
+"""A pytest plugin for the quick tier: `--quick` runs what Tests/quick.toml lists, without the `slow` cases.
+It also shortens long tables. `--short-tables` does only that.
 
-`--quick` does not import a file that is marked as a whole, so such a file may need packages that `make test` lacks.
+`--quick` imports no other file, so those may need packages that `make test` lacks.
 """
 
-import re
+import os
+from collections import Counter
 from pathlib import Path
 
 import pytest
 
+from quick_list import quick_list
+from shards import TESTS, is_within, position
 from short_tables import surplus
-
-SLOW_FILE = re.compile(r"^pytestmark = .*\bpytest\.mark\.slow\b", re.MULTILINE)
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -20,28 +21,47 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line("markers", "slow: runs in `make test-all`, not in `make test`")
+    config.addinivalue_line("markers", "slow: never runs in `make test`, even if Tests/quick.toml lists its file")
+
+
+def listed(config: pytest.Config) -> list[str]:
+    return quick_list(config.rootpath)["integration"]
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
-    """A folder of slow files is left out with its conftest.py."""
+    """A folder without a listed file is left out with its conftest.py."""
     if not config.getoption("quick"):
         return None
-    files = list(collection_path.rglob("test_*.py")) if collection_path.is_dir() else [collection_path]
-    is_slow = files and all(file.match("test_*.py") and SLOW_FILE.search(file.read_text()) for file in files)
-    return True if is_slow else None
+    path = os.path.relpath(collection_path, config.rootpath)
+    return None if any(is_within(f"{TESTS}/{place}", path) for place in listed(config)) else True
 
 
 @pytest.hookimpl(trylast=True)
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     """Runs after the selection by `-k` and `-m`."""
-    is_quick = config.getoption("quick")
-    if not is_quick and not config.getoption("short_tables"):
+    left_out = set()
+    if config.getoption("quick"):
+        places = listed(config)
+        items.sort(key=lambda item: position(item, places))
+        left_out = {item for item in items if position(item, places) == len(places) or item.get_closest_marker("slow")}
+    elif not config.getoption("short_tables"):
         return
-    left_out = {item for item in items if is_quick and item.get_closest_marker("slow")}
     left_out |= surplus([item for item in items if item not in left_out])
     config.hook.pytest_deselected(items=[item for item in items if item in left_out])
     items[:] = [item for item in items if item not in left_out]
+
+
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> None:
+    if not config.getoption("quick"):
+        return
+    seconds = Counter()
+    for reports in terminalreporter.stats.values():
+        for report in reports:
+            if isinstance(report, pytest.TestReport):
+                seconds[report.fspath] += report.duration
+    terminalreporter.section("slowest files")
+    for file, duration in seconds.most_common(10):
+        terminalreporter.line(f"{duration:4.0f} s  {file}")
 
 
 @pytest.fixture(scope="session")

@@ -22,8 +22,6 @@ from services.google_kms import SIGNER_VERIFIER
 from services.pebble import Pebble
 from tls_material import written
 
-pytestmark = pytest.mark.slow
-
 PAGE = FOLDER / "google.md"
 KEY = "www-example-com"
 ROLES = {"roles/cloudkms.signerVerifier": SIGNER_VERIFIER}

@@ -3,8 +3,6 @@
 import pytest
 from processes import run
 
-pytestmark = pytest.mark.slow
-
 CA = """
 cn = "Keys elsewhere"
 ca

@@ -2,10 +2,7 @@
 
 import re
 
-import pytest
 from processes import output_of
-
-pytestmark = pytest.mark.slow
 
 
 def test_shows_the_token(kit):

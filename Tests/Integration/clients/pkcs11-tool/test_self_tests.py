@@ -4,8 +4,6 @@ import re
 
 import pytest
 
-pytestmark = pytest.mark.slow
-
 CURVES = ["EC:prime256v1", "EC:secp384r1", "EC:secp521r1"]
 
 

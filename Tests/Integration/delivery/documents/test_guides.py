@@ -13,7 +13,7 @@ from services.data_center import KMS_ADDRESS, network
 from services.openbao import Cluster
 from tls_material import DAY, NOW, make_ca
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
+pytestmark = pytest.mark.timeout(900)
 
 ONE, MANY, CLUSTER, EMERGENCIES = "nginx.md", "fleet.md", "migration.md", "emergencies.md"
 WWW, SHOP = "www.example.com", "shop.example.com"

@@ -13,8 +13,6 @@ from processes import wait_until
 from services.openbao import PROGRAM
 from services.pebble import Pebble
 
-pytestmark = pytest.mark.slow
-
 NODES = {f"bao{number}": f"127.0.0.1{number}" for number in (1, 2, 3)}
 MANUAL = FOLDER / "manual-setup.md"
 FILE = "/etc/nginx/kms-www-example-com.pem"

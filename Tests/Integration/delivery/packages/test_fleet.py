@@ -22,7 +22,7 @@ from services.data_center import KMS_ADDRESS, DataCenter, network
 from services.openbao import Cluster
 from tls_material import DAY, NOW, make_ca
 
-pytestmark = [pytest.mark.slow, pytest.mark.soak, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.soak, pytest.mark.timeout(1800)]
 
 SHOP = "shop.example.com"
 SITE = f'server {{\n listen 80;\n server_name {HOST};\n location / {{ return 200 "{PAGE}"; }}\n}}\n'

@@ -7,8 +7,6 @@ import pytest
 
 from processes import output_of, run
 
-pytestmark = pytest.mark.slow
-
 PASSWORD = "correct horse"
 
 

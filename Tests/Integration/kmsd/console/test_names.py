@@ -10,8 +10,6 @@ from playwright.sync_api import expect
 
 from backends.reported_fleet import ReportedFleet
 
-pytestmark = pytest.mark.slow
-
 NAMES = [
     "<img src=x onerror=document.title='gotcha'>",
     "مفتاح الخادم",

@@ -2,7 +2,6 @@
 
 import re
 
-import pytest
 from playwright.sync_api import expect
 
 from certificates import make_rsa_key, public_half
@@ -10,8 +9,6 @@ from clients.browser import Visitor
 from clients.tls_client import both_versions, handshakes
 from kms import running_kms
 from services.web_server import recipe
-
-pytestmark = pytest.mark.slow
 
 NAME = "app.aserracorp.com"
 

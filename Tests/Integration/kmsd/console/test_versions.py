@@ -11,8 +11,6 @@ from playwright.sync_api import expect
 from kmsd_checks.people import Person
 from processes import run
 
-pytestmark = pytest.mark.slow
-
 KEYS = "/crypto/v1/keys"
 
 

@@ -10,8 +10,6 @@ from kmsd_api import REST
 from kmsd_checks.steady_work import KEYS, Work
 from processes import clean_environment, output_of, run, wait_until
 
-pytestmark = pytest.mark.slow
-
 EC = {"obj_type": "EC", "elliptic_curve": "NistP256"}
 AES = {"obj_type": "AES", "key_size": 256}
 

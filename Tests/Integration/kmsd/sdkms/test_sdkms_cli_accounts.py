@@ -7,8 +7,6 @@ import json
 import pytest
 from processes import run
 
-pytestmark = pytest.mark.slow
-
 command = pytest.mark.command
 
 

@@ -10,8 +10,6 @@ from kms import wrong_secret
 from processes import PATIENCE, free_port, output_of, run
 from services.wiretap import Wiretap
 
-pytestmark = pytest.mark.slow
-
 FAILED = re.compile(
     r"error: C_Login: login: 401 .* \[(https://\S+), 1 attempt, \d+ ms, request ([0-9A-Za-z-]+)\]$", re.MULTILINE
 )

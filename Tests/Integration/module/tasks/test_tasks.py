@@ -6,8 +6,6 @@ import pytest
 
 from processes import clean_environment, output_of, run
 
-pytestmark = pytest.mark.slow
-
 SOURCES = [Path(__file__).resolve().parents[4] / "Sources" / name for name in ("CTaskScheduler", "CForkSupport")]
 
 

@@ -20,8 +20,6 @@ from debian_roots import nginx_module_for, program_of
 from processes import PATIENCE, run
 from services.overlap import paused
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture(params=["debian13", "debian-testing"])
 def system(request):

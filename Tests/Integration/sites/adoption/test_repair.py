@@ -6,7 +6,7 @@ from fleet import backends
 from certificates import HOST
 from kms import running_kms
 
-pytestmark = [pytest.mark.slow, backends("fortanix")]
+pytestmark = backends("fortanix")
 
 
 @pytest.fixture
