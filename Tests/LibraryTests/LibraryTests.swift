@@ -8,9 +8,10 @@ struct LibraryTests {
     @Test func aProgramCallsItThroughTheFunctionList() async {
         // The module reads the environment, so it gets a process of its own.
         await #expect(processExitsWith: .success) {
+            let sample = URL(filePath: "../../pkcs11-conf/kms-pkcs11.conf", relativeTo: URL(filePath: #filePath))
             clearenv()
-            setenv("KMS_PKCS11_CONF", "/dev/null", 1)
-            setenv("FORTANIX_API_ENDPOINT", "https://kms.invalid", 1)
+            setenv("KMS_PKCS11_CONF", sample.path, 1)
+            setenv("FORTANIX_API_ENDPOINT", "https://127.0.0.1:1", 1)
             try useToken(loadFunctionList())
         }
     }
