@@ -142,6 +142,9 @@ def test_the_demo_checks_before_it_builds_and_prints_only_the_errors(project):
     assert checks == ["--check-settings", "packages", "--check-programs"] and build.startswith("== Building")
     for check in checks:
         assert project(".ci/prepare-demo", BROKEN=check, code=1).splitlines()[-1] == check
+    project.write("df", "#!/bin/sh\necho ' 900'\n")
+    (project.folder / "df").chmod(0o755)
+    assert "has 900 MB" in project(".ci/prepare-demo", PATH=f"{project.folder}:/usr/bin", code=1)
     *lines, of_make, last = project(".ci/prepare-demo", BROKEN="nginx-module", code=1).splitlines()
     assert lines == [*checks, build, NOISY_BUILD.splitlines()[-1]] and "Error 1" in of_make
     assert NOISY_BUILD in (project.folder / last.split()[-1].rstrip(".")).read_text()
