@@ -108,9 +108,12 @@ def test_stays_until_interrupted(root, environment, tmp_path):
             f"admin@localhost:{(root / DIRECTORY / 'admin-password').read_text().strip()}", f"{console}session",
         )  # fmt: skip
         assert b"access_token" in session.stdout
-        advice = re.search(r"after: (.*)", log.read_text())[1]
-        commands = re.findall(r"\$ ((?:pkcs11-tool|openssl|curl|kmsctl audit) .*)", log.read_text())
-        assert b"Hello from www.example.com" in run("bash", "-ec", "\n".join([advice, *commands]), cwd=root).stdout
+        advice = re.search(r"begin with: (.*)", log.read_text())[1]
+        # The handshake after the revocation must fail.
+        steps = re.sub(r"\$ (curl .*)\n.*alert", r"$ ! \1 || exit 1\n", log.read_text().partition("\n2. ")[2])
+        script = "\n".join([advice, *re.findall(r"\$ (.*)", steps)])
+        with_proxy = clean_environment(https_proxy=f"http://127.0.0.1:{free_port()}")
+        assert run("bash", "-ec", script, cwd=root, env=with_proxy).stdout.count(b"Hello from www.example.com") == 3
         assert "Another demo is running" in output_of(run(root / DEMO, env=environment, check=False))
         assert demo.poll() is None
         os.killpg(demo.pid, signal.SIGINT)
@@ -120,6 +123,14 @@ def test_stays_until_interrupted(root, environment, tmp_path):
         if demo.poll() is None:
             os.killpg(demo.pid, signal.SIGTERM)
             demo.wait(timeout=PATIENCE)
+
+
+@pytest.mark.slow
+def test_a_killed_demo_leaves_no_server(root, environment):
+    with subprocess.Popen([root / DEMO], env=environment, stdout=subprocess.DEVNULL) as demo:
+        wait_until(lambda: is_listening(int(environment["PORT"])), "NGINX's start")
+        demo.kill()
+    wait_until(lambda: run("pgrep", "-f", root / DIRECTORY, check=False).returncode == 1, "the servers' exit")
 
 
 def test_a_busy_port_is_named(root, environment):

@@ -18,6 +18,7 @@ http {
     server { listen 81; return 200 "uploaded"; }
 }
 """
+FAILING_RENEWAL = "KMSCTL_OPTIONS=--domain shop.example.com\nLEGO_OPTIONS=--server https://127.0.0.1:1/dir\n"
 RIVAL = "Package: rival\nVersion: 1\nArchitecture: all\nMaintainer: root\nConflicts: nginx\nDescription: rival\n"
 
 
@@ -41,7 +42,7 @@ def test_nothing_changes_outside_its_folder(binaries, nginx_module, tmp_path, us
         machine.write("/etc/nginx/nginx.conf", OTHER_NGINX)
         for file in ("/etc/kmsd/kmsd.conf", "/etc/kms-pkcs11/kms-pkcs11.conf", "/srv/home/.curlrc"):
             machine.write(file, "not for the demo\n")
-        machine.write("/etc/kms-pkcs11/renew/shop.conf", "KMSCTL_OPTIONS=--domain shop.example.com\n")
+        machine.write("/etc/kms-pkcs11/renew/shop.conf", FAILING_RENEWAL)
         shell(
             machine,
             f"userdel www-data; rm -f /usr/bin/sudo; chown -R {user} /srv/clone /srv/home; systemctl start nginx",
