@@ -40,7 +40,7 @@ CONDA_PROGRAMS := actionlint-1.7.12 vault-2.0.1 openssl-3.0.2 openssl-3.0.13 ope
 SHARDS = $(shell sed -n 's/^\[\[\(.*\)\]\]$$/\1/p' Tests/Integration/shards.toml | uniq)
 CHOSEN_SHARDS = $(or $(SHARD),unit $(SHARDS))
 UNKNOWN_SHARDS = $(filter-out unit $(SHARDS),$(SHARD))
-# make would accept these, and then run everything.
+# Otherwise make would accept these, and then run everything.
 MISSPELLED := $(strip $(foreach name,shard shards SHARDS resume test only,$(if $(findstring command,$(origin $(name))),$(name))))
 $(if $(MISSPELLED),$(error There is no variable $(MISSPELLED). Set SHARD, RESUME, TEST or ONLY, in upper case))
 BENCH_PROGRAMS := load request sign handshakes quic_handshakes distance
@@ -193,7 +193,11 @@ conda-programs: $(CONDA_PROGRAMS:%=.build-conda/%/installed)
 # times, which the targets after its "+" take.
 test: swift python
 ifeq ($(origin TEST),command line)
-	@$(MAKE) --no-print-directory $(if $(findstring Tests/Integration,$(TEST)),integration-tests,unit-tests)
+	@name='$(TEST)'; \
+	if [[ $$name =~ ^[[:alnum:].]*Tests(/.*)?$$ && $$name != Tests* ]]; then target=unit-tests; \
+	elif [[ $$name = *Tests/Integration* && -e $${name%%::*} ]]; then target=integration-tests; \
+	else echo "TEST=$$name is neither a Swift suite, such as HookTests, nor an existing path in Tests/Integration." >&2; exit 1; fi; \
+	$(MAKE) --no-print-directory $$target
 else
 	@.ci/packages lint tests
 	@TEST= .ci/test quick-products+nginx-module+venv quick-build+lint integration-tests+unit-tests

@@ -126,6 +126,12 @@ def test_an_unknown_shard_is_refused_before_the_build(root):
     assert re.search(r"no shard ngnix.* nginx ", output_of(result))
 
 
+@pytest.mark.parametrize("name", ["nginx/test_nginx.py", "Tests/Integration/test_none.py", ""])
+def test_an_unknown_test_is_refused_before_the_build(root, name):
+    result = run("make", "test", f"TEST={name}", cwd=root, check=False)
+    assert result.returncode == 2 and result.stdout == b"" and "is neither a Swift suite" in output_of(result)
+
+
 def test_a_variable_in_lower_case_is_refused(root):
     result = run("make", "--dry-run", "test-all", "shard=nginx", cwd=root, check=False)
     assert result.returncode == 2 and result.stdout == b""
