@@ -21,8 +21,9 @@ enum DateHeader {
         var parts = tm()
         gmtime_r(&time, &parts)
         return String(unsafeUninitializedCapacity: 64) { buffer in
-            buffer.withMemoryRebound(to: CChar.self) {
-                strftime($0.baseAddress, $0.count, "%a, %d %b %Y %H:%M:%S GMT", &parts)
+            buffer.withMemoryRebound(to: CChar.self) { text in
+                guard let start = text.baseAddress else { return 0 }
+                return strftime(start, text.count, "%a, %d %b %Y %H:%M:%S GMT", &parts)
             }
         }
     }
