@@ -26,6 +26,7 @@ warning: 'swift-nio': found 1 file(s) which are unhandled
 1 | import Old
 [1/2] Compiling Site.swift
 Site.swift:1:1: error: cannot find 'name' in scope
+Site.swift:1:1: error: cannot find 'name' in scope
 """
 
 
