@@ -41,6 +41,8 @@ package final class RequestSigner: Sendable {
         }
         // Among the request's own headers it would be signed, and proxies change it.
         try option.set(CURLOPT_USERAGENT, "kms-pkcs11")
+        // libcurl 8.14 refuses to sign with this option. AWS's requests have no names in their paths.
+        try option.set(CURLOPT_PATH_AS_IS, 0)
     }
 
     /// Requests of the handle are no longer signed.
@@ -50,5 +52,6 @@ package final class RequestSigner: Sendable {
         }
         // CURLAUTH_BASIC, the default.
         try option.set(CURLOPT_HTTPAUTH, 1)
+        try option.set(CURLOPT_PATH_AS_IS, 1)
     }
 }

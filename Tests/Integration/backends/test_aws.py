@@ -7,6 +7,7 @@ import pytest
 
 import cryptoki as ck
 from clients.pkcs11_tool import PKCS11Tool
+from debian_roots import program_of
 from kms import toml
 from module_host import PRIVATE, ModuleHost
 from pages import FOLDER, blocks
@@ -54,6 +55,17 @@ def test_variables(program):
     host = program(**KEYS)
     host.login()
     assert signs(host)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("system", ["debian13", "debian-testing"])
+def test_a_newer_libcurl_signs_the_requests(aws, binaries, tmp_path, system):
+    """These systems lack the emulator, so their own shards cannot test AWS."""
+    file = tmp_path / "kms-pkcs11.conf"
+    file.write_text(toml(aws.settings))
+    environment = clean_environment(KMS_PKCS11_CONF=str(file), HOME=str(tmp_path), **NO_METADATA)
+    tool = [*program_of(system, "/usr/bin/pkcs11-tool"), "--module", binaries.module]
+    assert b"www-key" in run(*tool, "--pin", PIN, "--list-objects", env=environment).stdout
 
 
 def test_a_profile(program, tmp_path):
