@@ -32,6 +32,8 @@ class Visit:
 
 def client_context(ca_file: Path, version: ssl.TLSVersion) -> ssl.SSLContext:
     context = ssl.create_default_context(cafile=str(ca_file))
+    # Python 3.13 would require key identifiers, which the tests' certificates and the recorded ones lack.
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     context.minimum_version = context.maximum_version = version
     return context
 
