@@ -217,6 +217,6 @@ def test_commands_for_developers_exist(root, page):
     for command in commands:
         if command.startswith(".venv/bin/pytest"):
             run(*command.split(), "--collect-only", "-q", cwd=root)
-        if command.startswith("swift test"):
-            suite = command.split()[-1]
+        if command.startswith("make test TEST=") and command.endswith("Tests"):
+            suite = command.partition("=")[2]
             assert any(f"struct {suite}" in file.read_text() for file in (root / "Tests").glob("*Tests/**/*.swift"))
