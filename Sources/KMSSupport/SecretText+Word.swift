@@ -32,6 +32,27 @@ extension SecretText {
         }
     }
 
+    /// A password that a server checks, so that only one reading can be tried. It is read like `word`, except that one
+    /// line keeps the spaces between its words.
+    package static func phrase(_ content: Secret) throws(SecretTextError) -> Secret {
+        let word = try word(content)
+        guard let line = try? SecretText(content) else { return word }
+        let phrase = unwrapped(line.secret)
+        let wordCount = phrase.withBytes { $0.split(whereSeparator: isBlank).count }
+        return wordCount > 1 ? phrase : word
+    }
+
+    /// An API key, a token or `NAME:PASSWORD`. Only that password can contain spaces.
+    package static func credential(_ content: Secret) throws(SecretTextError) -> Secret {
+        let parts = try phrase(content).withBytes { bytes in
+            bytes.split(separator: UInt8(ascii: ":"), maxSplits: 1).map { Secret(UnsafeRawBufferPointer(rebasing: $0)) }
+        }
+        guard parts.count == 2, let name = try? word(parts[0]), let password = try? phrase(parts[1]),
+            password.withBytes({ $0.contains(where: isBlank) })
+        else { return try word(content) }
+        return Secret(joining: [name, Secret(":"), password])
+    }
+
     /// White space of every kind, and what pages and editors put between characters without showing it.
     private static func isInvisible(_ scalar: Unicode.Scalar) -> Bool {
         scalar.properties.isWhitespace || scalar.properties.isDefaultIgnorableCodePoint

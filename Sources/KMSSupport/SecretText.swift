@@ -27,14 +27,14 @@ package struct SecretText: Sendable {
     }
 
     private static func isLineEnd(_ byte: UInt8) -> Bool { byte == 0x0A || byte == 0x0D }
-    private static func isBlank(_ byte: UInt8) -> Bool { byte == 0x20 || byte == 0x09 }
+    static func isBlank(_ byte: UInt8) -> Bool { byte == 0x20 || byte == 0x09 }
 
     // MARK: What was meant
 
     /// White space or quotation marks are around the secret. They are part of it, which not everybody means.
     package var hasWrapping: Bool { SecretText.unwrapped(secret).count < secret.count }
 
-    private static func unwrapped(_ secret: Secret) -> Secret {
+    static func unwrapped(_ secret: Secret) -> Secret {
         secret.withBytes { bytes in
             var rest = bytes[...]
             while let blank = blanks.first(where: { rest.ends(with: $0) }) { rest = rest.dropLast(blank.count) }

@@ -107,6 +107,15 @@ import Testing
         #expect(throws: SecretTextError.noWord) { try SecretText.word(Secret([0x61, 0xFC])) }
     }
 
+    @Test(arguments: [
+        ("anna:two  words\r\n", "anna:two  words"), ("\" anna : two words \"", "anna:two words"),
+        ("anna: secret ", "anna:secret"), ("role:wrapped\n  secret\n", "role:wrappedsecret"), ("api key", "apikey"),
+        ("anna:a b\r\nHost: c", "anna:abHost:c"),
+    ])
+    func onlyAPasswordKeepsItsSpaces(text: String, expected: String) throws {
+        #expect(try SecretText.credential(Secret(text)).text == expected)
+    }
+
     @Test("what is within a word stays", arguments: ["it's", "a=b", "gr\u{FC}n", "\"a"])
     func kept(word: String) throws { #expect(try SecretText.word(Secret(word)).text == word) }
 }

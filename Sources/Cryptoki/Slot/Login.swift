@@ -296,7 +296,7 @@ package final class Login: Sendable {
                 let hint =
                     isPIN && configured != nil
                     ? ". The PIN \"\(CredentialSource.configuredPIN)\" selects the slot's own credential." : ""
-                Log.error("C_Login: \(error.message)\(hint)")
+                Log.error("C_Login: \(CredentialSource.pathMistake(in: new) ?? error.message)\(hint)")
                 var backoff: LoginBackoff = earlier ?? LoginBackoff()
                 backoff.recordRefusal()
                 state.withLock { [backoff] in

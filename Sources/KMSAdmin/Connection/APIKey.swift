@@ -66,6 +66,7 @@ package enum APIKey {
     }
 
     private static func checked(_ key: Secret, origin: String) throws -> Secret {
+        if let mistake = CredentialSource.pathMistake(in: key) { throw CommandFailure(.input, "\(origin): \(mistake)") }
         do {
             return try FortanixCredential(key).key
         } catch {

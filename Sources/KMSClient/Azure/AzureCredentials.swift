@@ -54,18 +54,18 @@ struct AzureCredentials {
         let text = entry.text ?? ""
         switch entry.key {
         case "client_secret":
-            let first = try secret(entry)
-            let file = text.hasPrefix("file:") ? text : nil
+            let first = try clientSecret(entry)
             return CredentialFile(initial: .secret(first)) { () throws(CredentialError) in
-                .secret(try file.map(CredentialSource.plainSecret) ?? first)
+                guard text.hasPrefix("file:") else { return .secret(first) }
+                return .secret(try CredentialSource.password(text) { _ in nil })
             }
         case "client_certificate":
-            let password = try entries["client_certificate_password"].map(secret)
+            let passwords = try certificatePasswords()
             let context = try scope.libraryContext()
             return try entry.credential { () throws(CredentialError) in
                 try CredentialFile(path: entry.located(text)) { (content, isExposed) throws(CredentialError) in
                     guard !isExposed else { throw .worldReadable }
-                    return try Self.certificate(content, password, context)
+                    return try Self.certificate(content, passwords, context)
                 }
             }
         default:
@@ -81,21 +81,35 @@ struct AzureCredentials {
         }
     }
 
-    private func secret(_ entry: ConfigurationEntry) throws(ConfigurationError) -> Secret {
+    /// The secret that the setting itself contains; nil if it names a file or variable.
+    private func literal(_ entry: ConfigurationEntry) throws(ConfigurationError) -> Secret? {
         let text = entry.text ?? ""
-        guard CredentialSource.isReference(text) else {
-            try entry.checkSecrecy(of: "the secret", instead: "write file:/path or env:NAME")
-            return Secret(text)
-        }
+        guard !CredentialSource.isReference(text) else { return nil }
+        try entry.checkSecrecy(of: "the secret", instead: "write file:/path or env:NAME")
+        return Secret(text)
+    }
+
+    private func clientSecret(_ entry: ConfigurationEntry) throws(ConfigurationError) -> Secret {
+        if let secret = try literal(entry) { return secret }
         return try entry.credential { () throws(CredentialError) in
-            try text.hasPrefix("file:")
-                ? CredentialSource.plainSecret(inFile: text)
-                : CredentialSource.resolve(text, environment: scope.environment)
+            try CredentialSource.password(entry.text ?? "", environment: scope.environment)
         }
     }
 
+    /// The password as it was saved, and then its other readings. Trying one costs no login.
+    private func certificatePasswords() throws(ConfigurationError) -> [Secret] {
+        guard let entry = entries["client_certificate_password"] else { return [] }
+        if let password = try literal(entry) { return [password] }
+        let content = try entry.credential { () throws(CredentialError) in
+            try CredentialSource.content(of: entry.text ?? "", environment: scope.environment)
+        }
+        var readings = SecretText.readings(of: content)
+        if let word = try? SecretText.word(content), !readings.contains(word) { readings.append(word) }
+        return readings
+    }
+
     private static func certificate(
-        _ content: Secret, _ password: Secret?, _ context: LibraryContext
+        _ content: Secret, _ passwords: [Secret], _ context: LibraryContext
     ) throws(CredentialError) -> Proof {
         var file: KeyFile
         do throws(KeyFileError) {
@@ -103,9 +117,14 @@ struct AzureCredentials {
         } catch {
             throw CredentialError(error.reason)
         }
-        if file.privateKeys.isEmpty, (try? file.unlock([password] + KeyFile.noPassphrase, in: context)) == nil {
+        let passphrases = passwords.map(Optional.some) + KeyFile.noPassphrase
+        if file.privateKeys.isEmpty, (try? file.unlock(passphrases, in: context)) == nil {
+            if file.rejects(passphrases, in: context) {
+                throw CredentialError("has another password; correct client_certificate_password")
+            }
             throw CredentialError(
-                "cannot be decrypted; check client_certificate_password. Ciphers such as RC2 need OpenSSL's legacy.so")
+                "cannot be decrypted; check client_certificate_password. If that is right, the file has an old cipher,"
+                    + " which needs OpenSSL's legacy.so")
         }
         guard let identity = try? file.identity(with: file.privateKeys, in: context), let leaf = identity.chain.first,
             let thumbprint = try? Digest.hash(leaf.der, .sha1, in: context)

@@ -27,10 +27,31 @@ package enum CredentialSource {
         pin.withBytes { $0.starts(with: "file:".utf8) || $0.starts(with: "env:".utf8) }
     }
 
-    /// Reads a `file:` reference to a secret that may contain any punctuation, and so cannot be told from TOML.
-    static func plainSecret(inFile reference: String) throws(CredentialError) -> Secret {
-        let path = try path(String(reference.dropFirst(5)))
-        return try word(read(path), origin: "credential file \(path)")
+    /// The unparsed content of a `file:` or `env:` reference to a password, which may contain any character.
+    static func content(of reference: String, environment: (String) -> String?) throws(CredentialError) -> Secret {
+        var text = reference
+        if text.hasPrefix("env:") { text = try variable(text, environment) }
+        // A variable can name another variable, or a file.
+        if text.hasPrefix("env:") { text = try variable(text, environment) }
+        guard text.hasPrefix("file:") else { return Secret(text) }
+        return try read(path(String(text.dropFirst(5))))
+    }
+
+    /// Reads a reference to a password that a server checks.
+    static func password(_ reference: String, environment: (String) -> String?) throws(CredentialError) -> Secret {
+        let content = try content(of: reference, environment: environment)
+        do throws(SecretTextError) {
+            return try SecretText.phrase(content)
+        } catch {
+            throw CredentialError("\(reference) \(error.reason)")
+        }
+    }
+
+    /// The explanation for a refused credential that looks like the path of a file.
+    package static func pathMistake(in credential: Secret) -> String? {
+        let isPath = credential.withBytes { bytes in ["/", "./", "../", "~/"].contains { bytes.starts(with: $0.utf8) } }
+        guard isPath else { return nil }
+        return "the credential looks like a path; to read it from a file, write file:/path/to/file"
     }
 
     /// Whether the text names a file or a variable, and is not the credential itself.
@@ -53,17 +74,25 @@ package enum CredentialSource {
         }
         if text.hasPrefix("env:") {
             let name = String(text.dropFirst(4))
-            guard !name.isEmpty else { throw CredentialError("env: without a name; write env:NAME") }
-            guard let value = environment(name) else {
-                throw CredentialError(
-                    "environment variable \(Redaction.variable(name)) is not set; set it for this process")
-            }
+            let value = try variable(text, environment)
             if isReference(value) { return try resolve(value, environment: environment, hops: hops - 1) }
             return try word(Secret(value), origin: "environment variable \(name)")
         }
         let path = try path(String(text.dropFirst(5)))
         let content = try read(path)
         return try credential(in: content, of: "credential file \(path)", environment: environment, hops: hops - 1)
+    }
+
+    private static func variable(_ reference: String, _ environment: (String) -> String?) throws(CredentialError)
+        -> String
+    {
+        let name = String(reference.dropFirst(4))
+        guard !name.isEmpty else { throw CredentialError("env: without a name; write env:NAME") }
+        guard let value = environment(name) else {
+            throw CredentialError(
+                "environment variable \(Redaction.variable(name)) is not set; set it for this process")
+        }
+        return value
     }
 
     /// `/path` of `/path` and `///path`; a host between the slashes has no meaning here.
@@ -98,7 +127,7 @@ package enum CredentialSource {
         }
         var password: Secret?
         do throws(SecretTextError) {
-            let word = try SecretText.word(content)
+            let word = try SecretText.credential(content)
             if !isTable(word) { return word }
             if hasUserName(word), SecretText.problem(content) == nil { password = word }
         } catch {
@@ -139,7 +168,7 @@ package enum CredentialSource {
     /// No line end stays in it, with which a PIN could add headers to a request.
     static func word(_ text: Secret, origin: String) throws(CredentialError) -> Secret {
         do throws(SecretTextError) {
-            return try SecretText.word(text)
+            return try SecretText.credential(text)
         } catch {
             throw CredentialError("\(origin) \(error.reason)")
         }

@@ -19,6 +19,7 @@ package struct FortanixCredential: Sendable {
     ///
     /// A key that cannot be one is refused here: a KMS may lock an app after a number of wrong keys.
     package init(_ apiKey: Secret) throws(BackendError) {
+        if let mistake = CredentialSource.pathMistake(in: apiKey) { throw BackendError(.unauthenticated, mistake) }
         var text: [UInt8] = []
         text.reserveCapacity(apiKey.count + 4)
         defer { FortanixCredential.wipe(&text) }

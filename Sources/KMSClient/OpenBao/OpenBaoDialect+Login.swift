@@ -33,6 +33,9 @@ extension OpenBaoDialect {
         named credential: Secret, on session: KMSSession, deadline: Deadline
     ) throws(BackendError) -> SessionToken {
         let colon = UInt8(ascii: ":")
+        var credential = credential
+        // Unlike a password, a secret ID has no spaces.
+        if way == .approle, let word = try? SecretText.word(credential) { credential = word }
         let (name, secret) = credential.withBytes { bytes in
             (
                 String(decoding: bytes.prefix(bytes.firstIndex(of: colon) ?? 0), as: UTF8.self),

@@ -68,6 +68,11 @@ extension KeyFile {
     /// What opens files that some programs encrypt with an empty passphrase, or with none, which is not the same.
     package static var noPassphrase: [Secret?] { [nil, Secret("")] }
 
+    /// Whether the file's own check proves all of these wrong. Only a PKCS #12 file has one.
+    package func rejects(_ passphrases: [Secret?], in context: LibraryContext) -> Bool {
+        locked.contains { $0.candidates(passphrases, in: context).isEmpty }
+    }
+
     /// Opens what is locked.
     ///
     /// - Parameters:

@@ -201,6 +201,17 @@ def test_a_password_with_an_equals_sign_in_a_file(bao, program, tmp_path):
         host.sign(key=key)
 
 
+@pytest.mark.parametrize("password", ["two  words", 'a = "b c" d', "ends with: colon"])
+def test_a_password_with_spaces(bao, program, tmp_path, password):
+    bao.server.ask("POST", f"sys/auth/{tmp_path.name}", {"type": "userpass"})
+    bao.server.ask("POST", f"auth/{tmp_path.name}/users/anna", ROLE | {"password": password})
+    file = write(tmp_path / "credential", f"anna:{password} \r\n")
+    env = environment(bao, tmp_path, auth="userpass", auth_mount=tmp_path.name) | {"LOGIN": f"anna:{password}"}
+    for pin in (f"file:{file}", "env:LOGIN", f"anna:{password}"):
+        with program(env, pin) as (host, key):
+            host.sign(key=key)
+
+
 # JWT and Kubernetes
 
 

@@ -25,7 +25,8 @@ final class AWSAccessKey: Sendable {
 
     /// - Parameter text: `ID:SECRET` or `ID:SECRET:TOKEN`.
     convenience init(_ text: Secret) throws(BackendError) {
-        let parts = text.withBytes { bytes in
+        let word = (try? SecretText.word(text)) ?? text
+        let parts = word.withBytes { bytes in
             bytes.split(separator: UInt8(ascii: ":"), maxSplits: 2, omittingEmptySubsequences: false).map { part in
                 Secret(UnsafeRawBufferPointer(rebasing: part))
             }

@@ -73,7 +73,7 @@ def test_only_a_short_lived_credential_can_be_world_readable(vault, slot, www, f
 @pytest.mark.parametrize("flow, setting", [("secret", "client_secret"), ("pfx", "client_certificate_password")])
 def test_forms_of_a_secret(slot, tmp_path, flow, setting):
     principal = slot.use(flow)
-    principal.secret += "more"
+    principal.secret += " and more"
     secret = slot.variables["SECRET"] = principal.secret if flow == "secret" else PASSWORD
     files = [written(tmp_path / name, f"{secret}\r\n".encode(name)) for name in ("utf-8", "utf-8-sig", "utf-16")]
     for slot.settings[setting] in (secret, "env:SECRET", *(f"file:{file}" for file in files)):
@@ -115,6 +115,19 @@ def test_pfx_files(slot, www, options, password):
     slot.settings |= {"client_certificate_password": password} if password else {}
     slot.kmsctl("key show www")
     assert_signs(slot.host(), www)
+
+
+@pytest.mark.parametrize("password", ["two words", " spaces around ", '"quoted"', "pässwort = 1"])
+def test_a_password_is_read_as_it_was_saved(slot, www, tmp_path, password):
+    slot.use("pem")
+    pfx = run("openssl", "pkcs12", "-export", "-in", slot.credential_file, "-passout", f"pass:{password}")
+    written(slot.credential_file, pfx.stdout)
+    slot.variables["SECRET"] = password
+    file = written(tmp_path / "password", f"{password}\n".encode())
+    for slot.settings["client_certificate_password"] in (password, "env:SECRET", f"file:{file}"):
+        slot.kmsctl("key show www")
+    file.write_text("other words")
+    assert "has another password" in slot.diagnosis()
 
 
 def test_an_access_token(vault, slot, www, tmp_path):
