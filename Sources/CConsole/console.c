@@ -142,6 +142,9 @@ static const unsigned char keys_site_js[] = {
 static const unsigned char keys_siterotation_js[] = {
 #embed "Files/keys/siterotation.js"
 };
+static const unsigned char keys_token_js[] = {
+#embed "Files/keys/token.js"
+};
 static const unsigned char keys_versions_js[] = {
 #embed "Files/keys/versions.js"
 };
@@ -243,6 +246,7 @@ static const struct console_file files[] = {
     FILE("keys/scope.js", keys_scope_js),
     FILE("keys/site.js", keys_site_js),
     FILE("keys/siterotation.js", keys_siterotation_js),
+    FILE("keys/token.js", keys_token_js),
     FILE("keys/versions.js", keys_versions_js),
     FILE("pages/app.js", pages_app_js),
     FILE("pages/approvals.js", pages_approvals_js),

@@ -6,6 +6,7 @@ package struct CertificateFacts {
     package var subject: String
     /// From notBefore to notAfter, in seconds since 1970.
     package var validity: ClosedRange<Int64>
+    package var publicKeyInfo: [UInt8]
 
     /// nil: this is no certificate.
     package init?(der: [UInt8]) {
@@ -15,6 +16,7 @@ package struct CertificateFacts {
         else { return nil }
         self.subject = subject
         self.validity = validity
+        publicKeyInfo = certificate.subjectPublicKeyInfo
     }
 
     /// Why clients refuse it now; nil: for its dates they would not.

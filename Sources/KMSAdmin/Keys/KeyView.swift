@@ -41,9 +41,9 @@ package struct KeyView: Encodable {
     package var deactivation_date: String?
     /// When a scheduled deletion is due.
     var deletion_date: String?
-    /// CKA_ID in hexadecimal, when the KMS stores one.
+    /// CKA_ID in hexadecimal.
     package var id: String?
-    /// CKA_LABEL, when it is not the name.
+    /// CKA_LABEL.
     package var label: String?
     var pkcs11_uri: String?
     /// The command that writes a private key's reference.
@@ -54,6 +54,8 @@ package struct KeyView: Encodable {
     package var nginx: String?
     /// By OpenSSL's provider, for NGINX 1.29 and later.
     var nginx_store: String?
+    /// The two NGINX directives of the site that has this key.
+    var nginx_site: [String]?
     /// The further lines that NGINX needs for a key with one padding.
     var nginx_tls: String?
     /// The KMS's name of the key's fixed algorithm.
@@ -89,10 +91,10 @@ package struct KeyView: Encodable {
         activation_date = key.activationDate?.rfc3339
         deactivation_date = key.deactivationDate?.rfc3339
         deletion_date = key.scheduledDeletion?.date.rfc3339
-        let idBytes = key.customMetadata?[PKCS11Metadata.id].flatMap(PercentCoding.decode)
-        id = idBytes.map(Hex.text)
-        let names = PKCS11Names(key, id: idBytes, token: token, isOnlyToken: isOnlyToken)
-        label = names.label == key.name ? nil : names.label
+        let publicKey = facts?.publicKeyInfo ?? key.pubKey.map(Array.init)
+        let names = PKCS11Names(key, publicKey: publicKey, token: token, isOnlyToken: isOnlyToken)
+        id = names.id.map(Hex.text)
+        label = names.label
         pkcs11_uri = names.uri
         nginx = names.nginx
         nginx_store = names.nginxStore
@@ -127,18 +129,25 @@ package struct KeyView: Encodable {
         return never_exportable.map { $0 ? "never" : "no, but it was" }
     }
 
-    /// The view of a site's key, whose file kmsctl writes and NGINX names already.
-    package var withoutReferences: KeyView {
-        var view: KeyView = self
-        view.reference_command = nil
-        view.nginx_reference = nil
-        view.nginx = nil
-        view.nginx_store = nil
-        return view
+    /// Records that this is the key of a site with these files.
+    package mutating func setSite(certificateFile: String, keyFile: String) {
+        nginx_site = ["ssl_certificate \(certificateFile);", "ssl_certificate_key \(keyFile);"]
+    }
+
+    /// Sync would no longer maintain a site that named its key in another way, so only its own lines are shown.
+    private var nginxRows: [(String, String?)] {
+        if let nginx_site { return nginx_site.map { ("NGINX", $0) } + [("NGINX needs", nginx_tls)] }
+        return [
+            ("Reference", reference_command),
+            ("NGINX", nginx_reference),
+            ("NGINX needs", nginx_tls),
+            ("With libp11", nginx),
+            ("With pkcs11-provider", nginx_store),
+        ]
     }
 
     package var text: String {
-        Table.list([
+        let rows: [(String, String?)] = [
             ("Name", name),
             ("Kid", kid),
             ("Description", description),
@@ -159,12 +168,8 @@ package struct KeyView: Encodable {
             ("CKA_ID", id),
             ("CKA_LABEL", label),
             ("PKCS#11 URI", pkcs11_uri),
-            ("Reference", reference_command),
-            ("NGINX", nginx_reference),
-            ("NGINX needs", nginx_tls),
-            ("With libp11", nginx),
-            ("With pkcs11-provider", nginx_store),
-        ])
+        ]
+        return Table.list(rows + nginxRows)
     }
 }
 

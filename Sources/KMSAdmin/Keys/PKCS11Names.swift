@@ -14,9 +14,15 @@ struct PKCS11Names {
     var nginxStore: String?
     /// CKA_LABEL.
     var label: String?
+    /// CKA_ID.
+    let id: [UInt8]?
 
-    /// - Parameter isOnlyToken: libp11 looks for a label alone in one token.
-    init(_ key: Sobject, id: [UInt8]?, token: String, isOnlyToken: Bool) {
+    /// - Parameters:
+    ///   - publicKey: the SubjectPublicKeyInfo of a key pair or certificate.
+    ///   - isOnlyToken: libp11 looks for a label alone in one token.
+    init(_ key: Sobject, publicKey: [UInt8]?, token: String, isOnlyToken: Bool) {
+        let storedID = key.customMetadata?[PKCS11Metadata.id].flatMap(PercentCoding.decode)
+        self.id = storedID ?? publicKey.flatMap(Self.defaultID)
         guard let name = key.name else { return }
         let type: String
         switch key.objType.category {
@@ -31,7 +37,7 @@ struct PKCS11Names {
         label = stored.map { String(decoding: $0, as: UTF8.self) } ?? name
         // Other objects may have the same label, and one of them has it as its name.
         let isNamedByLabel = label == name
-        let id = id ?? (isNamedByLabel ? nil : Self.standardID(key))
+        let id = isNamedByLabel ? storedID : self.id
         var uri = "pkcs11:token=\(PercentCoding.encode(token.utf8))"
         // The KMS's own id stays with the key, while a rotation gives the label to the next version.
         let isOwnID = id == key.kid.map { Array($0.utf8) }
@@ -55,8 +61,7 @@ struct PKCS11Names {
     }
 
     /// The CKA_ID of a key for which the KMS stores none.
-    private static func standardID(_ key: Sobject) -> [UInt8]? {
-        guard let info = key.pubKey, let context = try? ToolContext.get() else { return nil }
-        return try? PublicKey.identifier(subjectPublicKeyInfo: Array(info), in: context)
+    private static func defaultID(ofPublicKey info: [UInt8]) -> [UInt8]? {
+        try? PublicKey.identifier(subjectPublicKeyInfo: info, in: ToolContext.get())
     }
 }

@@ -42,9 +42,18 @@ package final class PublicKey: @unchecked Sendable {
     package static func identifier(
         subjectPublicKeyInfo der: [UInt8], in context: LibraryContext
     ) throws(CryptoError) -> [UInt8] {
-        let decoded = try decode(der, in: context)
-        EVP_PKEY_free(decoded.key)
-        return try Digest.hash(decoded.bits, .sha1, in: context)
+        // Decoding the key itself would take most of the time of a long list.
+        let bits: [UInt8]? = ParsedDER.with(
+            Secret(der), in: context, { d2i_ASN1_SEQUENCE_ANY(nil, $0, $1) },
+            free: { OPENSSL_sk_pop_free($0) { ASN1_TYPE_free($0?.assumingMemoryBound(to: ASN1_TYPE.self)) } },
+            { fields in
+                guard let field = OPENSSL_sk_value(fields, 1)?.assumingMemoryBound(to: ASN1_TYPE.self).pointee,
+                    field.type == V_ASN1_BIT_STRING, let bytes = ASN1_STRING_get0_data(field.value.bit_string)
+                else { return nil }
+                return Array(UnsafeBufferPointer(start: bytes, count: Int(ASN1_STRING_length(field.value.bit_string))))
+            })
+        guard let bits else { throw unreadable }
+        return try Digest.hash(bits, .sha1, in: context)
     }
 
     /// `key` is the caller's to free; nil: of an unknown algorithm.

@@ -2,6 +2,7 @@ import ArgumentParser
 import CommandSupport
 import KMSAdmin
 import KMSModel
+import KMSSites
 
 struct KeyCommand: ParsableCommand {
     static var configuration: CommandConfiguration {
@@ -16,7 +17,9 @@ struct KeyCommand: ParsableCommand {
     struct Show: ParsableCommand {
         static var configuration: CommandConfiguration {
             CommandConfiguration(
-                abstract: "Show a key's attributes, PKCS#11 URI and NGINX directive. With --json, also its public key.")
+                abstract:
+                    "Show a key's attributes, its PKCS#11 label, ID and URI, and its NGINX lines. With --json, also its public key."
+            )
         }
 
         @OptionGroup var options: ConnectionOptions
@@ -24,7 +27,7 @@ struct KeyCommand: ParsableCommand {
         var name: String
 
         func run() throws {
-            let key = try options.withKeyManager { $0.view(try $0.key(name)) }
+            let key = try options.withKeyManager { $0.viewWithSite(try $0.key(name)) }
             try Output.show(key, asJSON: options.json) { key.text }
         }
     }

@@ -47,7 +47,7 @@ struct KeyList: ParsableCommand {
 
     private func text(_ views: [KeyView]) -> String {
         // Only objects that PKCS#11 programs made have labels of their own, and then they matter.
-        let hasLabels = views.contains { $0.label != nil }
+        let hasLabels = views.contains { $0.label != $0.name }
         var table = Table(
             ["NAME", "TYPE", "SIZE", "STATE", "ID (PKCS#11)", "KID", "GROUP", "EXPIRES"] + (hasLabels ? ["LABEL"] : [])
                 + ["LAST USED", "CERT EXPIRES"])

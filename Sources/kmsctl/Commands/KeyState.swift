@@ -5,6 +5,7 @@ import FortanixAPI
 import Glibc
 import KMSAdmin
 import KMSBackend
+import KMSSites
 
 /// The commands that change whether and as what a key is used.
 extension KeyCommand {
@@ -81,13 +82,11 @@ extension KeyCommand {
                     let target = KeyTarget(id: try kms.key(key.name).keyID.text, name: key.name)
                     try prompt.confirm("Rotate", [target], in: kms)
                 }
-                let view: KeyView = kms.view(try kms.rotate(key: key.name))
+                let view = kms.viewWithSite(try kms.rotate(key: key.name))
                 let needsAdvice: Bool = view.isPrivate && !key.options.json
                 return (view, needsAdvice ? kms.stepsAfterRotation(ofKey: view.name ?? key.name) : nil)
             }
-            try Output.show(view, changed: true, asJSON: key.options.json) {
-                steps == nil ? view.text : view.withoutReferences.text
-            }
+            try Output.show(view, changed: true, asJSON: key.options.json) { view.text }
             guard view.isPrivate, !key.options.json else { return }
             Output.note(
                 steps

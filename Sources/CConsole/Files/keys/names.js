@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// A private key's PKCS#11 URI, key reference and libp11 name. A test compares them with kmsctl's (PKCS11Names.swift).
+// An object's PKCS#11 label, ID and URI, and a private key's reference and libp11 name.
+// A test compares them with kmsctl's (PKCS11Names.swift).
 import { base64, utf8 } from "../api.js";
-import { bytes, keyIdentifier, pem } from "../certificate.js";
+import { bytes, certificate, hex, keyIdentifier, pem } from "../certificate.js";
 
 /** @typedef {import("../pages/keys.js").SecurityObject} SecurityObject */
 
@@ -32,17 +33,49 @@ function der(tag, content) {
 }
 
 /**
- * The key reference, and libp11's value for ssl_certificate_key. Both are for a slot with the default label.
+ * The object's class, as RFC 7512 names it.
+ * @param {SecurityObject} object
+ */
+function uriType({ obj_type: type, pub_key: publicKey, public_only: isPublic }) {
+  if (type === "CERTIFICATE") return "cert";
+  if (type === "OPAQUE") return "data";
+  if (!publicKey) return "secret-key";
+  return isPublic ? "public" : "private";
+}
+
+/**
+ * The ID of an object for which the KMS stores none.
+ * @param {SecurityObject} object
+ */
+async function defaultId({ obj_type: type, pub_key: publicKey, value }) {
+  if (type === "CERTIFICATE" && value) return keyIdentifier(certificate(bytes(value)).publicKey);
+  return publicKey ? keyIdentifier(bytes(publicKey)) : null;
+}
+
+/**
+ * What a slot with the default label shows for the object.
+ * @param {SecurityObject} object
+ */
+export async function tokenNames(object) {
+  const { "pkcs11-label": storedLabel, "pkcs11-id": storedId } = object.custom_metadata ?? {};
+  const labelBytes = attribute(storedLabel) ?? utf8(storedLabel ?? object.name);
+  const label = percentEncoded(labelBytes);
+  // A label that is not the key's name can belong to several keys, so the ID selects such a key.
+  const isNamedByLabel = label === percentEncoded(utf8(object.name));
+  const tokenId = attribute(storedId) ?? await defaultId(object);
+  const id = isNamedByLabel ? attribute(storedId) : tokenId;
+  const uri = ["pkcs11:token=Fortanix%20Token", (!id || (isNamedByLabel && percentEncoded(id) !== object.kid)) && `object=${label}`,
+    id?.length && `id=${Array.from(id, escaped).join("")}`, `type=${uriType(object)}`].filter(Boolean).join(";");
+  return { label: new TextDecoder().decode(Uint8Array.from(labelBytes)), id: hex(Uint8Array.from(tokenId ?? [])), uri, isNamedByLabel };
+}
+
+/**
+ * The key reference, and libp11's value for ssl_certificate_key.
  * @param {SecurityObject} key
  */
-export async function keyNames({ name, kid, pub_key: publicKey, custom_metadata: metadata }) {
-  const { "pkcs11-label": storedLabel, "pkcs11-id": storedId } = metadata ?? {};
-  const label = percentEncoded(attribute(storedLabel) ?? utf8(storedLabel ?? name));
-  // A label that is not the key's name can belong to several keys, so the ID selects such a key.
-  const isNamedByLabel = label === percentEncoded(utf8(name));
-  const id = attribute(storedId) ?? (isNamedByLabel || !publicKey ? null : await keyIdentifier(bytes(publicKey)));
-  const uri = ["pkcs11:token=Fortanix%20Token", (!id || (isNamedByLabel && percentEncoded(id) !== kid)) && `object=${label}`,
-    id?.length && `id=${Array.from(id, escaped).join("")}`, "type=private"].filter(Boolean).join(";");
+export async function keyNames(key) {
+  const { name, pub_key: publicKey } = key;
+  const { uri, isNamedByLabel } = await tokenNames(key);
   // The format is pkcs11-provider's: a SEQUENCE of a VisibleString and a UTF8String.
   const content = der(0x30, [...der(0x1a, utf8("PKCS#11 Provider URI v1.0")), ...der(0x0c, utf8(publicKey ? `${uri}?x-public-key=${publicKey}` : uri))]);
   const isPlain = isNamedByLabel && !/[^!-~]|["'\\;{}#$%]/.test(name);

@@ -13,6 +13,7 @@ import { nginxPanel, sitePanel } from "../keys/nginx.js";
 import { deletionTime } from "../keys/retire.js";
 import { stillUsable } from "../keys/scope.js";
 import { siteExpiryNote, siteOf } from "../keys/site.js";
+import { tokenPanel } from "../keys/token.js";
 import { family, isOlder, isUsable, keyName, otherVersions, versionDate, versionName } from "../keys/versions.js";
 import { backTo, badge, banner, facts, heading, later, name, panel, reloadPage, view } from "../parts.js";
 import { mayChange } from "../session.js";
@@ -131,6 +132,7 @@ export async function key({ id, query, note }) {
         actionButton(canCertify && { title: "Import certificate", act: () => importCertificate(object) }, { class: "small" }))),
       panel("Usage", use(`${id}/key`, "Usage of this key"))),
     later(() => history(object, site), "optional"),
+    object.state !== "Destroyed" && later(() => tokenPanel(object), "optional"),
     nginx,
     panel("Latest events", later(() => latest({ object_id: id }, "No events yet."), "lines"),
       h("a", { href: `#/audit?object=${id}` }, "View all events")));

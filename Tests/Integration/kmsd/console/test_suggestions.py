@@ -52,6 +52,22 @@ def download_reference(visitor) -> tuple[str, bytes]:
     return download.value.suggested_filename, download.value.path().read_bytes()
 
 
+def assert_token_names(visitor, shown):
+    assert visitor.copy("Copy label") == shown["label"]
+    assert visitor.copy("Copy URI") == shown["pkcs11_uri"]
+    if "id" in shown:
+        assert visitor.copy("Copy CKA_ID") == shown["id"]
+
+
+def test_other_objects_have_the_names_of_kmsctl(visitor, kms, authority):
+    kms.run_kmsctl("key", "generate", "secret", "--type", "aes", "--group", "web")
+    kms.run_kmsctl("cert", "import", "root", "--file", authority.certificate, "--group", "web")
+    for name in ("secret", "root"):
+        shown = kms.json("key", "show", name)
+        visitor.go(f"keys/{shown['kid']}", name)
+        assert_token_names(visitor, shown)
+
+
 def test_reference_and_directives_are_those_of_kmsctl(visitor, kms):
     metadata = {
         "plain": {},
@@ -71,6 +87,7 @@ def test_reference_and_directives_are_those_of_kmsctl(visitor, kms):
     for name in (*metadata, "pss", "pkcs1"):
         shown = kms.json("key", "show", name)
         visitor.go(f"keys/{shown['kid']}", name)
+        assert_token_names(visitor, shown)
         file, content = download_reference(visitor)
         assert content == kms.run_kmsctl("key", "reference", name).stdout
         lines = visitor.copy("Copy nginx configuration").splitlines()
