@@ -26,7 +26,7 @@ public func C_GetTokenInfo(_ slotID: CK_SLOT_ID, _ pInfo: CK_TOKEN_INFO_PTR?) ->
     entry("C_GetTokenInfo") { library throws(CKError) in
         let token = try library.token(slotID)
         guard let pInfo else { throw CKError(CKR_ARGUMENTS_BAD) }
-        pInfo.pointee = token.info(sessions: library.sessionCounts(slotID))
+        pInfo.pointee = token.info(sessions: library.sessionCounts(token.slotID))
     }
 }
 

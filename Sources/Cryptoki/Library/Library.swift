@@ -149,9 +149,14 @@ final class Library: Sendable {
 
     var slots: [Slot] { state.withLock { $0.slots } ?? [] }
 
+    /// The ID 0 is not listed. It selects the first slot, because setups for Fortanix's module use it.
+    ///
     /// - Throws: CKR_SLOT_ID_INVALID.
     func slot(_ id: CK_SLOT_ID) throws(CKError) -> Slot {
-        guard let slot = slots.first(where: { $0.id == id }) else { throw CKError(CKR_SLOT_ID_INVALID) }
+        guard let slot = slots.first(where: { $0.id == max(id, 1) }) else {
+            Log.warning("there is no slot \(id); the highest slot ID is \(slots.count)")
+            throw CKError(CKR_SLOT_ID_INVALID)
+        }
         return slot
     }
 
@@ -186,7 +191,7 @@ final class Library: Sendable {
             let handle = state.nextHandle
             state.nextHandle &+= 1
             state.sessions[handle] = Session(
-                handle: handle, slotID: slotID, token: token, isReadWrite: flags & CKF_RW_SESSION != 0)
+                handle: handle, slotID: token.slotID, token: token, isReadWrite: flags & CKF_RW_SESSION != 0)
             return handle
         }
     }
@@ -212,7 +217,7 @@ final class Library: Sendable {
 
     func closeAllSessions(_ slotID: CK_SLOT_ID) throws(CKError) {
         let token = try token(slotID)
-        state.withLock { $0.sessions = $0.sessions.filter { $0.value.slotID != slotID } }
+        state.withLock { $0.sessions = $0.sessions.filter { $0.value.slotID != token.slotID } }
         token.endSessions()
     }
 

@@ -31,7 +31,9 @@ enum PreparedSignature {
             return try signRaw(block, key, because: RSAPSS.reason(salt: salt, hash))
         case .pkcs1(let data):
             if key.signsPKCS1Blocks { return try send(data, .pkcs1Block, key) }
-            let reason = "the data for CKM_RSA_PKCS is not the DigestInfo of a hash that the KMS supports"
+            let reason =
+                "the data for CKM_RSA_PKCS is not the DigestInfo of a hash that the KMS supports; use a mechanism"
+                + " that hashes, such as CKM_SHA256_RSA_PKCS, or TLS 1.2 or newer"
             guard key.hasRawOperation else {
                 key.explainRaw(reason)
                 throw CKError(CKR_DATA_INVALID).logged

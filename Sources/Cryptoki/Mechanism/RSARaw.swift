@@ -10,7 +10,14 @@ enum RSARaw: MechanismFamily {
     static var mechanisms: [Mechanism] {
         var row = Mechanism(CKM_RSA_X_509, [CKK_RSA], KeySizes.rsa, .bits)
         row.setSignature(needs: .decryptRSARaw, recovers: true) { _, key throws(CKError) in
-            Scheme(outputLength: (key.facts.bits + 7) / 8)
+            // Programs such as pkcs11-tool skip a mechanism with this error, and abort on any other.
+            guard key.object.objectClass == CKO_PUBLIC_KEY || key.hasRawOperation else {
+                throw CKError(
+                    CKR_MECHANISM_INVALID,
+                    "this key only signs with padding, which is all that TLS needs; if another error precedes this"
+                        + " one, that is the cause")
+            }
+            return Scheme(outputLength: (key.facts.bits + 7) / 8)
         }
         row.setRSACipher(needs: .decryptRSARaw, wraps: false) { _ throws(CKError) in
             .rsa(.raw, label: [])
@@ -75,11 +82,12 @@ extension KeyInUse {
         }
     }
 
+    /// Raw RSA lets its user decrypt, so it is suggested only for a key that is meant to decrypt.
     func explainRaw(_ reason: String) {
-        let remedy =
-            token.backend.capabilities.contains(.decryptRSARaw)
-            ? ". To allow this, add DECRYPT to the key's operations and RAW_DECRYPT to its encryption policy:"
-                + " the KMS then runs RSA without padding" : ""
-        Log.error("key \"\(object.title)\": \(reason)\(remedy)")
+        var message = "key \"\(object.title)\": \(reason)"
+        if hasRawOperation {
+            message += ". Raw RSA needs the app's permission DECRYPT, and RAW_DECRYPT in the key's encryption policy"
+        }
+        Log.error(message)
     }
 }

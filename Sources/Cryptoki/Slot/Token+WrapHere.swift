@@ -29,7 +29,7 @@ extension Token {
         _ ciphertext: Ciphertext, _ cipher: Cipher, _ key: KeyInUse, _ draft: ObjectDraft, _ owner: ObjectOwner
     ) throws(CKError) -> [Object] {
         guard key.hasRawOperation else {
-            key.explainRaw(cipher.reason)
+            key.explainRaw(cipher.reason + "; that needs a key with the operation DECRYPT")
             throw CKError(CKR_MECHANISM_PARAM_INVALID)
         }
         let value: Secret

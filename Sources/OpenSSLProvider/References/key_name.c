@@ -164,13 +164,14 @@ static int skip(const char **text, const char *prefix) {
     return 1;
 }
 
-/* A slot ID and the separator after it. The module's slot IDs begin at 1, so 0 is an error. */
+/* A slot ID and the separator after it. The module's slot IDs begin at 1, and 0 also means the first slot. */
 static int take_slot(const char **text, char separator, struct key_name *name) {
     size_t digits = strspn(*text, "0123456789");
-    if (digits > 9 || (*text)[digits] != separator) return 0;
+    if (digits == 0 || digits > 9 || (*text)[digits] != separator) return 0;
     name->slot = strtoul(*text, NULL, 10);
+    if (name->slot == 0) name->slot = 1;
     *text += digits + 1;
-    return name->slot != 0;
+    return 1;
 }
 
 static int take_hexadecimal_id(const char *text, struct key_name *name) {

@@ -70,9 +70,10 @@ def test_dgst_with_pss_and_no_word_about_the_salt(kms, engine_env, message, tmp_
     assert result.returncode != 0
     text = output_of(result)
     assert "a PSS salt of 222 bytes" in text
-    # libp11 tries a second way, and the user reads the last line.
-    last = [line for line in text.splitlines() if "kms-pkcs11[" in line][-1]
-    assert "rsa_pss_saltlen:digest" in last and "RAW_DECRYPT" in last
+    assert "rsa_pss_saltlen:digest" in text
+    # No advice turns a signing key into one that decrypts.
+    assert ("DECRYPT" in text) == (operation == "DECRYPT")
+    run(*words, "-sigopt", "rsa_pss_saltlen:digest", "-out", signature, message, env=engine_env)
 
 
 @pytest.mark.parametrize("makes", ["generate", "import"])

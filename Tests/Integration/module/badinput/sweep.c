@@ -95,7 +95,8 @@ void check_unknown_handles(Host *host) {
     for (size_t i = 0; i < COUNT(unknown); i++) {
         check_context("session 0x%lx", unknown[i]);
         sweep(host, BY_SESSION, host->slot, unknown[i], CKR_SESSION_HANDLE_INVALID);
-        if (unknown[i] == host->slot) continue;
+        /* The ID 0 also selects the first slot. */
+        if (unknown[i] == host->slot || unknown[i] == 0) continue;
         check_context("slot 0x%lx", unknown[i]);
         sweep(host, BY_SLOT, unknown[i], 0, CKR_SLOT_ID_INVALID);
     }
