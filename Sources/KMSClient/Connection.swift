@@ -45,6 +45,6 @@ extension Configuration.Slot {
     /// How the slot gets an endpoint.
     package var endpointRemedy: String {
         let variable = BackendTable.kind(backend).variables.first { $0.key == "api_endpoint" }
-        return (variable.map { "set \($0.name), or " } ?? "set ") + "api_endpoint in the configuration file"
+        return (variable.map { "set \($0.name), or " } ?? "set ") + "api_endpoint in \(settingsPlace)"
     }
 }

@@ -57,6 +57,8 @@ package struct Configuration: Sendable {
         package var listsAllKeyTypes: Bool = false
         /// Why the credential that the cloud's own tools use is unusable.
         var credentialFailure: String?
+        /// The file in which its settings belong, for messages.
+        var settingsPlace: String = "the configuration file"
 
         package init() {}
 
@@ -121,7 +123,7 @@ package struct Configuration: Sendable {
     ///   - context: reads keys and certificates; nil: one of its own, of which a process can have some hundred.
     package static func load(
         reading secrets: Secrets = .everything, in context: LibraryContext? = nil,
-        environment: @escaping (String) -> String?
+        defaultPaths: [String] = Configuration.defaultPaths, environment: @escaping (String) -> String?
     ) throws(ConfigurationError) -> Configuration {
         func variable(_ name: String) -> String? { environment(name).flatMap { $0.isEmpty ? nil : $0 } }
         var configuration = Configuration()
@@ -153,6 +155,7 @@ package struct Configuration: Sendable {
         try layers.override(with: variable)
         let scope = ConfigurationScope(environment: variable, context: context)
         (configuration.slots, configuration.values) = try layers.slots(in: scope, reading: secrets)
+        configuration.noteSettingsPlace(among: named == nil ? defaultPaths : [])
         configuration.warnings += configuration.slots.flatMap(\.warnings)
         for slot in configuration.slots where [.everything, .forLogins].contains(secrets) && slot.credential == nil {
             guard configuration.slots.contains(where: { $0.fallback == slot.label }) else { continue }
@@ -163,6 +166,17 @@ package struct Configuration: Sendable {
         configuration.log = log.settings
         configuration.values += log.values
         return configuration
+    }
+
+    /// - Parameter paths: the files that were searched, in order.
+    private mutating func noteSettingsPlace(among paths: [String]) {
+        var place = source
+        if source == Configuration().source {
+            place = Self.defaultPaths[0]
+        } else if let hidden = paths.drop(while: { $0 != source }).dropFirst().first(where: GivenFile.exists) {
+            place += ", which is read instead of \(hidden)"
+        }
+        for index in slots.indices { slots[index].settingsPlace = place }
     }
 
     /// Whether the variables alone say where the KMS is.

@@ -44,8 +44,11 @@ struct ModuleSettings {
     }
 
     static func load() throws -> Configuration {
+        // The adoption creates a named file that is missing. The default files must not stand in for it.
+        let isNamed = Configuration.pathVariables.contains { Environment.value($0) != nil }
+        let defaults = isNamed ? [] : Configuration.defaultPaths
         do {
-            return try Configuration.load(in: try? ToolContext.get()) { name in
+            return try Configuration.load(in: try? ToolContext.get(), defaultPaths: defaults) { name in
                 Environment.value(name).flatMap {
                     Configuration.pathVariables.contains(name) && !PrivateFile.exists($0) ? nil : $0
                 }
