@@ -10,6 +10,7 @@ extension Diagnosis {
         _ options: ConnectionOptions, keys: [String], keyFiles: [String], nginxConfiguration: String?,
         hasScratch: Bool = false
     ) {
+        if nginxConfiguration == nil { unitVariables = NginxVariables.adoptIfNeeded(options) }
         let nginx = Result { () throws(NginxConfiguration.Failure) in
             try NginxSetup(path: nginxConfiguration, options: options)
         }
@@ -30,8 +31,8 @@ extension Diagnosis {
     }
 
     private mutating func walk(_ options: ConnectionOptions, keys: [String], nginx: NginxSetup?, hasScratch: Bool) {
-        let plan = run(.configuration) { () throws(CommandFailure) in
-            let plan = try DoctorPlan(options)
+        let plan = run(.configuration) { [unitVariables] () throws(CommandFailure) in
+            let plan = try DoctorPlan(options, unitVariables: unitVariables)
             return (plan, plan.notes.joined(separator: "; "))
         }
         guard let plan else {

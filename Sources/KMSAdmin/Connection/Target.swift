@@ -27,7 +27,7 @@ package struct Target {
     package private(set) var slot: Configuration.Slot
     /// The first of the slot's endpoints.
     package let endpoint: EndpointURL
-    package let credential: Credential
+    package var credential: Credential
     /// The absolute path of a CA file that replaces the configured CAs.
     package let caFile: String?
     /// The endpoint that the configuration lists first; nil if the user chose one.

@@ -45,7 +45,7 @@ enum Fortanix: BackendKind {
         Remedies(
             noCredential:
                 "Pass the file that the PIN refers to, as in: kmsctl doctor --api-key-file /etc/kms-pkcs11/api-key"
-                + " (for the PIN file:/etc/kms-pkcs11/api-key); or set api_key or FORTANIX_API_KEY, or app_id.",
+                + " (for the PIN file:/etc/kms-pkcs11/api-key); or set api_key, FORTANIX_API_KEY, CLOUDHSM_PIN or app_id.",
             wrongCredential:
                 "Check the API key (kmsctl app show-key NAME), and that the app is enabled and allows this address.",
             unavailable:

@@ -23,7 +23,11 @@ extension Diagnosis {
             if let obstacle = try PublicKey(subjectPublicKeyInfo: key.publicKey ?? [], in: ToolContext.get()).obstacle {
                 throw CommandFailure(.refused, "\(key.name): \(obstacle)", cause: .notApplicable)
             }
-            if let file = options.apiKeyFile { setenv("CLOUDHSM_PIN", "file:" + Target.absolute(file), 1) }
+            if let file = options.apiKeyFile {
+                setenv("CLOUDHSM_PIN", "file:" + Target.absolute(file), 1)
+            } else if slot.credential == nil, let pin = OpenSSLLoader.configuredPIN {
+                setenv("CLOUDHSM_PIN", pin.text, 1)
+            }
             loaded = try ProviderKey(
                 reference: KeyView(Sobject(key), token: slot.label, group: nil).reference() ?? "",
                 publicKey: key.publicKey ?? [])

@@ -20,6 +20,7 @@ struct CredentialSearch {
         /// The path, and the line if the file has lines.
         var place: String
         var what: String
+        var format: Format
         /// systemd shows a unit's Environment= to every user, whatever the mode of the file.
         var isInUnitEnvironment: Bool
     }
@@ -77,7 +78,8 @@ struct CredentialSearch {
                     reported.insert("\(real):\(index)").inserted
                 else { continue }
                 let place = format == .keyReference ? path : "\(path):\(index + 1)"
-                findings.append(Finding(path: path, place: place, what: what, isInUnitEnvironment: isInUnit))
+                findings.append(
+                    Finding(path: path, place: place, what: what, format: format, isInUnitEnvironment: isInUnit))
             }
         }
     }

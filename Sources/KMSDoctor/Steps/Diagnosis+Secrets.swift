@@ -28,6 +28,9 @@ extension Diagnosis {
                     "Put the credential into a file with mode 0600, and set the variable to file:/path." + reset
                 } else if legoFiles.contains(finding.path) {
                     "Run `chmod 0600 \(finding.path.shellWord)`. Then replace the credential where it was issued."
+                } else if finding.format == .openSSL {
+                    "Move the credential into a file with mode 0600, and write file:/path in its place. Keep this file"
+                        + " readable, because other users' OpenSSL needs it." + reset
                 } else {
                     "Run `chmod o-rwx \(finding.path)`, or move the credential into a file with mode 0600 (file:/path)."
                         + reset

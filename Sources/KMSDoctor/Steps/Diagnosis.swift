@@ -41,6 +41,8 @@ package struct Diagnosis {
     /// What `--full` has received, for its report.
     var exchanges: [RedactedResponse] = []
     var targets: [Target] = []
+    /// The variables that doctor has taken from NGINX's unit.
+    var unitVariables: [String] = []
     var references: [ReferenceFile] = []
     /// The public keys of the private keys that the slots have listed, by label.
     var publicKeys: [String: [[UInt8]]] = [:]

@@ -21,7 +21,7 @@ struct DoctorPlan {
     let source: String
     let digest: SettingsDigest
 
-    init(_ options: ConnectionOptions) throws(CommandFailure) {
+    init(_ options: ConnectionOptions, unitVariables: [String]) throws(CommandFailure) {
         let configuration: Configuration
         do {
             configuration = try Configuration.load(environment: Environment.value)
@@ -34,16 +34,48 @@ struct DoctorPlan {
         source = configuration.source
         digest = configuration.digest
         notes = ["read from \(configuration.source)"]
+        noteUnitVariables(unitVariables)
         do {
             try resolve(options, configuration.slots)
         } catch {
             throw CommandFailure(error)
         }
+        usePIN(for: configuration.slots[0])
         notes += configuration.warnings.map { "warning: \($0)" }
         warnings += Environment.unknownSettings.map {
             Warning(
                 variable: $0, detail: "\($0) is not a setting",
                 remedy: "Check its spelling in kms-pkcs11.conf(5).")
+        }
+    }
+
+    private mutating func noteUnitVariables(_ names: [String]) {
+        guard !names.isEmpty else { return }
+        notes.append("\(names.joined(separator: ", ")) from \(NginxVariables.unit)")
+        // The manual's setup with OPENSSL_CONF also sets that for the shell's commands.
+        for name in names where name != "OPENSSL_CONF" {
+            warnings.append(
+                Warning(
+                    variable: name,
+                    detail:
+                        "only \(NginxVariables.unit) sets \(name), so `nginx -t` in a shell and an NGINX update can fail",
+                    remedy: "Move the setting to \(Configuration.defaultPaths[0]), as in vendor-clients.md."))
+        }
+    }
+
+    /// A first slot without a credential logs in with the PIN of openssl.cnf, as its programs do.
+    private mutating func usePIN(for first: Configuration.Slot) {
+        guard let target = targets.first, target.slot.label == first.label, case .missing = target.credential,
+            target.slot.endpoints.allSatisfy(first.endpoints.contains), let pin = OpenSSLLoader.configuredPIN
+        else { return }
+        do throws(CredentialError) {
+            targets[0].credential = .app(try CredentialSource.resolve(pin.text, environment: Environment.value))
+            notes.append("API key from the PIN in \(pin.path)")
+        } catch {
+            targets[0].credential = .missing(
+                CommandFailure(
+                    .unauthenticated, "the PIN in \(pin.path) is unusable: \(error.description)",
+                    remedy: "Correct the PIN, or run doctor as the user that starts the program."))
         }
     }
 

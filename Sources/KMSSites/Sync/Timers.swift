@@ -31,9 +31,27 @@ package final class Timers {
 
     /// The variables that systemd gives a timer's service, except those of its options file.
     static func environment(of timer: String) throws -> [String: String] {
-        let service = timer.dropLast(".timer".count) + ".service"
+        try environment(ofService: timer.dropLast(".timer".count) + ".service")
+    }
+
+    /// The variables of a service, also those of the environment files that this user can read.
+    package static func completeEnvironment(ofService service: String) throws -> [String: String] {
+        guard hasSystemd else { return [:] }
+        var variables = try environment(ofService: service)
+        for line in try systemctl("show", "--value", "--property=EnvironmentFiles", "--", service).split(
+            separator: "\n")
+        {
+            guard let end = line.firstRange(of: " (ignore_errors=")?.lowerBound,
+                let file = try? OptionsFile(path: String(line[..<end]))
+            else { continue }
+            variables.merge(file.variables) { _, later in later }
+        }
+        return variables
+    }
+
+    private static func environment(ofService service: String) throws -> [String: String] {
         let common = try systemctl("show-environment").split(separator: "\n").map(String.init)
-        let own = try systemctl("show", "--value", "--property=Environment", "--", String(service)).shellWords ?? []
+        let own = try systemctl("show", "--value", "--property=Environment", "--", service).shellWords ?? []
         var variables: [String: String] = [:]
         for entry in common + own {
             let name = entry.prefix { $0 != "=" }

@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import Glibc
+import KMSAdmin
+import KMSClient
+import KMSSites
+
+/// The variables in NGINX's systemd unit, where the vendors' recipes put the endpoint and the credential.
+enum NginxVariables {
+    static var unit: String { "nginx.service" }
+
+    private static var names: [String] {
+        ["FORTANIX_API_ENDPOINT", "FORTANIX_API_KEY", "CLOUDHSM_PIN", "OPENSSL_CONF"] + Configuration.pathVariables
+    }
+
+    /// Copies them into this process if that lacks an endpoint or a credential.
+    ///
+    /// - Returns: the names of the copied variables.
+    static func adoptIfNeeded(_ options: ConnectionOptions) -> [String] {
+        guard NginxSetup.usesModuleSettings(options), !hasConnection,
+            let variables = try? Timers.completeEnvironment(ofService: unit)
+        else { return [] }
+        // A shell with its own settings can mean another KMS, which must not get NGINX's credential.
+        let own = (names + ["KMS_PKCS11_API_ENDPOINT", "KMS_PKCS11_ENDPOINTS", "BAO_ADDR", "VAULT_ADDR"]).filter {
+            Environment.value($0) != nil
+        }
+        guard own.allSatisfy({ Environment.value($0) == variables[$0] }) else { return [] }
+        let missing = variables.filter { names.contains($0.key) && !own.contains($0.key) }
+        for (name, value) in missing { setenv(name, value, 1) }
+        return missing.keys.sorted()
+    }
+
+    private static var hasConnection: Bool {
+        guard let slot = (try? Configuration.load(environment: Environment.value))?.slots.first else { return false }
+        return !slot.endpoints.isEmpty && slot.credential != nil
+    }
+}
