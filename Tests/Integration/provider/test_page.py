@@ -33,7 +33,7 @@ def reload(reader):
 
 
 def test_cloudhsm(reader):
-    """The engine works without the NGINX module, and with CLOUDHSM_PIN as its only credential."""
+    """The engine works without the NGINX module."""
     reader.follow("kmsd")
     reader.install_for_nginx()
     reader.adopt_site()
@@ -41,9 +41,8 @@ def test_cloudhsm(reader):
     # The packages install these links.
     for folder in ("enginesdir", "modulesdir"):
         reader.shell(f"ln -sf /usr/lib/kms-pkcs11/kms_openssl.so $(openssl info -{folder})/cloudhsm.so")
-    reader.shell(f"sed -i.original /^api_key/d {SETTINGS}")
     text = reader.do(procedure("vendor-clients.md", "90-cloudhsm.conf"), "/root/nginx")
-    reader.shell(f"mv {SETTINGS}.original {SETTINGS}; rm /etc/nginx/modules-enabled/90-cloudhsm.conf")
+    reader.shell("service nginx upgrade; rm /etc/nginx/modules-enabled/90-cloudhsm.conf")
     assert PAGE in text
     assert f"engine cloudhsm ({engines_directory()}/cloudhsm.so)" in text
 
@@ -73,7 +72,16 @@ def test_published_configuration_word_for_word(reader):
     parameters = run("openssl", "genpkey", "-genparam", "-algorithm", "DH", "-pkeyopt", "group:ffdhe2048").stdout
     reader.machine.write("/etc/pki/nginx/dhparam.pem", parameters)
     reader.machine.write("/etc/nginx/nginx.conf", PUBLISHED.read_text())
-    reader.shell("useradd --system nginx; systemctl restart nginx")
+    reader.machine.write(
+        "/etc/sysconfig/nginx", "CLOUDHSM_PIN=" + reader.machine.read("/etc/kms-pkcs11/api-key"), "600"
+    )
+    unit = "[Service]\nEnvironmentFile=/etc/sysconfig/nginx\n"
+    reader.machine.write("/etc/systemd/system/nginx.service.d/cloudhsm.conf", unit)
+    reader.shell("rm -r /etc/nginx/kms; useradd --system nginx; systemctl daemon-reload; systemctl restart nginx")
+    assert "CLOUDHSM_PIN from nginx.service" in reader.shell("kmsctl doctor")
+    # The unit's credential is not for the KMS that a shell names.
+    text = reader.shell("! kmsctl doctor", FORTANIX_API_ENDPOINT="https://kms.example.com:8443")
+    assert "no API key is configured" in text and "CLOUDHSM_PIN" in text
     for version in ("1.2", "1.3"):
         for _ in range(2):
             ask = f"curl --http2 --tlsv{version} --tls-max {version} --cacert ca.crt https://www.example.com/"

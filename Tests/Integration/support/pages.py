@@ -24,7 +24,7 @@ class Block:
     @property
     def path(self) -> str:
         """Where the file belongs: the comment in the first line says so."""
-        found = re.match(r"# (/\S+)\n", self.text)
+        found = re.match(r"# (/\S+|\w+\.conf)\n", self.text)
         assert found, (
             f"{self.place}: the first line of a {self.language} block must be the comment `# /path/of/the/file`"
         )

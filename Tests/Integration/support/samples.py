@@ -75,3 +75,23 @@ def make_engine_the_default(openssl_cnf: Path):
     text = openssl_cnf.read_text()
     assert text.count("\ninit=1\n") == 1
     openssl_cnf.write_text(text.replace("\ninit=1\n", "\ndefault_algorithms=ALL\ninit=1\n"))
+
+
+# The openssl.cnf of Fortanix's published recipe.
+FORTANIX_OPENSSL_CNF = """# PKCS11 engine config
+openssl_conf=openssl_def
+[openssl_def]
+engines=engine_section
+[req]
+distinguished_name=req_distinguished_name
+[req_distinguished_name]
+# empty
+[engine_section]
+pkcs11=pkcs11_section
+[pkcs11_section]
+engine_id=pkcs11
+dynamic_path=/usr/lib/engines/engine_pkcs11.so
+MODULE_PATH=/opt/fortanix/pkcs11/fortanix_pkcs11.so
+PIN=<API_KEY>
+init=1
+"""

@@ -14,9 +14,13 @@ def test_the_readme_begins_with_the_backends_and_tested_commands():
     introduction = README.read_text().partition("\n## ")[0]
     for text in ("OpenBao", "Vault", "AWS KMS", "Fortanix DSM", "kmsd", "make demo", "make test", "docs/security.md"):
         assert text in introduction
-    # The tests run these lines as part of the NGINX page.
-    for line in blocks(README)[1].text.splitlines():
-        assert line.partition("#")[0].strip() in (FOLDER / "nginx.md").read_text()
+    first_screen = "\n".join(introduction.splitlines()[:24])
+    for text in ("make client", ".build/release/libkms_pkcs11.so", "PIN", "MODULE_PATH", "docs/pkcs11.md"):
+        assert text in first_screen
+    # The tests run these lines as part of the pages.
+    for block, page in zip(blocks(README)[1:], ("pkcs11.md", "nginx.md"), strict=True):
+        for line in block.text.splitlines():
+            assert line.partition("#")[0].strip() in (FOLDER / page).read_text()
 
 
 def test_the_index_has_every_page():

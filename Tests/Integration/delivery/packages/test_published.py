@@ -6,8 +6,9 @@ from pathlib import Path
 import pytest
 
 from isolated_host import NO_TIMEOUT, IsolatedHost
+from pages import FOLDER, examples
 from processes import wait_until
-from samples import engines_directory
+from samples import FORTANIX_OPENSSL_CNF, engines_directory
 from services.bare_server import bare_server, put_packages
 
 # They take some minutes: `make packaging-tests`.
@@ -40,24 +41,6 @@ mkdir /etc/pki/nginx/private
 kmsctl key reference app.aserracorp.com-key --output /etc/pki/nginx/private/server.key
 openssl genpkey -genparam -algorithm DH -pkeyopt group:ffdhe2048 -out /etc/pki/nginx/dhparam.pem
 useradd --system nginx
-"""
-
-FORTANIX_OPENSSL_CNF = """# PKCS11 engine config
-openssl_conf=openssl_def
-[openssl_def]
-engines=engine_section
-[req]
-distinguished_name=req_distinguished_name
-[req_distinguished_name]
-# empty
-[engine_section]
-pkcs11=pkcs11_section
-[pkcs11_section]
-engine_id=pkcs11
-dynamic_path=/usr/lib/engines/engine_pkcs11.so
-MODULE_PATH=/opt/fortanix/pkcs11/fortanix_pkcs11.so
-PIN=<API_KEY>
-init=1
 """
 
 FORTANIX_SITE = f"""server {{
@@ -141,6 +124,17 @@ def test_fortanix(server, site):
     site.assert_overlap(versions=[ssl.TLSVersion.TLSv1_2])
     # nginx.conf and libp11's engine are as Debian ships them.
     assert server.machine("dpkg", "--verify", "nginx-common", "libengine-pkcs11-openssl").stdout == b""
+
+
+def test_the_manuals_steps_survive_a_reinstallation_of_nginx(server, site):
+    site.start_fortanix()
+    steps = "".join(block.script for block in examples(FOLDER / "vendor-clients.md", "Fortanix"))
+    server.shell("rm /etc/systemd/system/nginx.service.d/kms.conf; cp /var/lib/kmsd/data/ca.pem /etc/kms-pkcs11")
+    server.shell(steps.replace("kms.example.com", "localhost"))
+    assert PAGE in server.shell(f"apt-get install --reinstall nginx nginx-common; {VISIT}")
+    assert PAGE in server.shell(f"systemctl restart nginx; {VISIT}")
+    server.shell("mv /etc/kms-pkcs11/api-key .")
+    server.machine.write("/etc/kms-pkcs11/kms-pkcs11.conf", NO_TIMEOUT)
 
 
 def test_cloudhsm(site):

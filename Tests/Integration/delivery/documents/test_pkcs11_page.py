@@ -1,0 +1,106 @@
+"""The page of the module, on its own, and the way over from Fortanix's recipe. Each has a new machine."""
+
+import re
+
+import pytest
+
+from pages import FOLDER, SHELL, examples, inline_code
+from processes import wait_until
+from reader import reader_of_the_pages
+from samples import FORTANIX_OPENSSL_CNF
+
+PAGE = FOLDER / "pkcs11.md"
+SERVED = "The private key of this page is in the KMS."
+UNIT = "/lib/systemd/system/nginx.service"
+BUILD = "/home/user/.build-quick/debug"
+OTHER_USERS_COMMANDS = """
+openssl req -x509 -newkey rsa:2048 -noenc -keyout /tmp/own.key -subj /CN=own -out /dev/null
+openssl pkey -in /tmp/own.key -check -noout
+openssl ecparam -genkey -name prime256v1 -out /tmp/own.key
+"""
+
+
+@pytest.fixture
+def reader(binaries, tmp_path):
+    with reader_of_the_pages(binaries, tmp_path) as reader:
+        reader.shell(f"useradd --create-home user; cp {UNIT} /root/packaged-unit")
+        reader.install_for_nginx()
+        yield reader
+
+
+def as_user(reader, script):
+    reader.machine.write("/tmp/script", script, "644")
+    return reader.shell("runuser -u user -- env PATH=/usr/bin:/bin bash -ex /tmp/script", "/home/user")
+
+
+def assert_survives_maintenance(reader, visit):
+    """An update of NGINX replaces its unit, and then runs these commands."""
+    master = reader.machine.read("/run/nginx.pid")
+    reader.shell(f"cp /root/packaged-unit {UNIT}; systemctl daemon-reload; nginx -t; service nginx upgrade")
+    assert reader.machine.read("/run/nginx.pid") != master
+    assert SERVED in reader.shell(visit)
+    assert SERVED in reader.shell(f"systemctl restart nginx; {visit}")
+    assert "kms-pkcs11" not in as_user(reader, OTHER_USERS_COMMANDS)
+    assert "All steps pass." in reader.shell("kmsctl doctor --full")
+
+
+def test_twelve_commands_suffice():
+    script = "".join(block.text for block in examples(PAGE, "Try it") if block.language == SHELL)
+    assert len(script.replace("\\\n", "").splitlines()) <= 12
+    assert not re.search(r"&&|;", script)
+
+
+def test_from_the_build_folder_to_the_permanent_setup(reader):
+    reader.shell(f"""
+        mkdir -p {BUILD}
+        cp /usr/local/bin/kmsd /usr/local/bin/kmsctl {BUILD}
+        cp /usr/lib/kms-pkcs11/kms_pkcs11.so {BUILD}/libkms_pkcs11.so
+        chown -R user: /home/user
+        rm /etc/systemd/system/kmsd.service.d/listen.conf
+        systemctl daemon-reload
+        chmod 700 /usr/lib/kms-pkcs11
+    """)
+    steps = [block.script for block in examples(PAGE, "Try it")]
+    steps += [inline_code(PAGE.name, "./kmsctl doctor"), inline_code(PAGE.name, "kill"), "wait"]
+    text = as_user(reader, "\n".join(steps))
+    assert "Private Key Object; EC" in text and f"\n{SERVED}" in text
+    reader.shell("test $(wc -c <signature) = 64; chmod 755 /usr/lib/kms-pkcs11", BUILD)
+
+    assert "All steps pass." in reader.do(examples(PAGE, "Make it permanent"), BUILD)
+    visit = "curl --cacert /etc/nginx/www.crt https://localhost/"
+    assert_survives_maintenance(reader, visit)
+
+    # After a boot, NGINX can start before the KMS.
+    reader.shell("systemctl stop nginx kmsd; ! systemctl start nginx")
+    reader.shell("systemctl start kmsd")
+    wait_until(lambda: reader.machine(*visit.split(), check=False).returncode == 0, "NGINX's restart", interval=0.5)
+
+
+def test_from_fortanix(reader):
+    reader.follow("kmsd")
+    reader.set_up_nginx()
+    reader.shell(f"""
+        mkdir -p /usr/lib/engines /opt/fortanix/pkcs11 /etc/fortanix
+        ln -sf /usr/lib/kms-pkcs11/kms_openssl.so /usr/lib/engines/engine_pkcs11.so
+        ln -sf /usr/lib/kms-pkcs11/kms_pkcs11.so /opt/fortanix/pkcs11/fortanix_pkcs11.so
+        mv /etc/kms-pkcs11/api-key /root
+        grep ca_certs_file /etc/kms-pkcs11/kms-pkcs11.conf >/etc/fortanix/pkcs11.conf
+        rm /etc/kms-pkcs11/kms-pkcs11.conf
+        sed -i 's|/etc/nginx/www-kms.key|engine:pkcs11:label_www-example-com|' /etc/nginx/conf.d/www.conf
+        sed -i '/^.Service/a Environment="FORTANIX_API_ENDPOINT=https://kms.example.com:8443"' {UNIT}
+    """)
+    api_key = reader.machine.read("/root/api-key").strip()
+    reader.machine.write("/etc/ssl/openssl.cnf", FORTANIX_OPENSSL_CNF.replace("<API_KEY>", api_key))
+    visit = "curl --cacert /root/nginx/ca.crt https://www.example.com/"
+    assert SERVED in reader.shell(f"systemctl daemon-reload; systemctl restart nginx; {visit}")
+
+    text = reader.shell("kmsctl doctor")
+    assert "API key from the PIN in /etc/ssl/openssl.cnf" in text
+    assert "only nginx.service sets FORTANIX_API_ENDPOINT" in text
+    assert "chmod" not in text and api_key not in text
+
+    text = reader.shell("cp /etc/fortanix/pkcs11.conf /etc/kms-pkcs11/kms-pkcs11.conf; ! nginx -t")
+    assert "/etc/kms-pkcs11/kms-pkcs11.conf, which is read instead of /etc/fortanix/pkcs11.conf" in text
+
+    assert "All steps pass." in reader.do(examples(FOLDER / "vendor-clients.md", "Fortanix"))
+    assert_survives_maintenance(reader, visit)
