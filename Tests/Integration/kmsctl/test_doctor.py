@@ -154,7 +154,7 @@ def test_variables_before_there_is_a_configuration(kmsctl, kms, tmp_path):
     configuration.write_text("")
     outcome = kmsctl("doctor", "--key", "p256-key", "--api-key-file", kms.api_key_file, KMS_PKCS11_CONF=configuration)
     assert outcome.code == 0 and "Unset" not in outcome.out
-    assert "or api_endpoint in the configuration file" in outcome.out
+    assert "or api_endpoint in /" in outcome.out
     assert "set ca_certs_file in the configuration file" in outcome.out
 
 

@@ -95,7 +95,7 @@ def test_from_fortanix(reader):
     assert SERVED in reader.shell(f"systemctl daemon-reload; systemctl restart nginx; {visit}")
 
     text = reader.shell("kmsctl doctor")
-    assert "API key from the PIN in /etc/ssl/openssl.cnf" in text
+    assert "API key from the PIN in /usr/lib/ssl/openssl.cnf" in text
     assert "only nginx.service sets FORTANIX_API_ENDPOINT" in text
     assert "chmod" not in text and api_key not in text
 

@@ -113,6 +113,7 @@ class Visitor:
 
     def copy(self, button: str) -> str:
         """What a button puts into the clipboard."""
+        expect(self.page.get_by_role("button", name="Copied", exact=True)).to_have_count(0)
         self.page.get_by_role("button", name=button, exact=True).click()
         expect(self.page.get_by_role("button", name="Copied", exact=True)).to_be_visible()
         return self.page.evaluate("navigator.clipboard.readText()")
