@@ -19,21 +19,15 @@ package struct ReceivedReport: Sendable {
     /// The report without its sites.
     package let header: ServerReport
     package let sites: [SharedSite]
-    package let firstReport: Int64
     package var lastReport: Int64
-    /// Whether this host has taken the place of one that is gone.
-    package var isSuccessor: Bool
 
     package init(
-        id: Int, appID: String, header: ServerReport, sites: [SharedSite], firstReport: Int64, lastReport: Int64,
-        isSuccessor: Bool
+        id: Int, appID: String, header: ServerReport, sites: [SharedSite], lastReport: Int64
     ) {
         self.id = id
         self.appID = appID
         self.header = header
         self.sites = sites
-        self.firstReport = firstReport
         self.lastReport = lastReport
-        self.isSuccessor = isSuccessor
     }
 }

@@ -5,8 +5,6 @@ package struct ReportLedger: Sendable {
     package static var maxHostsPerApp: Int { 500 }
     package static var maxBytesPerApp: Int { 33_554_432 }
     package static var maxBytes: Int { 268_435_456 }
-    /// How long a silent host that nothing has replaced stays, if its app has another host.
-    private static var goneAfterSeconds: Int64 { 86_400 }
 
     private struct Sender: Hashable {
         let role: ServerReport.Role
@@ -53,8 +51,7 @@ package struct ReportLedger: Sendable {
         if old == nil { try makeRoomForHost(of: app, at: clock) }
         let sites: [SharedSite] = report.sites.map { share($0) }
         let new = ReceivedReport(
-            id: nextID(), appID: app, header: header, sites: sites, firstReport: old?.firstReport ?? clock.now,
-            lastReport: clock.now, isSuccessor: old?.isSuccessor ?? false)
+            id: nextID(), appID: app, header: header, sites: sites, lastReport: clock.now)
         let bytesBefore: Int = bytes
         put(new)
         guard bytes > bytesBefore, let refusal = exceededLimit(of: app) else { return }
@@ -66,33 +63,14 @@ package struct ReportLedger: Sendable {
         for report in (reportsByApp[app] ?? [:]).values { remove(report) }
     }
 
-    /// Removes the silent hosts that a new one has replaced, as in a rollout of pods, and after a day the other silent
-    /// ones. The host that has reported last always stays.
+    /// Removes the silent hosts of each app that has a live one, as after a rollout of pods or a scale-down.
     package mutating func removeGoneHosts(at clock: FleetClock) {
         for hosts in reportsByApp.values where hosts.count > 1 {
-            guard hosts.values.contains(where: { clock.isSilent(since: $0.lastReport) }) else { continue }
-            for role in [ServerReport.Role.server, .renewer] {
-                removeGone(among: hosts.values.filter { $0.header.role == role }, at: clock)
+            let liveRoles = Set(hosts.values.filter { !clock.isSilent(since: $0.lastReport) }.map(\.header.role))
+            for host in hosts.values
+            where clock.isSilent(since: host.lastReport) && liveRoles.contains(host.header.role) {
+                remove(host)
             }
-        }
-    }
-
-    private mutating func removeGone(among hosts: [ReceivedReport], at clock: FleetClock) {
-        var candidates: [ReceivedReport] = hosts.filter { !$0.isSuccessor }.sorted { $0.firstReport < $1.firstReport }
-        let oldestFirst = hosts.sorted { ($0.lastReport, $0.header.host) < ($1.lastReport, $1.header.host) }
-        for gone in oldestFirst.dropLast() where clock.isSilent(since: gone.lastReport) {
-            // Hosts that began together, or ran side by side for long, do not replace each other.
-            let earliestStart: Int64 = max(gone.firstReport + 60, gone.lastReport - 2 * FleetClock.reportInterval)
-            if let index = candidates.firstIndex(where: { $0.firstReport >= earliestStart }) {
-                var successor = candidates.remove(at: index)
-                successor.id = nextID()
-                successor.isSuccessor = true
-                put(successor)
-            } else if clock.uptime(since: gone.lastReport) <= Self.goneAfterSeconds {
-                continue
-            }
-            candidates.removeAll { $0.id == gone.id }
-            remove(gone)
         }
     }
 

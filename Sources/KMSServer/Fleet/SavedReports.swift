@@ -12,9 +12,7 @@ struct SavedReports: Sendable {
         let app: String
         let header: ServerReport
         let sites: [Int]
-        let firstReport: Int64
         let lastReport: Int64
-        let isSuccessor: Bool
     }
 
     private struct Times: Codable {
@@ -60,8 +58,8 @@ struct SavedReports: Sendable {
             let shared: [SharedSite] = report.sites.compactMap { sites[$0] }
             guard shared.count == report.sites.count else { return nil }
             return ReceivedReport(
-                id: id, appID: report.app, header: report.header, sites: shared, firstReport: report.firstReport,
-                lastReport: times?.lastReports[id] ?? report.lastReport, isSuccessor: report.isSuccessor)
+                id: id, appID: report.app, header: report.header, sites: shared,
+                lastReport: times?.lastReports[id] ?? report.lastReport)
         }
         if let lastReport = received.map(\.lastReport).max() {
             let downtime = FleetClock.Outage(start: max(lastReport, times?.savedAt ?? 0), end: now)
@@ -96,7 +94,7 @@ struct SavedReports: Sendable {
                 Record(
                     report: Report(
                         app: report.appID, header: report.header, sites: report.sites.map(\.id),
-                        firstReport: report.firstReport, lastReport: report.lastReport, isSuccessor: report.isSuccessor)
+                        lastReport: report.lastReport)
                 )
             }
         }

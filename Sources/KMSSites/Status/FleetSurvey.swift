@@ -76,8 +76,7 @@ package struct FleetSurvey {
             let time: Int64 = outages[address] == nil ? now : 0
             reports.append(
                 ReceivedReport(
-                    id: number, appID: address, header: header, sites: sites, firstReport: time, lastReport: time,
-                    isSuccessor: false))
+                    id: number, appID: address, header: header, sites: sites, lastReport: time))
         }
         view = FleetView(inventory, reports: reports, visibleGroups: nil, clock: FleetClock(now: now))
         table = FleetJudgement(view).table

@@ -271,13 +271,10 @@ def test_hosts_that_have_gone_disappear(timed, clock):
     # One new pod replaces one of the two that stop.
     report_after(1, "c", "d")
     report_after(21, "c", "d")
-    assert alerts(timed) == {"only": "silent", "b": "silent", "c": None, "d": None}
-    assert timed.site_row(site)["behind"] == ["only", "pods (b)"]
-    report_after(24 * 60, "c", "d")
+    assert timed.site_row(site)["behind"] == ["only"]
     assert alerts(timed) == {"only": "silent", "c": None, "d": None}
-    report_after(1, "d")
     report_after(30 * 24 * 60)
-    assert alerts(timed) == {"only": "silent", "d": "silent"}
+    assert alerts(timed) == {"only": "silent", "c": "silent", "d": "silent"}
 
 
 @pytest.mark.slow
