@@ -110,6 +110,11 @@ export async function key({ id, query, note }) {
   const path = `/crypto/v1/keys/${id}`;
   /** @type {SecurityObject} */
   const object = await ask("GET", path);
+  if (object.obj_type === "OPAQUE" && object.custom_metadata?.["kms-renewer"] && object.creator?.user && object.enabled) {
+    return view(backTo("Security Objects", "#/keys"), heading(name(object.name)),
+      panel("Renewer record", h("p", {}, "This is no key: it tells the web servers who renews their certificates. To end all renewals of its group, run ",
+        h("code", {}, "kmsctl renewer remove"), ".")));
+  }
   // The page's actions must remain available without the reports.
   const site = await siteOf(object).catch(() => undefined);
   const nginx = isPrivate(object) && (site?.renewal ? sitePanel(object) : await nginxPanel(object));

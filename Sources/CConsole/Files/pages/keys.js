@@ -122,6 +122,9 @@ const states = {
   pending: () => ({ pending_deletion: true }),
 };
 
+/** A renewer's record is no key. */
+const withoutRenewerRecords = { $not: { obj_type: "OPAQUE", creator_type: "user", "custom_attributes.kms-renewer": { $exists: true } } };
+
 /**
  * One page of security objects.
  * @param {{ limit: number, offset: number, text: string, sort: string, filters: Record<string, string> }} wanted
@@ -131,7 +134,7 @@ const states = {
 async function load({ limit, offset, text, sort, filters }, fold) {
   // Reading a certificate is not recorded, so all certificates would look unused.
   const filter = allOf(containing("name", text), filters.state && (states[filters.state]?.() ?? { state: filters.state }),
-    filters.unused && { ...unusedFor(filters.unused), obj_type: { $ne: "CERTIFICATE" } });
+    filters.unused && { ...unusedFor(filters.unused), obj_type: { $ne: "CERTIFICATE" } }, withoutRenewerRecords);
   const { items, metadata } = await ask("GET", "/crypto/v1/keys", { query: {
     limit, offset, sort, fold, with_metadata: true, obj_type: filters.type || null, group_id: filters.group || null,
     filter, show_destroyed: ["Destroyed", "pending"].includes(filters.state) || null,

@@ -30,6 +30,16 @@ def other(kms, troubled, request):
         yield fleet
 
 
+def test_the_renewers_record_is_no_key(visitor, kms, other):
+    other.add_renewer()
+    key = other.add_site("unused.example.com").key
+    visitor.go(f"keys?group={other.group_id}", "Security Objects")
+    expect(names(visitor.page)).to_have_text([key])
+    open_key(visitor, kms, f"{other.group}-renewer")
+    expect(visitor.page.get_by_text("kmsctl renewer remove")).to_be_visible()
+    expect(visitor.page.locator("main button")).to_have_count(0)
+
+
 def test_sites_are_listed_with_trouble_first(visitor, troubled):
     page = visitor.page
     visitor.go(f"fleet?group={troubled.group_id}", TITLE)
