@@ -7,13 +7,14 @@ import Testing
         "systemctl try-reload-or-restart nginx", "systemctl reload nginx || true", "service nginx reload >/dev/null",
         "invoke-rc.d nginx reload", "sudo /usr/sbin/nginx -t && nginx -s reload > /dev/null 2>&1",
         "/etc/init.d/nginx reload", "systemctl -q stop nginx.service; sleep 1",
+        "echo \"stopping $name\"; systemctl stop nginx",
     ])
     func aReloadIsHarmless(command: String) { #expect(Hook(command: command, place: "").onlyControlsNginx) }
 
     @Test(arguments: [
         "/opt/mail/restart", "systemctl reload nginx postfix", "systemctl restart haproxy", "service reload nginx",
         "nginx -s reload; cp a b", "true > /etc/haproxy/site.pem", "nginx $(cp a b)", "nginx 'open",
-        "docker exec web nginx -s reload",
+        "docker exec web nginx -s reload", "echo a >/run/flag", "echo $(cp a b)", "echo a | mail root",
     ])
     func anythingElseIsALoss(command: String) { #expect(!Hook(command: command, place: "").onlyControlsNginx) }
 

@@ -48,7 +48,9 @@ struct ConfigurationSearch {
                 gaps.append(directory)
                 continue
             }
-            for name in names.sorted() where !Self.isRecord(name) {
+            // acme.sh's own code has patterns that match any certificate's files.
+            let code = Subprocess.isProgram(directory + "/acme.sh") ? ["acme.sh", "deploy", "dnsapi", "notify"] : []
+            for name in names.sorted() where !Self.isRecord(name) && !code.contains(name) {
                 guard count < limit else {
                     gaps.append(root)
                     return count

@@ -47,6 +47,8 @@ package struct Hook {
     }
 
     private static func controlsNginx(_ command: [String]) -> Bool {
+        let isMessage = ["echo", "printf", "logger"].contains(command.first?.fileName)
+        if isMessage { return !command.joined().contains(where: "`<>(".contains) }
         guard !command.joined().contains(where: "$`<>()".contains) else { return false }
         let words = command.drop { $0.fileName == "sudo" }
         let arguments = words.dropFirst().filter { !$0.hasPrefix("-") }
