@@ -2738,6 +2738,9 @@ components:
         failure: { type: boolean }
         cause: { $ref: '#/components/schemas/ReportText' }
         own_certificate: { type: boolean, description: The server does not take its certificate from the stored chain }
+        self_renewed: { type: boolean, description: The server has adopted the site with a renewal of its own }
+        fallback: { type: boolean, description: A second KMS signs with its key during an outage }
+        unproven: { type: boolean, description: No order of the renewer has succeeded with the current names and settings }
     ServerReport:
       type: object
       required: [role, host, version, sites]
@@ -2779,6 +2782,7 @@ components:
               servers: { $ref: '#/components/schemas/StandingCounts' }
               behind: { type: array, items: { type: string }, description: Up to five servers that are not current }
               problem: { type: string }
+              is_unproven: { type: boolean, description: The renewer has not tested the renewal yet }
               problem_kinds:
                 type: array
                 description: What `problem` describes

@@ -10,6 +10,12 @@ package struct SiteRecord: Codable, Equatable, Sendable {
         case server
         /// An operator or another program supplies the certificates.
         case manual
+
+        /// A server cannot update the record. So its reports show whether a later adoption has changed its own renewal.
+        package func corrected(isSelfRenewed: Bool?) -> Renewal {
+            guard self != .renewer, let isSelfRenewed else { return self }
+            return isSelfRenewed ? .server : .manual
+        }
     }
 
     /// The start of `site rotate --compromised`, by which a later run resumes it.
@@ -32,6 +38,10 @@ package struct SiteRecord: Codable, Equatable, Sendable {
     package var acmeServer: String?
     package var preferredChain: String?
     package var profile: String?
+    /// A profile that is omitted if lego or the CA lacks it.
+    package var preferredProfile: String?
+    /// Whether the server that adopted it had a fallback KMS.
+    package var hasFallback: Bool?
     /// The names of its next certificate, if they differ from the chain's.
     package var wantedNames: [String]?
     /// Whether HTTP-01 cannot validate its names.

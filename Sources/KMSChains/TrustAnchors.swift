@@ -52,3 +52,8 @@ package final class TrustAnchors {
         }
     }
 }
+
+extension CertificateRules {
+    /// Whether the chain has a path to this machine's trust store.
+    package func trusts(_ chain: CertificateChain) -> Bool { anchors.reach(of: chain, at: now) != .unknown }
+}

@@ -16,7 +16,11 @@ extension Diagnosis {
         }
         let setup = try? nginx.get()
         references = ReferenceFile.all(keyFiles: keyFiles, nginx: setup)
-        walk(options, keys: keys, nginx: setup, hasScratch: hasScratch)
+        if keys.isEmpty, !hasScratch, Self.isOnlyRenewer(options, nginx: setup) {
+            skip(.configuration, slot: nil, "the module is not configured, and a renewer does not need it")
+        } else {
+            walk(options, keys: keys, nginx: setup, hasScratch: hasScratch)
+        }
         openSSL(isOptional: setup?.keys.contains { $0.kind.isOwnFile } ?? false)
         self.keyFiles()
         referenceAlgorithms()

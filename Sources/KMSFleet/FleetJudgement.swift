@@ -80,6 +80,7 @@ package struct FleetJudgement: Sendable {
             // Its last run can have failed for a site that was removed since.
             guard let key else { return }
             row.sites.add(view.standing(of: shared.site, key: key, on: machine))
+            tallies[key].isProven = shared.site.isUnproven != true
             if shared.site.isFailure { tallies[key].renewalFailure = shared.site.cause ?? shared.site.state }
             if let expiry = shared.site.notAfter, view.inventory.keys[key].chain?.isPlaceholder(shared.site) != true {
                 row.not_after = min(row.not_after ?? expiry, expiry)

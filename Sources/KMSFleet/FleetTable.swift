@@ -46,6 +46,8 @@ package struct FleetTable: Codable, Sendable {
         package var problem: String?
         /// The values of `ProblemKind` that `problem` describes.
         package var problem_kinds: [String]?
+        /// Whether its renewer has yet to test its renewal.
+        package var is_unproven: Bool?
 
         package init(key: String) { self.key = key }
     }

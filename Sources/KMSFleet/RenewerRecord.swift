@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import FortanixAPI
 import FoundationEssentials
+import KMSModel
 
 /// A group's renewer, as the KMS describes it to the web servers.
 ///
@@ -16,6 +17,9 @@ package struct RenewerRecord: Codable, Equatable, Sendable {
     package var usesDNS: Bool
     /// The web servers' port at which the CA's HTTP challenges arrive.
     package var httpPort: UInt16
+    private var importedKeys: ImportedKeyPolicy?
+
+    package var keyPolicy: ImportedKeyPolicy { importedKeys ?? ImportedKeyPolicy(.undecided) }
 
     package static var field: String { "kms-renewer" }
     package static var transitKey: String { "kms-renewer" }
@@ -23,18 +27,20 @@ package struct RenewerRecord: Codable, Equatable, Sendable {
     /// The name of the object, and of the renewer's app.
     package static func name(ofGroup group: String) -> String { group + "-renewer" }
 
-    package init(host: String, thumbprint: String, acmeServer: String, usesDNS: Bool, httpPort: UInt16) {
+    package init(
+        host: String, thumbprint: String, acmeServer: String, usesDNS: Bool, httpPort: UInt16,
+        importedKeys: ImportedKeyPolicy?
+    ) {
         self.host = host
         self.thumbprint = thumbprint
         self.acmeServer = acmeServer
         self.usesDNS = usesDNS
         self.httpPort = httpPort
+        self.importedKeys = importedKeys
     }
 
-    /// Returns nil unless a user has created the object. A server file can create objects too, and the holder of the
-    /// account gets certificates for all of the group's names.
     package init?(_ object: Sobject) {
-        guard object.enabled, object.creator?.user != nil else { return nil }
+        guard object.enabled, object.isRenewerRecord else { return nil }
         self.init(text: object.customMetadata?[Self.field])
     }
 
@@ -49,5 +55,18 @@ package struct RenewerRecord: Codable, Equatable, Sendable {
     private var hasValidThumbprint: Bool {
         thumbprint.utf8.count == 43
             && thumbprint.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "-_".contains($0)) }
+    }
+}
+
+extension Sobject {
+    /// Whether it describes a group's renewer. Readers and the writer share this rule.
+    ///
+    /// The account in the record gets certificates for all of the group's names. A server file can create objects with
+    /// any metadata, which a user's rotation or copy would inherit.
+    package var isRenewerRecord: Bool {
+        guard objType == .opaque, customMetadata?[RenewerRecord.field] != nil, creator?.user != nil else {
+            return false
+        }
+        return links?.replaced == nil && links?.copiedFrom == nil
     }
 }

@@ -23,6 +23,12 @@ package struct ServerReport: Codable, Equatable, Sendable {
         package var cause: String?
         /// Whether the server gets its certificates by itself, and not from the stored chain.
         package var hasOwnCertificate: Bool?
+        /// Whether the server's sync renews it; nil if the server has not adopted it.
+        package var isSelfRenewed: Bool?
+        /// Whether a second KMS signs with its key during an outage.
+        package var hasFallback: Bool?
+        /// Whether the renewer has had no successful order with today's names and settings.
+        package var isUnproven: Bool?
 
         package init(key: String, name: String, state: String, isFailure: Bool) {
             self.key = key
@@ -41,6 +47,9 @@ package struct ServerReport: Codable, Equatable, Sendable {
             case publicKey = "public_key"
             case isFailure = "failure"
             case hasOwnCertificate = "own_certificate"
+            case isSelfRenewed = "self_renewed"
+            case hasFallback = "fallback"
+            case isUnproven = "unproven"
         }
     }
 

@@ -20,6 +20,10 @@ struct SiteTally {
 
     let key: FleetInventory.Key
     var renewalFailure: String?
+    var isProven: Bool = false
+    /// What the server that adopted it reports.
+    private var isSelfRenewed: Bool?
+    private var renewal: SiteRecord.Renewal? { key.chain?.renewal?.corrected(isSelfRenewed: isSelfRenewed) }
     private var counts: FleetTable.Counts = FleetTable.Counts()
     private var behind: [String] = []
     private var latest: (server: Int, standing: FleetTable.Serving.Standing)?
@@ -35,6 +39,7 @@ struct SiteTally {
     /// A server's entries must be added in succession. With several for one key, it has the worst standing.
     mutating func add(_ shared: SharedSite, _ standing: FleetTable.Serving.Standing, of server: Server) {
         if reportedName == nil { reportedName = shared.site.name }
+        if server.name == key.chain?.adoptedBy { isSelfRenewed = shared.site.isSelfRenewed }
         if shared.site.hasOwnCertificate != true {
             allHaveOwnCertificate = false
             if let adopter = key.chain?.adoptedBy, adopter != server.name { hasFollower = true }
@@ -64,7 +69,7 @@ struct SiteTally {
     /// The validity of what the servers serve, if the stored chain says nothing about the site's expiry.
     var supersedingValidity: ClosedRange<Int64>? {
         guard let chain = key.chain, !chain.isPlaceholder, let served = firstToExpire else { return nil }
-        switch chain.renewal {
+        switch renewal {
         case .renewer: return nil
         case .server: return served
         case .manual, nil: return allHaveOwnCertificate && served.upperBound > chain.validity.upperBound ? served : nil
@@ -97,7 +102,8 @@ struct SiteTally {
         }
         row.served_not_after = firstToExpire?.upperBound
         row.effective_not_after = validity?.upperBound
-        row.renewal = key.chain?.renewal?.rawValue
+        row.renewal = renewal?.rawValue
+        if renewal == .renewer, !isProven { row.is_unproven = true }
         row.servers = counts
         row.behind = behind
         let problems: [Problem] = [renewalProblem(renewer), certificateProblem(at: now)].compactMap(\.self)
@@ -108,7 +114,7 @@ struct SiteTally {
 
     private func renewalProblem(_ renewer: RenewerState) -> Problem? {
         let serverCount: Int = counts.current + counts.stale + counts.failing + counts.silent
-        switch (key.chain?.renewal, renewer) {
+        switch (renewal, renewer) {
         case (.renewer, .missing): return (.noRenewer, "its group has no renewer")
         case (.renewer, .silent): return (.renewerSilent, "the renewer has stopped reporting")
         case (.server, _) where hasFollower || serverCount > 1:
@@ -124,7 +130,7 @@ struct SiteTally {
         guard let expiry = validity?.upperBound, isOverdue(at: now) else { return nil }
         let time: String = Timestamp(seconds: expiry).rfc3339
         if expiry < now { return (.expiry, "the certificate expired on \(time)") }
-        let isAutomatic: Bool = key.chain?.renewal == .renewer || key.chain?.renewal == .server
+        let isAutomatic: Bool = renewal == .renewer || renewal == .server
         return (.expiry, "the certificate \(isAutomatic ? "is overdue for renewal, and " : "")expires on \(time)")
     }
 }

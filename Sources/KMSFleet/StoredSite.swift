@@ -22,6 +22,11 @@ package struct StoredSite {
 
     /// The name for people.
     package var title: String { chain.names.first?.text ?? key }
+
+    /// Whether its certificate has the name, or will have it.
+    package func hasName(_ name: String) -> Bool {
+        chain.names.contains { $0.text == name } || record?.wantedNames?.contains(name) == true
+    }
 }
 
 extension CertificateChain {

@@ -24,17 +24,6 @@ package struct Site {
         case renewalUnit
     }
 
-    /// What obtains its next certificate.
-    enum Renewer {
-        case sync(SiteRenewal)
-        /// `kms-renew@KEY`, with its options file.
-        case unit(Result<OptionsFile, CommandFailure>)
-        /// Another machine or an operator stores the chain.
-        case elsewhere
-        /// kmsctl knows of nothing.
-        case unknown
-    }
-
     /// It is unique among the managed sites, and labels the metrics.
     package let name: String
     let origin: Origin
@@ -49,7 +38,8 @@ package struct Site {
     package var key: String?
     /// Where its current chain is; nil if it follows none.
     package var store: ChainStore?
-    var renewer: Renewer = .unknown
+    /// The inventory knows only this machine's files. A site's status also knows the KMS.
+    package var renewedBy: RenewedBy = .unknown
     /// Whether `kms-deploy@KEY.timer` deploys it instead of sync.
     var hasOwnTimer: Bool = false
 
@@ -100,12 +90,12 @@ package struct Site {
     }
 
     var renewal: SiteRenewal? {
-        if case .sync(let settings) = renewer { settings } else { nil }
+        if case .sync(let settings) = renewedBy { settings } else { nil }
     }
 
     /// The options of its renewal unit on this machine.
     package var unitOptions: OptionsFile? {
-        get throws { if case .unit(let options) = renewer { try options.get() } else { nil } }
+        get throws { if case .unit(let options) = renewedBy { try options.get() } else { nil } }
     }
 
     /// The directory of its ACME account and of the revocations.
@@ -121,15 +111,29 @@ package struct Site {
         }
     }
 
+    /// The timer with which sync or a renewal unit renews it.
+    package var timer: String? {
+        switch renewedBy {
+        case .sync: SyncTimer.name
+        case .unit: Timers.renewal(of: key ?? name)
+        case .renewer, .server, .manual, .unknown: nil
+        }
+    }
+
+    /// Whether it gets its certificates only from a store that another machine fills.
+    var followsStore: Bool { store != nil && needsStoredChain }
+
     /// The error for a renewal option that sync cannot apply to it.
     package var notRenewedBySync: CommandFailure {
         let remedy =
-            switch renewer {
-            case .sync, .unit: "Its unit renews it. Run `kmsctl cert renew --site \(name.shellWord) --force`."
-            case .elsewhere where followsURL: "It follows a published chain. Renew it on the server that publishes it."
-            case .elsewhere:
+            if timer != nil {
+                "Its unit renews it. Run `kmsctl cert renew --site \(name.shellWord) --force`."
+            } else if followsURL {
+                "It follows a published chain. Renew it on the server that publishes it."
+            } else if followsStore {
                 "It follows its stored chain. Run `kmsctl cert renew` on the machine that renews it, or `kmsctl cert import`."
-            case .unknown: "`kmsctl nginx adopt --acme-email` adds renewal. For another CA, use `kmsctl cert request`."
+            } else {
+                "`kmsctl nginx adopt --acme-email` adds renewal. For another CA, use `kmsctl cert request`."
             }
         return CommandFailure(.input, "sync does not renew \(title)", remedy: remedy)
     }

@@ -63,11 +63,13 @@ final class RenewalTests: ACMEClient {
         let rules = CertificateRules(in: context, anchors: TrustAnchors([], in: context)) {
             Timestamp(seconds: self.clock.time.seconds + self.skew)
         }
-        let renewal = Renewal(
-            key: "www", options: options, store: ChainStore(file: nil), acme: self,
+        var job = RenewalJob(
+            key: "www", store: ChainStore(file: nil),
+            acme: ACMESettings(options: try LegoOptions([]), stateDirectory: folder.path),
             state: try RenewalState(directory: folder.path, key: "www"), rules: rules, connect: { self.kms })
-        renewal.kmsTime = { self.timeSource == "KMS" ? self.clock.time.seconds : nil }
-        return try renewal.run()
+        job.client = { _ in self }
+        job.kmsTime = { self.timeSource == "KMS" ? self.clock.time.seconds : nil }
+        return try Renewal(job, options).run()
     }
 
     private var remaining: Int64 { (kms.stored?.expiry ?? 0) - clock.time.seconds }

@@ -13,10 +13,10 @@ import Testing
 
 /// A web server with one site. Its files are real, and its NGINX, KMS, CA and clock are fakes.
 final class SimulatedServer {
-    enum Kind: CaseIterable { case adoptedWithRenewal, adopted, deployed }
+    enum Kind: CaseIterable { case adoptedWithRenewal, adopted, deployed, joined }
 
     let kind: Kind
-    let clock = ManualClock()
+    let clock: ManualClock
     let kms: MemoryKMS
     var isKMSUp = true
     var isCAUp = true
@@ -25,26 +25,29 @@ final class SimulatedServer {
     private(set) var loaded: CertificateChain?
     private(set) var orders = 0
     private(set) var reloads = 0
+    private(set) var usesKMS = true
     private let folder: ConfigurationFolder
-    private let ca: TestCA
+    let ca: TestCA
     /// Called before and after each request to NGINX or the CA.
     private var onCall: () -> Void = {}
 
-    init(_ kind: Kind, isListed: Bool) throws {
+    /// - Parameter other: a server whose KMS, CA, clock and stored chain it shares.
+    init(_ kind: Kind, isListed: Bool, beside other: SimulatedServer? = nil) throws {
         self.kind = kind
-        kms = try MemoryKMS()
+        clock = other?.clock ?? ManualClock()
+        kms = try other?.kms ?? MemoryKMS()
         kms.hasPagedInventory = isListed
         folder = try ConfigurationFolder()
-        ca = try TestCA("CA")
+        ca = try other?.ca ?? TestCA("CA")
         try PrivateFile.makeFolder(of: path("kms/."))
-        let chain = try issue()
+        let chain = try kms.stored ?? issue()
         let pem = String(decoding: try chain.pem(), as: UTF8.self)
         let reference = try #require(try kms.view(kms.key("www")).reference())
         try folder.write(pem, to: "www.crt")
         try folder.write(kms.versions[0].pem().text, to: "www.key")
         try folder.write(kind == .adopted ? reference : reference + pem, to: keyFile)
         if kind == .adoptedWithRenewal { try folder.write(pem, to: "kms/www.crt") }
-        if kind == .deployed { kms.stored = chain } else { try writeList(adopting: chain) }
+        if [.deployed, .joined].contains(kind) { kms.stored = chain } else { try writeList(adopting: chain) }
         try configure(usesKMS: true)
         loaded = chain
     }
@@ -55,6 +58,7 @@ final class SimulatedServer {
 
     /// Writes nginx.conf as a template would, from before or after the adoption.
     func configure(usesKMS: Bool) throws {
+        self.usesKMS = usesKMS
         let key = usesKMS ? keyFile : "www.key"
         let certificate = usesKMS && kind != .adopted ? keyFile : "www.crt"
         let server =

@@ -18,7 +18,7 @@ final class SyncPropertyTests {
     }
 
     /// A linear congruential generator, with Knuth's constants.
-    private struct Chance: RandomNumberGenerator {
+    struct Chance: RandomNumberGenerator {
         var state: UInt64 = 0
 
         mutating func next() -> UInt64 {
@@ -65,6 +65,21 @@ final class SyncPropertyTests {
         #expect(server.loaded?.der == first?.der && server.orders == 1)
     }
 
+    @Test func syncDoesNotUndoARollback() throws {
+        let server = try SimulatedServer(.adoptedWithRenewal, isListed: true)
+        var first = try #require(server.loaded)
+        server.clock.advance(days: 70)
+        #expect(try syncTwice(server) == nil && server.orders == 1)
+        first.notes.isRestored = true
+        try ChainStore(file: server.path("kms/www.crt")).write(
+            first, name: "www", key: server.kms.key("www"), server.kms)
+        for (days, orders) in [(0, 1), (1, 1), (5, 1), (3, 2)] {
+            server.clock.advance(days: days)
+            #expect(try syncTwice(server) == nil)
+            #expect(server.orders == orders && (server.loaded?.der == first.der) == (orders == 1))
+        }
+    }
+
     @Test func aCAThatStaysUnreachableIsReported() throws {
         let server = try SimulatedServer(.adoptedWithRenewal, isListed: true)
         for (isUp, expected) in [(false, SiteState.ok), (false, .caUnreachable), (true, .ok)] {
@@ -78,7 +93,8 @@ final class SyncPropertyTests {
     private func syncTwice(_ server: SimulatedServer) throws -> String? {
         guard let outcome = try server.sync() else {
             // Without its file and its line, nothing is left of an agent's site.
-            try #require(server.kind == .deployed && server.files["kms-www.pem"] == nil, comment)
+            let isGone = server.kind == .deployed && server.files["kms-www.pem"] == nil
+            try #require(isGone || (server.kind == .joined && !server.usesKMS), comment)
             return "the site is gone"
         }
         story.append("SYNC: \(outcome.status.state)")

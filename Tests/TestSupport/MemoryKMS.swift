@@ -15,6 +15,9 @@ package final class MemoryKMS: KeyManager {
     package var versions: [PrivateKey] = []
     package var disabledVersions: Set<Int> = []
     package var stored: CertificateChain?
+    package var importedVersions: Set<Int> = []
+    /// Objects beside the key and its chain, such as a renewer's record.
+    package var others: [Sobject] = []
     package var canStore = true
     package var isAtFallbackNode = false
     package let hasVersionIDs = false
@@ -31,6 +34,7 @@ package final class MemoryKMS: KeyManager {
             kid: "\(index)", name: "www", objType: .ec, keyOps: [.sign, .export],
             enabled: !disabledVersions.contains(index), publicOnly: false)
         (key.ellipticCurve, key.pubKey) = (.nistP256, Data(try versions[index].subjectPublicKeyInfo()))
+        key.origin = importedVersions.contains(index) ? .external : .fortanixHSM
         return key
     }
 
@@ -41,7 +45,7 @@ package final class MemoryKMS: KeyManager {
             kid: "c", name: "www-cert", objType: .certificate, keyOps: [], enabled: true, publicOnly: false)
         certificate.value = material.value
         certificate.customMetadata = material.customMetadata
-        return keys + [certificate]
+        return keys + [certificate] + others
     }
 
     package func key(_ name: String) throws -> Sobject { try object(versions.count - 1) }

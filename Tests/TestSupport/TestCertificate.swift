@@ -37,7 +37,7 @@ extension PrivateKey {
 
 /// A root CA that issues server certificates itself.
 package struct TestCA {
-    fileprivate let key: PrivateKey
+    package let key: PrivateKey
     package let certificate: Certificate
 
     package init(_ name: String) throws {

@@ -58,6 +58,9 @@ package final class OtherKMS {
     package var hasFixedAlgorithms: Bool { backend.capabilities.contains(.fixedAlgorithms) }
     package var hasPagedInventory: Bool { false }
 
+    /// Transit clears its mark of an import with the first rotation.
+    package func hasGenerated(_ key: Sobject) -> Bool { key.customMetadata?["generated"] != nil }
+
     package func forgetResponses() { last = nil }
 
     /// An entry of the setting `keys` may be waiting for its import, so a missing one is no warning.
@@ -189,6 +192,7 @@ extension Sobject {
         customMetadata = [:]
         customMetadata?[ChainMetadata.notes] = key.chainNotes
         customMetadata?["algorithm"] = key.binding?.name
+        if key.isLocal { customMetadata?["generated"] = "" }
         customMetadata?[PKCS11Metadata.id] = key.attributes["id"].map { PercentCoding.encode($0) }
         customMetadata?[PKCS11Metadata.label] = key.attributes["label"].map { PercentCoding.encode($0) }
     }

@@ -105,6 +105,12 @@ extension CertificateRules {
             }
             Output.noteOnce("allowing a downgrade: \(problem.message)")
         }
+        if replacement.chain.notes.site != nil, replacement.downgrade == nil, !trusts(replacement.chain) {
+            Output.noteOnce(
+                "warning: this machine does not trust the chain from \"\(new.issuerName)\", so clients may reject it."
+                    + " Unless that is a private CA, add the intermediate certificates, or use the CA's production server"
+            )
+        }
         // A server can have a better chain than the KMS, so the decision is recorded in any case.
         if allowsDowngrade { replacement.allowDowngrade() }
         return replacement.chain

@@ -54,18 +54,28 @@ package struct GroupContents {
     /// The sites with this key, or else with this name in their certificate.
     package func sites(named name: String) -> [StoredSite] {
         let byKey = sites.filter { $0.key == name }
-        return byKey.isEmpty ? sites.filter { $0.chain.names.contains { $0.text == name.lowercased() } } : byKey
+        return byKey.isEmpty ? sites.filter { $0.hasName(name.lowercased()) } : byKey
     }
 }
 
 extension KeyManager {
+    /// The site with the renewal that its server reports, if that has changed since the record was stored.
+    package func corrected(_ site: StoredSite) -> StoredSite {
+        guard let record = site.record, record.renewal != .renewer, let adopter = record.adoptedBy,
+            let report = try? servings(ofKey: site.key)?.first(where: { $0.server == adopter })
+        else { return site }
+        var chain = site.chain
+        chain.notes.site?.renewal = record.renewal.corrected(isSelfRenewed: report.site.isSelfRenewed)
+        return StoredSite(key: site.key, groupID: site.groupID, chain: chain, storedAt: site.storedAt)
+    }
+
     /// The renewers by the ID of their group, which is nil if the KMS has no groups.
     ///
     /// - Parameter objects: the inventory, which only a KMS with a paged one needs.
     package func renewers(among objects: [Sobject]) throws -> [String?: RenewerRecord] {
         guard !hasPagedInventory else {
-            let found = objects.compactMap { object in RenewerRecord(object).map { (object.groupID, $0) } }
-            return Dictionary(found) { first, _ in first }
+            let records = Dictionary(grouping: objects.filter(\.isRenewerRecord), by: \.groupID)
+            return try records.compactMapValues { try $0.soleRenewerRecord().flatMap { RenewerRecord($0) } }
         }
         do {
             return try soleRenewer().map { [nil: $0] } ?? [:]

@@ -48,11 +48,11 @@ struct RenewerRegistration: RenewerEntry {
         // A group can have been renamed.
         let records: [Sobject] = try client.all(
             Sobject.self, where: [("group_id", group.groupID), ("obj_type", "OPAQUE")])
-        object = try records.first { RenewerRecord($0) != nil } ?? client.existing(standard)
+        object = try records.soleRenewerRecord() ?? client.existing(standard)
         let name: String = object?.name ?? standard
         self.name = name
         app = try client.all(App.self, where: [("group_permissions", "true")]).first { $0.name == name }
-        if let object, object.groupID != group.groupID || object.creator?.user == nil || object.objType != .opaque {
+        if let object, object.groupID != group.groupID || !object.isRenewerRecord {
             throw CommandFailure(
                 .refused, "the object \"\(name)\" exists, and is not this group's renewer record",
                 remedy: "Check who created it with `kmsctl audit`, and delete it with `kmsctl key delete`.")

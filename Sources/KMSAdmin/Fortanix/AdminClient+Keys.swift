@@ -45,6 +45,13 @@ extension AdminClient: KeyManager {
         return try rekey(old, RekeyRequest(object: SobjectRequest()), doing: "rotating \"\(name)\"")
     }
 
+    package func rotateWithoutExport(key name: String) throws -> Sobject {
+        let old = try key(name)
+        var request = SobjectRequest()
+        request.keyOps = KeyOperations(old.keyOps.values.subtracting([.export]))
+        return try rekey(old, RekeyRequest(object: request), doing: "rotating \"\(name)\"")
+    }
+
     /// Creates an object under the name of `old`, which the KMS renames.
     func rekey(_ old: Sobject, _ request: RekeyRequest, doing: String) throws -> Sobject {
         try requireManageable(old)

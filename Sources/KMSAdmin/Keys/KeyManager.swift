@@ -69,6 +69,12 @@ package protocol KeyManager: AnyObject, RenewerDirectory, ServerDirectory {
     /// Generates a key that takes over the name. The old key stays usable.
     func rotate(key name: String) throws -> Sobject
 
+    /// Like `rotate`, but the new key is not exportable, if the KMS decides that for each version.
+    func rotateWithoutExport(key name: String) throws -> Sobject
+
+    /// Whether the KMS itself generated this newest version of a key.
+    func hasGenerated(_ key: Sobject) -> Bool
+
     /// Finds what a change would affect and leave out. It changes nothing, so a mistyped name does no harm.
     func plans(for change: KeyChange, keys names: [String], allVersions: Bool) throws -> [KeyChangePlan]
 
@@ -153,6 +159,10 @@ package protocol KeyManager: AnyObject, RenewerDirectory, ServerDirectory {
 }
 
 extension KeyManager {
+    package func rotateWithoutExport(key name: String) throws -> Sobject { try rotate(key: name) }
+
+    package func hasGenerated(_ key: Sobject) -> Bool { key.origin == .fortanixHSM }
+
     package var siteKeyOperations: KeyOperations { [.sign, .verify] }
 
     package func send(_ report: ServerReport) throws {}

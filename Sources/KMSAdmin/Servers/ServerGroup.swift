@@ -71,7 +71,9 @@ package struct ServerGroup {
     /// - Returns: the names of the deleted objects.
     package func handOverSites(of server: String) throws -> [String] {
         guard renewer != nil else { return [] }
-        let own: [StoredSite] = sites.filter { $0.record?.renewal == .server && $0.record?.adoptedBy == server }
+        let own = sites.filter { $0.record?.adoptedBy == server }.map(kms.corrected).filter {
+            $0.record?.renewal == .server
+        }
         var deleted: [String] = []
         for site in own {
             do {
@@ -93,8 +95,5 @@ extension AdminClient {
 }
 
 extension Sobject {
-    /// Whether it describes a group's renewer.
-    package var isRenewerRecord: Bool { objType == .opaque && customMetadata?[RenewerRecord.field] != nil }
-
     var isKey: Bool { objType != .certificate && !isRenewerRecord }
 }

@@ -14,6 +14,7 @@ extension Diagnosis {
     /// Reports each site's status, and whether its next renewal can work.
     mutating func sites(_ setup: NginxSetup?, _ options: ConnectionOptions) {
         let isStrict = setup?.isStrict ?? NginxSetup.usesModuleSettings(options)
+        let renewedHere = isStrict ? renewers(options) : []
         do {
             var host = try SiteHost(setup.map { LocalNginx($0.configuration, program: $0.program) } ?? .absent, nil)
             // Another program's credential says nothing about NGINX's keys.
@@ -33,7 +34,8 @@ extension Diagnosis {
                     skip(.site, slot: nil, "no time was left for the handshakes of \(survey.quickOnly) certificates")
                 }
             }
-            renewals(of: served + renewedOnly, RenewalCheck(host), isStrict: isStrict)
+            let others = (served + renewedOnly).filter { !renewedHere.contains($0.key ?? "") }
+            renewals(of: others, RenewalCheck(host), isStrict: isStrict)
             for case let timer? in renewedOnly.map(\.timer) {
                 guard let problem = RenewalCheck.stoppedTimer(timer, timers) else { continue }
                 reportProblem(.renewal, subject: timer, problem, isError: false)

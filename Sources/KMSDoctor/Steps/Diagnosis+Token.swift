@@ -2,6 +2,7 @@ import CommandSupport
 import KMSAdmin
 import KMSBackend
 import KMSClient
+import KMSFleet
 import KMSModel
 import KMSSupport
 import KMSTransport
@@ -92,7 +93,7 @@ extension Diagnosis {
         isOnlySlot: Bool
     ) {
         // A disabled key is a fault only if the slot names it. Old versions expire in due course.
-        let wanted =
+        var wanted =
             names.isEmpty
             ? keys.filter {
                 slot.keys.isEmpty
@@ -101,6 +102,8 @@ extension Diagnosis {
                         && (!$0.hasEnded || slot.keys.map(backend.shortName).contains(where: $0.isCalled))
             }
             : keys.filter { names.contains(where: $0.isCalled) && !$0.isCertificate }
+        // In Transit, one key only holds the renewer's record. It is tested while the group has no site.
+        if names.isEmpty, wanted.count > 1 { wanted.removeAll { $0.name == RenewerRecord.transitKey } }
         for name in names where !wanted.contains(where: { $0.isCalled(name) }) {
             let _: Void? = run(.signature, slot: slot.label, subject: name) { () throws(CommandFailure) in
                 guard !keys.contains(where: { $0.isCalled(name) }) else {

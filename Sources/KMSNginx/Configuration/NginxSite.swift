@@ -13,6 +13,8 @@ package struct NginxSite {
     package let keys: [String]
     /// Host names that select it.
     package let names: [AlternativeName]
+    /// False for a block that only inherits its certificate, and serves plain HTTP.
+    package fileprivate(set) var acceptsTLS: Bool = true
     fileprivate var listeners: [Listener] = []
 
     fileprivate struct Listener {
@@ -74,6 +76,9 @@ extension NginxConfiguration {
                 certificates: values(of: "ssl_certificate", in: block).map(resolve),
                 keys: values(of: "ssl_certificate_key", in: block),
                 names: names(block))
+            if httpServers.contains(index), block.directives["listen"]?.joined().contains("quic") != true {
+                site.acceptsTLS = listens(index).contains { parameters[$0.address]?.contains("ssl") == true }
+            }
             for (address, _) in listens(index) where parameters[address]?.contains("ssl") == true {
                 // A wildcard gets only the addresses that no other block names.
                 let port = String(address.split(separator: ":").last ?? "")

@@ -240,7 +240,8 @@ package final class Adoption: SiteChange {
         try Transaction(nginx.server).test()
         if options.usesTimer, !renewed.isEmpty || !followers.isEmpty { try SyncTimer.checkAvailable(for: nginx) }
         guard let renewal = renewed.first?.renewal else { return }
-        try Lego(state: renewal.stateDirectory, options: LegoOptions(renewal.legoOptions)).checkReady()
+        try ACMESettings(options: LegoOptions(renewal.legoOptions), stateDirectory: renewal.stateDirectory).lego
+            .checkReady()
     }
 
     /// Returns the `server` blocks that a handshake has verified.
@@ -303,7 +304,7 @@ package final class Adoption: SiteChange {
 
     private func testRenewals() throws {
         guard !renewed.isEmpty else { return }
-        let renewer = try SiteRenewer(SiteHost(nginx.reread(), nil))
+        let jobs = try LocalJobs(SiteHost(nginx.reread(), nil))
         // Each CA comes first once, so that all are tested.
         var servers: Set<String?> = []
         let byNovelty = Dictionary(grouping: renewed) { servers.insert($0.renewal?.server).inserted }
@@ -311,10 +312,7 @@ package final class Adoption: SiteChange {
         var failures: [(name: String, failure: CommandFailure)] = []
         try Progress.each(Array(sites), "testing renewals") { site in
             do {
-                let problem = try renewer.withRenewal(of: Site(site, nginx), isTest: true, connect: access.signing.get)
-                {
-                    try $0.dryRun()
-                }.downgrade
+                let problem = try jobs.job(for: Site(site, nginx), connect: access.signing.get).test().downgrade
                 // Let's Encrypt's test runs at its staging CA.
                 if let problem, site.renewal?.server != LegoOptions.letsEncrypt {
                     throw CommandFailure(
@@ -361,7 +359,7 @@ package final class Adoption: SiteChange {
             if item.site.renewal == nil, !item.renewal.isElsewhere {
                 details.append("kmsctl does not renew its certificate.")
             }
-            if item.renewal.hasUnknownClient { details.append(RenewalPlanner.unknownClientAdvice) }
+            if let advice = item.renewal.unknownClientAdvice { details.append(advice) }
             report.sites.append(.init(site: item.title, state: .adopted, key: item.site.key, details: details))
         }
         report.sites += others + untouched
@@ -374,6 +372,8 @@ package final class Adoption: SiteChange {
             report.notes.append(
                 "The renewer on \(renewer.host) renews \(byRenewer.count) of \(plan.items.count) certificates. "
                     + (hasTimer ? "\(SyncTimer.name) deploys them." : cron))
+            report.notes.append(
+                "  Its next runs test these renewals. `kmsctl doctor` on \(renewer.host) shows the result.")
         }
         if followers.count > byRenewer.count {
             report.notes.append(

@@ -107,9 +107,11 @@ struct AdoptionPlan {
         }
         if options.sites.isEmpty { skipUpstreamKeys() }
         let sets = CertificateGroup.sets(of: uses)
-        let planner = RenewalPlanner(nginx, Array(sets.joined()), stored, options: options)
         let published = PublishedChains(list, options: options)
         let chosenLines = Set(chosen.map(\.directive))
+        let wantedLines = chosenLines.subtracting(exceptions)
+        let adopted = sets.joined().filter { !wantedLines.isDisjoint(with: $0.members.map(\.use.directive)) }
+        let planner = RenewalPlanner(nginx, Array(sets.joined()), adopted: adopted, stored, options: options)
         for groups in sets {
             let lines = groups.flatMap(\.members).map(\.use.directive)
             guard !chosenLines.isDisjoint(with: lines) else { continue }

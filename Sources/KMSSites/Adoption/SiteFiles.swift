@@ -79,8 +79,8 @@ struct SiteFiles {
         if snippet == nil || hasWebroot != (snippet?.webroot != nil) {
             snippet = challenge.snippet(withWebroot: hasWebroot, renewers: renewer.map { [$0] })
         }
-        let servers = challenge.servers(for: item.site.hosts, port: port)
-        return challenge.addIncludes(to: servers.union(challenge.tlsServers(with: item.members.map(\.use))), &editor)
+        let own = challenge.tlsServers(with: item.members.map(\.use))
+        return challenge.addIncludes(to: challenge.receivers(of: item.site.hosts, port: port, own: own), &editor)
     }
 
     /// NGINX takes `load_module` only before its blocks.

@@ -1,8 +1,9 @@
-// SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import FortanixAPI
 import KMSAdmin
 import KMSChains
+// SPDX-License-Identifier: Apache-2.0
+import KMSClient
 import KMSFleet
 import KMSModel
 import KMSNginx
@@ -22,6 +23,7 @@ final class StoredSites {
     private var leftovers: Set<String> = []
 
     /// Whether a server without any site has a reason to join.
+    var hasFallback: Bool { access.slot.fallback != nil }
     var isFleet: Bool { renewer != nil || !byKey.isEmpty }
     /// A server file's permission ends with its first use.
     private(set) lazy var canAdd: Bool = storesChains && access.hasImportCredential
@@ -90,6 +92,7 @@ final class StoredSites {
         var chain = chain
         chain.notes.site = record
         chain.notes.site?.adoptedBy = access.file?.name
+        if hasFallback { chain.notes.site?.hasFallback = true }
         do {
             try ChainStore.add(chain, name: key.originalName, key: key, access.importing.get())
         } catch var failure as CommandFailure where failure.cause == .refusal(.nameTaken) {

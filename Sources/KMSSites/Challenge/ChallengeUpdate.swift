@@ -51,6 +51,7 @@ struct ChallengeUpdate {
         guard !renewers.isEmpty || !challenge.installed.nameDirectories.isEmpty else { return [:] }
         let followed = observer.inventory.sites.filter { $0.isManaged && !$0.isRenewedBySync }
         let servedKeys = Set(followed.filter { observer.inventory.uses.contains($0.certificateFile) }.map(\.key))
+        let files = Dictionary(grouping: followed, by: \.key)
         let foreignNames = namesWithOtherCertificates(besides: followed)
         var names: [String: Set<String>] = [:]
         var result: [String: ServerReport.Challenges] = [:]
@@ -64,7 +65,9 @@ struct ChallengeUpdate {
             // Another ACME client may still renew a name that has another certificate here.
             let managed = isServed ? all : all.filter { new.contains($0) || !foreignNames.contains($0) }
             names[renewer.thumbprint, default: []].formUnion(managed)
-            blocks.formUnion(challenge.servers(for: isServed ? all : new, port: renewer.httpPort))
+            let uses = (files[site.key] ?? []).flatMap { observer.inventory.uses.sites(using: $0.certificateFile) }
+            blocks.formUnion(
+                challenge.receivers(of: isServed ? all : new, port: renewer.httpPort, own: uses.map(\.block)))
             result[renewer.thumbprint]?.newNames += new.filter { name in
                 let receivers = challenge.servers(for: [name], port: renewer.httpPort)
                 return !receivers.isEmpty && (challenge.canEdit || receivers.allSatisfy(challenge.isIncluded))

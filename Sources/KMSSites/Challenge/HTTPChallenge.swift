@@ -21,6 +21,7 @@ struct HTTPChallenge {
 
     /// The index of each `server` block of `http` that has a TLS listener, by its position among all `server` blocks.
     private var tlsServers: [Int: Int] = [:]
+    private var tlsBlocks: Set<Int> = []
     private let webroot: String
 
     /// The path and the content of the snippet.
@@ -70,6 +71,7 @@ struct HTTPChallenge {
             let directives = nginx.configuration.blocks[index].directives
             if let ordinal = ordinals[index], directives["listen"]?.contains(where: { $0.contains("ssl") }) == true {
                 tlsServers[ordinal] = index
+                tlsBlocks.insert(index)
             }
             for words in directives["listen"] ?? [["80"]] where !words.contains("ssl") && !words.contains("quic") {
                 let address = NginxConfiguration.address(ofListen: words.first ?? "")
@@ -105,7 +107,12 @@ struct HTTPChallenge {
 
     func listens(on port: UInt16) -> Bool { listeners[port] != nil }
 
-    /// A CDN or load balancer can redirect the CA to HTTPS, so a site's own blocks answer too.
+    /// The blocks that answer a site's challenges. A CDN or load balancer can redirect the CA to HTTPS, so these include
+    /// the site's own TLS blocks.
+    func receivers(of hosts: [String], port: UInt16, own blocks: [Int]) -> Set<Int> {
+        servers(for: hosts, port: port).union(tlsBlocks.intersection(blocks))
+    }
+
     func tlsServers(with uses: [KeySurvey.Use]) -> [Int] { uses.compactMap { tlsServers[$0.server] } }
 
     /// The TLS blocks that use one of these key files.

@@ -57,7 +57,7 @@ extension Site {
         slot = entry.slot
         key = entry.key
         store = ChainStore(file: entry.renewal == nil ? entry.chainURL : nginx.file(entry.chainFile))
-        renewer = entry.renewal.map(Renewer.sync) ?? (entry.needsStoredChain ? .elsewhere : .unknown)
+        if let renewal = entry.renewal { renewedBy = .sync(renewal) }
     }
 }
 

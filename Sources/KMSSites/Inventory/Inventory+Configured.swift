@@ -37,7 +37,6 @@ extension Inventory {
             name: stem, origin: isJoined ? .joined : .unrecorded, certificateFile: certificate, keyFile: keyFile,
             key: stem)
         site.store = isJoined ? ChainStore(file: list.chainURL(ofSite: stem)) : nil
-        site.renewer = isJoined ? .elsewhere : .unknown
         return site
     }
 

@@ -20,7 +20,7 @@ extension Inventory {
             }
             return Site(
                 name: key.fileName, origin: .container, certificateFile: file.realPath, keyFile: file.realPath,
-                key: key, store: ChainStore(file: chainFile), renewer: .elsewhere)
+                key: key, store: ChainStore(file: chainFile))
         }
     }
 }

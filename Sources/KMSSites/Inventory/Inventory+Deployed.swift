@@ -24,7 +24,7 @@ extension Inventory {
                 keyFile: file,
                 slot: options?.values(of: "--slot").last ?? source.reference?.token, key: key,
                 store: ChainStore(file: options?.values(of: "--chain-file").last),
-                renewer: units.renewer(of: key) ?? .elsewhere,
+                renewedBy: units.renewedBy(key),
                 hasOwnTimer: Timers.isEnabled(Timers.deployment(of: stem)))
         }
     }

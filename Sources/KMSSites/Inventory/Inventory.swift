@@ -55,17 +55,12 @@ package struct Inventory {
         }
     }
 
-    /// The one site that a `cert` command means.
-    package func site(named name: String) throws -> Site {
+    /// The certificates that a command means by this name. There are two if the site has an RSA and an EC key.
+    package func sites(named name: String) throws -> [Site] {
         let all = (sites + renewedOnly).filter { $0.key != nil }
         let found = try all.named([name], what: "site with a key in the KMS")
         let exact = found.filter { $0.name == name }
-        guard let site = exact.first ?? found.first, exact.count == 1 || found.count == 1 else {
-            throw CommandFailure(
-                .input, "\(name) has several certificates",
-                remedy: "Give --site one of these: \(Output.firstFew(found.map(\.name))).")
-        }
-        return site
+        return exact.count == 1 ? exact : found
     }
 }
 

@@ -21,7 +21,7 @@ package struct SiteUnits {
         return files
     }
 
-    func renewer(of key: String) -> Site.Renewer? { renewals[key].map(Site.Renewer.unit) }
+    func renewedBy(_ key: String) -> RenewedBy { renewals[key].map(RenewedBy.unit) ?? .unknown }
 
     func deployment(of key: String) -> OptionsFile? {
         do {
@@ -45,7 +45,7 @@ package struct SiteUnits {
             return Site(
                 name: key, origin: .renewalUnit, certificateFile: file(of: key), keyFile: file(of: key),
                 hosts: options?.values(of: "--domain") ?? [], slot: options?.values(of: "--slot").last, key: key,
-                store: ChainStore(file: options?.values(of: "--chain-file").last), renewer: .unit(result))
+                store: ChainStore(file: options?.values(of: "--chain-file").last), renewedBy: .unit(result))
         }
     }
 

@@ -10,7 +10,7 @@ import KMSSupport
 import OpenSSLCrypto
 
 /// The account of a renewer or of another ACME client. Its key is enough, because the CA finds the account by it.
-struct ACMEAccount {
+package struct ACMEAccount {
     /// The members of a private key in RFC 7518, section 6. OpenSSL derives the others.
     private struct JWK: Decodable {
         let kty: String
@@ -18,7 +18,7 @@ struct ACMEAccount {
     }
 
     /// The key's thumbprint (RFC 7638), in base64url.
-    let id: String
+    package let id: String
     private let key: PrivateKey
 
     /// The curves with which lego can sign.
@@ -38,7 +38,7 @@ struct ACMEAccount {
     }
 
     /// Generates the P-256 key of a new account in a state directory.
-    static func generate(inState directory: String) throws -> ACMEAccount {
+    package static func generate(inState directory: String) throws -> ACMEAccount {
         let key: PrivateKey = try PrivateKey.generateEC(.nistP256, in: ToolContext.get())
         let account: ACMEAccount = try ACMEAccount(key, members: publicMembers(of: key) ?? "")
         let file: String = LegoAccounts(state: directory).importedKey(account.id)

@@ -19,19 +19,21 @@ package final class Lego: ACMEClient {
         let failure: Subprocess.Failure?
     }
 
-    private let state: String
-    private let options: LegoOptions
+    private let setup: ACMESettings
+    private var state: String { setup.stateDirectory }
+    private var options: LegoOptions { setup.options }
+    private var user: LegoUser? { setup.user?.isUsable == true ? setup.user : nil }
     private var version: Int = 4
-    /// Whether lego's messages appear only after a failure.
-    var isQuiet: Bool = false
     private var accounts: LegoAccounts { LegoAccounts(state: state) }
 
     /// DNS changes can take many minutes to propagate.
     private static var timeoutSeconds: Int { 3_600 }
+    /// An order with HTTP challenges usually takes a few seconds.
+    private static var slowSeconds: Int { 20 }
     /// How long the CA may take to issue. lego's default is 30 s, and it polls 60 times in this period.
     private static var issuanceSeconds: Int { 300 }
 
-    package init(state: String, options: LegoOptions) { (self.state, self.options) = (state, options) }
+    init(_ setup: ACMESettings) { self.setup = setup }
 
     package var server: String { options.server }
 
@@ -84,12 +86,25 @@ package final class Lego: ACMEClient {
         let directory = Target.absolute(directory)
         let file = directory + "/request.csr"
         try PrivateFile.write(Array(request.utf8), to: file)
-        let outcome = try run(in: directory, registers: true) { options in
+        if options.has("profile"), !supportsProfiles() {
+            throw CommandFailure(
+                .issuance, "the site requires an ACME profile, which the installed lego lacks", cause: .unsupported,
+                remedy: "Install lego's own release in /usr/local/bin.")
+        }
+        var profile = options.preferredProfile
+        if profile != nil, !supportsProfiles() { profile = nil }
+        func arguments(_ options: LegoOptions) -> [String] {
             var options = options
+            options.setDefault("profile", profile)
             if options.variable("LEGO_CERT_TIMEOUT") == nil {
                 options.setDefault("cert.timeout", String(Self.issuanceSeconds))
             }
             return options.run(version: version, own: ["--path", directory, "--csr", file])
+        }
+        var outcome = try run(in: directory, registers: true, arguments: arguments)
+        if profile != nil, outcome.failure != nil, outcome.log.problem?.isAboutProfile == true {
+            profile = nil
+            outcome = try run(in: directory, registers: true, arguments: arguments)
         }
         guard outcome.failure != nil else { return }
         let hasAddress = names.contains { if case .address = $0 { true } else { false } }
@@ -183,27 +198,57 @@ package final class Lego: ACMEClient {
         throws -> Outcome
     {
         let program: [String] = confirms ? ["/bin/sh", "-c", "echo y | lego \"$@\"", "sh"] : ["lego"]
+        let outcome = try spawn(program + arguments, options, in: directory, as: user)
+        let runsOperatorsCode = options.provider != nil || options.hasHook
+        guard outcome.failure != nil, outcome.log.problem == nil, outcome.log.refusedWait == nil, runsOperatorsCode,
+            user?.mayFallBack == true
+        else { return outcome }
+        Output.noteOnce(
+            "warning: lego failed as the user \(LegoUser.name), and is retried as root. Give that user what the DNS provider needs, and repeat `kmsctl renewer setup`"
+        )
+        return try spawn(program + arguments, options, in: directory, as: nil)
+    }
+
+    private func spawn(_ command: [String], _ options: LegoOptions, in directory: String, as user: LegoUser?) throws
+        -> Outcome
+    {
         let isDebugged =
             options.variable("LEGO_DEBUG_ACME_HTTP_CLIENT") != nil || options.variable("LEGO_LOG_LEVEL") == "debug"
-        let log = try LegoLog(path: directory + "/lego.log", isQuiet: isQuiet, showsDebugLines: isDebugged)
+        var command = command
+        var options = options
+        let sandbox = try user.map { try LegoSandbox(directory, for: $0) }
+        if let entry = try sandbox?.enter(command, options) {
+            command = entry.command
+            options.variables = entry.variables
+        }
+        let log = try LegoLog(path: directory + "/lego.log", isQuiet: setup.isQuiet, showsDebugLines: isDebugged)
         defer { log.finish() }
         // lego sleeps for as long as the CA asks, and announces that only in its debug log.
-        var options = options
         options.variables?["LEGO_DEBUG_ACME_HTTP_CLIENT"] = "true"
         options.variables?["LEGO_LOG_LEVEL"] = "debug"
         options.variables?["LEGO_LOG_FORMAT"] = "text"
+        let usualEnd = Deadline(milliseconds: Self.slowSeconds * 1_000)
+        var failure: Subprocess.Failure?
         do {
             try Subprocess.run(
-                program + arguments, environment: options.environment, seconds: Self.timeoutSeconds,
-                outputFile: log.path, directory: directory
+                command, environment: options.environment, seconds: Self.timeoutSeconds, outputFile: log.path,
+                directory: sandbox?.directory ?? directory
             ) {
                 log.poll()
+                if usualEnd.isOver { noteSlowness() }
                 return log.refusedWait != nil
             }
-            return Outcome(log: log, failure: nil)
         } catch {
-            return Outcome(log: log, failure: error)
+            failure = error
         }
+        try sandbox?.collect()
+        return Outcome(log: log, failure: failure)
+    }
+
+    private func noteSlowness() {
+        let party = options.provider == nil ? "the CA" : "the DNS records and the CA"
+        if setup.isQuiet { Output.noteOnce("waiting for \(party); that can take some minutes, and at most an hour") }
+        setup.whileSlow()
     }
 
     private static func deferral(in log: LegoLog) -> OrderDeferral? {
@@ -228,7 +273,7 @@ package final class Lego: ACMEClient {
         let remedy = "See lego's messages above." + hint
         guard let problem = outcome.log.problem else {
             let reason = outcome.failure?.reason ?? "exited with status 0"
-            return CommandFailure(.issuance, "lego \(reason); \(result)", remedy: remedy)
+            return CommandFailure(.issuance, "lego \(reason); \(result)", remedy: remedy + providerHint)
         }
         let message = "the CA reports \(problem.text); \(result)"
         if problem.isLostAccount, options.requiresImportedAccount {
@@ -249,10 +294,21 @@ package final class Lego: ACMEClient {
         )
     }
 
+    private var providerHint: String {
+        guard options.provider != nil, let file = setup.variablesFile else { return "" }
+        let account = user == nil ? "" : " It runs as the user \(LegoUser.name)."
+        return " The DNS provider gets its variables from \(file), and not from the shell." + account
+    }
+
     /// A renewer may have only its state directory to write to. Before the setup, its group has no folder there.
     private func capture(_ arguments: String...) throws -> (output: String, failure: Subprocess.Failure?) {
         let parent: String? = options.requiresImportedAccount ? Path.parent(of: state) : nil
-        return try Subprocess.capture(environment: options.environment, below: parent) { _ in ["lego"] + arguments }
+        // setpriv would hide that lego is missing.
+        let isInstalled = !Subprocess.programs(named: "lego", in: options.variable("PATH") ?? "/usr/bin").isEmpty
+        let prefix = isInstalled ? user?.prefix : nil
+        return try Subprocess.capture(environment: options.environment, below: parent) { _ in
+            (prefix ?? []) + ["lego"] + arguments
+        }
     }
 
     private func installedVersion() throws -> Int {

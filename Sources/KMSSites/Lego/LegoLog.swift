@@ -18,6 +18,9 @@ final class LegoLog {
             type == "accountDoesNotExist" || (type == "unauthorized" && isAboutDeactivatedAccount)
         }
 
+        /// Some CAs call an unknown profile `malformed`.
+        var isAboutProfile: Bool { type == "invalidProfile" || (type == "malformed" && detail.contains("profile")) }
+
         var isFailedChallenge: Bool {
             !isLostAccount && ["unauthorized", "connection", "incorrectResponse", "dns", "tls"].contains(type)
         }

@@ -7,7 +7,7 @@ extension LegoOptions {
     /// The same options for a lego that runs in `directory`. The operator's relative paths keep their meaning.
     func relocated(to directory: String) throws -> LegoOptions {
         if hasHook {
-            let script = "cd \(Target.absolute(".").shellWord) && exec \"$@\"\n"
+            let script = "cd \(Target.absolute(".").shellWord) 2>/dev/null; exec \"$@\"\n"
             try PrivateFile.write(Array(script.utf8), to: directory + "/hook.sh")
         }
         var copy = mappingValues { name, value in
@@ -20,12 +20,16 @@ extension LegoOptions {
         return copy
     }
 
+    static func namesFiles(variable name: String) -> Bool {
+        ["PATH", "_FILE", "DIR", "_CERTIFICATE", "_CERTIFICATES", "_CREDENTIALS", "_BUNDLE", "_WEBROOT"].contains(
+            where: name.hasSuffix)
+    }
+
     private static func absolute(_ value: String, ofVariable name: String) -> String {
         // lego creates this file.
         if name == "ACME_DNS_STORAGE_PATH" { return Target.absolute(value) }
         let isSearched = name == "EXEC_PATH" && !value.contains("/")
-        let endings = ["PATH", "_FILE", "DIR", "_CERTIFICATE", "_CERTIFICATES", "_CREDENTIALS", "_BUNDLE", "_WEBROOT"]
-        guard !isSearched, endings.contains(where: name.hasSuffix) else { return value }
+        guard !isSearched, namesFiles(variable: name) else { return value }
         return value.split(separator: ":", omittingEmptySubsequences: false).map(String.init)
             .map { Path.isTaken($0) ? Target.absolute($0) : $0 }.joined(separator: ":")
     }

@@ -18,6 +18,8 @@ package struct LegoOptions {
     var importedAccount: String?
     /// Whether no other account would work, because the web servers answer challenges only for the imported one.
     var requiresImportedAccount: Bool = false
+    /// A profile that is omitted if lego or the CA lacks it.
+    var preferredProfile: String?
 
     static var letsEncrypt: String { "https://acme-v02.api.letsencrypt.org/directory" }
     private static var letsEncryptStaging: String { "https://acme-staging-v02.api.letsencrypt.org/directory" }
@@ -100,6 +102,14 @@ package struct LegoOptions {
     var accountFolder: String? {
         guard server.contains("://"), let host = server.split(separator: "/").dropFirst().first else { return nil }
         return String(host.map { $0 == ":" ? "_" : $0 }) + "/" + accountName
+    }
+
+    /// The options that the others lack. Only a provider's name is shown, because other values can be secrets.
+    func dropped(in others: LegoOptions) -> [String] {
+        options.filter { !$0.name.isEmpty }.compactMap { option in
+            if option.name == "dns", option.value != others.provider { return "--dns \(option.value ?? "")" }
+            return others.has(option.name) ? nil : "--" + option.name
+        }
     }
 
     func has(_ names: String...) -> Bool { options.contains { names.contains($0.name) } }

@@ -4,6 +4,7 @@ import FortanixAPI
 import KMSAdmin
 import KMSChains
 import KMSFleet
+import KMSNginx
 
 /// The stored sites that a command works on. Without a login, root on a renewer's machine acts as that renewer.
 package final class FleetAccess {
@@ -27,11 +28,7 @@ package final class FleetAccess {
             session = own
             actsAsRenewer = false
         } catch let failure as CommandFailure {
-            let isExplicit: Bool = [options.endpoint, options.slot, options.apiKeyFile].contains { $0 != nil }
-            let candidates: [Renewer] = renewers.filter { group == nil || $0.settings.group == group }
-            guard !isExplicit, !candidates.isEmpty, [.unauthenticated, .input].contains(failure.code) else {
-                throw failure
-            }
+            let candidates = try Self.substitutes(among: renewers, after: failure, options, group: group)
             let views: [(session: SharedSession, contents: GroupContents)] = try candidates.map {
                 ($0.session, try GroupContents($0.session.get()))
             }
@@ -43,11 +40,37 @@ package final class FleetAccess {
         }
     }
 
+    /// The renewers that a command acts as, if it has failed for lack of a login. There is at least one.
+    package static func substitutes(
+        among renewers: [Renewer], after failure: CommandFailure, _ options: ConnectionOptions, group: String?
+    ) throws -> [Renewer] {
+        let isExplicit = [options.endpoint, options.slot, options.apiKeyFile].contains { $0 != nil }
+        guard !isExplicit, [.unauthenticated, .input].contains(failure.code) else { throw failure }
+        let candidates = renewers.filter { group == nil || $0.settings.group == group }
+        guard candidates.isEmpty else { return candidates }
+        var failure = failure
+        let local = try? LocalNginx.ifReadable().map { try Inventory($0).sites }
+        if local?.contains(where: \.isManaged) == true {
+            failure.remedy =
+                "Run this command on the administrator's machine, after `kmsctl login`. This web server's sites are in `kmsctl nginx status`."
+        }
+        throw failure
+    }
+
+    /// The certificates with this key or server name.
+    package func sites(named name: String) throws -> [StoredSite] {
+        try contents.sites(named: name).map(kms().corrected)
+    }
+
+    package func renewedBy(_ site: StoredSite) -> RenewedBy {
+        RenewedBy(record: site.record, renewer: renewer(of: site))
+    }
+
     package func kms() throws -> any KeyManager { try session.get() }
 
     /// The site with this key or server name.
     package func findSite(named name: String) throws -> StoredSite? {
-        let found: [StoredSite] = contents.sites(named: name)
+        let found = try sites(named: name)
         guard found.count > 1 else { return found.first }
         throw CommandFailure(
             .input, "\(name) has several certificates",

@@ -15,8 +15,10 @@ package struct SiteAddition {
         package var names: [AlternativeName] = []
         package var group: String?
         package var key: String?
-        /// The type of a new key.
-        package var material: SobjectRequest = SobjectRequest()
+        /// The type of its key; nil for any existing key, or a new P-256 key.
+        package var material: SobjectRequest?
+        /// An empty one removes the site's profile.
+        package var profile: String?
         /// Nil for the site's earlier one, or for the default.
         package var source: Source?
         package var acmeServer: String?
@@ -48,7 +50,9 @@ package struct SiteAddition {
         let group: String? = try existing?.groupID ?? chosenGroup ?? defaultGroup()
         let key: String = existing?.key ?? options.key ?? HostName.keyName(for: first)
         try checkNames(key: key, group: group, isNew: existing == nil)
+        try checkType(ofKey: key)
         let record: SiteRecord = try record(for: existing, group: group)
+        if let existing { noteKeptNames(of: existing) }
         let isChanged: Bool = try existing.map { try update($0, to: record) } ?? create(key, group: group, record)
         let site: StoredSite = StoredSite(
             key: key, groupID: group, chain: try ChainStore(file: nil).current(key, fleet.kms()), storedAt: nil)
@@ -97,10 +101,14 @@ package struct SiteAddition {
 
     /// The site of --key, or else the one with the first name.
     private func existingSite(in group: String?) throws -> StoredSite? {
-        let found: [StoredSite] = fleet.contents.sites.filter { site in
+        var found = fleet.contents.sites.filter { site in
             (group == nil || site.groupID == group) && (options.key.map { $0 == site.key } ?? site.hasName(first))
         }
-        guard found.count > 1 else { return found.first }
+        if found.count > 1, let type = options.material?.objType {
+            let same = try found.filter { try fleet.kms().key($0.key).objType == type }
+            if !same.isEmpty { found = same }
+        }
+        guard found.count > 1 else { return try found.first.map(fleet.kms().corrected) }
         throw CommandFailure(
             .input, "\(first) has several certificates",
             remedy: "Select one with --key: \(Output.firstFew(found.map(\.key))).")
@@ -114,6 +122,9 @@ package struct SiteAddition {
         for site in fleet.contents.sites where site.groupID == group && site.key != key {
             let isTaken: (String) -> Bool = { site.hasName($0) && (isNew || own?.hasName($0) != true) }
             guard let name = options.names.map(\.text).first(where: isTaken) else { continue }
+            // NGINX serves an RSA and an EC certificate for the same names.
+            let type = try fleet.kms().existing(key)?.objType ?? options.material?.objType
+            if let type, site.hasName(first), try fleet.kms().key(site.key).objType != type { continue }
             throw CommandFailure(
                 .refused, "\(name) already belongs to the site \(site.title), with the key \"\(site.key)\"",
                 remedy: "Omit that name. To add names to that site, list \(site.title) first, and omit --key.")
@@ -132,9 +143,37 @@ package struct SiteAddition {
                 "For a new site, choose another name with --key. To add names to that site, list \(own.title) first.")
     }
 
+    private func checkType(ofKey name: String) throws {
+        guard let wanted = options.material, let key = try fleet.kms().existing(name) else { return }
+        let hasSize = wanted.keySize == nil || wanted.keySize == key.keySize
+        guard key.objType != wanted.objType || key.ellipticCurve != wanted.ellipticCurve || !hasSize else { return }
+        var remedy = "Omit --key-type: a site keeps the size of its key."
+        if key.objType != wanted.objType {
+            remedy =
+                "To give the site a second key, add --key \(name.prefix(44))-\(wanted.objType == .rsa ? "rsa" : "ec")."
+        }
+        throw CommandFailure(
+            .refused, "the key \"\(name)\" exists, and has another type than --key-type", remedy: remedy)
+    }
+
+    private func noteKeptNames(of site: StoredSite) {
+        let kept = site.chain.issuedNames.filter { !options.names.contains($0) }
+        guard let name = kept.last, missingNames(of: site.chain).isEmpty, !fleet.options.json else { return }
+        Output.note("the site keeps \(name.text). \(site.advice(toDrop: name.text, fleet.renewedBy(site)))")
+    }
+
     private func record(for site: StoredSite?, group: String?) throws -> SiteRecord {
         var record: SiteRecord = site.map { $0.record ?? SiteRecord(.manual) } ?? SiteRecord(.renewer)
-        guard record.renewal != .server else { throw site?.renewedByServer ?? Self.lackOfRenewer }
+        if let site, record.renewal == .server {
+            throw site.renewedByServer(
+                "To add a name, run `kmsctl cert renew --site \(site.title.shellWord)` there, with a --domain for each name."
+            )
+        }
+        if let profile = options.profile {
+            record.renewal = .renewer
+            record.profile = profile.isEmpty ? nil : profile
+            record.preferredProfile = nil
+        }
         if options.source == .csr { record.renewal = .manual }
         if options.source == .http || options.source == .dns || options.acmeServer != nil { record.renewal = .renewer }
         guard record.renewal == .renewer else {
@@ -216,7 +255,11 @@ package struct SiteAddition {
                     remedy: "Choose another name with --key. To use an imported key, name it with --key.")
             }
         } else {
-            var request: SobjectRequest = options.material
+            var request = options.material ?? SobjectRequest()
+            if options.material == nil {
+                request.objType = .ec
+                request.ellipticCurve = .nistP256
+            }
             request.name = name
             request.groupID = group
             request.keyOps = kms.siteKeyOperations
@@ -236,16 +279,29 @@ package struct SiteAddition {
 }
 
 extension StoredSite {
-    /// Whether its certificate has the name, or will have it.
-    fileprivate func hasName(_ name: String) -> Bool {
-        chain.names.contains { $0.text == name } || record?.wantedNames?.contains(name) == true
+    /// The name after which its key is named. A CA can sort the names, so the first one may be another.
+    package var mainName: String {
+        let namesakes = chain.siteNames.filter { (key + "-").hasPrefix(HostName.keyName(for: $0) + "-") }
+        return namesakes.max { $0.count < $1.count } ?? title
     }
 
-    var renewedByServer: CommandFailure {
+    /// The sentence that says how the site loses one name.
+    package func advice(toDrop name: String, _ renewedBy: RenewedBy) -> String {
+        let command = "`kmsctl site renew \(mainName.shellWord) --drop \(name.shellWord)`"
+        switch renewedBy {
+        case .renewer(let record?): return "To drop only that name, run \(command) on the renewer, \(record.host)."
+        case .server(let server?): return "To drop only that name, run \(command) on the web server \(server)."
+        case .manual: return "To drop only that name, import a certificate without it, with --allow-downgrade."
+        default: return "To drop only that name, run \(command) on the machine that renews it."
+        }
+    }
+
+    /// - Parameter alternative: the sentence that says how to reach the command's goal without a renewer.
+    func renewedByServer(_ alternative: String) -> CommandFailure {
         CommandFailure(
             .refused, "the web server \(record?.adoptedBy ?? "that adopted it") renews \(title) by itself",
             remedy:
-                "Hand it over first: run `kmsctl renewer setup`, `kmsctl server add` for that server, and there `kmsctl nginx adopt` with the new file."
+                "\(alternative) Or hand it over: run `kmsctl renewer setup`, `kmsctl server add` for that server, and there `kmsctl nginx adopt` with the new file."
         )
     }
 }

@@ -28,7 +28,10 @@ package final class SiteRotation {
         self.fleet = fleet
         self.wait = wait
         chain = site.chain
-        if site.record?.renewal == .server { throw site.renewedByServer }
+        if site.record?.renewal == .server {
+            throw site.renewedByServer(
+                "Run `kmsctl key rotate \(site.key.shellWord)`; its next sync orders the certificate.")
+        }
         guard !site.chain.isPlaceholder else {
             throw CommandFailure(
                 .refused, "\(site.title) has no certificate yet", remedy: "Finish `kmsctl site add` first.")
@@ -131,6 +134,7 @@ package final class SiteRotation {
     /// The old key stops signing, so a server that still has it would fail every handshake.
     private func waitForServers() throws {
         guard try fleet.kms().servings(ofKey: site.key) != nil else { return try waitForNextSync() }
+        try SiteWait.syncThisMachine(ofSite: site, fleet)
         var unconfirmed: [String] = []
         let late: String? = try wait.until {
             let kms: any KeyManager = try fleet.kms()
@@ -138,17 +142,20 @@ package final class SiteRotation {
             let behind: [FleetTable.Serving] = servings.filter {
                 $0.site.isInUse && $0.site.publicKey != chain.publicKeyDigest
             }
-            unconfirmed = try (behind.map(\.server) + GroupServers(ofGroup: site.groupID, kms).unknown).unique
-            let live: [String] = behind.filter { $0.standing != .silent }.map(\.server).unique
+            let group = try GroupServers(ofGroup: site.groupID, kms)
+            unconfirmed = (behind.map { group.title(of: $0.server, host: $0.host) } + group.unknown).unique
+            let live = behind.filter { $0.standing != .silent }.map { group.title(of: $0.server, host: $0.host) }.unique
             guard !live.isEmpty, !wait.isForced else { return nil }
-            return "for \(Output.firstFew(live)) to serve the new certificate; `kmsctl nginx sync` there does it now"
+            return "for \(Output.firstFew(live)) to serve the new certificate; \(SiteWait.syncTime)"
         }
         guard !unconfirmed.isEmpty || late != nil else { return }
         let cause: String = "these servers have not reported the new certificate: \(Output.firstFew(unconfirmed))"
         guard !wait.isForced else { return Output.note("\(cause). Without it, handshakes fail until the next sync") }
         throw CommandFailure(
             .temporary, "the new certificate is stored, but nothing was revoked yet, because \(cause)",
-            remedy: "Run `kmsctl nginx sync` on each, and repeat this command. To revoke without them, add --force.")
+            remedy:
+                "Run `kmsctl nginx sync` on each, and repeat this command. If one is gone, run `kmsctl server remove`. To revoke without them, add --force."
+        )
     }
 
     /// Without reports, only time shows that the servers have synced.
@@ -173,12 +180,13 @@ package final class SiteRotation {
                 failures.append(
                     CommandFailure(
                         .issuance, "kmsctl has no ACME account that can revoke the certificate with \(old.summary)",
-                        remedy: Renewer.revocationRemedy(for: old, ofKey: site.key)))
+                        remedy: RenewalJob.revocationRemedy(for: old, ofKey: site.key)))
                 continue
             }
             do {
                 if try !renewer.state(ofKey: site.key).isConfirmedRevoked(old) {
-                    try renewer.revoke(old, ofKey: site.key, reason: RenewalState.keyCompromise)
+                    try renewer.job(forKey: site.key, chain, orders: false).revoke(
+                        old, reason: RenewalState.keyCompromise)
                     isChanged = true
                 }
                 revokedSerials.append(old.serial)

@@ -5,6 +5,7 @@ import KMSAdmin
 import KMSChains
 import KMSFleet
 import KMSModel
+import KMSNginx
 import KMSSupport
 
 /// How a `site` command waits for other machines, and gets a certificate from the renewer.
@@ -17,6 +18,31 @@ package struct SiteWait {
     package init(seconds: Int64, isForced: Bool) {
         self.seconds = seconds
         self.isForced = isForced
+    }
+
+    /// The default outlasts the time after which a host without reports is taken to be gone.
+    package static var defaultSeconds: Int64 { 1_500 }
+
+    static var syncTime: String {
+        "that takes up to 5 minutes, or 20 if a host is gone, and `kmsctl nginx sync` there does it now"
+    }
+
+    /// Saves the wait for this machine's timer, if it is one of the site's web servers.
+    static func syncThisMachine(ofSite site: StoredSite, _ fleet: FleetAccess) throws {
+        guard try GroupServers(ofGroup: site.groupID, fleet.kms()).includesThisMachine,
+            let nginx = try? LocalNginx.ifReadable(), (try? Inventory(nginx))?.hasServerFile == true
+        else { return }
+        var module = fleet.options
+        module.apiKeyFile = nil
+        do {
+            try nginx.whileLocked { nginx in
+                let observer = try Observer(SiteHost(nginx, module))
+                let own = observer.inventory.sites.filter { $0.isManaged && $0.key == site.key }
+                _ = try SiteSync(observer, options: .deployment).run(own)
+            }
+        } catch {
+            Output.note("this machine's sync has failed. \(CommandFailure(error).sentence)")
+        }
     }
 
     /// Polls until `pending` returns nil, and prints each new text. Returns the last one if the time is over.
@@ -53,6 +79,12 @@ package struct SiteWait {
         var chain: CertificateChain = try fleet.chain(of: site)
         guard let renewer = fleet.localRenewer(of: site) else {
             let host: String = fleet.renewer(of: site)?.host ?? "the renewer's machine"
+            if allowsDowngrade || isForced {
+                Output.note("warning: --force and --allow-downgrade apply to an order only on the renewer, \(host)")
+            }
+            if ordersIfDue, isDone(chain) {
+                Output.note("the renewer on \(host) applies the change within five minutes")
+            }
             let late: String? = try until {
                 chain = try fleet.chain(of: site)
                 if isDone(chain) { return nil }
@@ -69,6 +101,7 @@ package struct SiteWait {
         }
         guard !isDone(chain) || ordersIfDue else { return chain }
         if !isForced, chain.notes.site?.usesHTTPChallenge == true {
+            try Self.syncThisMachine(ofSite: site, fleet)
             let late: String? = try forChallenges(of: chain, renewer)
             if let late { throw timeout(late, remedy: "To order without these servers, add --force.") }
         }
@@ -77,7 +110,7 @@ package struct SiteWait {
         options.names = chain.siteNames.map { .init(text: $0) }
         // After a rollback, a key that has had a certificate is not due.
         options.isForced = try (isForced || chain.notes.isRestored == true) && !isDone(fleet.chain(of: site))
-        try renewer.withRenewal(ofKey: site.key, options) { _ = try $0.run() }
+        _ = try Renewal(renewer.job(forKey: site.key, fleet.chain(of: site)), options).run()
         chain = try fleet.chain(of: site)
         guard isDone(chain) else {
             throw CommandFailure(
@@ -97,10 +130,11 @@ package struct SiteWait {
                 for: chain.siteNames, after: chain, thumbprint: renewer.settings.account)
             guard !servers.isEmpty else { return nil }
             if group.awaitsFirstAdoption {
-                return "for `kmsctl nginx adopt` on \(Output.firstFew(servers)), to answer the CA's challenges"
+                return
+                    "for `kmsctl nginx adopt` on \(Output.firstFew(servers)), to answer the CA's challenges; at most \(Output.duration(seconds: seconds))"
             }
             return
-                "for \(Output.firstFew(servers)) to answer the CA's challenges; `kmsctl nginx sync` there does it now"
+                "for \(Output.firstFew(servers)) to answer the CA's challenges; \(Self.syncTime)"
         }
     }
 

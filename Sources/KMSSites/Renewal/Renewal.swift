@@ -7,7 +7,7 @@ import KMSFleet
 import KMSModel
 import OpenSSLCrypto
 
-/// One run of `kmsctl cert renew`.
+/// One run of a `RenewalJob`.
 ///
 /// Storing the chain is the only step that servers see. Each earlier step is found and reused by the next run: a key
 /// version without a certificate, or a certificate in the order's directory.
@@ -20,11 +20,13 @@ package final class Renewal {
         package var newKey: String?
         package var isForced: Bool = false
         package var allowsDowngrade: Bool = false
+        /// Whether `names` can lack some of the current ones. No other downgrade is allowed by that.
+        package var dropsNames: Bool = false
 
         package init() {}
 
         func droppedNames(of current: CertificateChain?) -> CommandFailure? {
-            guard !allowsDowngrade, !names.isEmpty, current?.isPlaceholder != true,
+            guard !allowsDowngrade, !dropsNames, !names.isEmpty, current?.isPlaceholder != true,
                 let dropped = current?.names.notCovered(by: names), !dropped.isEmpty
             else { return nil }
             return CommandFailure(
@@ -33,91 +35,101 @@ package final class Renewal {
         }
     }
 
+    package struct TestResult {
+        package let chain: CertificateChain
+        /// The CA that issued it.
+        package let server: String
+        /// Why a real run would not store it.
+        package let downgrade: ChainProblem?
+    }
+
+    private let job: RenewalJob
     private let keyName: String
     /// The key of the current certificate, if the site moves to another one.
     private let formerKeyName: String?
     private var options: Options
-    private let store: ChainStore
+    private var store: ChainStore { job.store }
     private let acme: any ACMEClient
-    private let state: RenewalState
+    private var state: RenewalState { job.state }
     private var record: RenewalState.Record = RenewalState.Record()
     private var rules: CertificateRules
     private(set) var advice: RenewalAdvice = RenewalAdvice()
-    private let connect: Connect
     package var onRotation: () -> Void = {}
-    /// The KMS's clock, which is asked if the CA's is unknown.
-    package var kmsTime: () -> Int64? = { nil }
-    /// The web servers that would not answer the CA's challenges for these names yet, and how long to wait for them.
-    var serverWait: ([AlternativeName], _ current: CertificateChain?) throws -> (servers: [String], seconds: Int64)? = {
-        _, _ in nil
-    }
     /// The stored chain, once it is known.
     package private(set) var current: CertificateChain?
-    package var server: String { acme.server }
     var names: [AlternativeName] { options.names }
 
     /// How long a replaced key outlives its certificate, in seconds.
     static var grace: Int64 { 30 * 86_400 }
     private static var clockRemedy: String { "Synchronize the clock with NTP (timedatectl set-ntp true)." }
 
-    package init(
-        key: String, options: Options, store: ChainStore, acme: any ACMEClient, state: RenewalState,
-        rules: CertificateRules, connect: @escaping Connect
-    ) {
-        keyName = options.newKey ?? key
-        formerKeyName = keyName == key ? nil : key
+    package init(_ job: RenewalJob, _ options: Options = Options()) {
+        self.job = job
+        keyName = options.newKey ?? job.key
+        formerKeyName = keyName == job.key ? nil : job.key
         self.options = options
-        self.store = store
-        self.acme = acme
-        self.state = state
-        self.rules = rules
-        self.connect = connect
+        acme = job.client(job.acme)
+        rules = job.rules
     }
 
     /// Returns whether a new certificate was stored.
-    package func run() throws -> Bool {
-        try state.whileLocked {
-            record = state.read()
-            let (key, isCertified) = try begin()
-            if record.certificate != current?.fingerprint { adoptCurrent() }
-            holdRestoredChain()
-            let isDue = try isDue(isCertified: isCertified)
-            if isDue {
-                let advised =
-                    record.suggestedTime ?? .max <= rules.now ? record.advisedOrders.suffix(1) + [rules.now] : []
-                try renew(key)
-                record.advisedOrders = Array(advised)
-            } else if let failure = droppedNames {
-                Output.note("warning: the next renewal will fail. \(failure.sentence)")
+    package func run() throws -> Bool { try explained { try state.whileLocked(renewIfDue) } }
+
+    private func renewIfDue() throws -> Bool {
+        record = state.read()
+        let (key, isCertified) = try begin()
+        if record.certificate != current?.fingerprint { adoptCurrent() }
+        if let current { record.heldUntil = record.endOfHold(of: current, now: rules.now) }
+        let isDue = try need(isCertified: isCertified).isOrder
+        if isDue {
+            var advised: [Int64] = []
+            if let suggested = record.suggestedTime, suggested <= rules.now {
+                advised = record.advisedOrders.suffix(1) + [rules.now]
             }
-            record.backoff = OrderBackoff()
-            record.lastFailure = nil
-            record.waitingSince = nil
-            if current?.notes.site?.renewal == .renewer {
-                record.checked = RenewalState.Check(time: Timestamp.now.seconds, publicKey: try key.publicKeyDigest())
+            try renew(key)
+            record.advisedOrders = advised
+        } else if let failure = droppedNames {
+            Output.note("warning: the next renewal will fail. \(failure.sentence)")
+        }
+        record.backoff = OrderBackoff()
+        record.lastFailure = nil
+        record.waitingSince = nil
+        if job.siteNames != nil {
+            // The order can have rotated the key.
+            let newest = try isDue ? current?.publicKeyDigest : key.publicKeyDigest()
+            record.checked = RenewalState.Check(time: job.rules.now, publicKey: newest ?? "")
+        }
+        let hasOldKey = record.hasReplacedKey.take() == true || options.rotatesKey
+        try state.write(record)
+        // Retirement uses this machine's clock.
+        if hasOldKey, store.chainFile == nil, abs(rules.clockCorrection) < 86_400 { try retireOldKeys() }
+        return isDue
+    }
+
+    /// Orders a certificate and judges it. It rotates, stores and records nothing. The caller holds the state's lock.
+    func dryRun() throws -> TestResult {
+        try explained {
+            let key = try begin().key
+            if let failure = droppedNames { throw failure }
+            try acme.checkReady()
+            var request = try withKMS { try CSR(for: options.names, key: key, $0) }
+            if try replacesImported(key) {
+                // Most CAs issue a real certificate for a test.
+                request = try request.forTemporaryKey()
+            } else {
+                try refuseCompromised(key)
             }
-            try state.write(record)
-            // Retirement uses this machine's clock.
-            if options.rotatesKey, store.chainFile == nil, abs(rules.clockCorrection) < 86_400 { try retireOldKeys() }
-            return isDue
+            let chain = try state.withScratchDirectory { try order(request, in: $0) }
+            return TestResult(chain: chain, server: acme.server, downgrade: try checked(chain).downgrade)
         }
     }
 
-    /// Orders a certificate for the current key and judges it. It rotates, stores and records nothing.
-    package func dryRun() throws -> (chain: CertificateChain, downgrade: ChainProblem?) {
-        try state.whileLocked {
-            let key = try begin().key
-            if let failure = droppedNames { throw failure }
-            try refuseCompromised(key)
-            try acme.checkReady()
-            do {
-                let chain = try state.withScratchDirectory { try order(for: key, in: $0) }
-                return (chain, try checked(chain).downgrade)
-            } catch let deferral as OrderDeferral {
-                let time = Timestamp(seconds: rules.now + deferral.seconds).rfc3339
-                throw CommandFailure(
-                    .issuance, deferral.reason, cause: .invalidRequest, remedy: "Try again at \(time).")
-            }
+    private func explained<Value>(_ body: () throws -> Value) throws -> Value {
+        do {
+            return try body()
+        } catch var failure as CommandFailure {
+            failure.remedy = job.remedy(failure, self) ?? failure.remedy
+            throw failure
         }
     }
 
@@ -166,14 +178,8 @@ package final class Renewal {
 
     /// A new name that the CA refuses must not let the certificate of the other names expire.
     private func nextNames(after chain: CertificateChain) -> [AlternativeName] {
-        let isUrgent: Bool = !chain.isPlaceholder && record.renewalTime(of: chain, at: nil) <= rules.now
+        let isUrgent: Bool = !chain.isPlaceholder && record.renewalTime(of: chain, at: nil, now: rules.now) <= rules.now
         return isUrgent && record.lastFailure != nil ? chain.names : chain.siteNames.map(AlternativeName.init(text:))
-    }
-
-    /// A rollback usually restores a chain that is due. The renewer leaves it half of its time, up to a week.
-    private func holdRestoredChain() {
-        guard let current, current.notes.isRestored == true, current.notes.site?.renewal == .renewer else { return }
-        record.heldUntil = record.heldUntil ?? rules.now + min(7 * 86_400, (current.expiry - rules.now) / 2)
     }
 
     /// A certificate from elsewhere, such as an imported one, is taken for one of the configured CA.
@@ -183,13 +189,24 @@ package final class Renewal {
         record.heldUntil = nil
     }
 
-    private func isDue(isCertified: Bool) throws -> Bool {
-        guard let current, isCertified, !options.isForced, record.server == acme.server, !state.isRevoked(current),
-            !current.isPlaceholder, Set(current.alternativeNames).isSuperset(of: options.names)
-        else { return true }
+    private func need(isCertified: Bool) throws -> RenewalNeed {
+        var facts = RenewalNeed.Facts(now: rules.now)
+        facts.isForced = options.isForced
+        guard let current, !current.isPlaceholder else { return .of(facts) }
+        facts.isRevoked = state.isRevoked(current)
+        facts.hasUncertifiedKey = !isCertified
+        facts.lacksNames = !Set(current.alternativeNames).isSuperset(of: options.names)
+        // The date is judged last, because a chain that is replaced anyway need not be valid.
+        facts.renewalTime = record.server == acme.server ? .max : .min
+        if !RenewalNeed.of(facts).isOrder { facts.renewalTime = try renewalTime(of: current) }
+        return .of(facts)
+    }
+
+    /// The time by the CA's latest advice. It fails if only a wrong clock makes the certificate due.
+    private func renewalTime(of current: CertificateChain) throws -> Int64 {
         let certificate = try ServerCertificate(current.certificates, rules: rules)
         if let window = advice.window { record.suggestedTime = certificate.renewalTime(in: window) }
-        var due = record.renewalTime(of: current, at: acme.server)
+        var due = record.renewalTime(of: current, at: acme.server, now: rules.now)
         // A CA that wants every new certificate replaced gets at most five orders a day.
         let recent = record.advisedOrders.filter((rules.now - 86_400...rules.now + 3_600).contains)
         if recent.count == 2, due <= rules.now {
@@ -200,14 +217,14 @@ package final class Renewal {
                 )
             }
         }
-        guard due <= rules.now else { return false }
-        if advice.clockOffset == nil, let time = kmsTime(), time + 300 < due {
+        guard due <= rules.now else { return due }
+        if advice.clockOffset == nil, let time = job.kmsTime(), time + 300 < due {
             throw CommandFailure(
                 .input,
                 "nothing was ordered, because this machine's clock is \(Output.duration(seconds: rules.now - time)) ahead of the KMS's",
                 remedy: Self.clockRemedy)
         }
-        return true
+        return due
     }
 
     private var droppedNames: CommandFailure? { options.droppedNames(of: current) }
@@ -225,12 +242,17 @@ package final class Renewal {
         try withKMS { kms in
             current = try store.read(keyName, kms)
             var chain = try admitted(issued)
+            if options.dropsNames { chain.notes.site?.wantedNames = nil }
             // A rollback needs it.
             if let formerKeyName, let current { chain.setKeyName(formerKeyName, of: current) }
             try store.write(chain, name: keyName, key: key, kms)
             current = chain
         }
         adoptCurrent()
+        if job.siteNames != nil {
+            record.proof = try job.proof(for: issued.names.map(\.text), recorded: nil)
+            record.proof?.isProven = true
+        }
         try state.remove(state.orderDirectory)
     }
 
@@ -267,15 +289,19 @@ package final class Renewal {
         if options.rotatesKey, current?.isFor(key) == true {
             key = try withKMS { try $0.rotate(key: keyName) }
             onRotation()
+        } else if let rule = job.keyRule, try replacesImported(key) {
+            key = try withKMS { try rule.replace(key: keyName, $0) }
+            record.hasReplacedKey = true
         }
         try refuseCompromised(key)
         do {
-            return try order(for: key, in: state.emptied(state.orderDirectory)) {
-                if !options.isForced { record.backoff.count(at: rules.now) }
-                record.backoff.pause = nil
-                record.lastOrder = rules.now
-                try state.write(record)
-            }
+            let directory = try state.emptied(state.orderDirectory)
+            let request = try withKMS { try CSR(for: options.names, key: key, $0) }
+            if !options.isForced { record.backoff.count(at: rules.now) }
+            record.backoff.pause = nil
+            record.lastOrder = rules.now
+            try state.write(record)
+            return try order(request, in: directory)
         } catch let deferral as OrderDeferral {
             let pause = OrderBackoff.Pause(reason: deferral.reason, end: rules.now + deferral.seconds)
             record.backoff.pause = pause
@@ -288,19 +314,21 @@ package final class Renewal {
         }
     }
 
+    private func replacesImported(_ key: Sobject) throws -> Bool {
+        guard let rule = job.keyRule else { return false }
+        return try withKMS { try rule.replaces(key, names: options.names, current: current, rules: rules, $0) }
+    }
+
     private func refuseCompromised(_ key: Sobject) throws {
         guard try state.isCompromised(publicKey: key.publicKeyDigest()) else { return }
-        let hasRenewer: Bool = current?.notes.site?.renewal == .renewer
         throw CommandFailure(
             .refused, "nothing was ordered, because the key \"\(keyName)\" was reported to the CA as compromised",
-            remedy: hasRenewer
-                ? "Run `kmsctl site rotate \(keyName.shellWord) --compromised --again`."
-                : "Replace it: see \"A stolen key\" in emergencies.md.")
+            remedy: job.stolenKeyRemedy)
     }
 
     /// An order that the web servers cannot validate would only count against the CA's limits.
     private func waitForServers() throws {
-        guard let (servers, seconds) = try serverWait(options.names, current) else { return }
+        guard let (servers, seconds) = try job.serverWait(options.names.map(\.text), current) else { return }
         let start: Int64 = record.waitingSince ?? rules.now
         record.waitingSince = start
         try state.write(record)
@@ -314,22 +342,19 @@ package final class Renewal {
             remedy: "The first run after that time orders again. To order now, add --force.")
     }
 
-    private func order(for key: Sobject, in directory: String, before: () throws -> Void = {}) throws
-        -> CertificateChain
-    {
-        let request = try withKMS { try $0.signingRequest(for: options.names, key: key) }
-        try before()
-        try acme.order(request, for: options.names, in: directory)
-        guard let chain = state.chains(in: directory).first(where: { $0.isFor(key) }) else {
+    private func order(_ request: CSR, in directory: String) throws -> CertificateChain {
+        try acme.order(request.pem, for: options.names, in: directory)
+        guard let chain = state.chains(in: directory).first(where: { $0.publicKeyInfo == request.publicKey }) else {
             throw Self.refusal("lego saved no certificate that matches the key")
         }
         return chain
     }
 
     private func admitted(_ chain: CertificateChain) throws -> CertificateChain {
-        _ = try checked(chain)
+        let replacement = try checked(chain)
+        let isIntended = options.allowsDowngrade || (options.dropsNames && replacement.downgrade == nil)
         do {
-            return try rules.admit(chain, replacing: current, allowsDowngrade: options.allowsDowngrade)
+            return try rules.admit(chain, replacing: current, allowsDowngrade: isIntended)
         } catch let failure as CommandFailure {
             throw CommandFailure(
                 .issuance, failure.message, cause: .downgrade,
@@ -339,7 +364,8 @@ package final class Renewal {
 
     /// Refuses a certificate that is not what was ordered.
     private func checked(_ chain: CertificateChain) throws -> Replacement {
-        let replacement = Replacement(of: current, by: chain, rules: rules)
+        var replacement = Replacement(of: current, by: chain, rules: rules)
+        if options.dropsNames { replacement.usedNames = options.names }
         if let flaw = replacement.flaw { throw Self.refusal(flaw.message) }
         let missing = Set(options.names).subtracting(chain.alternativeNames)
         guard missing.isEmpty else {
@@ -367,7 +393,7 @@ package final class Renewal {
     }
 
     private func withKMS<Result>(_ body: (any KeyManager) throws -> Result) throws -> Result {
-        try connect().closing { kms in
+        try job.connect().closing { kms in
             // The first response shows which node serves.
             let name = try kms.key(keyName).name
             guard !kms.isAtFallbackNode else {

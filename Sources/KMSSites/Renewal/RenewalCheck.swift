@@ -11,14 +11,14 @@ package final class RenewalCheck {
         let variables: [String: String]
     }
 
-    private let renewer: SiteRenewer
+    private let jobs: LocalJobs
     private let usesSyncTimer: Bool
     private var environments: [String: [String: String]] = [:]
     /// Sites with the same setup share one test.
     private var results: [Setup: Result<Void, any Error>] = [:]
 
     package init(_ host: SiteHost) {
-        renewer = SiteRenewer(host)
+        jobs = LocalJobs(host)
         usesSyncTimer = host.nginx.isDefault
     }
 
@@ -28,7 +28,7 @@ package final class RenewalCheck {
         let inherited =
             try environments[timer] ?? (isTimed ? Timers.environment(of: timer) : ProcessInfo.processInfo.environment)
         environments[timer] = inherited
-        let settings = try renewer.settings(of: site, inherited: inherited)
+        let settings = try jobs.settings(of: site, inherited: inherited)
         let setup = Setup(
             server: settings.options.server, stateDirectory: settings.stateDirectory,
             variables: settings.options.environment.variables)
@@ -36,7 +36,7 @@ package final class RenewalCheck {
         let result = results[setup] ?? Result { try Self.test(settings.lego, optionsFile: file) }
         results[setup] = result
         try result.get()
-        if let gap = renewer.challengeGap(of: site, hosts: site.entry?.hosts ?? []) { throw gap }
+        if let gap = jobs.challengeGap(of: site, hosts: site.entry?.hosts ?? []) { throw gap }
         return "lego runs and \(setup.server) responds, in the environment of \(isTimed ? timer : "this shell")"
     }
 

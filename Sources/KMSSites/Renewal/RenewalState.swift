@@ -34,18 +34,31 @@ package struct RenewalState {
         /// Until when a chain that a rollback has restored stays.
         var heldUntil: Int64?
         var checked: Check?
+        var proof: RenewalProof?
+        /// Whether a run has replaced an imported key, which is retired once the new one has a certificate.
+        var hasReplacedKey: Bool?
 
         /// When a chain is due, by the CA's last advice or else by its lifetime. With another CA, it is due immediately.
-        func renewalTime(of chain: CertificateChain, at configured: String?) -> Int64 {
-            guard certificate == chain.fingerprint else { return chain.renewalTime }
-            let hasOtherCA = configured != nil && configured != server
-            return hasOtherCA ? chain.validity.lowerBound : max(suggestedTime ?? chain.renewalTime, heldUntil ?? .min)
+        func renewalTime(of chain: CertificateChain, at configured: String?, now: Int64) -> Int64 {
+            let hold = endOfHold(of: chain, now: now) ?? .min
+            guard certificate == chain.fingerprint else { return max(chain.renewalTime, hold) }
+            if let configured, configured != server { return chain.validity.lowerBound }
+            return max(suggestedTime ?? chain.renewalTime, hold)
+        }
+
+        /// A rollback usually restores a chain that is due. It stays for half of its remaining time, up to a week.
+        func endOfHold(of chain: CertificateChain, now: Int64) -> Int64? {
+            guard chain.notes.isRestored == true else { return nil }
+            if certificate == chain.fingerprint, let heldUntil { return heldUntil }
+            return now + min(7 * 86_400, (chain.expiry - now) / 2)
         }
     }
 
     private let directory: String
     private var own: String { directory + "/kmsctl-renew" }
     private let site: String
+    /// Whether other keys can be renewed concurrently. That needs a lego that has no port and no account file of its own.
+    var hasOwnLock: Bool = false
 
     package static var defaultDirectory: String { "/var/lib/kms-renew" }
 
@@ -64,8 +77,16 @@ package struct RenewalState {
     /// lego inherits the lock, because it may outlive a kmsctl that is killed.
     package func whileLocked<Result>(_ body: () throws -> Result) throws -> Result {
         try PrivateFile.makeFolder(of: recordFile)
-        return try DirectoryLock.holding(directory, isInherited: true, body)
+        guard hasOwnLock else { return try DirectoryLock.holding(directory, isInherited: true, body) }
+        return try DirectoryLock.holding(directory, isInherited: true, isShared: true) {
+            try DirectoryLock.holding(own, file: lockName, isInherited: true, body)
+        }
     }
+
+    private var lockName: String { ".\(site).lock" }
+
+    /// Whether another command is working on this key.
+    var isBusy: Bool { DirectoryLock.isHeld(own, file: lockName) }
 
     var recordFile: String { "\(own)/\(site).json" }
 
@@ -90,7 +111,7 @@ package struct RenewalState {
 
     /// Runs `body` with an empty directory, and deletes that afterwards.
     package func withScratchDirectory<Result>(_ body: (String) throws -> Result) throws -> Result {
-        let path = own + "/scratch"
+        let path = hasOwnLock ? "\(own)/\(site).scratch" : own + "/scratch"
         defer { try? remove(path) }
         return try body(emptied(path))
     }

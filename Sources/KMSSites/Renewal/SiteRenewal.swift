@@ -3,13 +3,14 @@ import CommandSupport
 import KMSChains
 
 /// How an adopted site gets its certificates. The chain is in a local file, because the server's credential only signs.
-struct SiteRenewal: Codable, Equatable {
+package struct SiteRenewal: Codable, Equatable {
     /// The settings of the ACME client that renewed the site before.
     struct Inherited: Codable, Equatable {
         /// The `id` of an installed `ACMEAccount`.
         var account: String?
         var preferredChain: String?
         var profile: String?
+        var preferredProfile: String?
         var webroot: String?
     }
 
@@ -30,10 +31,5 @@ struct SiteRenewal: Codable, Equatable {
         var record = SiteRecord(.server)
         record.acmeServer = server
         return record
-    }
-
-    /// The timer lacks the shell's trust settings and proxy.
-    static func isSaved(variable name: String) -> Bool {
-        name.hasPrefix("LEGO_CA_") || ChildEnvironment.isProxySetting(name)
     }
 }

@@ -26,6 +26,24 @@ struct GroupServers {
     /// Whether the group has servers, but none of them has ever reported.
     var awaitsFirstAdoption: Bool { !servers.isEmpty && unknown.count == servers.count }
 
+    /// The names of the live servers that answer this account's challenges.
+    func answering(for thumbprint: String) -> [String] {
+        live.filter { $0.challenges?.thumbprint == thumbprint }.map(\.name).unique.sorted()
+    }
+
+    func allAnswer(for thumbprint: String) -> Bool {
+        unknown.isEmpty && live.allSatisfy { $0.challenges?.thumbprint == thumbprint }
+    }
+
+    /// Whether this machine is one of them.
+    var includesThisMachine: Bool { servers.contains { $0.host == ServerReport.hostName } }
+
+    /// A server's name, with its host if several share that name.
+    func title(of name: String, host: String?) -> String {
+        guard let host, servers.count(where: { $0.name == name }) > 1 else { return name }
+        return "\(name) (\(host))"
+    }
+
     /// The servers that an order for these names waits for.
     func unready(for names: [String], after chain: CertificateChain?, thumbprint: String) -> [String] {
         awaitsFirstAdoption ? unknown : unsynced(for: names, after: chain, thumbprint: thumbprint)
@@ -38,7 +56,7 @@ struct GroupServers {
         return live.filter { server in
             guard let challenges = server.challenges else { return !new.isEmpty }
             return challenges.thumbprint != thumbprint || !Set(challenges.newNames).isSuperset(of: new)
-        }.map(\.name).unique
+        }.map { title(of: $0.name, host: $0.host) }.unique
     }
 
     /// The likely causes of a failed HTTP challenge.

@@ -3,6 +3,7 @@ import CommandSupport
 import FoundationEssentials
 import Glibc
 import KMSAdmin
+import KMSFleet
 import KMSSupport
 
 /// What `renewer setup` saves for one group.
@@ -27,6 +28,11 @@ package struct RenewerSettings: Codable, Equatable {
     var accountTime: Int64?
     /// Without reports, the seconds after which every web server has synced; nil for the default.
     var syncWait: Int64?
+    var importedKeys: ImportedKeyPolicy?
+    /// Whether lego never runs as root. It is nil until the first setup by a version that has a user for lego.
+    var confinesLego: Bool?
+
+    var keyPolicy: ImportedKeyPolicy { importedKeys ?? ImportedKeyPolicy(.undecided) }
 }
 
 /// One group's directory on the renewer's machine. It has the settings, the API key, the accounts and the renewals' state.

@@ -5,14 +5,17 @@ import KMSAdmin
 import KMSChains
 import KMSFleet
 import KMSModel
+import KMSSupport
 
 /// One run of `kmsctl renewer run` for one group.
 ///
-/// A listing and the local state show which sites need a `Renewal`, so an idle site costs no request.
-package struct RenewerRun {
+/// It has one thread. While it waits for a slow lego, it works on the next sites.
+package final class RenewerRun {
     package struct Outcome {
         package enum Event {
             case unchanged, renewed
+            /// A test order has succeeded.
+            case tested
             /// The order waits until these web servers have synced.
             case waiting([String])
             case failed(CommandFailure)
@@ -23,136 +26,158 @@ package struct RenewerRun {
         package var event: Event
         /// Why the last order failed, while the next one waits.
         var earlierFailure: String?
+        /// Whether an order has succeeded with today's names and settings.
+        package var isProven: Bool = false
 
         package var title: String { chain?.names.first?.text ?? key }
 
         package var failure: CommandFailure? { if case .failed(let failure) = event { failure } else { nil } }
     }
 
-    /// What a site needs, the most urgent first.
-    private enum Need: Int {
-        case order
-        /// Its last order failed, and this one may again take long.
-        case retry
-        /// The CA may have new renewal information.
-        case advice
-        case nothing
-    }
-
-    private struct Task {
-        let site: StoredSite
-        let need: Need
-        let lastCheck: Int64
-    }
-
     private let renewer: Renewer
     /// Keys or server names; empty for all sites.
     private let selection: [String]
     private let isForced: Bool
+    private let onResult: (Outcome) -> Void
+    private var queue: ArraySlice<RenewerPlan.Task> = []
+    private var tests: TestSchedule?
+    private var remainingChecks: Int = 0
+    private var nextPlan: Deadline = Deadline(milliseconds: 0)
+    /// The keys whose lego is running.
+    private var running: Set<String> = []
+    /// The latest result for each key, and the keys in the order of the plan.
+    private var results: [String: Outcome] = [:]
+    private var keys: [String] = []
     /// Whether the CA failed to respond, so that routine checks would only wait for it.
     private var unreachableCAs: Set<String> = []
+    /// What has ended the work beside a slow order.
+    private var interruption: (any Error)?
 
-    package init(_ renewer: Renewer, sites: [String], isForced: Bool) {
+    private static var maxConcurrentOrders: Int { 8 }
+
+    package var outcomes: [Outcome] { keys.compactMap { results[$0] } }
+
+    /// - Parameter onResult: gets each site as soon as it is done.
+    package init(_ renewer: Renewer, sites: [String], isForced: Bool, onResult: @escaping (Outcome) -> Void) {
         self.renewer = renewer
         selection = sites
         self.isForced = isForced
+        self.onResult = onResult
     }
 
-    /// - Parameter onResult: gets each site as soon as it is done.
-    package mutating func run(onResult: (Outcome) throws -> Void) throws -> [Outcome] {
-        let kms: any KeyManager = try renewer.session.get()
-        var outcomes: [Outcome] = []
+    package func run() throws {
         do {
-            let objects: [Sobject] = try kms.inventory()
-            let contents: GroupContents = try GroupContents(kms, objects: objects)
-            try checkRecord(contents.renewer(ofGroup: renewer.settings.groupID))
-            let tasks: [Task] = try tasks(contents, objects)
-            // Each site gets its advice within about four hours.
-            var checks: Int = max(10, tasks.count / 48)
-            for task in tasks {
-                if task.need == .advice { checks -= 1 }
-                let asksCA: Bool = checks >= 0 && !unreachableCAs.contains(renewer.server(of: task.site.record))
-                let isIdle: Bool = task.need == .nothing || (task.need == .advice && !asksCA)
-                let outcome: Outcome =
-                    isIdle
-                    ? Outcome(key: task.site.key, chain: task.site.chain, event: .unchanged) : try renew(task.site)
-                outcomes.append(outcome)
-                try onResult(outcome)
-            }
-            for (key, failure) in contents.damaged where selection.isEmpty || selection.contains(key) {
-                let outcome: Outcome = Outcome(key: key, event: .failed(failure))
-                outcomes.append(outcome)
-                try onResult(outcome)
-            }
+            try plan()
+            try work()
+            if let interruption { throw interruption }
         } catch let failure as CommandFailure where !failure.endsRun {
-            try? report(outcomes, problem: failure.message)
+            try? report(problem: failure.message)
             throw failure
         }
         // A report replaces the last one, so it must have every site.
-        if selection.isEmpty { try report(outcomes, problem: nil) }
-        return outcomes
+        if selection.isEmpty { try report(problem: nil) }
     }
 
-    private func checkRecord(_ record: RenewerRecord?) throws {
-        guard record?.thumbprint != renewer.settings.account else { return }
-        throw CommandFailure(
-            .refused,
-            "the KMS does not name this machine's ACME account as the renewer of \"\(renewer.settings.group)\"",
-            remedy: "Run `kmsctl renewer setup --group \(renewer.settings.group.shellWord)` again.")
+    private func plan() throws {
+        nextPlan = Deadline(milliseconds: Int(FleetClock.reportInterval) * 1_000)
+        let plan = try RenewerPlan(renewer, selection: selection, isForced: isForced)
+        queue = plan.tasks.filter { !running.contains($0.site.key) }[...]
+        tests = try TestSchedule(plan.tasks, renewer, isRequested: !selection.isEmpty)
+        // Each site gets its advice within about four hours.
+        remainingChecks = max(10, plan.tasks.count / 48)
+        keys = plan.tasks.map(\.site.key) + plan.damaged.map(\.key)
+        for (key, failure) in plan.damaged { finish(Outcome(key: key, event: .failed(failure))) }
     }
 
-    private func tasks(_ contents: GroupContents, _ objects: [Sobject]) throws -> [Task] {
-        let keys: [String?: Sobject] = Dictionary(objects.filter(\.isPrivateKey).map { ($0.name, $0) }) { a, _ in a }
-        let chosen: [StoredSite] = selection.isEmpty ? contents.sites : selection.flatMap(contents.sites(named:))
-        var seen: Set<String> = []
-        let own: [StoredSite] = chosen.filter {
-            $0.record?.renewal == .renewer && $0.groupID == renewer.settings.groupID && seen.insert($0.key).inserted
-        }
-        return try own.map { try task(for: $0, key: keys[$0.key]) }.sorted {
-            ($0.need.rawValue, $0.lastCheck, $0.site.chain.expiry) < (
-                $1.need.rawValue, $1.lastCheck, $1.site.chain.expiry
-            )
-        }
-    }
-
-    private func task(for site: StoredSite, key: Sobject?) throws -> Task {
-        let state: RenewalState = try renewer.state(ofKey: site.key)
-        let record: RenewalState.Record = state.read()
-        let chain: CertificateChain = site.chain
-        let now: Int64 = Timestamp.now.seconds
-        let check: RenewalState.Check? = record.certificate == chain.fingerprint ? record.checked : nil
-        let hasNewKey: Bool = try key.map { try !chain.isFor($0) && $0.publicKeyDigest() != check?.publicKey } ?? true
-        let isDue: Bool = record.renewalTime(of: chain, at: renewer.server(of: site.record)) <= now
-        let needsOrder: Bool =
-            isForced || isDue || hasNewKey || key?.canSign == false || chain.awaitsCertificate || state.isRevoked(chain)
-        if needsOrder { return Task(site: site, need: record.lastFailure == nil ? .order : .retry, lastCheck: 0) }
-        let interval: Int64 = min(6 * 3_600, (chain.expiry - chain.validity.lowerBound) / 24)
-        let isChecked: Bool = check.map { (now - max(interval, 0)...now).contains($0.time) } ?? false
-        return Task(site: site, need: isChecked ? .nothing : .advice, lastCheck: check?.time ?? 0)
-    }
-
-    private mutating func renew(_ site: StoredSite) throws -> Outcome {
-        var options: Renewal.Options = Renewal.Options()
-        options.isForced = isForced
-        var outcome: Outcome = Outcome(key: site.key, chain: site.chain, event: .unchanged)
-        do {
-            try renewer.withRenewal(ofKey: site.key, options, waitsForServers: true) { renewal in
-                defer { if renewal.advice.outage != nil { unreachableCAs.insert(renewal.server) } }
-                if try renewal.run() { outcome.event = .renewed }
-                outcome.chain = renewal.current
+    private func work() throws {
+        while interruption == nil, let task = queue.popFirst() {
+            var outcome = Outcome(key: task.site.key, chain: task.site.chain, event: .unchanged)
+            outcome.isProven = task.proof?.isProven == true
+            results[outcome.key] = results[outcome.key] ?? outcome
+            running.insert(outcome.key)
+            defer { running.remove(outcome.key) }
+            do {
+                try perform(task, &outcome)
+            } catch let wait as ServersNotReady {
+                outcome.event = .waiting(wait.servers)
+            } catch {
+                let failure = CommandFailure(error)
+                if failure.endsRun { throw failure }
+                outcome.event = .failed(failure)
+                outcome.earlierFailure = try renewer.state(ofKey: outcome.key).read().lastFailure
             }
-        } catch let wait as ServersNotReady {
-            outcome.event = .waiting(wait.servers)
-        } catch {
-            let failure: CommandFailure = CommandFailure(error)
-            if failure.endsRun { throw failure }
-            outcome.event = .failed(failure)
-            outcome.earlierFailure = try renewer.state(ofKey: site.key).read().lastFailure
+            finish(outcome)
         }
-        return outcome
     }
 
-    private func report(_ outcomes: [Outcome], problem: String?) throws {
+    /// The timer starts no second run, so this one also reports and looks for new work.
+    private func workBesideSlowOrder() {
+        guard interruption == nil, running.count < Self.maxConcurrentOrders else { return }
+        do {
+            try work()
+            guard selection.isEmpty, nextPlan.isOver else { return }
+            try report(problem: nil)
+            try plan()
+        } catch {
+            interruption = error
+        }
+    }
+
+    private func finish(_ outcome: Outcome) {
+        onResult(outcome)
+        if case .renewed? = results[outcome.key]?.event, case .unchanged = outcome.event { return }
+        results[outcome.key] = outcome
+    }
+
+    private func perform(_ task: RenewerPlan.Task, _ outcome: inout Outcome) throws {
+        var job = try task.job.get()
+        job.acme.whileSlow = workBesideSlowOrder
+        if task.site.record?.usesHTTPChallenge == true { job.serverWait = renewer.serverWait }
+        let isChecked = needsRenewal(task)
+        let isTested = tests?.keys.contains(task.site.key) == true
+        if isChecked || isTested, selection.isEmpty, job.state.isBusy {
+            throw ServersNotReady(servers: ["another command"])
+        }
+        if isChecked {
+            var options = Renewal.Options()
+            options.isForced = isForced
+            let renewal = Renewal(job, options)
+            defer { if renewal.advice.outage != nil { unreachableCAs.insert(job.acme.options.server) } }
+            let isRenewed = try renewal.run()
+            outcome.chain = renewal.current
+            if isRenewed {
+                outcome.event = .renewed
+                outcome.isProven = true
+                return
+            }
+        }
+        var proof = task.proof
+        if isTested {
+            do {
+                _ = try job.test(servers: tests?.servers)
+            } catch let failure as CommandFailure where !failure.endsRun {
+                // The proof has it, unless that could not be written.
+                if try job.proof()?.failure == nil { throw failure }
+            }
+            proof = try job.proof()
+            outcome.event = .tested
+            outcome.isProven = proof?.isProven == true
+        }
+        if let failure = proof?.problem(ofKey: task.site.key) { throw failure }
+    }
+
+    /// Whether the site gets a `Renewal`, which also asks the CA for advice, or says what blocks it.
+    private func needsRenewal(_ task: RenewerPlan.Task) -> Bool {
+        switch task.need {
+        case .order, .blocked: return true
+        case .nothing: return false
+        case .askCA:
+            remainingChecks -= 1
+            return remainingChecks >= 0 && !unreachableCAs.contains(renewer.server(of: task.site.record))
+        }
+    }
+
+    private func report(problem: String?) throws {
         var report: ServerReport = ServerReport(.renewer)
         report.problem = problem.map(ServerReport.bounded)
         let ordered: [Outcome] = outcomes.filter { $0.failure != nil } + outcomes.filter { $0.failure == nil }
@@ -161,9 +186,11 @@ package struct RenewerRun {
                 $0.code == .issuance ? outcome.earlierFailure ?? $0.message : $0.message
             }
             if case .waiting(let servers) = outcome.event { cause = "the order waits for \(Output.firstFew(servers))" }
-            return ServerReport.Site(
+            var site = ServerReport.Site(
                 key: outcome.key, name: outcome.title, chain: outcome.chain,
                 state: outcome.failure == nil ? "ok" : "failed", isFailure: outcome.failure != nil, cause: cause)
+            if !outcome.isProven { site.isUnproven = true }
+            return site
         }
         try renewer.session.get().send(report)
     }

@@ -21,6 +21,9 @@ package struct RenewerSetup {
         package var httpPort: UInt16?
         package var syncWait: Int64?
         package var legoOptions: [String]?
+        package var importedKeys: ImportedKeyPolicy.Choice?
+        /// The sites to which `importedKeys` applies; empty for all that have no choice of their own.
+        package var sites: [String] = []
         package var usesTimer: Bool = true
         /// Whether another machine may lose the group.
         package var replaces: Bool = false
@@ -72,7 +75,8 @@ package struct RenewerSetup {
             )
         }
         if options.usesTimer { try RenewerTimer.checkAvailable(state: state, variables: settings.variables) }
-        try checkCA(settings)
+        try settings.checkCA(
+            in: folder, inherited: ProcessInfo.processInfo.environment, optionsFile: "this command's environment")
         return try folder.whileLocked {
             var entry: any RenewerEntry = try found ?? kms.newRenewerEntry(ofGroup: group)
             settings.groupID = entry.groupID
@@ -88,7 +92,8 @@ package struct RenewerSetup {
             let renewer: Renewer = try Renewer(folder, connection)
             _ = try renewer.session.get()
             changes.append(try entry.publish(record(for: settings)))
-            if options.usesTimer { changes.append(try RenewerTimer.enable()) }
+            if options.usesTimer { changes += [try LegoUser.create(), try RenewerTimer.enable()] }
+            try noteConsequences(of: settings, after: old)
             return Result(
                 settings: settings, app: entry.identity, isChanged: changes.contains(true),
                 hasNewGroup: found == nil, otherGroups: found == nil ? try kms.groupNames().filter { $0 != group } : [],
@@ -111,7 +116,7 @@ package struct RenewerSetup {
                 .input, "this machine has no ACME account for the group \"\(group)\"",
                 remedy: "Specify --acme-email ADDRESS.")
         }
-        var variables: [String: String] = SiteRenewal.savedVariables()
+        var variables: [String: String] = ACMESettings.variablesToSave()
         variables.merge(old?.variables ?? [:]) { new, _ in new }
         return RenewerSettings(
             group: group, groupID: found?.groupID, connection: SavedConnection(target.slot), slot: moduleSlot,
@@ -121,7 +126,49 @@ package struct RenewerSetup {
             legoOptions: options.legoOptions ?? old?.legoOptions ?? [],
             variables: variables.filter { !$0.value.isEmpty },
             account: old?.account ?? found?.record?.thumbprint ?? "", formerAccounts: old?.formerAccounts ?? [],
-            accountTime: old?.accountTime, syncWait: options.syncWait ?? old?.syncWait)
+            accountTime: old?.accountTime, syncWait: options.syncWait ?? old?.syncWait,
+            importedKeys: try keyPolicy(options, after: old), confinesLego: true)
+    }
+
+    /// A new machine takes the policy from the KMS, so that it replaces no key that the old one kept.
+    private func keyPolicy(_ options: Options, after old: RenewerSettings?) throws -> ImportedKeyPolicy {
+        var policy = old?.keyPolicy ?? found?.record?.keyPolicy ?? ImportedKeyPolicy(.automatic)
+        guard let choice = options.importedKeys else { return policy }
+        guard !options.sites.isEmpty else {
+            policy.general = choice
+            return policy
+        }
+        let own = try sites()
+        for name in options.sites {
+            let matches = own.filter { $0.key == name || $0.hasName(name.lowercased()) }
+            guard !matches.isEmpty else {
+                throw CommandFailure(
+                    .notFound, "the renewer of \"\(group)\" has no site \"\(name)\"", remedy: "See `kmsctl site list`.")
+            }
+            for site in matches { policy.sites[site.key] = choice }
+        }
+        return policy
+    }
+
+    /// Names what a repeat does not change, or changes although the operator may not expect it.
+    private func noteConsequences(of new: RenewerSettings, after old: RenewerSettings?) throws {
+        if new.keyPolicy.general == .undecided {
+            Output.note("warning: \(ImportedKeyRule.lackOfDecision(group: group).sentence)")
+        }
+        guard let old else { return }
+        let dropped = try LegoOptions(old.legoOptions, variables: [:]).dropped(
+            in: LegoOptions(new.legoOptions, variables: [:]))
+        if !dropped.isEmpty {
+            Output.note(
+                "warning: lego no longer gets \(dropped.joined(separator: ", ")), for any site. The options after -- replace all earlier ones"
+            )
+        }
+        guard old.acmeServer != new.acmeServer else { return }
+        let kept = try sites().filter { $0.record?.acmeServer == old.acmeServer }.map(\.title)
+        guard let first = kept.first else { return }
+        Output.note(
+            "these sites keep \(old.acmeServer): \(Output.firstFew(kept)). To move one, run `kmsctl site add \(first.shellWord) --acme-server \(new.acmeServer.shellWord)`"
+        )
     }
 
     /// The slot whose credential the renewer uses, if it gets none of its own.
@@ -179,16 +226,11 @@ package struct RenewerSetup {
         )
     }
 
-    private func checkCA(_ settings: RenewerSettings) throws {
-        let options: LegoOptions = try settings.legoOptions(
-            SiteVariables(of: .renewer).variables(ofSite: "", hosts: []))
-        try RenewalCheck.test(Lego(state: folder.path, options: options), optionsFile: "this command's environment")
-    }
-
     private func record(for settings: RenewerSettings) throws -> RenewerRecord {
         RenewerRecord(
             host: ServerReport.bounded(ServerReport.hostName), thumbprint: settings.account,
-            acmeServer: settings.acmeServer, usesDNS: try settings.hasDNSProvider(), httpPort: settings.httpPort)
+            acmeServer: settings.acmeServer, usesDNS: try settings.hasDNSProvider(), httpPort: settings.httpPort,
+            importedKeys: settings.importedKeys)
     }
 
     // MARK: Removal
@@ -204,11 +246,20 @@ package struct RenewerSetup {
     }
 
     /// The sites that nothing renews without it.
-    package func dependentSites() throws -> [String] {
+    package func sites() throws -> [StoredSite] {
         guard let found, found.record != nil else { return [] }
         return try GroupContents(kms).sites.filter { $0.groupID == found.groupID && $0.record?.renewal == .renewer }
-            .map(
-                \.title)
+    }
+
+    /// What `remove` deletes.
+    package var parts: [String] {
+        var parts: [String] = []
+        if let found, found.exists {
+            if let identity = found.identity { parts.append("the credential \(identity)") }
+            parts.append("its record in the KMS")
+        }
+        if hasOwnFolder { parts.append("its ACME account and settings in \(folder.path)") }
+        return parts
     }
 
     package func remove() throws {

@@ -112,9 +112,7 @@ package struct Observation {
     var revoked: Set<String> = []
     /// When this machine renews the stored chain.
     package var renewalTime: Int64?
-    /// The group's renewer, if the stored chain is left to it.
-    var renewer: RenewerRecord?
-    /// Why NGINX would not answer that renewer's challenges.
+    /// Why NGINX would not answer the renewer's challenges.
     var challengeGap: CommandFailure?
     var schedule: Schedule = .running
     /// What only an attempt shows, as sync has recorded it.

@@ -9,7 +9,7 @@ import KMSSupport
 import OpenSSLCrypto
 
 extension Observer {
-    func readStoreAndKMS(of site: Site, _ depth: Depth, into seen: inout Observation) {
+    func readStoreAndKMS(of site: inout Site, _ depth: Depth, into seen: inout Observation) {
         if site.followsURL {
             if depth == .full { seen.stored = publishedChain(of: site) }
         } else if let file = site.store?.chainFile {
@@ -24,7 +24,7 @@ extension Observer {
                 seen.stored = try newest == nil ? .nothing : storedChain(of: key, in: slot, installed: seen.installed)
             }
             try readKeys(of: site, key, newest: newest, in: slot, into: &seen)
-            try readRenewer(ofGroup: newest?.groupID, in: slot, into: &seen)
+            try readRenewer(of: &site, group: newest?.groupID, in: slot, into: &seen)
             if depth == .full { try compareReference(of: site, seen.installedKeyName ?? key, in: slot, into: &seen) }
         } catch {
             slot.notice(CommandFailure(error))
@@ -49,15 +49,19 @@ extension Observer {
         return site
     }
 
-    private func readRenewer(ofGroup id: String?, in slot: SlotView, into seen: inout Observation) throws {
-        guard let chain = seen.storedChain, let record = seen.record, record.renewal == .renewer else { return }
+    private func readRenewer(of site: inout Site, group: String?, in slot: SlotView, into seen: inout Observation)
+        throws
+    {
+        guard let chain = seen.storedChain, let record = seen.record else { return }
+        var renewer: RenewerRecord?
         do {
-            seen.renewer = try slot.renewers()[id]
+            if record.renewal == .renewer { renewer = try slot.renewers()[group] }
         } catch let failure as CommandFailure where !failure.endsRun {
             // A policy can name single keys.
             if record.usesHTTPChallenge { seen.challengeGap = failure }
         }
-        guard let renewer = seen.renewer, record.usesHTTPChallenge else { return }
+        site.renewedBy = RenewedBy(local: site.renewedBy, record: record, renewer: renewer)
+        guard let renewer, record.usesHTTPChallenge else { return }
         seen.challengeGap = challenge.gap(for: chain.siteNames, of: renewer)
     }
 

@@ -23,6 +23,12 @@ package final class Observer {
     package var timers: Timers?
     private lazy var isRunning: Bool = host.nginx.isRunning
     private lazy var nginxOption: String = host.nginx.option
+    /// The other programs that read the files which the sites had before their adoption.
+    private(set) lazy var originalUsers: FileUsers = {
+        let files = inventory.sites.flatMap(\.originalEdits).map(\.source)
+        let clients = OtherACMEClient.find(near: files).values.joined()
+        return FileUsers(host.nginx.configuration, of: files, ignoring: clients.flatMap(\.directories).unique)
+    }()
     private var slots: [String?: SlotView] = [:]
     /// Parsing a certificate is the largest cost of a site.
     private var chains: [String: Result<CertificateChain, any Error>] = [:]
@@ -36,7 +42,7 @@ package final class Observer {
     }
 
     package func status(of site: Site, _ depth: Depth) -> SiteStatus {
-        let site = withKeyOfMissingFile(site)
+        var site = withKeyOfMissingFile(site)
         var seen = Observation(now: host.rules.now)
         seen.attempts = record[site]
         seen.use = use(of: site)
@@ -46,7 +52,7 @@ package final class Observer {
         guard site.hasCertificateFile else { return SiteStatus(site, seen) }
         readFiles(of: site, into: &seen)
         if site.isManaged {
-            readStoreAndKMS(of: site, depth, into: &seen)
+            readStoreAndKMS(of: &site, depth, into: &seen)
             seen.original = original(of: site, seen)
             seen.schedule = timers.map { schedule(of: site, $0) } ?? .running
         }
@@ -123,9 +129,10 @@ package final class Observer {
         // Any use of the old certificate file would miss the renewals. Otherwise only the site's own keys matter.
         let keys = Set([site.keyFile] + edits.filter(\.isOfKey).map(\.source.realPath))
         for edit in edits where site.hasCombinedFile && !edit.isOfKey && uses.contains(edit.source) {
-            let blockKeys = uses.sites(using: edit.source).flatMap(\.keys).map {
-                uses.configuration.resolve($0).realPath
-            }
+            // A line in `http` has no effect if every TLS block has its own.
+            let blocks = uses.sites(using: edit.source).filter(\.acceptsTLS)
+            guard !blocks.isEmpty else { continue }
+            let blockKeys = blocks.flatMap(\.keys).map { uses.configuration.resolve($0).realPath }
             if site.isRenewedBySync || !keys.isDisjoint(with: blockKeys) { return .original(edit.source) }
         }
         if uses.keyFiles.contains(site.keyFile), uses.files.contains(site.certificateFile) { return .ownFiles }
@@ -183,7 +190,7 @@ package final class Observer {
         let blocks = inventory.uses.sites(using: site.certificateFile)
         if let covered = seen.installed?.names {
             // A block without a domain name, as with `localhost`, can have any certificate.
-            let domains = blocks.map { $0.names.filter { $0.text.contains(".") } }
+            let domains = blocks.filter(\.acceptsTLS).map { $0.names.filter { $0.text.contains(".") } }
             seen.foreignName = domains.first { !$0.isEmpty && $0.notCovered(by: covered) == $0 }?.first?.text
         }
         guard depth == .full, let chain = try? chain(in: site.certificateFile) else {
@@ -207,13 +214,14 @@ package final class Observer {
         seen.revoked = Set(known.filter(state.isRevoked).map(\.fingerprint))
         guard site.timer != nil, let chain = seen.storedChain ?? seen.installed else { return }
         seen.renewalTime =
-            seen.isRevoked(chain) ? seen.now : state.read().renewalTime(of: chain, at: site.renewal?.server)
+            seen.isRevoked(chain)
+            ? seen.now : state.read().renewalTime(of: chain, at: site.renewal?.server, now: seen.now)
     }
 
     private func schedule(of site: Site, _ timers: Timers) -> Observation.Schedule {
         if case .container = site.origin { return .running }
         guard site.hasCombinedFile else { return .running }
-        if case .unit = site.renewer, Timers.hasSystemd, let timer = site.timer, !timers.isRunning(timer) {
+        if case .unit = site.renewedBy, Timers.hasSystemd, let timer = site.timer, !timers.isRunning(timer) {
             return .doubtful(Timers.remedy(for: timer))
         }
         if site.hasOwnTimer {

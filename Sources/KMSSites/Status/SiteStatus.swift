@@ -68,16 +68,17 @@ private struct Findings {
     }
 
     private var newCertificateRemedy: String {
-        switch site.renewer {
-        case _ where seen.renewer != nil:
-            "On \(seen.renewer?.host ?? ""), `kmsctl renewer run` obtains its certificate, or says why it cannot."
+        switch site.renewedBy {
+        case .renewer(let renewer?):
+            "On \(renewer.host), `kmsctl renewer run` obtains its certificate, or says why it cannot."
         case .sync: "`kmsctl nginx sync \(selector) --force` renews it, or says why it cannot."
         case .unit: "Run `kmsctl cert renew \(selector)`."
-        case .elsewhere where site.followsURL:
+        case _ where site.followsURL:
             "Renew it on the server that publishes \(site.store?.chainFile ?? "its chain"), and check that URL."
-        case .elsewhere: "Run `kmsctl cert renew` on the machine that renews it, or `kmsctl cert import --replace`."
-        case .unknown where site.isManaged: "See \"Renew a certificate\" in nginx.md."
-        case .unknown: "Install a new certificate, and reload NGINX."
+        case _ where site.followsStore:
+            "Run `kmsctl cert renew` on the machine that renews it, or `kmsctl cert import --replace`."
+        case _ where site.isManaged: "See \"Renew a certificate\" in nginx.md."
+        default: "Install a new certificate, and reload NGINX."
         }
     }
 
@@ -235,7 +236,7 @@ private struct Findings {
             let cause = "another program has written a certificate for another key to \(file), and it is not served"
             let undo = "`kmsctl nginx adopt --undo \(selector)`"
             let remedy =
-                if site.isRenewedBySync || seen.renewer != nil {
+                if site.renewedBy.hasTakenOver {
                     "kmsctl renews this site, so remove it from that program, and delete the file."
                 } else if isComplete, seen.hasRotatedKey(of: site) {
                     "The site has a new key in the KMS, so remove it from that program, and delete the file."
@@ -301,15 +302,14 @@ private struct Findings {
     }
 
     private func missingRenewer() -> Finding? {
-        guard seen.renewer == nil, let record = seen.record else { return nil }
-        switch record.renewal {
-        case .manual: return nil
-        case .renewer:
+        switch site.renewedBy {
+        case .sync, .unit, .renewer(.some), .manual, .unknown: return nil
+        case .renewer(nil):
             return finding(
                 .unscheduled, .input, "its group has no renewer", "Run `kmsctl renewer setup` on one machine.")
-        case .server:
+        case .server(let name):
             return finding(
-                .unscheduled, .input, "\(record.adoptedBy ?? "another server") renews it only for itself",
+                .unscheduled, .input, "\(name ?? "another server") renews it only for itself",
                 "See \"From one server to many\" in fleet.md.")
         }
     }

@@ -51,12 +51,20 @@ extension Observation {
     private var storeStep: SiteStep? {
         if case .unusable = stored { return nil }
         if newOriginal != nil { return .restore }
-        let canRenew = keys?.newestCanSign ?? true
-        guard let chain = storedChain, canSign(for: chain) else {
-            return restorableChain != nil ? .restore : canRenew ? .renew : nil
+        let facts = renewalFacts
+        if facts.renewalTime == nil, restorableChain != nil { return .restore }
+        return RenewalNeed.of(facts).isOrder ? .renew : nil
+    }
+
+    var renewalFacts: RenewalNeed.Facts {
+        var facts = RenewalNeed.Facts(now: now)
+        facts.keyCanSign = keys?.newestCanSign ?? true
+        facts.hasUncertifiedKey = hasUncertifiedKey
+        if let chain = storedChain, canSign(for: chain) {
+            facts.renewalTime = renewalTime ?? .max
+            facts.isRevoked = isRevoked(chain)
         }
-        let isDue = renewalTime ?? .max <= now || isRevoked(chain) || hasUncertifiedKey
-        return isDue && canRenew ? .renew : nil
+        return facts
     }
 
     /// A chain that saves an order: a new original, or an earlier one after the KMS was restored or the chain file lost.

@@ -39,12 +39,12 @@ package struct StatusRow: Encodable {
         serial = seen.servedChain?.serial
         not_after = seen.servedChain.map { Timestamp(seconds: $0.expiry).rfc3339 }
         renewed_by =
-            switch status.site.renewer {
-            case _ where seen.renewer != nil: "renewer"
+            switch status.site.renewedBy {
+            case .renewer(.some): "renewer"
             case .sync: "sync"
             case .unit: "kms-renew@"
-            case .elsewhere: "elsewhere"
-            case .unknown: client?.name ?? "unknown"
+            case _ where status.site.followsStore: "elsewhere"
+            case .renewer(nil), .server, .manual, .unknown: client?.name ?? "unknown"
             }
         renews_at = seen.renewalTime.map { Timestamp(seconds: $0).rfc3339 }
         state = status.state

@@ -64,7 +64,7 @@ package final class SiteSync {
     private let observer: Observer
     private let options: Options
     private var outcomes: [Outcome] = []
-    private lazy var renewer: SiteRenewer = SiteRenewer(observer.host)
+    private lazy var jobs: LocalJobs = LocalJobs(observer.host)
     /// Later renewals wait for the next run, so that the finished ones are deployed.
     private let renewalDeadline: Deadline = Deadline(milliseconds: 600_000)
 
@@ -216,13 +216,12 @@ package final class SiteSync {
             settings.names = chain?.names ?? site.hosts.filter(\.isCertifiable).map(AlternativeName.init(text:))
         }
         observer.record[site].checkedAtCA = now
-        return try renewer.withRenewal(of: site, settings, connect: slot.kms) { renewal in
-            defer {
-                let start = observer.record[site].caOutageStart ?? now
-                observer.record[site].caOutageStart = renewal.advice.outage == nil ? nil : start
-            }
-            return try renewal.run() || status.state != .ok
+        let renewal = Renewal(try jobs.job(for: site, connect: slot.kms), settings)
+        defer {
+            let start = observer.record[site].caOutageStart ?? now
+            observer.record[site].caOutageStart = renewal.advice.outage == nil ? nil : start
         }
+        return try renewal.run() || status.state != .ok
     }
 
     // MARK: NGINX

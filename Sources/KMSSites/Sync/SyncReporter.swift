@@ -21,7 +21,7 @@ struct SyncReporter {
             let own = managed.filter { observer.slot(of: $0) === slot }
             let rows = own.map { row(known[$0.certificateFile] ?? observer.status(of: $0, .quick)) }
             do {
-                try slot.kms().send(report(rows, renewers: slot.renewers()))
+                try slot.kms().send(report(rows, renewers: (try? slot.renewers()) ?? [:]))
             } catch {
                 Output.note("warning: the KMS has no report of this sync. \(CommandFailure(error).sentence)")
             }
@@ -49,6 +49,9 @@ struct SyncReporter {
             isFailure: status.severity == .failure, cause: status.problem?.message)
         let hasOwnFile = site.store?.chainFile != nil || (site.servesOriginal && !site.needsStoredChain)
         if hasOwnFile { row.hasOwnCertificate = true }
+        // The stored record can be older than the site's last adoption.
+        if site.entry != nil { row.isSelfRenewed = site.isRenewedBySync }
+        if observer.slot(of: site)?.fallback != nil { row.hasFallback = true }
         return row
     }
 }

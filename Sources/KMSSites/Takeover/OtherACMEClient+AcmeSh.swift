@@ -27,6 +27,9 @@ extension OtherACMEClient {
             client.preferredChain = values["Le_Preferred_Chain"]
             client.profile = values["Le_Certificate_Profile"]
             client.challenge = acmeShChallenge(values)
+            client.usesWebroot = (values["Le_Webroot"] ?? "").split(separator: ",").contains {
+                $0.hasPrefix("/") || $0 == "stateless"
+            }
             client.hooks = hooks(["Le_PreHook", "Le_RenewHook", "Le_ReloadCmd", "Le_PostHook"], in: values, of: file)
             client.hooks += values["Le_DeployHook"].map { [Hook(plugin: $0, place: "Le_DeployHook in \(file)")] } ?? []
             client.hooks += sharedHooks

@@ -42,7 +42,9 @@ extension OtherACMEClient {
             "\(home)/accounts/\(server.trimmingPrefix("https://"))/\($0)/private_key.json"
         }
         client.preferredChain = values["preferred_chain"]
-        client.profile = values["required_profile"] ?? values["preferred_profile"]
+        client.profile = values["required_profile"]
+        client.preferredProfile = values["preferred_profile"]
+        client.usesWebroot = values["authenticator"] == "webroot"
         client.challenge = certbotChallenge(values, in: file)
         client.hooks = hooks(hookNames, in: own.filter { $0.value != "None" }, of: file) + sharedHooks
         if values["must_staple"]?.lowercased() == "true" { client.unsupportedSettings.append("must_staple") }

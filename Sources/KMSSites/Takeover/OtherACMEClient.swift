@@ -29,7 +29,14 @@ struct OtherACMEClient {
     var accountKeyFile: String?
     var preferredChain: String?
     var profile: String?
+    /// A profile without which it orders, if the CA lacks it.
+    var preferredProfile: String?
     var challenge: Challenge = .http(port: nil)
+    /// Whether NGINX serves its challenges from a directory.
+    var usesWebroot: Bool = false
+    /// The names and the expiry of its certificate.
+    private(set) var names: Set<String> = []
+    private(set) var expiry: Int64 = 0
     /// Everything that runs with a renewal.
     var hooks: [Hook] = []
     /// Its settings that kmsctl does not have, each as a noun phrase.
@@ -42,8 +49,7 @@ struct OtherACMEClient {
     /// The clients by the public key of their certificate, so that a copied key is recognized too.
     ///
     /// - Parameter files: NGINX's keys and certificates, which may be in a client's directory.
-    static func find(near files: [String]) -> [[UInt8]: [OtherACMEClient]] {
-        let jobs = ScheduledJob.all()
+    static func find(near files: [String], jobs: [ScheduledJob] = ScheduledJob.all()) -> [[UInt8]: [OtherACMEClient]] {
         var found: [[UInt8]: [OtherACMEClient]] = [:]
         var seen: Set<String> = []
         let homes = homes(near: files, jobs)
@@ -51,13 +57,20 @@ struct OtherACMEClient {
         let clients =
             homes.flatMap { certbot(in: $0, jobs) + lego(in: $0) }
             + (homes.filter(isAcmeShHome) + homes.filter { !isAcmeShHome($0) }).flatMap { acmeSh(in: $0, jobs) }
-        for client in clients where seen.insert(client.file.realPath).inserted {
-            let keys = client.paths.filter { owner(of: $0) != nil }.compactMap {
-                try? CertificateChain(file: $0).publicKeyInfo
-            }
+        for var client in clients where seen.insert(client.file.realPath).inserted {
+            let chains = client.paths.filter { owner(of: $0) != nil }.compactMap { try? CertificateChain(file: $0) }
+            client.names = Set(chains.flatMap(\.names).map(\.text))
+            client.expiry = chains.map(\.expiry).max() ?? 0
+            let keys = chains.map(\.publicKeyInfo)
             for key in Set(keys) where client.isEntitled(to: key) { found[key, default: []].append(client) }
         }
         return found
+    }
+
+    /// Whether its challenges reach it through NGINX. Its own server on that port, or its own edit of NGINX, bypasses that.
+    func dependsOnNginx(onPort port: UInt16) -> Bool {
+        if case .http(let own?) = challenge, own != port { return true }
+        return usesWebroot
     }
 
     private static func homes(near files: [String], _ jobs: [ScheduledJob]) -> [String] {

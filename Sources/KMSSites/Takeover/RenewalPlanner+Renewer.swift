@@ -73,6 +73,7 @@ extension RenewalPlanner {
         if record.acmeServer == client?.server ?? current?.server {
             record.preferredChain = client?.preferredChain ?? current?.inherited?.preferredChain
             record.profile = client?.profile ?? current?.inherited?.profile
+            record.preferredProfile = client?.preferredProfile ?? current?.inherited?.preferredProfile
         }
         return record
     }
@@ -83,6 +84,23 @@ extension RenewalPlanner {
         let renewal =
             "The renewer on \(renewer.host) renews \(group.chain.names.text) at \(record.acmeServer ?? renewer.acmeServer), with \(challenge) challenges and its own ACME account."
         let chain = record.preferredChain.map { "Keep the preferred chain \"\($0)\"." }
-        return [renewal, chain, record.profile.map { "Keep the profile \"\($0)\"." }].compactMap(\.self)
+        let profile =
+            record.profile.map { "Keep the profile \"\($0)\"." } ?? record.preferredProfile.map(Self.preference)
+        return [renewal, chain, profile, futureOfKey(of: group, at: renewer)].compactMap(\.self)
+    }
+
+    private func futureOfKey(of group: CertificateGroup, at renewer: RenewerRecord) -> String? {
+        let site = stored.site(for: group)
+        guard site == nil || site?.chain.publicKeyInfo == group.chain.publicKeyInfo else { return nil }
+        let option = "`kmsctl renewer setup --imported-keys`"
+        switch renewer.keyPolicy.choice(forKey: site?.key ?? "") {
+        case .keep: return "Its renewals keep the key."
+        case .undecided,
+            .automatic where stored.hasFallback:
+            return "Warning: its renewals keep an imported key, until the administrator decides with \(option)."
+        case .automatic, .replace:
+            return
+                "Its first renewal replaces an imported key. Earlier backups and a standby lack the new one. For a pinned key, see \(option)."
+        }
     }
 }

@@ -19,8 +19,8 @@ struct RenewalPlan {
     var obstacle: CommandFailure?
     /// Sentences for the plan.
     var details: [String] = []
-    /// Whether a program that kmsctl does not know may go on renewing it.
-    var hasUnknownClient: Bool = false
+    /// What to do about a program that kmsctl does not know, and that may go on renewing it.
+    var unknownClientAdvice: String?
 
     /// Where another server publishes its chain, and what is there now.
     var chainURL: String?
@@ -36,26 +36,20 @@ struct RenewalPlanner {
     let options: AdoptionOptions
     let challenge: HTTPChallenge
     let stored: StoredSites
-    private let clients: [[UInt8]: [OtherACMEClient]]
-    private let users: FileUsers?
+    private let neighbors: Neighbors
     private let configuration: NginxConfiguration
 
-    init(_ nginx: LocalNginx, _ groups: [CertificateGroup], _ stored: StoredSites, options: AdoptionOptions) {
+    /// - Parameter adopted: those of the groups that the options select.
+    init(
+        _ nginx: LocalNginx, _ groups: [CertificateGroup], adopted: [CertificateGroup], _ stored: StoredSites,
+        options: AdoptionOptions
+    ) {
         self.options = options
         self.stored = stored
         challenge = HTTPChallenge(nginx)
         configuration = nginx.configuration
-        let directives = Set(groups.flatMap(\.members).flatMap { [$0.use.directive, $0.pair.certificate] })
-        let found = OtherACMEClient.find(near: directives.map { nginx.configuration.resolve($0.value) })
-        clients = found
-        let all = groups.flatMap { found[$0.chain.publicKeyInfo] ?? [] }
-        let needsUsers = !all.isEmpty && (options.email != nil || options.chainURL != nil || stored.renewer != nil)
-        users =
-            needsUsers
-            ? FileUsers(
-                configuration, of: all.flatMap(\.paths), except: directives, ignoring: all.flatMap(\.directories).unique
-            )
-            : nil
+        let takesOver = options.email != nil || options.chainURL != nil || stored.renewer != nil
+        neighbors = Neighbors(nginx, groups, adopted: adopted, takesOver: takesOver)
     }
 
     /// - Parameter entry: that of an earlier adoption.
@@ -63,14 +57,14 @@ struct RenewalPlanner {
         -> RenewalPlan
     {
         let current = entry?.renewal
-        let found = clients[group.chain.publicKeyInfo] ?? []
+        let found = neighbors.clients(of: group)
         var plan = RenewalPlan(renewal: current)
         if case .missing(let failure) = published { plan.obstacle = failure }
         if case .found(let url, let site) = published {
             plan.chainURL = url
             plan.published = site
             plan.details.append("Follow the chain at \(url).")
-            try takeOver(from: found, &plan)
+            try takeOver(group, from: found, &plan)
             return plan
         }
         do {
@@ -98,11 +92,22 @@ struct RenewalPlanner {
                 "Warning: ssl_stapling_file would send the old certificate's OCSP response with each new one. \(StaplingFile.remedy)"
             )
         }
-        plan.hasUnknownClient =
-            found.isEmpty && current == nil && (group.hasKeyFile || !plan.isByRenewer)
-            && group.chain.seemsToRenewAutomatically
-        if plan.hasUnknownClient { plan.details.append(Self.unknownClientAdvice) }
-        try takeOver(from: found, &plan)
+        var losses: [String] = []
+        let answersAllChallenges = plan.record?.usesHTTPChallenge == true && entry?.isRenewedByGroup != true
+        if answersAllChallenges, let port = stored.renewer?.httpPort {
+            plan.details.append("HTTP challenges for these names no longer reach a webroot or a proxied ACME client.")
+            losses = neighbors.losses(byChallengesFor: group, port: port)
+        }
+        if found.isEmpty, current == nil, group.hasKeyFile || !plan.isByRenewer, group.chain.seemsToRenewAutomatically {
+            let users = neighbors.users(of: group)
+            let advice = Self.unknownClientAdvice(users: users)
+            plan.unknownClientAdvice = advice
+            plan.details.append(advice)
+            if answersAllChallenges {
+                losses += users.map { "new certificates for \($0), unless their client uses DNS challenges" }
+            }
+        }
+        try takeOver(group, from: found, losses: losses, &plan)
         return plan
     }
 
@@ -122,8 +127,10 @@ struct RenewalPlanner {
         }
     }
 
-    static var unknownClientAdvice: String {
-        "kmsctl found no ACME client for it, but one probably renews it. Remove the site from that client, and check its hooks."
+    private static func unknownClientAdvice(users: [String]) -> String {
+        let finding = "kmsctl found no ACME client for it, but one probably renews it."
+        guard !users.isEmpty else { return finding + " Remove the site from that client, and check its hooks." }
+        return finding + " Keep that client, because \(Output.firstFew(users)) appears to use its files."
     }
 
     private func usesStaplingFile(_ group: CertificateGroup) -> Bool {
@@ -175,7 +182,7 @@ struct RenewalPlanner {
         default: break
         }
         if hasOwnChallenge { inherited.webroot = nil }
-        let variables: [String: String] = SiteRenewal.savedVariables()
+        let variables: [String: String] = ACMESettings.variablesToSave()
         var renewal = SiteRenewal(
             server: server, email: email, httpPort: hasOwnChallenge || inherited.webroot != nil ? nil : port,
             legoOptions: options.legoOptions, variables: variables.merging(current?.variables ?? [:]) { new, _ in new },
@@ -220,10 +227,14 @@ struct RenewalPlanner {
 
     // MARK: The takeover
 
-    private func takeOver(from clients: [OtherACMEClient], _ plan: inout RenewalPlan) throws {
-        var losses: [String] = []
+    private func takeOver(
+        _ group: CertificateGroup, from clients: [OtherACMEClient], losses known: [String] = [],
+        _ plan: inout RenewalPlan
+    ) throws {
+        var losses = known
         for client in clients {
             if let obstacle = client.obstacle { throw obstacle }
+            plan.details += try neighbors.checkJobs(of: client)
             plan.details.append("Take over from \(client.name): rename \(client.file).")
             if plan.renewal != nil, client.server == plan.renewal?.server { losses += inherit(from: client, &plan) }
             losses += client.unsupportedSettings.map { "the setting \($0) in \(client.file)" }
@@ -234,7 +245,7 @@ struct RenewalPlanner {
                     losses.append("the hook \(hook.description)")
                 }
             }
-            losses += client.paths.compactMap { users?.user(of: $0) }.map {
+            losses += neighbors.users(of: group).map {
                 "new certificates for \($0), which appears to use its files"
             }
         }
@@ -243,8 +254,15 @@ struct RenewalPlanner {
         plan.details += losses.unique.map { "Lose \($0)." }
         guard !losses.isEmpty, !options.acceptsLoss else { return }
         throw CommandFailure(
-            .refused, "a takeover from \(clients[0].name) would lose \(losses.unique.joined(separator: "; "))",
-            remedy: "Give other services a certificate of their own first. If nothing needs this, add --accept-loss.")
+            .refused,
+            "a takeover from \(clients.first?.name ?? "its ACME client") would lose \(losses.unique.joined(separator: "; "))",
+            remedy:
+                "Give other services a certificate of their own first, for other names or with DNS challenges. If nothing needs this, add --accept-loss."
+        )
+    }
+
+    static func preference(forProfile profile: String) -> String {
+        "Keep the profile \"\(profile)\", as long as lego and the CA have it."
     }
 
     /// Carries over what belongs to the client's CA, and returns what it could not.
@@ -264,8 +282,14 @@ struct RenewalPlanner {
             inherited.preferredChain = chain
             plan.details.append("Keep the preferred chain \"\(chain)\".")
         }
+        if let profile = client.preferredProfile {
+            inherited.preferredProfile = profile
+            plan.details.append(Self.preference(forProfile: profile))
+        }
         if let profile = client.profile {
-            if (try? Lego(state: options.stateDirectory, options: LegoOptions([])).supportsProfiles()) == true {
+            if (try? ACMESettings(options: LegoOptions([]), stateDirectory: options.stateDirectory).lego
+                .supportsProfiles()) == true
+            {
                 inherited.profile = profile
                 plan.details.append("Keep the profile \"\(profile)\".")
             } else {

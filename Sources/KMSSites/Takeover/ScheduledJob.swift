@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import KMSNginx
+import KMSSupport
 
 /// A line of a crontab or of a systemd unit that starts certbot or acme.sh.
 struct ScheduledJob {
@@ -10,7 +11,7 @@ struct ScheduledJob {
     }
 
     let client: Client
-    private let file: String
+    let file: String
     /// The words after the client's name.
     private let words: [String]
     /// The commands that the unit runs before and after it.
@@ -21,27 +22,75 @@ struct ScheduledJob {
             "/etc/crontab", "/etc/cron.*/*", "/var/spool/cron/*", "/var/spool/cron/crontabs/*",
             "/etc/systemd/system/*.service", "/etc/systemd/system/*.service.d/*.conf",
         ]
-        return patterns.flatMap(NginxConfiguration.expand).flatMap(all(in:))
+        let files = patterns.flatMap(NginxConfiguration.expand)
+        // A script that a job starts can order too.
+        let scripts = files.flatMap(commands).flatMap(words).unique.filter(isScript)
+        return files.flatMap(all(in:)) + scripts.flatMap(all(in:)).filter(\.orders)
+    }
+
+    /// The lines without comments. A backslash continues a line.
+    private static func commands(in file: String) -> [String] {
+        let text = OtherACMEClient.lines(of: file).filter { !$0.hasPrefix("#") }.joined(separator: "\n")
+        return text.replacing("\\\n", with: " ").split(separator: "\n").map(String.init)
+    }
+
+    private static func words(of line: String) -> [String] {
+        let words = line.trimmingPrefix("ExecStart=").description.shellWords ?? []
+        // The argument of `sh -c` is a command.
+        return zip([""] + words, words).flatMap { $0 == "-c" ? $1.shellWords ?? [$1] : [$1] }
+    }
+
+    private static func isScript(_ path: String) -> Bool {
+        guard path.hasPrefix("/"), Client(rawValue: path.fileName) == nil, OtherACMEClient.owner(of: path) != nil else {
+            return false
+        }
+        return (try? GivenFile(path: path, limit: 64 << 10))?.bytes.starts(with: "#!".utf8) == true
     }
 
     private static func all(in file: String) -> [ScheduledJob] {
-        let lines = OtherACMEClient.lines(of: file).filter { !$0.hasPrefix("#") }
+        let lines = commands(in: file)
         let companions = lines.filter { $0.hasPrefix("ExecStartPre=") || $0.hasPrefix("ExecStartPost=") }.map {
             String($0.drop { $0 != "=" }.drop(while: "=-+".contains))
         }
         var jobs = lines.compactMap { line -> ScheduledJob? in
-            let words = line.trimmingPrefix("ExecStart=").description.shellWords ?? []
+            let words = words(of: line)
             // Debian's cron job also names certbot in a test, before it starts it.
-            guard words.contains(where: ["renew", "--cron"].contains),
-                let index = words.lastIndex(where: { Client(rawValue: $0.fileName) != nil }),
+            guard let index = words.lastIndex(where: { Client(rawValue: $0.fileName) != nil }),
                 let client = Client(rawValue: words[index].fileName)
             else { return nil }
-            return ScheduledJob(client: client, file: file, words: Array(words[(index + 1)...]), companions: companions)
+            let job = ScheduledJob(
+                client: client, file: file, words: Array(words[(index + 1)...]), companions: companions)
+            return job.orders || words.contains(where: ["renew", "--cron"].contains) ? job : nil
         }
         if jobs.isEmpty, file.contains("certbot") {
             jobs.append(ScheduledJob(client: .certbot, file: file, words: [], companions: companions))
         }
         return jobs
+    }
+
+    private var domains: Set<String> {
+        let lists = values(of: ["-d", "--domain", "--domains"])
+        return Set(lists.flatMap { $0.lowercased().split(whereSeparator: ", ;".contains) }.map(String.init))
+    }
+
+    /// Whether it orders a certificate that its client does not know, instead of only renewing the known ones.
+    var orders: Bool {
+        guard !domains.isEmpty else { return false }
+        switch client {
+        case .acmeSh: return words.contains("--issue")
+        case .certbot: return !words.contains(where: ["renew", "certificates", "install", "--dry-run"].contains)
+        }
+    }
+
+    /// Whether a shell variable hides for which names it orders.
+    var hasUnknownNames: Bool { domains.contains { $0.contains("$") } }
+
+    /// Whether it would order this client's certificate again, once the client has forgotten that.
+    func orders(for other: OtherACMEClient, among all: [OtherACMEClient]) -> Bool {
+        guard orders, client.rawValue == other.name else { return false }
+        if let name = values(of: ["--cert-name"]).last { return name + ".conf" == other.file.fileName }
+        if domains == other.names { return true }
+        return !domains.isDisjoint(with: other.names) && !all.contains { $0.names == domains }
     }
 
     func values(of options: [String]) -> [String] {
@@ -54,6 +103,7 @@ struct ScheduledJob {
 
     /// The hooks among its options, and the commands that run with it.
     var hooks: [Hook] {
+        guard !orders else { return [] }
         let options = values(of: ["--pre-hook", "--deploy-hook", "--renew-hook", "--post-hook"])
         let following = words.drop { $0 != "&&" && !$0.hasSuffix(";") }.dropFirst().joined(separator: " ")
         return (options + companions + [following]).filter { !$0.isEmpty }.map {

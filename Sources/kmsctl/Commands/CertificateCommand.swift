@@ -43,11 +43,14 @@ struct CertificateCommand: ParsableCommand {
 
         private var name: String { givenName ?? "" }
 
-        func validate() throws { try site.validate(key: givenName) }
+        func validate() throws {
+            try site.validate(key: givenName)
+            try Self.refuseRepeated("--file", remedy: "Join the files: cat CERTIFICATE INTERMEDIATES >chain.pem")
+        }
 
         func run() throws {
             let subject = try CertificateSubject(
-                key: givenName, site, chainFile: place.chainFile, state: directory.state, options)
+                key: givenName, site, chainFile: place.chainFile, state: directory.state, options, acceptsDomain: false)
             let (content, chain) = try read()
             let certificate = chain[0]
             let new = try CertificateChain(certificate, candidates: chain)
@@ -75,6 +78,7 @@ struct CertificateCommand: ParsableCommand {
                         "warning: \(mismatch(key)). Import the key's certificate with --replace --allow-downgrade")
                 }
                 noteRenewal(of: next)
+                CertificateSubject.warnIfNotServed(next, key: ownerName(kms) ?? name, kms)
                 return (kms.view(stored), true)
             }
             let facts = CertificateFacts(der: certificate.der)
@@ -127,6 +131,9 @@ struct CertificateCommand: ParsableCommand {
         /// Stores the chain of a site or of a chain file.
         private func store(_ new: CertificateChain, for subject: CertificateSubject) throws {
             let path = subject.store.chainFile
+            if object.group != nil || object.id != nil || object.description != nil {
+                Output.note("warning: --group, --id and --description have no effect with --site or --chain-file")
+            }
             if let path, !replace, site.site == nil, !PrivateFile.isMissingOrEmpty(path) {
                 throw CommandFailure(.refused, "\(path) exists", cause: .refusal(.nameTaken), remedy: "Use --replace.")
             }
@@ -186,10 +193,13 @@ struct CertificateCommand: ParsableCommand {
 
         private func mismatch(_ key: String) -> String { "\(file) is not a certificate for the key \"\(key)\"" }
 
+        private func ownerName(_ kms: any KeyManager) -> String? {
+            [name, String(name.dropLast("-cert".count))].first { kms.certificateName(ofKey: $0) == name }
+        }
+
         /// The key that the object's name refers to, if the certificate is for another one.
         private func mismatchedKey(for new: CertificateChain, _ kms: any KeyManager) throws -> String? {
-            let owners = [name, String(name.dropLast("-cert".count))].filter { kms.certificateName(ofKey: $0) == name }
-            guard let key = owners.first, try kms.existing(key)?.isPrivateKey == true else { return nil }
+            guard let key = ownerName(kms), try kms.existing(key)?.isPrivateKey == true else { return nil }
             return try kms.version(ofKey: key, for: new) == nil ? key : nil
         }
 

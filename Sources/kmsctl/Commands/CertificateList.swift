@@ -11,7 +11,7 @@ struct CertificateList: ParsableCommand {
     }
 
     @OptionGroup var options: ConnectionOptions
-    @Argument(help: "Name of the private key.")
+    @Argument(help: "Name of the private key, or a site's domain.")
     var key: String?
     @OptionGroup var site: CertificateSiteOption
     @OptionGroup var place: ChainFileOption

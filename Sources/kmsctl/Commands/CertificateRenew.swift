@@ -11,6 +11,8 @@ struct CertificateRenew: ParsableCommand {
         CommandConfiguration(
             commandName: "renew", abstract: "Obtain a certificate by ACME when one is due, and store it in the KMS.",
             discussion: """
+                To renew a site now, use `kmsctl site renew NAME`. This command also serves keys without a site.
+
                 kmsctl creates the CSR and runs the ACME client lego with the options after "--". Without them, it \
                 uses those of the adopted site, or /etc/kms-pkcs11/renew/KEY.conf. \
                 A certificate is due when the CA suggests it, or else after two \
@@ -22,7 +24,7 @@ struct CertificateRenew: ParsableCommand {
     }
 
     @OptionGroup var options: ConnectionOptions
-    @Argument(help: "Name of the private key.")
+    @Argument(help: "Name of the private key, or a site's domain.")
     var key: String?
     @OptionGroup var site: CertificateSiteOption
     @OptionGroup var domains: DomainOptions
@@ -48,35 +50,38 @@ struct CertificateRenew: ParsableCommand {
     }
 
     func run() throws {
+        let hasOwnOptions = !legoOptions.isEmpty || Self.hasUnit(for: key)
         let subject = try CertificateSubject(
-            key: key, site, chainFile: store.chainFile, state: directory.state, options,
-            needsCA: legoOptions.isEmpty && !Self.hasUnit(for: key))
-        if !legoOptions.isEmpty { return try run(renewal(of: subject), subject) }
-        if let renewer = subject.groupRenewer {
-            guard !newKey else {
-                throw ValidationError("For a new key, run `kmsctl site rotate \(subject.key.shellWord)`.")
+            key: key, site, chainFile: store.chainFile, state: directory.state, options, needsCA: !hasOwnOptions,
+            acceptsDomain: !hasOwnOptions)
+        let order = RenewalOrder(subject: subject, settings: settings, isTest: dryRun, options: options, report: report)
+        if !legoOptions.isEmpty { return try order.run(subject.job(with: legoOptions)) }
+        if subject.needsUnitOptions(hasUnit: Self.hasUnit(for: subject.key)) {
+            var command = try Self.withUnitOptions(of: subject.key, omitting: domains.names.isEmpty ? [] : ["--domain"])
+            if let key, key != subject.key {
+                command.site.site = key
+                command.key = nil
             }
-            return try renewer.withRenewal(ofKey: subject.key, settings, isTest: dryRun) { try run($0, subject) }
+            return try command.run()
         }
-        if let failure = subject.lackOfAccount { throw failure }
-        if let site = subject.site, site.isRenewedBySync {
-            guard !newKey, subject.stateDirectory == site.stateDirectory,
-                subject.store.chainFile == site.store?.chainFile
-            else {
-                let slot: Configuration.Slot = try options.asModule(slot: site.slot).target(for: .module).slot
-                throw ValidationError(
-                    "An adopted site takes neither --new-key, --state nor --chain-file. For a new key, as the"
-                        + " administrator, \(slot.remedies.newKey(for: subject.key)).")
-            }
-            return try subject.renewer().withRenewal(
-                of: site, settings, isTest: dryRun, connect: { try subject.connect(.write) }
-            ) { try run($0, subject) }
+        guard let job = try subject.job() else { throw subject.lackOfJob }
+        try checkOptions(of: subject)
+        try order.run(job)
+    }
+
+    /// Refuses what the site's timer would not do.
+    private func checkOptions(of subject: CertificateSubject) throws {
+        guard let site = subject.site, site.isRenewedBySync else {
+            if newKey { throw ValidationError("For a new key, run `kmsctl site rotate \(subject.key.shellWord)`.") }
+            return
         }
-        if let site = subject.site, !Self.hasUnit(for: subject.key) {
-            throw CommandFailure(
-                .input, "this machine does not renew \(site.title)", remedy: site.notRenewedBySync.remedy)
-        }
-        try Self.withUnitOptions(of: subject.key, omitting: domains.names.isEmpty ? [] : ["--domain"]).run()
+        guard
+            newKey || subject.stateDirectory != site.stateDirectory || subject.store.chainFile != site.store?.chainFile
+        else { return }
+        let slot = try options.asModule(slot: site.slot).target(for: .module).slot
+        throw ValidationError(
+            "An adopted site takes neither --new-key, --state nor --chain-file. For a new key, as the"
+                + " administrator, \(slot.remedies.newKey(for: subject.key)).")
     }
 
     private var settings: Renewal.Options {
@@ -86,44 +91,5 @@ struct CertificateRenew: ParsableCommand {
         settings.isForced = force
         settings.allowsDowngrade = downgrade.allowDowngrade
         return settings
-    }
-
-    /// A renewal with the lego options of the command line.
-    private func renewal(of subject: CertificateSubject) throws -> Renewal {
-        let lego = try LegoOptions(legoOptions)
-        let scope = [options.slot, subject.store.chainFile.map(Target.absolute)]
-        let renewal = Renewal(
-            key: subject.key, options: settings, store: subject.store,
-            acme: Lego(state: subject.stateDirectory, options: dryRun ? lego.forDryRun : lego),
-            state: try RenewalState(directory: subject.stateDirectory, key: subject.key, scope: scope),
-            rules: try CertificateRules(), connect: { try subject.connect(.write) })
-        renewal.kmsTime = { try? options.target(for: .keys).serverTime() }
-        return renewal
-    }
-
-    private func run(_ renewal: Renewal, _ subject: CertificateSubject) throws {
-        let key = subject.key
-        guard !dryRun else {
-            let (chain, problem) = try renewal.dryRun()
-            if let problem, !downgrade.allowDowngrade {
-                Output.note(
-                    "a real run with \(renewal.server) would not store it: \(problem.message). This is normal for a staging CA"
-                )
-            }
-            return try Output.show(CertificateView(chain, key: key, event: "tested"), asJSON: options.json) {
-                Output.printable(
-                    "\(key): the dry run obtained a certificate for \(chain.names.text); nothing was stored")
-            }
-        }
-        if !options.json { renewal.onRotation = { Output.note("rotated \"\(key)\"; the old key stays usable") } }
-        try report.run(metrics: "kms_renewal", key: key, asJSON: options.json, chain: { renewal.current }) {
-            let isRenewed = try renewal.run()
-            // The deployment makes this check afterwards. A renewer's machine has no slot.
-            if !subject.isServedHere, subject.groupRenewer == nil {
-                try FallbackSlot(of: options.target(for: .keys).slot, options)?.check(renewal.current, ofKey: key)
-            }
-            return RunReport.Event(name: isRenewed ? "renewed" : "unchanged")
-        }
-        try subject.deploy(allowsDowngrade: downgrade.allowDowngrade)
     }
 }

@@ -12,7 +12,7 @@ struct CertificateRequest: ParsableCommand {
     }
 
     @OptionGroup var options: ConnectionOptions
-    @Argument(help: "Name or key ID (kid) of the private key.")
+    @Argument(help: "Name or key ID (kid) of the private key, or a site's domain.")
     var key: String?
     @OptionGroup var site: CertificateSiteOption
     @OptionGroup var domains: DomainOptions

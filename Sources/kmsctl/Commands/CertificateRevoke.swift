@@ -48,26 +48,17 @@ struct CertificateRevoke: ParsableCommand {
         let subject = try choice.subject(
             options, state: directory.state, needsCA: legoOptions.isEmpty && !Self.hasUnit(for: choice.key))
         let name = subject.key
-        // Nil for the accounts of the group's renewer.
-        let acme: LegoOptions?
-        if !legoOptions.isEmpty {
-            acme = try LegoOptions(legoOptions)
-        } else if subject.groupRenewer != nil {
-            acme = nil
-        } else if let failure = subject.lackOfAccount {
-            throw failure
-        } else if let site = subject.site, site.isRenewedBySync {
-            acme = try subject.renewer().settings(of: site).options
-        } else if let site = subject.site, !Self.hasUnit(for: name) {
-            throw CommandFailure(
-                .input, "this machine has no ACME account for \(site.title)",
-                remedy: "Run `kmsctl cert revoke \(name.shellWord)` on the machine that renews it, or ask its CA.")
-        } else {
+        if legoOptions.isEmpty, subject.needsUnitOptions(hasUnit: Self.hasUnit(for: name)) {
             return try Self.withUnitOptions(
                 of: name,
                 omitting: ["--domain", "--new-key", "--force", "--dry-run", "--metrics-file"]
             ).run()
         }
+        guard var job = try legoOptions.isEmpty ? subject.job(orders: false) : subject.job(with: legoOptions) else {
+            throw subject.lackOfJob
+        }
+        // --state selects another account.
+        job.acme.stateDirectory = subject.stateDirectory
         let (chain, current, newKey) = try subject.withKMS(.read) {
             (try choice.chain(of: subject, $0), try subject.source.read(name, $0), $0.remedies.newKey(for: name))
         }
@@ -82,11 +73,7 @@ struct CertificateRevoke: ParsableCommand {
                     "Revoke the \(isCurrent ? "CURRENT" : "earlier") certificate for \(chain.names.text) (\(chain.summary))?"
                 )
             }
-            if let acme {
-                try state.revoke(chain, reason: reason.code, with: Lego(state: subject.stateDirectory, options: acme))
-            } else {
-                try subject.groupRenewer?.revoke(chain, ofKey: name, reason: reason.code)
-            }
+            try job.revoke(chain, reason: reason.code)
         }
         // Another account can have another --state, but sync and undo read only the site's.
         if let site = subject.site {
@@ -98,7 +85,7 @@ struct CertificateRevoke: ParsableCommand {
         }
         if reason == .keyCompromise, chain.publicKeyInfo == current?.publicKeyInfo {
             let step: String =
-                subject.groupRenewer == nil
+                !subject.isRenewedByLocalRenewer
                 ? "\(newKey), and renew"
                 : "run `kmsctl site rotate \(name.shellWord) --compromised`"
             Output.note("the compromised key is still in use: \(step)")

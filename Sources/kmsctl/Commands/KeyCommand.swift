@@ -23,11 +23,21 @@ struct KeyCommand: ParsableCommand {
         }
 
         @OptionGroup var options: ConnectionOptions
-        @Argument(help: "Name or key ID (kid) of the object.")
+        @Argument(help: "Name or key ID (kid) of the object, or a site's domain.")
         var name: String
 
         func run() throws {
-            let key = try options.withKeyManager { $0.viewWithSite(try $0.key(name)) }
+            let key: KeyView
+            do {
+                key = try options.withKeyManager { kms in
+                    try kms.refuseRenewerRecord(named: name)
+                    return kms.viewWithSite(try kms.key(name))
+                }
+            } catch let failure as CommandFailure where name.contains(".") && failure.code != .unreachable {
+                let sites = (try? CertificateSubject.all(named: name, .parse([]), state: nil, options)) ?? []
+                guard let site = try CertificateSubject.only(sites, named: name) else { throw failure }
+                key = try site.connect(.read).closing { $0.viewWithSite(try $0.key(site.key)) }
+            }
             try Output.show(key, asJSON: options.json) { key.text }
         }
     }

@@ -57,6 +57,7 @@ struct KeyImport: ParsableCommand {
     }
 
     func run() throws {
+        try Self.refuseRepeated("--file", remedy: "Join key and certificates in one file.")
         if let type { return try importSecretKey(type) }
         var content = try KeyFileInput.read(
             file, what: "the key",

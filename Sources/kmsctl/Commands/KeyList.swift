@@ -37,7 +37,7 @@ struct KeyList: ParsableCommand {
     /// Adds to each key the expiry of its certificate.
     private static func views(_ objects: [Sobject], _ kms: any KeyManager) -> [KeyView] {
         let expiries = kms.certificateExpiries(among: objects)
-        return objects.map { object in
+        return kms.withoutRenewerRecords(objects).map { object in
             var view = kms.view(object)
             let expiry = object.objType == .certificate ? nil : object.pubKey.flatMap { expiries[Array($0)] }
             view.certificate_not_after = expiry.map { Timestamp(seconds: $0).rfc3339 }

@@ -32,7 +32,10 @@ extension KeyCommand {
 
         func run() throws {
             try place.check()
-            let key = try options.withKeyManager { $0.view(try $0.key(name)) }
+            let key = try options.withKeyManager { kms in
+                try kms.refuseRenewerRecord(named: name)
+                return kms.view(try kms.key(name))
+            }
             guard let pem = try key.reference() else {
                 throw CommandFailure(
                     .refused, "\"\(name)\" is not a private key",

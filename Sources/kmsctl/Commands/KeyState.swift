@@ -78,6 +78,7 @@ extension KeyCommand {
 
         func run() throws {
             let (view, steps) = try key.options.withKeyManager { kms -> (KeyView, String?) in
+                try kms.refuseRenewerRecord(named: key.name)
                 if prompt.isShown {
                     let target = KeyTarget(id: try kms.key(key.name).keyID.text, name: key.name)
                     try prompt.confirm("Rotate", [target], in: kms)

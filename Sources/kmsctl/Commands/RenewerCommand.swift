@@ -3,6 +3,7 @@ import ArgumentParser
 import CommandSupport
 import KMSAdmin
 import KMSClient
+import KMSFleet
 import KMSSites
 import KMSSupport
 
@@ -41,6 +42,8 @@ struct RenewerCommand: ParsableCommand {
                     """)
         }
 
+        enum KeyChoice: String, WordArgument { case keep, replace }
+
         @OptionGroup var options: ConnectionOptions
         @Option(help: ArgumentHelp("Group of the web servers.", valueName: "name"), transform: ObjectName.parse)
         var group: String
@@ -57,6 +60,13 @@ struct RenewerCommand: ParsableCommand {
                 "If the KMS keeps no reports: how long a new name or account waits for the web servers' sync. Default: 6m.",
                 valueName: "duration"))
         var syncWait: DurationOption?
+        @Option(
+            help:
+                "What a renewal does with an imported key. Default: replace it, unless the site has a fallback KMS. Keep pinned keys."
+        )
+        var importedKeys: KeyChoice?
+        @Option(help: ArgumentHelp("Apply --imported-keys only to this site. Repeatable.", valueName: "name"))
+        var site: [String] = []
         @OptionGroup var directory: RenewerStateOption
         @Flag(help: "Do not enable the systemd timer. Run `kmsctl renewer run` from cron instead.")
         var noTimer: Bool = false
@@ -68,7 +78,7 @@ struct RenewerCommand: ParsableCommand {
         @OptionGroup var documents: PrintOption
         @Argument(
             parsing: .postTerminator,
-            help: "Further options for lego, such as --dns PROVIDER. A final -- removes the earlier ones.")
+            help: "Further options for lego, such as --dns PROVIDER. They replace all earlier ones.")
         var legoOptions: [String] = []
 
         private struct Result: Encodable {
@@ -80,11 +90,15 @@ struct RenewerCommand: ParsableCommand {
         }
 
         func validate() throws {
-            let own: [String] = ["--group", "--http-port", "--sync-wait", "--replace", "--new-account", "--json"]
+            let own: [String] = [
+                "--group", "--http-port", "--sync-wait", "--replace", "--new-account", "--json", "--imported-keys",
+                "--site",
+            ]
             try ACMEArguments.validate(email: acmeEmail, server: acmeServer, lego: legoOptions, own: own)
             guard try !LegoOptions(legoOptions).servesChallenge else {
                 throw ValidationError("Omit lego's --http and --tls options: the web servers answer HTTP challenges.")
             }
+            if !site.isEmpty, importedKeys == nil { throw ValidationError("--site needs --imported-keys.") }
             if httpPort == 0 { throw ValidationError("--http-port must be from 1 to 65535.") }
         }
 
@@ -99,6 +113,8 @@ struct RenewerCommand: ParsableCommand {
             settings.httpPort = httpPort
             settings.syncWait = syncWait?.seconds
             settings.legoOptions = Environment.arguments.contains("--") ? legoOptions : nil
+            settings.importedKeys = importedKeys.map { $0 == .keep ? .keep : .replace }
+            settings.sites = site
             settings.usesTimer = !noTimer
             settings.replaces = replace
             settings.needsNewAccount = newAccount
@@ -125,6 +141,10 @@ struct RenewerCommand: ParsableCommand {
                 noTimer
                     ? "Run `\(RenewerTimer.command(state: directory.state))` every five minutes."
                     : "\(RenewerTimer.name) checks them every five minutes.")
+            if let importedKeys {
+                let scope = site.isEmpty ? "" : " of " + site.joined(separator: ", ")
+                lines.append("Renewals \(importedKeys.rawValue) the imported keys\(scope).")
+            }
             let following: String = "Each web server follows the new ACME account at its next sync."
             switch (done.replacesAccount, done.app) {
             case (true, nil): lines.append(following)
@@ -159,11 +179,13 @@ struct RenewerCommand: ParsableCommand {
             let setup: RenewerSetup = try RenewerSetup(group: group, state: directory.state, kms, options)
             let exists: Bool = setup.exists
             let host: String? = setup.otherHost
-            let sites: [String] = try setup.dependentSites()
+            let sites = try setup.sites().map(\.title)
+            let parts = setup.parts.joined(separator: ", ")
             if exists {
                 let notice: String? = sites.isEmpty ? nil : "nothing will renew \(Output.firstFew(sites))"
                 let thing: Deletion = Deletion(
-                    kind: "the renewer of", id: host ?? "this machine", name: group, path: "", idKey: "", notice: notice
+                    kind: "the renewer of", id: "on \(host ?? "this machine"): \(parts)", name: group, path: "",
+                    idKey: "", notice: notice
                 )
                 try deletion.confirm([thing], when: "", options)
                 try setup.remove()
@@ -171,7 +193,7 @@ struct RenewerCommand: ParsableCommand {
             try Output.show(Result(group: group, unrenewed_sites: sites), changed: exists, asJSON: options.json) {
                 guard exists else { return Output.printable("The group \(group) has no renewer; nothing was changed.") }
                 let rest: String? = host.map { " Run this command on \($0) too, to delete its files and its timer." }
-                return Output.printable("Removed the renewer of the group \(group)." + (rest ?? ""))
+                return Output.printable("Removed the renewer of the group \(group): \(parts)." + (rest ?? ""))
             }
         }
     }

@@ -3,6 +3,7 @@ import ArgumentParser
 import CommandSupport
 import KMSAdmin
 import KMSChains
+import KMSFleet
 import KMSModel
 import KMSSites
 import OpenSSLCrypto
@@ -10,7 +11,8 @@ import OpenSSLCrypto
 struct RenewerRunCommand: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
-            commandName: "run", abstract: "Renew the sites that are due. kms-renewer.timer runs this command.",
+            commandName: "run",
+            abstract: "Renew the sites that are due, and test new ones. kms-renewer.timer runs this command.",
             discussion:
                 "It uses the endpoint and credential that `renewer setup` has saved, and prints nothing if nothing changed."
         )
@@ -30,6 +32,7 @@ struct RenewerRunCommand: ParsableCommand {
         let key: String
         let name: String
         let event: String
+        let proven: Bool
         let serial: String?
         let not_after: String?
         var waiting_for: [String]?
@@ -53,11 +56,9 @@ struct RenewerRunCommand: ParsableCommand {
             do {
                 try CAUpdate.update(folder)
                 let renewer: Renewer = try Renewer(folder, options)
-                var run: RenewerRun = RenewerRun(renewer, sites: sites.names, isForced: force)
-                _ = try run.run { outcome in
-                    outcomes.append((renewer.settings.group, outcome))
-                    if !options.json { show(outcome) }
-                }
+                let run = RenewerRun(renewer, sites: sites.names, isForced: force) { if !options.json { show($0) } }
+                defer { outcomes += run.outcomes.map { (renewer.settings.group, $0) } }
+                try run.run()
             } catch {
                 failures.append(CommandFailure(error))
             }
@@ -96,6 +97,8 @@ struct RenewerRunCommand: ParsableCommand {
     private func show(_ outcome: RenewerRun.Outcome) {
         switch outcome.event {
         case .unchanged: break
+        case .tested:
+            if !sites.names.isEmpty { Output.print(Output.printable("\(outcome.title): a test order has succeeded")) }
         case .renewed: Output.print(Output.printable("\(outcome.title): renewed, \(outcome.chain?.summary ?? "")"))
         case .waiting(let servers):
             if !sites.names.isEmpty { Output.note("\(outcome.title): the order waits for \(Output.firstFew(servers))") }
@@ -106,14 +109,15 @@ struct RenewerRunCommand: ParsableCommand {
     private func row(for outcome: RenewerRun.Outcome, group: String) -> Row {
         let event: String =
             switch outcome.event {
-            case .unchanged: "unchanged"
+            case .unchanged, .tested: "unchanged"
             case .renewed: "renewed"
             case .waiting: "waiting"
             case .failed: "failed"
             }
         let chain: CertificateChain? = outcome.chain?.isPlaceholder == true ? nil : outcome.chain
         var row: Row = Row(
-            group: group, key: outcome.key, name: outcome.title, event: event, serial: chain?.serial,
+            group: group, key: outcome.key, name: outcome.title, event: event, proven: outcome.isProven,
+            serial: chain?.serial,
             not_after: chain.map { Timestamp(seconds: $0.expiry).rfc3339 }, error: outcome.failure?.message,
             remedy: outcome.failure?.remedy)
         if case .waiting(let servers) = outcome.event { row.waiting_for = servers }
@@ -128,7 +132,7 @@ struct RenewerRunCommand: ParsableCommand {
                 remedy: "Fix the cause. To order immediately, add --site NAME --force.")
         }
         guard !sites.names.isEmpty else { return }
-        let known: Set<String> = Set(all.flatMap { [$0.key] + ($0.chain?.names.map(\.text) ?? []) })
+        let known: Set<String> = Set(all.flatMap { [$0.key] + ($0.chain?.siteNames ?? []) })
         guard let name = sites.names.first(where: { !known.contains($0) && !known.contains($0.lowercased()) }) else {
             return
         }

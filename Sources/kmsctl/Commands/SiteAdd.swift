@@ -53,12 +53,17 @@ struct SiteAdd: ParsableCommand {
         help: ArgumentHelp(
             "Name of the key and of its file. Default: the first name, as in www-example-com.", valueName: "name"))
     var key: String?
-    @Option(help: ArgumentHelp("Type of a new key.", valueName: "type"))
-    var keyType: KeyType = .p256
+    @Option(
+        help: ArgumentHelp(
+            "Type of the key. Default: P-256. With --key, a site gets a second key of another type.", valueName: "type")
+    )
+    var keyType: KeyType?
     @Option(help: "ACME challenge. Default: dns for a wildcard or if the renewer has a DNS provider, and else http.")
     var challenge: Challenge?
     @Option(help: ArgumentHelp("ACME directory of this site. Default: the renewer's.", valueName: "url"))
     var acmeServer: String?
+    @Option(help: ArgumentHelp("ACME profile of its next certificates. An empty name removes it.", valueName: "name"))
+    var profile: String?
     @OptionGroup var downgrade: DowngradeOption
     @OptionGroup var order: SiteOrderOptions
 
@@ -78,8 +83,8 @@ struct SiteAdd: ParsableCommand {
 
     func validate() throws {
         try ACMEArguments.validate(email: nil, server: acmeServer, lego: [], own: [])
-        if order.csr != nil, challenge != nil || acmeServer != nil {
-            throw ValidationError("--csr is for a CA without ACME, so omit --challenge and --acme-server.")
+        if order.csr != nil, challenge != nil || acmeServer != nil || profile != nil {
+            throw ValidationError("--csr is for a CA without ACME, so omit --challenge, --profile and --acme-server.")
         }
         if let key, HostName.keyName(for: key) != key {
             throw ValidationError("--key takes up to 48 lowercase letters, digits and single hyphens, as in shop-2.")
@@ -92,7 +97,8 @@ struct SiteAdd: ParsableCommand {
         settings.names = names.unique
         settings.group = group
         settings.key = key
-        settings.material = keyType.material
+        settings.material = keyType?.material
+        settings.profile = profile
         settings.source = order.csr == nil ? challenge.map { $0 == .dns ? .dns : .http } : .csr
         settings.acmeServer = acmeServer
         let fleet: FleetAccess = try FleetAccess(

@@ -9,7 +9,7 @@ struct SiteCommand: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
             commandName: "site", abstract: "Manage the sites that the KMS holds for a group of web servers.",
-            subcommands: [SiteAdd.self, SiteListCommand.self, SiteRotate.self, SiteRemove.self])
+            subcommands: [SiteAdd.self, SiteListCommand.self, SiteRenew.self, SiteRotate.self, SiteRemove.self])
     }
 }
 
@@ -37,14 +37,14 @@ struct SiteOrderOptions: ParsableArguments {
     var csr: String?
     @Option(
         help: ArgumentHelp(
-            "How long to wait for the web servers, or for a renewer on another machine. Default: 15m.",
+            "How long to wait for the web servers, or for a renewer on another machine. Default: 25m.",
             valueName: "duration"))
     var wait: DurationOption?
     @Flag(help: "Do not wait for the web servers, or after failed orders.")
     var force: Bool = false
     @OptionGroup var directory: RenewerStateOption
 
-    var siteWait: SiteWait { SiteWait(seconds: wait?.seconds ?? 900, isForced: force) }
+    var siteWait: SiteWait { SiteWait(seconds: wait?.seconds ?? SiteWait.defaultSeconds, isForced: force) }
 
     func validate() throws { try PrivateFile.validate(csr, option: "--csr") }
 

@@ -26,6 +26,7 @@ struct SiteListCommand: ParsableCommand {
             "Make a handshake for each site with this server, instead of using reports. Can be repeated.",
             valueName: "host[:port]"))
     var connect: [String] = []
+    @OptionGroup var directory: RenewerStateOption
 
     private struct Row: Encodable {
         let key: String
@@ -35,6 +36,7 @@ struct SiteListCommand: ParsableCommand {
         let not_after: String?
         let served_not_after: String?
         let renewal: String?
+        var unproven: Bool?
         let servers: FleetTable.Counts
         let behind: [String]
         let problem: String?
@@ -52,6 +54,7 @@ struct SiteListCommand: ParsableCommand {
             not_after = FleetText.time(site.effective_not_after)
             served_not_after = FleetText.time(site.served_not_after)
             renewal = site.renewal
+            unproven = site.is_unproven
             servers = counts
             behind = site.behind
             problem = site.problem
@@ -72,7 +75,7 @@ struct SiteListCommand: ParsableCommand {
     }
 
     func run() throws {
-        let found: Findings = try options.connect(for: .fleet(group: group)).closing(find)
+        let found = try findings()
         try Output.show(found.rows, asJSON: options.json) { text(found) }
         let troubled: [String] = serverProblems(found.servers)
         if options.json { troubled.forEach(Output.note) }
@@ -80,8 +83,25 @@ struct SiteListCommand: ParsableCommand {
         throw ExitCode(CommandFailure.Code.data.exit.command.status)
     }
 
-    private func find(_ kms: any KeyManager) throws -> Findings {
-        let groupID: String? = try group.flatMap(kms.id(ofGroup:))
+    /// Without a login, root on a renewer's machine sees the groups that it renews.
+    private func findings() throws -> Findings {
+        do {
+            return try options.connect(for: .fleet(group: group)).closing {
+                try find($0, group.flatMap($0.id(ofGroup:)))
+            }
+        } catch let failure as CommandFailure {
+            var renewers = try FleetAccess.substitutes(
+                among: Renewer.all(state: directory.state, options), after: failure, options, group: group)
+            if renewers.count > 1, let name = names.first {
+                renewers = try renewers.filter { try !GroupContents($0.session.get()).sites(named: name).isEmpty }
+                if renewers.isEmpty { throw FleetTable.noSite(name) }
+            }
+            let parts = try renewers.map { try find($0.session.get(), $0.settings.groupID) }
+            return (parts.flatMap(\.rows), parts.flatMap(\.servers), parts.allSatisfy(\.hasServers))
+        }
+    }
+
+    private func find(_ kms: any KeyManager, _ groupID: String?) throws -> Findings {
         if connect.isEmpty, let table = try kms.readableFleet(ofGroup: groupID, asJSON: options.json) {
             guard !names.isEmpty else { return (table.sites.map { Row($0, servings: nil) }, table.servers, true) }
             return (try chosen(table.sites).map { Row($0, servings: try kms.servings(ofKey: $0.key)) }, [], true)
@@ -94,7 +114,9 @@ struct SiteListCommand: ParsableCommand {
         let survey: FleetSurvey = try FleetSurvey(
             kms, groupID: groupID, names: names, servers: connect.compactMap(FleetProbe.init))
         let servings: [String: [FleetTable.Serving]] = survey.servings
-        let rows: [Row] = survey.table.sites.map { Row($0, servings: servings[$0.key]) }
+        var rows = survey.table.sites.map { Row($0, servings: servings[$0.key]) }
+        // Only the renewer's report shows that.
+        for index in rows.indices { rows[index].unproven = nil }
         return (rows, survey.table.servers, !connect.isEmpty)
     }
 
@@ -130,6 +152,10 @@ struct SiteListCommand: ParsableCommand {
         }
         var lines: [String] = sitesByProblem.map { "\(Output.firstFew($0.value)): \($0.key)" }.sorted()
         lines += serverProblems(found.servers)
+        let untested = found.rows.filter { $0.unproven == true && $0.problem == nil }.map(\.title)
+        if !untested.isEmpty {
+            lines.append("The renewer has not reported a successful order yet for \(Output.firstFew(untested)).")
+        }
         if names.isEmpty, connect.isEmpty, found.rows.contains(where: { !$0.behind.isEmpty }) {
             lines.append("`kmsctl site list NAME` shows each server of a site.")
         }

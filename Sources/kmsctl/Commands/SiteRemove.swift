@@ -25,6 +25,7 @@ struct SiteRemove: ParsableCommand {
     private struct Result: Encodable {
         let name: String
         var key: String?
+        var names: [String] = []
         var objects: [String] = []
         var recoverable: Bool?
     }
@@ -34,26 +35,31 @@ struct SiteRemove: ParsableCommand {
 
     func run() throws {
         let fleet: FleetAccess = try subject.fleet(options, state: nil)
+        let found = try fleet.sites(named: name)
+        if let first = found.first, !found.contains(where: isNamed) { throw furtherName(of: first, fleet) }
+        let site = try fleet.findSite(named: name)
         guard !fleet.actsAsRenewer else { throw CommandFailure.notLoggedIn("only an administrator can remove a site") }
         let kms: any KeyManager = try fleet.kms()
         let damaged: String? = fleet.contents.damaged.first { $0.key == name }?.key
-        guard let key = try fleet.findSite(named: name)?.key ?? damaged ?? keyOfLeftoverChain(kms) else {
+        guard let key = try site?.key ?? damaged ?? keyOfLeftoverChain(kms) else {
             return try Output.show(Result(name: name), changed: false, asJSON: options.json) {
                 Output.printable("There is no site \(name); nothing was changed.")
             }
         }
-        try checkUnused(key, kms)
+        let hosts = site?.chain.siteNames ?? [name]
+        let title = hosts.joined(separator: ", ")
+        try checkUnused(key, title: title, kms)
         let isRecoverable: Bool = try kms.canScheduleDeletion()
         let change: KeyChange = isRecoverable ? .scheduleDeletion(seconds: Self.delay) : .delete
         // The chain is last, so that a repeat finds an interrupted removal.
         let names: [String] = [key, kms.certificateName(ofKey: key) ?? key].unique
         let present: [String] = try names.filter { try kms.existing($0).map { $0.scheduledDeletion == nil } ?? false }
         let plans: [KeyChangePlan] = try kms.plans(for: change, keys: present, allVersions: true)
-        let count: Int = plans.flatMap(\.targets).count
+        let objects = present.map { "\"\($0)\"" }.joined(separator: " and ") + ", with all versions"
         try deletion.confirm(
-            [Deletion(kind: "the site", id: "\(count) objects", name: name, path: "", idKey: "")],
+            [Deletion(kind: "the site", id: objects, name: title, path: "", idKey: "")],
             when: isRecoverable ? " in 7 days, and disable it now" : " for ever", options)
-        var result: Result = Result(name: name, key: key, recoverable: isRecoverable)
+        var result: Result = Result(name: name, key: key, names: hosts, recoverable: isRecoverable)
         for plan in plans {
             let done: KeyChangeResult = try fleet.kms().apply(change, following: plan)
             if let failure = done.failed.first?.failure { throw failure }
@@ -63,9 +69,18 @@ struct SiteRemove: ParsableCommand {
             let undo: [String] = names.map { "  kmsctl key restore \($0.shellWord) --all-versions" }
             let rest: [String] =
                 isRecoverable ? ["kmsd deletes them in 7 days. Until then, this undoes it:"] + undo : []
-            return (["Removed the keys and certificates of \(name). No certificate was revoked."] + rest)
+            return (["Removed the keys and certificates of \(title): \(objects). No certificate was revoked."] + rest)
                 .printableText
         }
+    }
+
+    private func isNamed(_ site: StoredSite) -> Bool { name == site.key || name.lowercased() == site.mainName }
+
+    private func furtherName(of site: StoredSite, _ fleet: FleetAccess) -> CommandFailure {
+        CommandFailure(
+            .refused, "\(name) is only one name of the site \(site.mainName); nothing was deleted",
+            remedy: site.advice(toDrop: name, fleet.renewedBy(site))
+                + " To delete the site with all its names, run `kmsctl site remove \(site.key.shellWord)`.")
     }
 
     /// The key of a removal that was interrupted before it reached the chain.
@@ -75,15 +90,15 @@ struct SiteRemove: ParsableCommand {
         }
     }
 
-    private func checkUnused(_ key: String, _ kms: any KeyManager) throws {
+    private func checkUnused(_ key: String, title: String, _ kms: any KeyManager) throws {
         guard let servings = try kms.servings(ofKey: key) else {
             return Output.note("this KMS does not know which servers use the site; their handshakes would fail")
         }
         let users: [String] = servings.filter(\.site.isInUse).map(\.server).unique
         guard !users.isEmpty else { return }
-        guard !force else { return Output.note("handshakes for \(name) will fail on \(Output.firstFew(users))") }
+        guard !force else { return Output.note("handshakes for \(title) will fail on \(Output.firstFew(users))") }
         throw CommandFailure(
-            .refused, "these servers still use \(name): \(Output.firstFew(users))",
+            .refused, "these servers still use \(title): \(Output.firstFew(users))",
             remedy:
                 "Remove its server block there, and run `kmsctl nginx sync`, or `kmsctl nginx remove` where the site was adopted. To remove it anyway, add --force."
         )

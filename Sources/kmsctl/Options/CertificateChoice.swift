@@ -6,7 +6,7 @@ import KMSChains
 
 /// Selects one of a key's certificates.
 struct CertificateChoice: ParsableArguments {
-    @Argument(help: "Name of the private key.")
+    @Argument(help: "Name of the private key, or a site's domain.")
     var key: String?
     @OptionGroup var site: CertificateSiteOption
     @Option(help: ArgumentHelp("Serial number of the certificate, as `kmsctl cert list` shows it.", valueName: "hex"))

@@ -29,89 +29,229 @@ struct CertificateSiteOption: ParsableArguments {
 struct CertificateSubject {
     enum Access { case read, write }
 
+    private enum Place {
+        /// A site of this machine.
+        case local(Site, LocalNginx)
+        /// A site in the KMS that this machine's NGINX does not have.
+        case stored(StoredSite, FleetAccess)
+        /// Only a key is named.
+        case key
+    }
+
     let key: String
     let store: ChainStore
-    let stateDirectory: String
-    let site: Site?
-    /// The renewer of the site's group, if that is this machine.
-    let groupRenewer: Renewer?
-    /// The site in the KMS, if this machine's NGINX does not have it.
-    private let stored: (site: StoredSite, fleet: FleetAccess)?
-    private let nginx: LocalNginx?
+    private let place: Place
     private let options: ConnectionOptions
     private let siteName: String?
     private let givenChainFile: String?
     private let givenState: String?
+    /// This machine's renewer, if it renews the site.
+    private var renewer: Renewer?
 
-    /// - Parameter needsCA: without lego's options, the key of an adopted site also selects that site.
+    var site: Site? {
+        if case .local(let site, _) = place { site } else { nil }
+    }
+
+    var stateDirectory: String {
+        renewer?.folder.path ?? givenState ?? site?.stateDirectory ?? RenewalState.defaultDirectory
+    }
+
+    /// - Parameters:
+    ///   - needsCA: without lego's options, the key of an adopted site also selects that site.
+    ///   - acceptsDomain: whether `key` selects a site, if no key has that name.
     init(
         key: String?, _ choice: CertificateSiteOption, chainFile: String?, state: String?, _ options: ConnectionOptions,
-        needsCA: Bool = false
+        needsCA: Bool = false, acceptsDomain: Bool = true
     ) throws {
+        var found: [CertificateSubject] = []
+        if let name = choice.site {
+            found = try Self.all(named: name, choice.nginx, chainFile: chainFile, state: state, options)
+        } else if let key, acceptsDomain, chainFile == nil, try Self.isDomain(key, options) {
+            found = (try? Self.all(named: key, choice.nginx, state: state, options)) ?? []
+        }
+        if let subject = try Self.only(found, named: choice.site ?? key ?? "") {
+            self = subject
+            try checkServed()
+            return
+        }
+        var place = Place.key
+        let isAdoptedFile = chainFile.map { PrivateFile.exists(Path.parent(of: $0) + "/sites.json") }
+        if isAdoptedFile ?? needsCA, let nginx = try LocalNginx.ifReadable(),
+            let site = Self.adoptedSite(key: key, chainFile: chainFile, in: nginx)
+        {
+            place = .local(site, nginx)
+        }
+        self.init(place, key: key ?? "", siteName: nil, chainFile: chainFile, state: state, options)
+        if needsCA { try findRenewer() }
+    }
+
+    private init(
+        _ place: Place, key: String, siteName: String?, chainFile: String?, state: String?, _ options: ConnectionOptions
+    ) {
+        self.place = place
+        self.key = key
         self.options = options
-        siteName = choice.site
+        self.siteName = siteName
         givenChainFile = chainFile
         givenState = state
-        var stored: (site: StoredSite, fleet: FleetAccess)?
-        if let name = choice.site {
-            // A renewal machine needs no NGINX.
-            let local =
-                choice.nginx.nginxConf == nil && NginxProgram() == nil
-                ? .absent : try LocalNginx(path: choice.nginx.nginxConf)
-            nginx = local
-            do {
-                site = try Inventory(local).site(named: name)
-            } catch let failure as CommandFailure where failure.code == .notFound && chainFile == nil {
-                site = nil
-                stored = try Self.storedSite(named: name, state: state, options, localFailure: failure)
-            }
+        if case .local(let site, _) = place, let own = site.store,
+            chainFile == nil || chainFile?.realPath == site.certificateFile
+        {
+            store = own
         } else {
-            let isAdoptedFile = chainFile.map { PrivateFile.exists(Path.parent(of: $0) + "/sites.json") }
-            nginx = isAdoptedFile ?? needsCA ? try LocalNginx.ifReadable() : nil
-            site = nginx.flatMap { Self.adoptedSite(key: key, chainFile: chainFile, in: $0) }
+            store = ChainStore(file: chainFile)
         }
-        self.stored = stored
-        self.key = key ?? site?.key ?? stored?.site.key ?? ""
-        let isOwnFile = chainFile == nil || chainFile?.realPath == site?.certificateFile
-        store = (isOwnFile ? site?.store : nil) ?? ChainStore(file: chainFile)
-        if let stored {
-            groupRenewer = stored.fleet.localRenewer(of: stored.site)
-        } else if store.chainFile == nil, site != nil || needsCA {
-            groupRenewer = try Renewer.renewing(key: self.key, state: state, options)
-        } else {
-            groupRenewer = nil
-        }
-        stateDirectory = groupRenewer?.folder.path ?? state ?? site?.stateDirectory ?? RenewalState.defaultDirectory
     }
 
-    private static func storedSite(
-        named name: String, state: String?, _ options: ConnectionOptions, localFailure: CommandFailure
-    ) throws -> (site: StoredSite, fleet: FleetAccess) {
-        let fleet: FleetAccess
+    /// The certificates of the site with this name, on this machine or else in the KMS. There is at least one.
+    static func all(
+        named name: String, _ option: NginxOption, chainFile: String? = nil, state: String?,
+        _ options: ConnectionOptions
+    ) throws -> [CertificateSubject] {
+        // A renewal machine needs no NGINX.
+        let nginx = option.nginxConf == nil && NginxProgram() == nil ? .absent : try LocalNginx(path: option.nginxConf)
+        let places: [(key: String, place: Place)]
         do {
-            fleet = try FleetAccess(options, state: state, site: name)
-        } catch let failure as CommandFailure where failure.code != .unreachable {
-            var result: CommandFailure = localFailure
-            result.remedy = "\(localFailure.remedy ?? "") The KMS was not searched. \(failure.sentence)"
-            throw result
+            places = try Inventory(nginx).sites(named: name).map { ($0.key ?? "", .local($0, nginx)) }
+        } catch let failure as CommandFailure where failure.code == .notFound && chainFile == nil {
+            let (sites, fleet) = try storedSites(named: name, state: state, options, localFailure: failure)
+            places = sites.map { ($0.key, .stored($0, fleet)) }
         }
-        guard let site = try fleet.findSite(named: name) else {
-            var result: CommandFailure = localFailure
-            result.remedy = "\(localFailure.remedy ?? "") For those in the KMS, see `kmsctl site list`."
-            throw result
+        return try places.map { key, place in
+            var subject = CertificateSubject(
+                place, key: key, siteName: name, chainFile: chainFile, state: state, options)
+            try subject.findRenewer()
+            return subject
         }
-        return (site, fleet)
     }
 
-    /// Why this machine cannot ask the CA about a site that it knows only from the KMS.
-    var lackOfAccount: CommandFailure? {
-        guard let (site, fleet) = stored, groupRenewer == nil else { return nil }
-        let host: String? = site.record?.renewal == .renewer ? fleet.renewer(of: site)?.host : nil
-        return CommandFailure(
-            .input, "this machine has no ACME account for \(site.title)",
-            remedy: host.map { "Run this command as root on the renewer, \($0)." }
-                ?? "Run this command on the machine that renews it, or ask its CA.")
+    /// Fails if the name is ambiguous.
+    static func only(_ found: [CertificateSubject], named name: String) throws -> CertificateSubject? {
+        guard found.count > 1 else { return found.first }
+        throw CommandFailure(
+            .input, "\(name) has several certificates",
+            remedy: "Specify one of these instead: \(Output.firstFew(found.map { $0.site?.name ?? $0.key })).")
     }
+
+    /// A key's name can have dots too, and then takes precedence.
+    private static func isDomain(_ name: String, _ options: ConnectionOptions) throws -> Bool {
+        guard name.contains(".") else { return false }
+        do {
+            return try options.withKeyManager { try $0.existing(name) == nil }
+        } catch let failure as CommandFailure where failure.code != .unreachable {
+            return true
+        }
+    }
+
+    private static func storedSites(
+        named name: String, state: String?, _ options: ConnectionOptions, localFailure: CommandFailure
+    ) throws -> ([StoredSite], FleetAccess) {
+        var failure = localFailure
+        do {
+            let fleet = try FleetAccess(options, state: state, site: name)
+            let sites = try fleet.sites(named: name)
+            if !sites.isEmpty { return (sites, fleet) }
+            failure.remedy = "\(localFailure.remedy ?? "") For those in the KMS, see `kmsctl site list`."
+        } catch let cause as CommandFailure where cause.code != .unreachable {
+            failure.remedy = "\(localFailure.remedy ?? "") The KMS was not searched. \(cause.sentence)"
+        }
+        throw failure
+    }
+
+    // MARK: Renewal
+
+    private mutating func findRenewer() throws {
+        if case .stored(let site, let fleet) = place {
+            renewer = fleet.localRenewer(of: site)
+        } else if store.chainFile == nil {
+            renewer = try Renewer.all(state: givenState, options).first { [key] in
+                (try? $0.session.get().chain(ofKey: key))?.notes.site?.renewal == .renewer
+            }
+        }
+    }
+
+    var isRenewedByLocalRenewer: Bool { renewer != nil }
+
+    /// This can ask the KMS, so it is for messages.
+    var renewedBy: RenewedBy {
+        if case .stored(let site, let fleet) = place { return fleet.renewedBy(site) }
+        let local = site?.renewedBy ?? .unknown
+        guard store.chainFile == nil else { return local }
+        let found = try? connect(.read).closing { kms -> RenewedBy? in
+            let contents = try GroupContents(kms)
+            guard let stored = contents.sites(named: key).first.map(kms.corrected) else { return nil }
+            return RenewedBy(local: local, record: stored.record, renewer: contents.renewer(ofGroup: stored.groupID))
+        }
+        return found ?? local
+    }
+
+    /// The job with which a timer of this machine renews it; nil if there is none.
+    ///
+    /// - Parameter orders: false for a revocation.
+    func job(orders: Bool = true) throws -> RenewalJob? {
+        if let renewer {
+            return try renewer.job(forKey: key, store.current(key, renewer.session.get()), orders: orders)
+        }
+        guard case .local(let site, let nginx) = place, site.timer != nil else { return nil }
+        return try LocalJobs(SiteHost(nginx, nil)).job(for: site) { try connect(.write) }
+    }
+
+    /// The job with lego's options from the command line.
+    func job(with legoOptions: [String]) throws -> RenewalJob {
+        var acme = ACMESettings(options: try LegoOptions(legoOptions), stateDirectory: stateDirectory)
+        acme.isQuiet = false
+        let scope = [options.slot, store.chainFile.map(Target.absolute)]
+        var job = RenewalJob(
+            key: key, store: store, acme: acme,
+            state: try RenewalState(directory: stateDirectory, key: key, scope: scope),
+            rules: try CertificateRules(), connect: { try connect(.write) })
+        job.kmsTime = { try? options.target(for: .keys).serverTime() }
+        return job
+    }
+
+    /// Whether a command without lego's options takes them from a renewal unit's file, or has to ask for them.
+    func needsUnitOptions(hasUnit: Bool) -> Bool {
+        switch place {
+        case _ where renewer != nil: return false
+        case .stored: return false
+        case .local(let site, _): return hasUnit && !site.isRenewedBySync
+        case .key where hasUnit: return true
+        case .key:
+            switch renewedBy {
+            case .renewer, .server: return false
+            case .sync, .unit, .manual, .unknown: return true
+            }
+        }
+    }
+
+    /// The error for a site without a job, which names the machine that has one.
+    var lackOfJob: CommandFailure {
+        var remedy = renewedBy.place
+        if let site, store.isRemote { remedy = site.notRenewedBySync.remedy ?? remedy }
+        return CommandFailure(
+            .input, "this machine does not renew \(siteName ?? key), and has no ACME account for it", remedy: remedy)
+    }
+
+    /// Fails if the KMS has only the chain from the adoption, because the site's server keeps the later ones.
+    private func checkServed() throws {
+        guard case .stored(let site, let fleet) = place, case .server = fleet.renewedBy(site) else { return }
+        throw CommandFailure(
+            .refused, "\(site.title) renews on its web server, so the KMS does not have the served certificate",
+            remedy: fleet.renewedBy(site).place)
+    }
+
+    /// Warns a command that names only the key of such a site.
+    static func warnIfNotServed(_ chain: CertificateChain?, key: String, _ kms: any KeyManager) {
+        guard let chain,
+            let record = kms.corrected(StoredSite(key: key, groupID: nil, chain: chain, storedAt: nil)).record,
+            record.renewal == .server
+        else { return }
+        Output.noteOnce(
+            "warning: the web server \(record.adoptedBy ?? "that adopted it") renews this site by itself, and does not use the chain in the KMS. Run this command there, with --site"
+        )
+    }
+
+    // MARK: Chains
 
     private static func adoptedSite(key: String?, chainFile: String?, in nginx: LocalNginx) -> Site? {
         let sites = ((try? Inventory(nginx).sites) ?? []).filter { site in
@@ -139,8 +279,6 @@ struct CertificateSubject {
         return try directories.contains { try RenewalState(directory: $0, key: key).isRevoked(chain) }
     }
 
-    func renewer() throws -> SiteRenewer { try SiteRenewer(SiteHost(nginx ?? .absent, nil)) }
-
     /// Where the certificates can be read. A site that follows no stored chain yet has only its certificate file.
     var source: ChainStore {
         guard let site, store.chainFile == nil, site.servesOriginal else { return store }
@@ -149,8 +287,8 @@ struct CertificateSubject {
 
     /// Connects with the credential of the command line, of the renewal unit, or of the module.
     func connect(_ access: Access) throws -> any KeyManager {
-        if let stored { return try stored.fleet.kms() }
-        if let groupRenewer, options.apiKeyFile == nil { return try groupRenewer.session.get() }
+        if case .stored(_, let fleet) = place { return try fleet.kms() }
+        if let renewer, options.apiKeyFile == nil { return try renewer.session.get() }
         guard let site else { return try options.connect(for: .keys) }
         var options = options
         if let unit = try site.unitOptions {
@@ -177,17 +315,22 @@ struct CertificateSubject {
                 remedy: "Replace \(site.certificateFile), and reload NGINX. See also `kmsctl nginx status`.")
         }
         do {
-            return try connect(access).closing(body)
+            return try connect(access).closing { kms in
+                if case .key = place, store.chainFile == nil, kms.certificateName(ofKey: key) != nil {
+                    Self.warnIfNotServed(try? kms.chain(ofKey: key), key: key, kms)
+                }
+                return try body(kms)
+            }
         } catch var failure as CommandFailure where failure.cause == .denied && access == .write && site != nil {
             failure.remedy =
-                "A web server can only sign. Run this command on the administrator's machine, without --site, for the key \(key.shellWord). Then run `kmsctl nginx sync` here."
+                "A web server can only sign. Run this command on the administrator's machine, with --site \(key.shellWord). Then run `kmsctl nginx sync` here."
             throw failure
         }
     }
 
     /// Deploys the stored chain, and fails unless NGINX then serves it.
     func deploy(allowsDowngrade: Bool) throws {
-        guard isServedHere, let site, let nginx else { return }
+        guard isServedHere, case .local(let site, let nginx) = place else { return }
         var module = options
         module.apiKeyFile = nil
         var settings = SiteSync.Options.deployment

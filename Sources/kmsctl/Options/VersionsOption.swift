@@ -13,6 +13,7 @@ struct VersionsOption: ParsableArguments {
         _ change: KeyChange, keys names: [String], in kms: any KeyManager, _ options: ConnectionOptions,
         confirm: ([KeyTarget]) throws -> Void = { _ in }
     ) throws {
+        if change.stopsKey { try names.forEach(kms.refuseRenewerRecord) }
         let plans = try kms.plans(for: change, keys: names, allVersions: allVersions)
         try confirm(plans.flatMap(\.targets))
         let report = KeyChangeReport(

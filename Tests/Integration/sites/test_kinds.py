@@ -1,5 +1,6 @@
 """Every kind of site with every command, on a machine with systemd. The tests of one kind build on each other.
 
+The web server, the renewer and the administrator's machine are views of it that lack each other's files.
 The container's site runs the image's entry point on that machine. delivery/container tests the real image.
 """
 
@@ -24,12 +25,35 @@ NAME = "www.example.com"
 KEY = "www-example-com"
 SITE = f"--site {NAME}"
 CA = make_ca()
-RENEWED_BY = {"adopted with renewal": "sync", "adopted": "unknown", "units": "kms-renew@", "container": "elsewhere"}
+RENEWED_BY = {
+    "adopted with renewal": "sync",
+    "adopted": "unknown",
+    "units": "kms-renew@",
+    "container": "elsewhere",
+    "fleet": "renewer",
+}
 TIMERS = {"adopted with renewal": "kms-nginx-sync.timer", "units": f"kms-renew@{KEY}.timer"}
+WITHOUT_RENEWER = "mkdir -p -m 700 /var/lib/kms-renewer; mount -t tmpfs none /var/lib/kms-renewer"
+WITHOUT_NGINX = """unset KMS_NGINX_SITES; mount --bind /dev/null /usr/sbin/nginx
+    for folder in /etc/nginx /etc/kms-pkcs11; do mount -t tmpfs none $folder; done
+    cp /var/lib/kmsd/data/ca.pem /etc/kms-pkcs11"""
+MACHINES = {
+    "web": WITHOUT_RENEWER,
+    "renewer": WITHOUT_NGINX,
+    "admin": f"{WITHOUT_RENEWER}; {WITHOUT_NGINX}; unset KMSCTL_SESSION",
+}
+# The machine that has the ACME account, and how the others name it.
+ACCOUNTS = {
+    "adopted with renewal": ("web", "on the web server web1"),
+    "adopted": (None, "Ask its CA"),
+    "units": ("web", "on the machine that renews it"),
+    "container": (None, "on the machine that renews it"),
+    "fleet": ("renewer", "on the renewer, "),
+}
 
 
 class Server:
-    """The web server's commands have no login. `admin` stands for the administrator's machine."""
+    """Only the administrator has a login. `admin` has all files, for the setup."""
 
     def __init__(self, kind, reader, pebble, trusted):
         self.kind = kind
@@ -41,9 +65,33 @@ class Server:
         self.renews = kind in TIMERS
 
     def __call__(self, script: str, code: int = 0) -> str:
-        result = self.machine("bash", "-ec", f"cd /root\n{script}", env=self.env, check=False)
+        result = self.on("web" if self.kind == "fleet" else None, script)
         assert result.returncode == code, output_of(result)
         return output_of(result)
+
+    def on(self, machine: str | None, script: str):
+        prefix = ("unshare", "--mount") if machine else ()
+        script = f"{MACHINES.get(machine, '')}\ncd /root\n{script}"
+        return self.machine(*prefix, "bash", "-ec", script, env=self.env, check=False)
+
+    def cell(self, machine: str, command: str, elsewhere: str | None = None) -> str:
+        """The command succeeds there, unless it must name another place and change nothing."""
+        before = self.admin("kmsctl key list --json").count('"kid"'), self.served()
+        result = self.on(machine, f"kmsctl {command}")
+        assert (result.returncode == 0) == (elsewhere is None), (command, output_of(result))
+        if elsewhere:
+            assert elsewhere in output_of(result), command
+            assert (self.admin("kmsctl key list --json").count('"kid"'), self.served()) == before
+        return result.stdout.decode()
+
+    def set_up_renewer(self):
+        account = f"--acme-email a@example.com --acme-server https://127.0.0.1:{self.pebble.port}/dir"
+        self.admin(f"LEGO_CA_CERTIFICATES=/etc/pebble.pem kmsctl renewer setup --group web1 {account}")
+
+    def join_fleet(self):
+        self.set_up_renewer()
+        self.admin("kmsctl server add web1 --group web1")
+        self(f"kmsctl nginx adopt web1.kms --yes --acme-server https://127.0.0.1:{self.pebble.port}/dir")
 
     def use(self, certificate: str, key: str):
         lines = f"server_name {NAME}; ssl_certificate {certificate}; ssl_certificate_key {key};"
@@ -128,7 +176,8 @@ def server(request, binaries, tmp_path_factory):
         server.use("www.crt", "www.key")
         server("systemctl daemon-reload; systemctl start nginx")
         assert server.status()["state"] == "key-file"
-        {"units": server.set_up_units, "container": server.start_as_container}.get(server.kind, server.adopt)()
+        setups = {"units": server.set_up_units, "container": server.start_as_container, "fleet": server.join_fleet}
+        setups.get(server.kind, server.adopt)()
         yield server
 
 
@@ -154,8 +203,9 @@ def test_sync(server):
 
 def test_doctor(server):
     output = server("kmsctl doctor")
-    summary = "but one has a warning" if server.kind.startswith("adopted") else "All steps pass."
-    assert summary in output and ("still on disk" in output) == server.kind.startswith("adopted")
+    has_key_file = server.kind not in ("units", "container")
+    summary = "but one has a warning" if has_key_file else "All steps pass."
+    assert summary in output and ("still on disk" in output) == has_key_file
     if not server.renews:
         assert "this machine does not renew it" in output
         return
@@ -224,6 +274,86 @@ def test_revoke(server):
         assert "[revoked]" in server(f"kmsctl {command}", code=2)
     server(server.status(code=2)["remedy"].split("`")[1])
     assert server.status()["state"] == "ok"
+
+
+@pytest.fixture(scope="module")
+def three_machines(server):
+    server.set_up_renewer()
+    server("kmsctl nginx sync")
+    return server
+
+
+@pytest.mark.parametrize("machine", MACHINES)
+class TestEachMachine:
+    """Each command acts on what is served, or names the machine on which it would."""
+
+    def chain_place(self, server, machine):
+        return "web server web1" if server.kind == "adopted with renewal" and machine != "web" else None
+
+    def test_reading(self, three_machines, machine):
+        server, served = three_machines, three_machines.served()
+        place = self.chain_place(server, machine)
+        listed = server.cell(machine, f"cert list {NAME} --json", place)
+        exported = server.cell(machine, f"cert export {NAME}", place)
+        request = server.cell(machine, f"cert request {NAME}", place)
+        shown = server.cell(machine, f"key show {NAME}")
+        assert KEY in shown and ("ssl_certificate /" in shown) == (
+            machine == "web" or server.kind not in ("units", "container")
+        )
+        if not place:
+            assert [int(row["serial"], 16) for row in json.loads(listed) if row["current"]] == [served.serial_number]
+            assert x509.load_pem_x509_certificate(exported.encode()) == served
+            assert x509.load_pem_x509_csr(request.encode()).public_key() == served.public_key()
+        elif machine == "admin":
+            assert place in output_of(server.on(machine, f"kmsctl cert list {KEY}"))
+        sites = server.cell(machine, f"site list {NAME}", "administrator's machine" if machine == "web" else None)
+        assert machine == "web" or f"{served.not_valid_after_utc:%F}" in sites
+
+    def test_the_ca(self, three_machines, machine):
+        server = three_machines
+        owner, place = ACCOUNTS[server.kind]
+        place = None if machine == owner else place
+        for command in (f"site renew {NAME}", f"cert renew {NAME} --force"):
+            old = server.served()
+            server.cell(machine, command, place)
+            if machine != "web":
+                server("kmsctl nginx sync")
+            assert (server.served() != old) == (place is None)
+        server.cell(machine, f"cert revoke {NAME} --previous --yes", place)
+        if not place:
+            with IsolatedHost(server.machine)._network():
+                assert server.pebble.status(old.serial_number)["Status"] == "Revoked"
+
+    def test_storing(self, three_machines, machine):
+        server, old = three_machines, three_machines.served()
+        new = server.buy(60 + len(machine))
+        place = self.chain_place(server, machine)
+        if machine == "web" and not server.renews:
+            place = "administrator's machine"
+        server.cell(machine, f"cert import {SITE} --file new.crt", place)
+        server("kmsctl nginx sync")
+        assert server.served() == (old if place else new)
+        if not place:
+            server.cell(machine, f"cert rollback {NAME}")
+            server("kmsctl nginx sync")
+            assert server.served() == old
+
+    def test_changing_the_site(self, three_machines, machine):
+        server, old = three_machines, three_machines.served()
+        place = "administrator's machine" if machine == "web" else self.chain_place(server, machine)
+        server.cell(machine, f"site add {NAME}", place)
+        removal = {"web": place, "renewer": "only an administrator", "admin": "still use"}
+        server.cell(machine, f"site remove {NAME} --yes", removal[machine])
+        if place or server.kind != "fleet":
+            server.cell(machine, f"site rotate {NAME}", place or "--csr")
+            return
+        if machine == "admin":
+            assert "for the renewer on" in output_of(server.on(machine, f"kmsctl site rotate {NAME} --wait 0s"))
+            server.admin("systemctl start kms-renewer")
+        else:
+            server.cell(machine, f"site rotate {NAME}")
+        server("kmsctl nginx sync")
+        assert server.served().public_key() != old.public_key()
 
 
 def test_doctor_reports_an_ending_api_key_and_replaced_libraries(server):

@@ -31,6 +31,7 @@ The package also contains the source of the NGINX module kms_pause.
 
 %package -n kmsctl
 License: %{license_kmsctl}
+Requires(pre): shadow-utils
 Summary: Command-line tool to manage and troubleshoot keys in a KMS
 Group: System/Configuration
 Requires: libcurl.so.4()(64bit)
@@ -105,6 +106,11 @@ if [ "$1" = 0 ] && [ "$(readlink $link)" = /usr/lib/kms-pkcs11/kms_openssl.so ];
     rm $link
     rmdir /usr/lib/engines 2>/dev/null || :
 fi
+
+%pre -n kmsctl
+# A renewer runs lego as this user.
+getent passwd kms-renewer >/dev/null ||
+    useradd --system --user-group --home-dir /nonexistent --no-create-home --shell /usr/sbin/nologin kms-renewer
 
 %preun -n kmsctl
 if [ "$1" = 0 ] && [ -d /run/systemd/system ]; then systemctl disable --now kms-nginx-sync.timer kms-renewer.timer; fi

@@ -193,7 +193,7 @@ def test_a_renewal_is_one_order(center):
     center.balance(down, "maint")
     down.shell("systemctl stop kms-nginx-sync.timer kms-nginx-sync; nginx -s quit; systemctl stop nginx")
     with after_leader_crash(center):
-        center.kms.shell(step("kmsctl renewer run --site", HOST))
+        center.kms.shell(f"kmsctl site renew {HOST}")
     assert (down.address if center.cluster else "web3") in center.kms.shell(f"! {listing(center)}")
     # As after a boot.
     down.shell("rm -rf /run/nginx*; systemctl start nginx kms-nginx-sync.timer")
@@ -339,7 +339,7 @@ def test_the_move_to_a_cluster(center):
         web.shell(code_block("migration.md", "--move").strip().replace("web1", web.name) + " --yes")
     center.kms.shell(code_block("migration.md", "systemctl disable --now kmsd"))
     (old,) = serials(center)
-    center.kms.shell(step("kmsctl renewer run --site", HOST))
+    center.kms.shell(f"kmsctl site renew {HOST}")
     wait_for_all(center, HOST, other_than=old)
     for web in center.servers.values():
         web.shell("systemctl reload nginx; systemctl is-active nginx; kmsctl nginx status; kmsctl doctor")

@@ -33,8 +33,10 @@ def web(sample, upgraded, nginx_module, pebble, tmp_path):
 
 def test_the_timers_change_nothing_and_the_revocation_is_known(web, pebble, sample):
     before = web.snapshot()
-    assert as_renewer(web, "renewer", "run") == "" and web("sync") == ""
-    assert web.snapshot() == before and (web.reloads(), pebble.issued()) == (0, 0)
+    assert web("sync") == "" and "--imported-keys replace" in as_renewer(web, "renewer", "run")
+    # The only order is the test of the renewal.
+    assert as_renewer(web, "renewer", "run") == "" and pebble.issued() == 1
+    assert web.snapshot() == before and web.reloads() == 0
     assert web.uses_kms(SITE) and f"{web.served(SITE).serial_number:X}" == sample["served"]
     # The recorded report also counts while it is fresh, if this machine has another hostname.
     assert re.search(r"renewer +[12] current", output_of(web.kms.run_kmsctl("site", "list", "--group", GROUP)))

@@ -57,6 +57,18 @@ def test_certbot(web, pebble):
     assert web.served() == first and HOST in renewed()
 
 
+def test_the_kms_learns_of_a_renewal_that_a_later_adoption_adds(web, pebble):
+    options = web.renewal(pebble)
+    web.add_site()
+    web.start()
+    web.adopt(web.enroll())
+    web.adopt("--undo")
+    web.adopt(web.enroll(), *options)
+    (row,) = web.kms.json("site", "list", "--group", web.name)
+    assert row["renewal"] == "server"
+    assert f"{web.name} renews" in output_of(web.kms.run_kmsctl("site", "rotate", row["key"], check=False))
+
+
 @pytest.mark.slow
 def test_acme_sh_with_an_installed_copy(web, pebble):
     *options, server = web.renewal(pebble)

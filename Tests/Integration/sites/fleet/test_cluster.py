@@ -91,6 +91,13 @@ def test_a_whole_life(group, admin, pebble):
         group.renew()
         renewed = group.sync()
         assert renewed != adopted and pebble.issued() == issued + 1
+        # Only the imported key is replaced.
+        assert renewed.public_key() != adopted.public_key()
+        group.renew()
+        assert group.sync().public_key() == renewed.public_key()
+        assert "kms-renewer" not in admin("key", "list")
+        assert "is no key" in admin("key", "delete", "kms-renewer", "--yes", code=1)
+        group.admin("cert", "rollback", "--site", HOST, group.state)
         group.admin("cert", "rollback", "--site", HOST, group.state)
         assert group.sync() == adopted
         group.admin("site", "rotate", HOST, group.state)

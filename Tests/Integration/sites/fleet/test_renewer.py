@@ -73,7 +73,7 @@ def test_setup_checks_before_it_changes_anything(host, tmp_path):
 
 
 def test_only_due_sites_are_renewed_and_a_failure_stops_no_other(host, pebble):
-    host.setup()
+    host.setup("--imported-keys=keep")
     old = {
         "due": host.adopt("due.example.com", days_left=20, manageable=False),
         "fresh": host.adopt("fresh.example.com"),
@@ -88,7 +88,8 @@ def test_only_due_sites_are_renewed_and_a_failure_stops_no_other(host, pebble):
     output = host.renew("--metrics-file", host.folder / "run.prom", code=6)
     assert "1 of 4 sites failed: broken.example.com" in output and "behind the load balancer" in output
     new = {name: host.stored(f"{name}-example-com") for name in old}
-    assert {name for name in old if new[name] != old[name]} == {"due", "rotated"} and pebble.issued() == issued + 2
+    # The fresh site gets a test order.
+    assert {name for name in old if new[name] != old[name]} == {"due", "rotated"} and pebble.issued() == issued + 3
     assert key_digest(new["due"]) == key_digest(old["due"]) and key_digest(new["rotated"]) != key_digest(old["rotated"])
     assert 'kms_renewal_success{key="broken-example-com"} 0' in (host.folder / "run.prom").read_text()
 
@@ -98,23 +99,27 @@ def test_only_due_sites_are_renewed_and_a_failure_stops_no_other(host, pebble):
     assert "renewed" in host.renew("--site", "broken.example.com", "--force")
     assert host.renew("--metrics-file", host.folder / "run.prom") == ""
     assert metrics(host.folder / "run.prom")["kms_renewal_success"] == 1
-    assert json.loads(host.renew("--json"))["changed"] is False and pebble.issued() == issued + 3
+    assert json.loads(host.renew("--json"))["changed"] is False and pebble.issued() == issued + 4
     host.renew("--site", "manual.example.com", code=5)
 
 
 def test_an_idle_run_asks_the_ca_about_few_sites(host, size):
     host.setup()
-    group, count = host.kms.group_id, size(short=40, whole=1_000)
+    group, count = host.kms.group_id, size(short=55, whole=1_000)
     for number in range(count):
         host.adopt(f"s{number}.example.com", group_id=group)
     responses = []
     host.to_ca.on_response = lambda: responses.append(1)
-    assert host.renew() == ""
-    assert 0 < len(list(host.state.glob("*/kmsctl-renew/*.json"))) <= max(10, count // 48)
-    for _ in range(count // max(10, count // 48)):
-        host.renew()
+    # Each test order fails immediately, and is counted.
+    orders = host.folder / "orders"
+    install_lego(host.folder, host.timer_env, f'case "$*" in *--csr*) echo >>{orders}; exit 1;; esac; /usr/bin/lego')
+    assert f"5 of {count} sites failed" in host.renew(code=6)
+    assert 0 < len(list(host.state.glob("*/kmsctl-renew/*.json"))) <= max(10, count // 48) + 5
+    for _ in range(max(9, count // max(10, count // 48))):
+        host.renew(code=6)
     responses.clear()
-    assert len(json.loads(host.renew("--json"))["sites"]) == count and responses == []
+    assert f"50 of {count} sites failed" in host.renew(code=6)
+    assert responses == [] and len(orders.read_text()) == 50
 
 
 def test_only_the_state_directory_is_written_to(host):

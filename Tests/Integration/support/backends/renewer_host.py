@@ -55,10 +55,10 @@ class ReportingServer:
         host("server", "add", name, "--group", "web", "--output", host.folder / f"{name}.kms")
         self.api_key = host("app", "show-key", name).strip()
 
-    def report(self, serves: dict[str, x509.Certificate] | None = None, new_names=(), thumbprint=None):
+    def report(self, serves: dict[str, x509.Certificate] | None = None, new_names=(), thumbprint=None, **fields):
         sites = [
             {"key": key, "name": key, "serial": f"{one.serial_number:X}", "public_key": key_digest(one),
-             "state": "ok", "failure": False}
+             "state": "ok", "failure": False} | fields
             for key, one in (serves or {}).items()
         ]  # fmt: skip
         challenges = {"thumbprint": thumbprint or self.host.thumbprint, "new_names": list(new_names)}

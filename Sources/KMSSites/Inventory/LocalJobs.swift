@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import FoundationEssentials
+import KMSAdmin
+import KMSChains
+import OpenSSLCrypto
+
+/// The jobs of the sites that this machine's sync or a renewal unit renews.
+package struct LocalJobs {
+    private let host: SiteHost
+    private let challenge: HTTPChallenge
+    private let siteVariables: SiteVariables = SiteVariables()
+
+    package init(_ host: SiteHost) {
+        self.host = host
+        challenge = HTTPChallenge(host.nginx)
+    }
+
+    package func job(for site: Site, connect: @escaping Connect) throws -> RenewalJob {
+        // A move to another key begins with its chain, and `sites.json` follows after the deployment.
+        let storedKey = try? site.store?.readFile()?.keyName
+        var job = RenewalJob(
+            key: storedKey ?? site.key ?? site.name, store: site.store ?? ChainStore(file: nil),
+            acme: try settings(of: site, inherited: ProcessInfo.processInfo.environment), state: try site.renewalState,
+            rules: host.rules, connect: connect)
+        job.client = host.acmeClient
+        job.remedy = { failure, renewal in
+            guard failure.code == .issuance, failure.cause == nil else { return nil }
+            return challengeGap(of: site, hosts: renewal.names.map(\.text))?.sentence
+        }
+        return job
+    }
+
+    func settings(of site: Site, inherited: [String: String]) throws -> ACMESettings {
+        if let unit = try site.unitOptions {
+            let variables = inherited.merging(unit.variables) { _, own in own }
+            return ACMESettings(
+                options: try LegoOptions(unit.words("LEGO_OPTIONS"), variables: variables),
+                stateDirectory: site.stateDirectory)
+        }
+        guard let renewal = site.renewal else { throw site.notRenewedBySync }
+        let former = renewal.inherited
+        var challengeWords = renewal.httpPort.map(challenge.legoOptions) ?? []
+        if let webroot = former?.webroot, try !LegoOptions(renewal.legoOptions).choosesChallenge {
+            challengeWords = ["--http", "--http.webroot", webroot]
+        }
+        var settings = try ACMESettings(
+            server: renewal.server, email: renewal.email, words: challengeWords + renewal.legoOptions,
+            variables: renewal.variables.merging(siteVariables.variables(of: site)) { _, own in own },
+            inherited: inherited, unit: .sync, stateDirectory: site.stateDirectory)
+        settings.request(
+            chain: former?.preferredChain, profile: former?.profile, preferredProfile: former?.preferredProfile)
+        // lego's options can select another CA.
+        if try settings.options.server == LegoOptions(["--server", renewal.server]).server {
+            settings.options.importedAccount = former?.account
+        }
+        return settings
+    }
+
+    /// Why NGINX would not answer the CA's challenge for one of these hosts.
+    func challengeGap(of site: Site, hosts: [String]) -> CommandFailure? {
+        guard let port = site.renewal?.httpPort,
+            !challenge.servers(for: hosts, port: port).allSatisfy(challenge.isIncluded)
+        else { return nil }
+        return CommandFailure(
+            .issuance, "a server block on port \(port) lacks `\(challenge.directive)`",
+            remedy: "Add it as the block's first line, and reload NGINX.")
+    }
+}

@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import KMSAdmin
+import KMSChains
+import KMSFleet
+
+/// Tests without an order whether a renewer's next renewals can work, in its timer's environment.
+package struct RenewerCheck {
+    package private(set) var failures: [CommandFailure] = []
+    package private(set) var warnings: [CommandFailure] = []
+    /// What was tested.
+    package let summary: String
+    package let keys: Set<String>
+
+    /// Throws what stops all of its renewals.
+    package init(_ renewer: Renewer, _ timers: Timers) throws {
+        let settings = renewer.settings
+        if Timers.hasSystemd, Timers.isEnabled(RenewerTimer.name) {
+            renewer.inherited = try Timers.environment(of: RenewerTimer.name)
+        }
+        try renewer.checkAccount()
+        let plan = try RenewerPlan(renewer)
+        try settings.checkCA(
+            in: renewer.folder, inherited: renewer.inherited, optionsFile: SiteVariables.Unit.renewer.sharedFile)
+        let proven = plan.tasks.count { $0.proof?.isProven == true }
+        summary =
+            "the renewer of \(settings.group) logs in, lego runs, and \(settings.acmeServer) responds;"
+            + " an order has succeeded for \(proven) of \(plan.tasks.count) sites"
+        keys = Set(plan.tasks.map(\.site.key))
+        if let stop = RenewalCheck.stoppedTimer(RenewerTimer.name, timers) { warnings.append(stop) }
+        if LegoUser.isMissing {
+            warnings.append(
+                CommandFailure(.input, "lego runs as root", remedy: "Run: \(LegoUser.creation.joined(separator: " "))"))
+        }
+        for task in plan.tasks {
+            do {
+                try check(task, renewer.session.get())
+            } catch var failure as CommandFailure where !failure.endsRun {
+                failure.message = "\(task.site.title): \(failure.message)"
+                failures.append(failure)
+            }
+        }
+    }
+
+    private mutating func check(_ task: RenewerPlan.Task, _ kms: any KeyManager) throws {
+        let job = try task.job.get()
+        let name = task.site.key
+        if task.need == .blocked { _ = try kms.signingKey(name) }
+        if let cause = task.record.lastFailure {
+            throw CommandFailure(.issuance, cause, remedy: "Fix that, and run `kmsctl site renew \(name.shellWord)`.")
+        }
+        if let problem = task.proof?.problem(ofKey: name) { throw problem }
+        guard let key = task.key, !kms.hasGenerated(key),
+            let reason = try job.keyRule?.reasonToKeep(name, record: task.site.record, kms),
+            warnings.last?.message != reason.message
+        else { return }
+        warnings.append(reason)
+    }
+}

@@ -1,0 +1,153 @@
+"""kmsd, the renewer and NGINX on one machine with systemd, beside certbot and other programs.
+
+The tests build on each other.
+"""
+
+import json
+
+import pytest
+
+from isolated_host import IsolatedHost
+from reader import reader_of_the_pages
+from services.pebble import Pebble
+
+WWW = "www.example.com"
+LIVE = f"/etc/letsencrypt/live/{WWW}"
+ADOPT = "kmsctl nginx adopt web1.kms --yes"
+SETUP = "kmsctl renewer setup --group web"
+RUN = "systemctl start kms-renewer || { journalctl -u kms-renewer; exit 1; }"
+LINES = f"ssl_certificate {LIVE}/fullchain.pem; ssl_certificate_key {LIVE}/privkey.pem;"
+# `http` has the lines too, and a block without TLS inherits them.
+SITE = f"""{LINES}
+server {{ listen 443 ssl; server_name {WWW}; {LINES} }}
+server {{ listen 80; server_name plain.example.com; }}
+"""
+DNS = r"""#!/bin/sh -e
+test "$(cat "$ZONE_TOKEN_FILE")" = secret
+{check}
+[ "$1" != present ] || curl --silent --data "{{\"host\":\"$2\",\"value\":\"$3\"}}" http://{server}/set-txt
+"""
+CONFINED = """test "$(id -un)" = kms-renewer
+grep -q 'CapEff:.0*$' /proc/self/status
+for path in /root/dns /var/lib/kmsd/data /var/lib/kms-renewer; do test ! -r $path; done
+if systemd-run --no-ask-password true; then exit 1; fi"""
+
+
+@pytest.fixture(scope="module")
+def reader(binaries, tmp_path_factory):
+    folder = tmp_path_factory.mktemp("machine")
+    with reader_of_the_pages(binaries, folder) as reader:
+        with IsolatedHost(reader.machine)._network():
+            pebble = Pebble(folder / "pebble", challenge_port=80, reuses_authorizations=False).__enter__()
+        try:
+            reader.pebble = pebble
+            reader.install_for_nginx()
+            reader.follow("kmsd")
+            reader.machine.write("/root/pebble.pem", pebble.ca_file.read_bytes(), "600")
+            reader.machine.write("/etc/ssl/certs/ca-certificates.crt", pebble.root.read_bytes())
+            # No timer elapses during the tests.
+            timers = "[Timer]\nOnActiveSec=\nOnActiveSec=1d\n"
+            reader.machine.write("/etc/systemd/system/kms-.timer.d/test.conf", timers)
+            directory = f"https://127.0.0.1:{pebble.port}/dir"
+            settings = f"server = {directory}\nagree-tos = true\nregister-unsafely-without-email = true\n"
+            reader.machine.write("/etc/letsencrypt/cli.ini", settings)
+            reader.variables = {"REQUESTS_CA_BUNDLE": "/root/pebble.pem"}
+            reader.shell(f"systemctl daemon-reload; systemctl start nginx; {certbot(WWW)}")
+            reader.machine.write("/etc/nginx/conf.d/www.conf", SITE)
+            reader.shell(f"""systemctl restart nginx
+                LEGO_CA_CERTIFICATES=pebble.pem {SETUP} --acme-email a@example.com --acme-server {directory}
+                kmsctl server add web1 --group web""")
+            yield reader
+        finally:
+            pebble.__exit__()
+
+
+def certbot(names):
+    return f"certbot certonly -n --keep-until-expiring --webroot -w /var/www/html -d {names}"
+
+
+@pytest.mark.parametrize("job", [certbot(WWW), f"{certbot(WWW)} --cert-name {WWW}", "/opt/renew"])
+def test_a_job_that_would_order_again(reader, job):
+    reader.machine.write("/opt/renew", "#!/bin/sh\n" + certbot(f"\\\n  {WWW}\n"), "755")
+    reader.machine.write("/etc/cron.d/site", f"@daily root {job}\n")
+    output = reader.shell(f"! {ADOPT} --accept-loss")
+    assert ("/opt/renew" if job == "/opt/renew" else "/etc/cron.d/site") + " would start certbot" in output
+    reader.machine.write("/etc/cron.d/site", f"@daily root {certbot('other.example.com')} --post-hook /opt/other\n")
+
+
+def test_another_certificate_for_one_of_the_names(reader):
+    reader.shell(certbot(f"mail.example.com,{WWW} --cert-name mail"))
+    assert f"renewal/mail.conf, whose certificate also has {WWW}" in reader.shell(f"! {ADOPT}")
+    reader.shell(certbot("mail.example.com --cert-name mail"))
+
+
+def test_another_program_of_an_unknown_client(reader):
+    reader.machine.write("/etc/postfix/main.cf", f"smtpd_tls_cert_file = {LIVE}/fullchain.pem\n")
+    server = f"--acme-server https://127.0.0.1:{reader.pebble.port}/dir"
+    output = reader.shell(f"mv /etc/letsencrypt/renewal /root; {ADOPT} {server} --accept-loss --dry-run")
+    reader.shell("mv /root/renewal /etc/letsencrypt; mv /etc/postfix/main.cf /root")
+    assert "Keep that client, because /etc/postfix/main.cf" in output and "Remove the site from" not in output
+
+
+def test_the_takeover_is_proven_and_leaves_the_neighbor_working(reader):
+    hook = '#!/bin/bash\necho "reloading"\nservice nginx reload\n'
+    reader.machine.write("/etc/letsencrypt/renewal-hooks/post/nginx", hook, "755")
+    assert "Its first renewal replaces an imported key" in reader.shell(ADOPT)
+    reader.shell(RUN)
+    assert "an order has succeeded for 1 of 1 sites" in reader.shell("kmsctl doctor")
+    reader.shell("certbot renew --force-renewal --no-random-sleep-on-renew --cert-name mail")
+    reader.shell(f"kmsctl site renew {WWW}; kmsctl nginx sync")
+    rows = json.loads(reader.machine("kmsctl", "nginx", "status", "--json").stdout)
+    assert {row["state"] for row in rows if "key" in row} == {"ok"}
+
+
+def test_a_new_original_file_is_no_failure_if_another_program_uses_it(reader):
+    reader.shell("sed -i 1d /etc/nginx/conf.d/www.conf")
+    assert "original-replaced" in reader.shell(
+        f"cat /etc/letsencrypt/live/mail/fullchain.pem >{LIVE}/fullchain.pem; ! kmsctl nginx sync"
+    )
+    reader.shell("mv /root/main.cf /etc/postfix; kmsctl nginx sync")
+
+
+def test_site_add_syncs_this_machine_and_the_tls_block_answers_too(reader):
+    reader.shell("kmsctl site add shop.example.com --wait 0s", KMSCTL_SESSION="/root/none")
+    lines = [
+        line.split(maxsplit=1)[1]
+        for line in reader.shell("kmsctl key show shop.example.com").splitlines()
+        if line.startswith("NGINX ")
+    ]
+    reader.machine.write(
+        "/etc/nginx/conf.d/shop.conf", f"server {{ listen 443 ssl; server_name shop.example.com; {' '.join(lines)} }}"
+    )
+    ask = f"curl --fail --connect-to ::127.0.0.1 https://shop.example.com/.well-known/acme-challenge/{'t' * 43}"
+    assert f"{'t' * 43}." in reader.shell(f"kmsctl nginx sync; {ask}")
+
+
+def write_dns_script(reader, check):
+    reader.machine.write("/root/dns", DNS.format(check=check, server=reader.pebble.dns_management), "700")
+
+
+def test_lego_has_its_own_user_and_gets_the_files_that_are_named(reader):
+    write_dns_script(reader, CONFINED)
+    reader.machine.write("/root/token", "secret", "600")
+    variables = "EXEC_PATH=/root/dns\nEXEC_POLLING_INTERVAL=1\nEXEC_SEQUENCE_INTERVAL=1\nZONE_TOKEN_FILE=/root/token\n"
+    reader.machine.write("/etc/kms-pkcs11/renewer.conf", variables, "600")
+    reader.shell(f"{SETUP} -- --dns exec --dns.resolvers {reader.pebble.dns} --dns.disable-cp")
+    reader.shell(f"kmsctl site add dns.example.com; kmsctl cert revoke dns.example.com --yes; {RUN}")
+    assert "inactive, revoked" in reader.shell("kmsctl cert list dns.example.com")
+    reader.shell("! ls /tmp/kmsctl-lego-*")
+
+
+def test_only_a_released_renewer_retries_a_script_as_root(reader):
+    write_dns_script(reader, "cat /root/token")
+    test = "kmsctl site renew dns.example.com --dry-run"
+    assert "It runs as the user kms-renewer" in reader.shell(f"! {test}")
+    assert "retried as root" in reader.shell(f"sed -i /confinesLego/d /var/lib/kms-renewer/*/renewer.json; {test}")
+
+
+def test_doctor_checks_a_renewer_without_nginx(reader):
+    reader.shell("systemctl stop nginx; rm -r /etc/nginx/conf.d/* /etc/nginx/kms /etc/kms-pkcs11/kms-pkcs11.conf")
+    assert "the renewer of web logs in" in reader.shell("kmsctl doctor")
+    reader.shell("rm -r /var/lib/kms-renewer/*/accounts")
+    for command in ("doctor", "renewer run"):
+        assert "ACME account is missing" in reader.shell(f"! kmsctl {command}")

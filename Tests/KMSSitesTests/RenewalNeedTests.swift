@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import KMSChains
+import KMSFleet
+import KMSSites
+import Testing
+
+struct RenewalNeedTests {
+    @Test func eachFactTakesPrecedenceOverTheEarlierOnes() {
+        let steps: [((inout RenewalNeed.Facts) -> Void, RenewalNeed)] = [
+            ({ $0.renewalTime = 101 }, .nothing),
+            ({ $0.hasStaleAdvice = true }, .askCA),
+            ({ $0.renewalTime = 100 }, .order(.due)),
+            ({ $0.lacksNames = true }, .order(.newNames)),
+            ({ $0.hasUncertifiedKey = true }, .order(.newKey)),
+            ({ $0.isRevoked = true }, .order(.revoked)),
+            ({ $0.renewalTime = nil }, .order(.noCertificate)),
+            ({ $0.isForced = true }, .order(.forced)),
+            ({ $0.keyCanSign = false }, .blocked),
+        ]
+        var all = RenewalNeed.Facts(now: 100)
+        for (change, expected) in steps {
+            var alone = RenewalNeed.Facts(now: 100)
+            alone.renewalTime = 101
+            change(&alone)
+            change(&all)
+            #expect(RenewalNeed.of(alone) == expected && RenewalNeed.of(all) == expected)
+        }
+    }
+
+    @Test(
+        arguments: [
+            (false, .renewer, true, "the renewer, kms"), (true, .renewer, true, "the renewer, kms"),
+            (false, .renewer, false, "has no renewer"), (true, .renewer, false, "on this machine"),
+            (false, .server, true, "the web server web1"), (false, .manual, true, "Ask its CA"),
+            (true, .manual, false, "on this machine"), (false, nil, true, "the machine that renews it"),
+        ] as [(Bool, SiteRecord.Renewal?, Bool, String)])
+    func whoRenews(hasUnit: Bool, stored: SiteRecord.Renewal?, hasRenewer: Bool, place: String) {
+        var record = stored.map { SiteRecord($0) }
+        record?.adoptedBy = "web1"
+        let renewer = RenewerRecord(
+            host: "kms", thumbprint: "", acmeServer: "", usesDNS: false, httpPort: 80, importedKeys: nil)
+        let local: RenewedBy = hasUnit ? .unit(.failure(CommandFailure(.input, "unreadable"))) : .unknown
+        #expect(RenewedBy(local: local, record: record, renewer: hasRenewer ? renewer : nil).place.contains(place))
+    }
+}

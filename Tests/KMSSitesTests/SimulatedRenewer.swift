@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import FortanixAPI
+import Foundation
+import KMSAdmin
+import KMSChains
+import KMSFleet
+import KMSModel
+import KMSSites
+import KMSSupport
+import OpenSSLCrypto
+import TestSupport
+import Testing
+
+/// The renewer of a simulated server's site, whose key was imported. Its files are real, and its CA is a fake.
+final class SimulatedRenewer: ACMEClient {
+    struct Order {
+        let time: Int64
+        let publicKey: [UInt8]
+        let isTest: Bool
+        let hasSucceeded: Bool
+    }
+
+    let server = "https://ca.test/directory"
+    private(set) var settings: [String] = []
+    private(set) var orders: [Order] = []
+    /// The CA cannot validate the challenges of the provider "broken".
+    var provider = "exec"
+    /// Nil for the settings of a released version.
+    var importedKeys: String? = "automatic"
+    var isCAUp = true
+    private let web: SimulatedServer
+    private let folder: ConfigurationFolder
+    private let account: String
+
+    init(of web: SimulatedServer) throws {
+        self.web = web
+        folder = try ConfigurationFolder()
+        account = try ACMEAccount.generate(inState: folder.path + "/group-web").id
+        let record = RenewerRecord(
+            host: "kms", thumbprint: account, acmeServer: server, usesDNS: true, httpPort: 80, importedKeys: nil)
+        var object = Sobject(
+            kid: "r", name: "web-renewer", objType: .opaque, keyOps: [], enabled: true, publicOnly: false)
+        object.customMetadata = [RenewerRecord.field: try Output.compact(record)]
+        object.creator = Creator(user: "admin")
+        web.kms.others = [object]
+        web.kms.importedVersions = [0]
+        web.kms.stored?.notes.site = SiteRecord(.renewer)
+        web.kms.stored?.notes.site?.needsDNS = true
+    }
+
+    var revocations: RenewalState { get throws { try RenewalState(directory: folder.path + "/group-web", key: "www") } }
+
+    @discardableResult
+    func run() throws -> RenewerRun.Outcome {
+        settings = ["--dns", provider]
+        var saved: [String: Any] = [
+            "group": "web", "email": "a@example.com", "acmeServer": server, "httpPort": 80, "legoOptions": settings,
+            "variables": [:], "account": account, "formerAccounts": [],
+            "connection": ["endpoints": [], "addsSystemAuthorities": false, "pins": [], "backendSettings": [:]],
+        ]
+        saved["importedKeys"] = importedKeys.map { ["general": $0, "sites": [:]] }
+        try JSONSerialization.data(withJSONObject: saved).write(
+            to: URL(filePath: folder.path + "/group-web/renewer.json"))
+        let context = try TestContext.get()
+        let renewer = try Renewer(
+            #require(try RenewerFolder.all(in: folder.path).first), session: SharedSession { self.web.kms },
+            rules: CertificateRules(in: context, anchors: TrustAnchors([], in: context)) { self.web.clock.time })
+        renewer.acmeClient = { _ in self }
+        let run = RenewerRun(renewer, sites: [], isForced: false) { _ in }
+        try run.run()
+        return try #require(run.outcomes.first)
+    }
+
+    func checkReady() {}
+
+    func advice(on chain: CertificateChain?) -> RenewalAdvice { RenewalAdvice() }
+
+    func order(_ request: String, for names: [AlternativeName], in directory: String) throws {
+        let key = try Self.publicKey(in: request)
+        let succeeds = isCAUp && provider != "broken"
+        web.clock.advance(seconds: 1)
+        let now = web.clock.time.seconds
+        orders.append(Order(time: now, publicKey: key, isTest: directory.hasSuffix("scratch"), hasSucceeded: succeeds))
+        guard succeeds else { throw CommandFailure(.issuance, "the CA reports dns: no TXT record") }
+        let context = try TestContext.get()
+        let draft = try CertificateDraft(
+            serialNumber: CertificateDraft.serialNumber(bytes: 8, in: context),
+            subject: [.commonName("www.example.com")],
+            notBefore: now, notAfter: now + 90 * 86_400, publicKey: PublicKey(subjectPublicKeyInfo: key, in: context),
+            extensions: [.isNoAuthority, .alternativeNames(names)])
+        let certificate = try draft.signed(by: web.ca.key, .sha256, issuer: web.ca.certificate, in: context)
+        try PrivateFile.makeFolder(of: directory + "/certificates/.")
+        try Data(certificate.pem()).write(to: URL(filePath: directory + "/certificates/issued.crt"))
+    }
+
+    /// The SubjectPublicKeyInfo of a P-256 key has 91 bytes, and always the same start.
+    private static func publicKey(in request: String) throws -> [UInt8] {
+        let der = try #require(Data(base64Encoded: request.split(separator: "\n").dropFirst().dropLast().joined()))
+        let start = try #require(der.firstRange(of: [0x30, 0x59, 0x30, 0x13])).lowerBound
+        return Array(der[start...].prefix(91))
+    }
+}
