@@ -10,10 +10,13 @@ extension Diagnosis {
         _ options: ConnectionOptions, keys: [String], keyFiles: [String], nginxConfiguration: String?,
         hasScratch: Bool = false
     ) {
-        if nginxConfiguration == nil { unitVariables = NginxVariables.adoptIfNeeded(options) }
-        let nginx = Result { () throws(NginxConfiguration.Failure) in
-            try NginxSetup(path: nginxConfiguration, options: options)
+        func readNginx() -> Result<NginxSetup, NginxConfiguration.Failure> {
+            Result { () throws(NginxConfiguration.Failure) in try NginxSetup(path: nginxConfiguration, options: options)
+            }
         }
+        var nginx = readNginx()
+        if nginxConfiguration == nil { unitVariables = NginxVariables.adoptIfNeeded(options, nginx: try? nginx.get()) }
+        if !unitVariables.isEmpty { nginx = readNginx() }
         let setup = try? nginx.get()
         references = ReferenceFile.all(keyFiles: keyFiles, nginx: setup)
         if keys.isEmpty, !hasScratch, Self.isOnlyRenewer(options, nginx: setup) {

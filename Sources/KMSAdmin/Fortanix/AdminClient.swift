@@ -207,8 +207,10 @@ package final class AdminClient {
         case (403, .app) where refusal != .voteSuspended:
             return CommandFailure(
                 .refused, message, cause: .denied,
-                remedy: "You are acting as an app. Grant it the permission in the group (kmsctl app update), or add the"
-                    + " operation to the object. To act as a user, omit the API key and run `kmsctl login`.")
+                remedy:
+                    "You are acting as an app. To act as a user, unset FORTANIX_API_KEY, omit --api-key-file, and run"
+                    + " `kmsctl login`. If the app needs this, grant it the permission in the group (kmsctl app update), or add"
+                    + " the operation to the object.")
         case (404, .nobody): return CommandFailure(.unreachable, message, remedy: Remedy.notAnAPI(target.endpoint))
         case (404, _): return CommandFailure(.notFound, message)
         case (429, _), (502...504, _): return CommandFailure(.unreachable, message, remedy: "Try again later.")

@@ -141,7 +141,7 @@ package struct KeyView: Encodable {
             ("Reference", reference_command),
             ("NGINX", nginx_reference),
             ("NGINX needs", nginx_tls),
-            ("With libp11", nginx),
+            ("With an engine", nginx),
             ("With pkcs11-provider", nginx_store),
         ]
     }

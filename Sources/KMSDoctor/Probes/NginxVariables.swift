@@ -13,11 +13,12 @@ enum NginxVariables {
         ["FORTANIX_API_ENDPOINT", "FORTANIX_API_KEY", "CLOUDHSM_PIN", "OPENSSL_CONF"] + Configuration.pathVariables
     }
 
-    /// Copies them into this process if that lacks an endpoint or a credential.
+    /// Copies them into this process if that lacks an endpoint or a credential, or if NGINX needs its engine.
     ///
     /// - Returns: the names of the copied variables.
-    static func adoptIfNeeded(_ options: ConnectionOptions) -> [String] {
-        guard NginxSetup.usesModuleSettings(options), !hasConnection,
+    static func adoptIfNeeded(_ options: ConnectionOptions, nginx: NginxSetup?) -> [String] {
+        let usesEngine = nginx?.keys.contains { $0.value.hasPrefix("engine:") } == true
+        guard NginxSetup.usesModuleSettings(options), usesEngine || !hasConnection,
             let variables = try? Timers.completeEnvironment(ofService: unit)
         else { return [] }
         // A shell with its own settings can mean another KMS, which must not get NGINX's credential.

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
+import Glibc
 import KMSAdmin
 import KMSNginx
 import OpenSSLCrypto
@@ -13,9 +14,8 @@ extension Diagnosis {
             reportProblem(.nginx, subject: setup.path, obstacle, isError: setup.isStrict)
             return nil
         }
-        // Other kinds of key can need a passphrase, or contain a PIN that NGINX would print.
         let certificates = setup.configuration.certificatesByKey
-        let pairs = keys.filter { $0.kind == .reference || $0.kind == .nameReference }
+        let pairs = keys.filter { Self.isTested($0, in: setup) }
             .compactMap { key in certificates[key.value].map { (key: key.value, certificate: $0) } }
             .filter { !$0.certificate.contains("$") && !$0.certificate.hasPrefix("data:") }
         guard !pairs.isEmpty else { return [] }
@@ -25,12 +25,23 @@ extension Diagnosis {
             skip(.nginx, slot: nil, subject: setup.path, "the keys were not loaded with NGINX: \(reason)")
             return []
         case .failed(let output):
+            let usesEngine = pairs.contains { $0.key.hasPrefix("engine:") }
+            let hint = usesEngine ? "Check the key's label, and the engine in openssl.cnf (pkcs11.md). " : ""
             let failure = CommandFailure(
                 .input, "NGINX cannot load its keys: \(output)",
-                remedy: "Fix this error, or run doctor as root with the environment of NGINX, and its nginx in PATH.")
+                remedy: hint
+                    + "Fix this error, or run doctor as root with the environment of NGINX, and its nginx in PATH.")
             reportProblem(.nginx, subject: setup.path, failure, isError: setup.isStrict)
             return nil
         }
+    }
+
+    /// Other kinds of key can need a passphrase, or contain a PIN that NGINX would print. An engine's key also needs NGINX's
+    /// environment, which doctor knows only for the machine's own NGINX.
+    private static func isTested(_ key: NginxSetup.Key, in setup: NginxSetup) -> Bool {
+        if key.kind == .reference || key.kind == .nameReference { return true }
+        guard setup.isStrict, !setup.isRequested, geteuid() == 0 else { return false }
+        return key.value.hasPrefix("engine:") && !key.value.contains("pin-value")
     }
 
     private static func obstacleToStart(_ setup: NginxSetup) -> CommandFailure? {

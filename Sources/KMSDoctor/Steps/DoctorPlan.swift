@@ -58,8 +58,10 @@ struct DoctorPlan {
                 Warning(
                     variable: name,
                     detail:
-                        "only \(NginxVariables.unit) sets \(name), so `nginx -t` in a shell and an NGINX update can fail",
-                    remedy: "Move the setting to \(Configuration.defaultPaths[0]), as in vendor-clients.md."))
+                        "only \(NginxVariables.unit) sets \(name), so `nginx -t` in a shell and an NGINX update do not get it",
+                    remedy:
+                        "Keep the setting in \(Configuration.defaultPaths[0]), and remove it from the unit (vendor-clients.md)."
+                ))
         }
     }
 

@@ -121,7 +121,10 @@ struct KeyGenerate: ParsableCommand {
         request = object.request(request, name: name)
         let (key, isNew) = try options.withKeyManager { kms -> (KeyView, Bool) in
             let old: Sobject? = try existing.key(request, group: object.group, in: kms)
-            return (kms.view(try old ?? kms.generate(try kms.request(request, group: object.group))), old == nil)
+            if let old { return (kms.view(old), false) }
+            let new = try kms.generate(try kms.request(request, group: object.group))
+            object.noteDuplicateID(of: new, in: kms)
+            return (kms.view(new), true)
         }
         try Output.show(key, changed: isNew, asJSON: options.json) { key.text }
     }

@@ -92,7 +92,9 @@ struct KeyImport: ParsableCommand {
                         + " --file \(file.shellWord)")
             }
             let hasMore = content.privateKeys.count > 1 || !content.certificates.isEmpty
-            return try show(client.view(client.create(request)), hasMore: hasMore)
+            let new = try client.create(request)
+            object.noteDuplicateID(of: new, in: client)
+            return try show(client.view(new), hasMore: hasMore)
         }
         let chain = try CertificateChain(certificate, candidates: content.chain(in: ToolContext.get()))
         try chain.noteBrokenLink()
@@ -100,6 +102,7 @@ struct KeyImport: ParsableCommand {
         second.keyOps = operations.management.adding(to: [.verify])
         let made = try client.create(
             request, with: try client.request(object.request(second, name: certificateName), group: object.group))
+        object.noteDuplicateID(of: made.key, in: client)
         KeyFileInput.noteOthers(than: certificate.der, in: content, file)
         let hasMore = content.privateKeys.count > 1 || content.certificates.count > 1
         try show(client.view(made.key), with: client.view(made.certificate), hasMore: hasMore)

@@ -1,5 +1,7 @@
 import ArgumentParser
+import CommandSupport
 import FortanixAPI
+import KMSAdmin
 import KMSModel
 import KMSSupport
 
@@ -17,6 +19,19 @@ struct ObjectOptions: ParsableArguments {
 
     @Option(help: "Description of the object.")
     var description: String?
+
+    /// Warns if --id has given a new private key the ID of another one in its group.
+    func noteDuplicateID(of key: Sobject, in kms: any KeyManager) {
+        guard id != nil, key.isPrivateKey, let stored = key.customMetadata?[PKCS11Metadata.id] else { return }
+        let twins = ((try? kms.inventory()) ?? []).filter {
+            $0.isPrivateKey && $0.groupID == key.groupID && $0.pubKey != key.pubKey
+                && $0.customMetadata?[PKCS11Metadata.id] == stored
+        }
+        guard !twins.isEmpty else { return }
+        Output.note(
+            "warning: \(Output.firstFew(twins.compactMap(\.name))) has the same --id, so a program can sign with the wrong key."
+                + " Delete the new key, and create it without --id, which gives it a unique one")
+    }
 
     /// Applies all options but the group.
     func request(_ material: SobjectRequest, name: String) -> SobjectRequest {
