@@ -43,6 +43,9 @@ package struct RenewalState {
             let hold = endOfHold(of: chain, now: now) ?? .min
             guard certificate == chain.fingerprint else { return max(chain.renewalTime, hold) }
             if let configured, configured != server { return chain.validity.lowerBound }
+            // No CA plans a renewal this early. It has revoked the certificate, or is about to.
+            let early = chain.validity.lowerBound + (chain.expiry - chain.validity.lowerBound) * 2 / 5
+            if let suggestedTime, suggestedTime < early { return suggestedTime }
             return max(suggestedTime ?? chain.renewalTime, hold)
         }
 
