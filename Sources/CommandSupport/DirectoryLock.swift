@@ -17,7 +17,9 @@ package enum DirectoryLock {
         guard descriptor >= 0 else { throw PrivateFile.failure(path) }
         defer { close(descriptor) }
         if flock(descriptor, mode | LOCK_NB) != 0 {
-            Output.note("waiting for another run that uses \(directory); that usually takes less than a minute")
+            Output.note(
+                "waiting for another run that uses \(directory), such as a sync or a renewal; that usually takes less than a minute"
+            )
             guard flock(descriptor, mode) == 0 else { throw PrivateFile.failure(path) }
         }
         defer { flock(descriptor, LOCK_UN) }

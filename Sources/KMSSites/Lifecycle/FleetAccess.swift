@@ -62,6 +62,12 @@ package final class FleetAccess {
         try contents.sites(named: name).map(kms().corrected)
     }
 
+    /// The group's other certificates with the site's main name, such as the RSA one beside an EC one.
+    package func twins(of site: StoredSite) -> [StoredSite] {
+        let name = site.mainName
+        return contents.sites.filter { $0.groupID == site.groupID && $0.key != site.key && $0.hasName(name) }
+    }
+
     package func renewedBy(_ site: StoredSite) -> RenewedBy {
         RenewedBy(record: site.record, renewer: renewer(of: site))
     }

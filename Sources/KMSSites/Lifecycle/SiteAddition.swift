@@ -56,6 +56,13 @@ package struct SiteAddition {
         let isChanged: Bool = try existing.map { try update($0, to: record) } ?? create(key, group: group, record)
         let site: StoredSite = StoredSite(
             key: key, groupID: group, chain: try ChainStore(file: nil).current(key, fleet.kms()), storedAt: nil)
+        for twin in fleet.twins(of: site) where Set(twin.chain.siteNames) != Set(site.chain.siteNames) {
+            let names = (twin.chain.siteNames + site.chain.siteNames).unique
+            let behind = names.count > twin.chain.siteNames.count ? twin.key : key
+            Output.note(
+                "warning: the certificates of \"\(key)\" and \"\(twin.key)\" have different names. If one server block has both, run"
+                    + " `kmsctl site add \(names.map(\.shellWord).joined(separator: " ")) --key \(behind.shellWord)`")
+        }
         guard record.renewal == .renewer else {
             let request: String? = site.chain.awaitsCertificate ? try fleet.signingRequest(for: site) : nil
             return Result(key: key, chain: site.chain, isChanged: isChanged, request: request)
@@ -111,7 +118,7 @@ package struct SiteAddition {
         guard found.count > 1 else { return try found.first.map(fleet.kms().corrected) }
         throw CommandFailure(
             .input, "\(first) has several certificates",
-            remedy: "Select one with --key: \(Output.firstFew(found.map(\.key))).")
+            remedy: "Run this command for each of them, with --key: \(Output.firstFew(found.map(\.key))).")
     }
 
     private func checkNames(key: String, group: String?, isNew: Bool) throws {

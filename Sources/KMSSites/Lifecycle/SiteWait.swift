@@ -110,6 +110,7 @@ package struct SiteWait {
         options.names = chain.siteNames.map { .init(text: $0) }
         // After a rollback, a key that has had a certificate is not due.
         options.isForced = try (isForced || chain.notes.isRestored == true) && !isDone(fleet.chain(of: site))
+        defer { try? RenewerRun.reportRecords(of: renewer) }
         _ = try Renewal(renewer.job(forKey: site.key, fleet.chain(of: site)), options).run()
         chain = try fleet.chain(of: site)
         guard isDone(chain) else {

@@ -69,6 +69,7 @@ struct GroupServers {
         ]
         return "The names must lead to this group's web servers, and every server behind the load balancer must answer:"
             + " run `kmsctl nginx adopt` on one that is not adopted, and `kmsctl nginx sync` on the others."
+            + " A server does not answer for a name that it still serves with another certificate."
             + groups.filter { !$0.servers.isEmpty }.map { " \($0.cause): \(Output.firstFew($0.servers))." }.joined()
     }
 }

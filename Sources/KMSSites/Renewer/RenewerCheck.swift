@@ -45,11 +45,7 @@ package struct RenewerCheck {
     private mutating func check(_ task: RenewerPlan.Task, _ kms: any KeyManager) throws {
         let job = try task.job.get()
         let name = task.site.key
-        if task.need == .blocked { _ = try kms.signingKey(name) }
-        if let cause = task.record.lastFailure {
-            throw CommandFailure(.issuance, cause, remedy: "Fix that, and run `kmsctl site renew \(name.shellWord)`.")
-        }
-        if let problem = task.proof?.problem(ofKey: name) { throw problem }
+        try task.checkRecord(kms)
         guard let key = task.key, !kms.hasGenerated(key),
             let reason = try job.keyRule?.reasonToKeep(name, record: task.site.record, kms),
             warnings.last?.message != reason.message

@@ -15,6 +15,17 @@ struct RenewerPlan {
         let need: RenewalNeed
         let proof: RenewalProof?
 
+        /// Fails with what is known to stop the site's renewal, without asking the CA.
+        func checkRecord(_ kms: any KeyManager) throws {
+            _ = try job.get()
+            if need == .blocked { _ = try kms.signingKey(site.key) }
+            if let cause = record.lastFailure {
+                throw CommandFailure(
+                    .issuance, cause, remedy: "Fix that, and run `kmsctl site renew \(site.key.shellWord)`.")
+            }
+            if let problem = proof?.problem(ofKey: site.key) { throw problem }
+        }
+
         /// An order that has failed before may again take long, so it follows the others.
         fileprivate var rank: (urgency: Int, lastCheck: Int64, expiry: Int64) {
             switch need {

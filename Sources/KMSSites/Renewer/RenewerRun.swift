@@ -78,6 +78,21 @@ package final class RenewerRun {
         if selection.isEmpty { try report(problem: nil) }
     }
 
+    /// Reports the recorded state after a command's order, so that the lists need not wait for the timer.
+    package static func reportRecords(of renewer: Renewer) throws {
+        guard try renewer.servers().hasReports else { return }
+        let run = RenewerRun(renewer, sites: [], isForced: false) { _ in }
+        let plan = try RenewerPlan(renewer)
+        run.list(plan)
+        for task in plan.tasks {
+            var outcome = Outcome(key: task.site.key, chain: task.site.chain, event: .unchanged)
+            outcome.isProven = task.proof?.isProven == true
+            do { try task.checkRecord(renewer.session.get()) } catch { outcome.event = .failed(CommandFailure(error)) }
+            run.finish(outcome)
+        }
+        try run.report(problem: nil)
+    }
+
     private func plan() throws {
         nextPlan = Deadline(milliseconds: Int(FleetClock.reportInterval) * 1_000)
         let plan = try RenewerPlan(renewer, selection: selection, isForced: isForced)
@@ -85,6 +100,10 @@ package final class RenewerRun {
         tests = try TestSchedule(plan.tasks, renewer, isRequested: !selection.isEmpty)
         // Each site gets its advice within about four hours.
         remainingChecks = max(10, plan.tasks.count / 48)
+        list(plan)
+    }
+
+    private func list(_ plan: RenewerPlan) {
         keys = plan.tasks.map(\.site.key) + plan.damaged.map(\.key)
         for (key, failure) in plan.damaged { finish(Outcome(key: key, event: .failed(failure))) }
     }

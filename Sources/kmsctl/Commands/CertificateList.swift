@@ -20,8 +20,22 @@ struct CertificateList: ParsableCommand {
     func validate() throws { try site.validate(key: key) }
 
     func run() throws {
-        let subject = try CertificateSubject(
-            key: key, site, chainFile: place.chainFile, state: directory.state, options)
+        var subjects = try CertificateSubject.sites(
+            domain: key, site, chainFile: place.chainFile, state: directory.state, options)
+        if subjects.isEmpty {
+            subjects = [
+                try .init(
+                    key: key, site, chainFile: place.chainFile, state: directory.state, options, acceptsDomain: false)
+            ]
+        }
+        let listings = try subjects.map(listing)
+        try Output.show(listings.flatMap(\.views), asJSON: options.json) {
+            guard subjects.count > 1 else { return listings.map(\.text).joined() }
+            return zip(subjects, listings).map { Output.printable($0.key) + ":\n" + $1.text }.joined(separator: "\n\n")
+        }
+    }
+
+    private func listing(of subject: CertificateSubject) throws -> (views: [CertificateView], text: String) {
         let key = subject.key
         let store = subject.source
         let local = try store.readFile().map { (ChainStore.distinct($0.history), Optional($0)) }
@@ -40,6 +54,6 @@ struct CertificateList: ParsableCommand {
             table.add(view.serial, status, view.not_after, chain.names.text, view.issuer)
             return view
         }
-        try Output.show(views, asJSON: options.json) { table.text(empty: "") }
+        return (views, table.text(empty: ""))
     }
 }

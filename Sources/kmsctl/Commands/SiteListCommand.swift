@@ -154,7 +154,9 @@ struct SiteListCommand: ParsableCommand {
         lines += serverProblems(found.servers)
         let untested = found.rows.filter { $0.unproven == true && $0.problem == nil }.map(\.title)
         if !untested.isEmpty {
-            lines.append("The renewer has not reported a successful order yet for \(Output.firstFew(untested)).")
+            lines.append(
+                "The renewer has not reported a successful order yet for \(Output.firstFew(untested))."
+                    + " Its next runs test that, after waiting up to an hour for servers that are not adopted.")
         }
         if names.isEmpty, connect.isEmpty, found.rows.contains(where: { !$0.behind.isEmpty }) {
             lines.append("`kmsctl site list NAME` shows each server of a site.")

@@ -65,6 +65,11 @@ struct SiteRemove: ParsableCommand {
             if let failure = done.failed.first?.failure { throw failure }
             result.objects += done.changed.map(\.target.id)
         }
+        for twin in site.map(fleet.twins) ?? [] {
+            Output.note(
+                "\(twin.title) still has the key \"\(twin.key)\". To delete that too, run `kmsctl site remove \(twin.key.shellWord)`"
+            )
+        }
         try Output.show(result, changed: true, asJSON: options.json) {
             let undo: [String] = names.map { "  kmsctl key restore \($0.shellWord) --all-versions" }
             let rest: [String] =

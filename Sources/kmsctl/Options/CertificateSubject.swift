@@ -46,7 +46,7 @@ struct CertificateSubject {
     private let givenChainFile: String?
     private let givenState: String?
     /// This machine's renewer, if it renews the site.
-    private var renewer: Renewer?
+    private(set) var renewer: Renewer?
 
     var site: Site? {
         if case .local(let site, _) = place { site } else { nil }
@@ -63,15 +63,10 @@ struct CertificateSubject {
         key: String?, _ choice: CertificateSiteOption, chainFile: String?, state: String?, _ options: ConnectionOptions,
         needsCA: Bool = false, acceptsDomain: Bool = true
     ) throws {
-        var found: [CertificateSubject] = []
-        if let name = choice.site {
-            found = try Self.all(named: name, choice.nginx, chainFile: chainFile, state: state, options)
-        } else if let key, acceptsDomain, chainFile == nil, try Self.isDomain(key, options) {
-            found = (try? Self.all(named: key, choice.nginx, state: state, options)) ?? []
-        }
+        let found = try Self.sites(
+            domain: acceptsDomain ? key : nil, choice, chainFile: chainFile, state: state, options)
         if let subject = try Self.only(found, named: choice.site ?? key ?? "") {
             self = subject
-            try checkServed()
             return
         }
         var place = Place.key
@@ -101,6 +96,21 @@ struct CertificateSubject {
         } else {
             store = ChainStore(file: chainFile)
         }
+    }
+
+    /// The certificates that --site or a domain selects; none if the command names a key.
+    static func sites(
+        domain: String?, _ choice: CertificateSiteOption, chainFile: String?, state: String?,
+        _ options: ConnectionOptions
+    ) throws -> [CertificateSubject] {
+        var found: [CertificateSubject] = []
+        if let name = choice.site {
+            found = try all(named: name, choice.nginx, chainFile: chainFile, state: state, options)
+        } else if let domain, chainFile == nil, try isDomain(domain, options) {
+            found = (try? all(named: domain, choice.nginx, state: state, options)) ?? []
+        }
+        for subject in found { try subject.checkServed() }
+        return found
     }
 
     /// The certificates of the site with this name, on this machine or else in the KMS. There is at least one.

@@ -14,6 +14,7 @@ struct RenewalOrder {
     let report: RunReport
 
     func run(_ job: RenewalJob) throws {
+        defer { try? subject.renewer.map(RenewerRun.reportRecords) }
         guard !isTest else { return try test(job) }
         let key = subject.key
         let renewal = Renewal(job, settings)

@@ -80,7 +80,12 @@ def test_commands_of_scripts(reader):
     machine = reader.machine
     machine("systemctl", "start", *UNITS)
     path = "PATH=/usr/local/sbin:/usr/local/bin:/sbin:/bin:/usr/sbin:/usr/bin"
-    for command in ("nginx -t", "nginx -s reload", "kmsctl doctor", "kmsctl doctor --api-key-file /etc/kms-pkcs11/api-key"):
+    for command in (
+        "nginx -t",
+        "nginx -s reload",
+        "kmsctl doctor",
+        "kmsctl doctor --api-key-file /etc/kms-pkcs11/api-key",
+    ):
         result = machine("env", "-i", path, "HOME=/root", "sh", "-c", command, check=False)
         assert result.returncode == 0, output_of(result)
 

@@ -317,7 +317,7 @@ class TestEachMachine:
             old = server.served()
             server.cell(machine, command, place)
             if machine != "web":
-                server("kmsctl nginx sync")
+                server(f"kmsctl nginx sync {SITE}")
             assert (server.served() != old) == (place is None)
         server.cell(machine, f"cert revoke {NAME} --previous --yes", place)
         if not place:
@@ -331,11 +331,11 @@ class TestEachMachine:
         if machine == "web" and not server.renews:
             place = "administrator's machine"
         server.cell(machine, f"cert import {SITE} --file new.crt", place)
-        server("kmsctl nginx sync")
+        server(f"kmsctl nginx sync {SITE}")
         assert server.served() == (old if place else new)
         if not place:
             server.cell(machine, f"cert rollback {NAME}")
-            server("kmsctl nginx sync")
+            server(f"kmsctl nginx sync {SITE}")
             assert server.served() == old
 
     def test_changing_the_site(self, three_machines, machine):
@@ -352,7 +352,7 @@ class TestEachMachine:
             server.admin("systemctl start kms-renewer")
         else:
             server.cell(machine, f"site rotate {NAME}")
-        server("kmsctl nginx sync")
+        server(f"kmsctl nginx sync {SITE}")
         assert server.served().public_key() != old.public_key()
 
 

@@ -50,7 +50,7 @@ def test_a_new_site_is_tested_once_and_a_failure_stays_visible(host):
     host.unanswered.clear()
     host(*host.advised(output, "kmsctl site renew"), "--state", host.state, env=host.timer_env)
     issued = host.pebble.issued()
-    assert host.renew() == "" and "successful order" not in listed(host)
+    assert "successful order" not in listed(host) and host.renew() == ""
     assert (host.stored(KEY), host.pebble.issued()) == (old, issued)
     assert set(host.objects()) == {KEY, f"{KEY}-cert", "web-renewer"}
 
@@ -163,8 +163,12 @@ def test_only_the_named_name_goes(host):
     assert names_of(host.stored(KEY)) == names_of(host.stored(f"{KEY}-rsa")) == {WWW} and host.renew() == ""
     assert "does not have the name" in host(*drop, code=5)
     assert "no name left" in host.site("renew", WWW, "--drop", WWW, code=1)
-    host.site("add", "shop.example.com", "a.example.com")
-    assert "a.example.com" in host("site", "remove", "shop.example.com", "--yes")
+    assert {row["key"] for row in host.json("cert", "list", WWW)} == {KEY, f"{KEY}-rsa"}
+    output = host.site("add", WWW, "a.example.com", "--key", KEY)
+    host(*host.advised(output, "kmsctl site add"), "--state", host.state)
+    assert names_of(host.stored(f"{KEY}-rsa")) == {WWW, "a.example.com"}
+    output = host("site", "remove", KEY, "--yes")
+    assert "a.example.com" in output and f"site remove {KEY}-rsa" in output
 
 
 def test_a_slow_order_does_not_hold_up_the_others(host):
