@@ -10,7 +10,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        shard: [kmsctl, backends, module, clients, sites, debian13, debian-testing, old-openssl, dsm, nginx, delivery, console, kmsd]
+        shard: [kmsctl, backends, module, clients, sites, fleet, debian13, debian-testing, old-openssl, dsm, nginx, delivery, console, kmsd]
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     container:
