@@ -97,12 +97,24 @@ package struct NginxProgram: Sendable {
         guard build.contains("--with-http_ssl_module"), !build.contains("--without-http") else {
             return .notRun(reason: "\(path) has no HTTPS support")
         }
+        return test { configuration(pairs, site, module: module, in: $0) }
+    }
+
+    /// Whether its OpenSSL finds an engine. That need not be the system's OpenSSL.
+    package func loads(engine: String) -> Bool {
+        let result = test { "ssl_engine \(engine); pid \($0)/pid; error_log stderr; events {}" }
+        if case .passed = result { return true }
+        return false
+    }
+
+    /// - Parameter text: returns a configuration that writes only to the given directory.
+    private func test(_ text: (String) -> String) -> KeyTest {
         let log = version?.lexicographicallyPrecedes([1, 19, 5]) == true ? [] : ["-e", "stderr"]
         var file = ""
         do {
             let (output, failure) = try Subprocess.capture(environment: .module) { folder in
                 file = folder + "/nginx.conf"
-                try PrivateFile.write(Array(configuration(pairs, site, module: module, in: folder).utf8), to: file)
+                try PrivateFile.write(Array(text(folder).utf8), to: file)
                 return [path, "-t", "-q", "-c", file] + log
             }
             guard let failure else { return .passed }

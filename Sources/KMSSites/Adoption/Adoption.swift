@@ -32,6 +32,7 @@ package final class Adoption: SiteChange {
     private var siteFailure: CommandFailure?
     /// The NGINX module, if nginx.conf must load it.
     private var module: String?
+    private var engine: EngineFile?
     /// The sites that this server has renewed by itself, and gives to the renewer.
     private var handedOver: [Site] = []
     /// The keys whose chains the KMS has refused, with the cause.
@@ -127,6 +128,7 @@ package final class Adoption: SiteChange {
         )
         if let settings { report.notes.append(settings.description) }
         if let module { report.notes.append("\(nginx.path) gets the line `load_module \(module);`.") }
+        if let engine { report.notes.append(engine.note) }
         let withRSAKeyExchange = SiteHandshakes.acceptingRSAKeyExchange(nginx, blocks: blocks)
         let endangered = plan.items.filter { $0.members.contains { withRSAKeyExchange.contains($0.use.server) } }
         if !endangered.isEmpty {
@@ -232,6 +234,7 @@ package final class Adoption: SiteChange {
                 remedy: "Start it. kmsctl finds it by \(configuration.pidFile).")
         }
         module = try nginx.missingModule()
+        engine = EngineFile.missing(in: nginx)
         guard !nginx.directory.contains(where: "$*?[".contains) else {
             throw CommandFailure(
                 .input, "NGINX would read \(nginx.directory) as a variable or a pattern",
@@ -274,6 +277,7 @@ package final class Adoption: SiteChange {
             if !SyncTimer.isEnabled() { transaction.onFailure { try? SyncTimer.disable() } }
             try SyncTimer.enable()
         }
+        try engine?.write(in: transaction)
         try files.editor.apply(in: transaction)
         try transaction.testAndReload(nginx)
         try ModuleSettings.checkLoaded(by: nginx)

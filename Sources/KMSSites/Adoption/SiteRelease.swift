@@ -19,7 +19,8 @@ package final class SiteRelease: SiteChange {
     }
 
     package private(set) var report: SiteReport = SiteReport()
-    package var isEmpty: Bool { sites.isEmpty }
+    package var isEmpty: Bool { sites.isEmpty && !leavesGroup }
+    package private(set) var failure: CommandFailure?
 
     private let nginx: LocalNginx
     private let purpose: Purpose
@@ -30,6 +31,8 @@ package final class SiteRelease: SiteChange {
     private var editor: ConfigurationEditor
     private var servers: Set<Int> = []
 
+    /// Whether a server without adopted sites has only its connection, timer and challenges left.
+    private var leavesGroup: Bool = false
     /// Whether a remaining site may be one of the group's renewer.
     private var answersRenewer: Bool = false
 
@@ -56,6 +59,11 @@ package final class SiteRelease: SiteChange {
         try restore(directives)
         removeChallenges(among: directives)
         removeModuleLine()
+        if purpose == .undo, names.isEmpty {
+            failure = remainingNeed(among: all)
+            let hasLeftovers = list.connection != nil || EngineFile.installed(in: nginx) != nil
+            leavesGroup = failure == nil && !hasOthers && hasLeftovers
+        }
         let warnings = purpose == .undo ? try checkCertificates(all, chosen) : []
         report.sites = sites.map { site in
             let files = ["Delete \(site.files.joined(separator: ", ")) in \(nginx.directory)."]
@@ -74,6 +82,23 @@ package final class SiteRelease: SiteChange {
                 "Unless NGINX still uses the KMS, kmsctl also removes the API key, CA and settings that it installed."
                     + " To adopt again, repeat `kmsctl server add`.")
         }
+    }
+
+    private static var newKeyRemedy: String { "give the site a new key file, as \"Remove\" in install.md says" }
+
+    /// A joined site, or one that was set up by hand, has no key file to return to.
+    private func remainingNeed(among all: [Site]) -> CommandFailure? {
+        let files = self.files
+        let dependent = all.filter { site in
+            if case .configuration(let source) = site.origin {
+                return source.isInKMS == true && !files.contains(site.keyFile)
+            }
+            return site.entry == nil
+        }
+        guard !dependent.isEmpty else { return nil }
+        return CommandFailure(
+            .refused, "NGINX still needs the KMS for \(Output.firstFew(dependent.map(\.title)))",
+            remedy: "kmsctl knows of no key file to return to. Before you remove the packages, \(Self.newKeyRemedy).")
     }
 
     private func restore(_ directives: [NginxDirective]) throws {
@@ -149,7 +174,7 @@ package final class SiteRelease: SiteChange {
             throw CommandFailure(
                 .input, "\(edit.source) is gone, so nothing was changed",
                 remedy: edit.isOfKey || edit.digest != nil
-                    ? "Restore it from a backup. The KMS does not export the key."
+                    ? "The KMS does not export the key, so \(Self.newKeyRemedy). Restore it from a backup only if no rotation has replaced it."
                     : "Restore it, or copy the certificates from \(nginx.file(edit.target)) into it.")
         }
         guard edit.directive == "ssl_certificate", let old = try? CertificateChain(file: edit.source),
@@ -180,15 +205,18 @@ package final class SiteRelease: SiteChange {
         for directive in candidates where challenge.isInclude(directive) { editor.remove(directive) }
     }
 
+    private var hasOtherKeysInKMS: Bool {
+        let configuration = nginx.configuration
+        let files = self.files
+        return configuration.keys.contains {
+            !files.contains(configuration.resolve($0).realPath) && KeySource($0, in: configuration).isInKMS != false
+        }
+    }
+
     /// The line stays while any key needs it.
     private func removeModuleLine() {
         let configuration = nginx.configuration
-        guard let module = rest.addedModule, rest.sites.isEmpty else { return }
-        let files = self.files
-        let isNeeded = configuration.keys.contains {
-            !files.contains(configuration.resolve($0).realPath) && KeySource($0, in: configuration).isInKMS != false
-        }
-        guard !isNeeded else { return }
+        guard let module = rest.addedModule, rest.sites.isEmpty, !hasOtherKeysInKMS else { return }
         for directive in configuration.directives where directive.words == ["load_module", module] {
             editor.remove(directive)
         }
@@ -219,7 +247,7 @@ package final class SiteRelease: SiteChange {
             sites: sites.map {
                 .init(site: Output.firstFew($0.hosts), state: purpose == .undo ? .restored : .removed, key: $0.key)
             })
-        report.notes = kept
+        report.notes = sites.isEmpty ? ["NGINX no longer needs the KMS."] : kept
         if !nginx.isRunning { report.notes.append("NGINX is not running. Start it.") }
         // An outdated sites.json can lack a file that NGINX uses.
         let others = Set(rest.sites.map(\.key) + remaining.compactMap(\.key))
@@ -263,6 +291,9 @@ package final class SiteRelease: SiteChange {
         guard rest.sites.isEmpty, !hasJoinedSites else {
             try Transaction.run(current) { try rest.save(nginx, in: $0) }
             return all
+        }
+        if !hasOtherKeysInKMS, let engine = EngineFile.installed(in: current) {
+            _ = try PrivateFile.remove(engine.path)
         }
         if purpose == .undo, let connection = rest.connection { try disconnect(connection, current) }
         unlink(SiteList.path(nginx))

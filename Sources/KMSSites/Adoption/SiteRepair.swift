@@ -21,8 +21,9 @@ final class SiteRepair {
     let settings: ModuleSettings?
     /// Whether a server file connects this machine to a group that has sites or a renewer.
     let joins: Bool
-    /// The NGINX module, if nginx.conf must load it for the missing files.
+    /// The NGINX module, if nginx.conf must load it.
     private let module: String?
+    private let engine: EngineFile?
     private let lacksSnippet: Bool
     private let hasNewSites: Bool
     /// The names of the sites that needed a repair.
@@ -76,8 +77,9 @@ final class SiteRepair {
         needsTimer =
             options.usesTimer && (usesSync || (joins && sites.isEmpty && items.isEmpty))
             && !Timers().isRunning(SyncTimer.name) && SyncTimer.isAvailable(for: nginx)
-        let lacksReferences = sites.contains { $0.isManaged && PrivateFile.isMissingOrEmpty($0.keyFile) }
-        module = try lacksReferences ? nginx.missingModule() : nil
+        let hasReferences = sites.contains(where: \.isManaged)
+        module = try hasReferences ? nginx.missingModule() : nil
+        engine = items.isEmpty && (hasReferences || joins) ? EngineFile.missing(in: nginx) : nil
         lostKeys = statuses.compactMap(Self.lostKey)
         try refuseForeignFile(access.file)
     }
@@ -141,7 +143,7 @@ final class SiteRepair {
         let moduleLine = module.map { "\(nginx.path) gets the line `load_module \($0);`." }
         let snippet = lacksSnippet ? "\(nginx.file(NginxConfiguration.challengeFileName)) is written." : nil
         let timer = needsTimer ? "\(SyncTimer.name) is enabled." : nil
-        return [settings?.description, settings?.identity, moduleLine, snippet, timer].compactMap(\.self)
+        return [settings?.description, settings?.identity, moduleLine, engine?.note, snippet, timer].compactMap(\.self)
     }
 
     var entries: [SiteReport.Entry] {
@@ -266,6 +268,7 @@ final class SiteRepair {
                 try list.save(nginx, in: transaction)
             }
             try settings?.install(in: transaction)
+            try engine?.write(in: transaction)
             try files.editor.apply(in: transaction)
             if needsTimer { try SyncTimer.enable() }
         }

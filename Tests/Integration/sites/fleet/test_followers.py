@@ -253,6 +253,19 @@ def test_a_first_certificate_needs_the_names_of_its_site(group, bought):
     assert f"lacks {name}" in group.admin("cert", "import", "--site", name, "--file", wrong, code=1)
 
 
+def test_a_joined_server_leaves(group, bought):
+    web = group.add_empty_server(bought)
+    group.join(web)
+    web.nginx.start()
+    assert f"still needs the KMS for {HOST}" in web.adopt("--undo", code=1)
+    assert web.uses_kms()
+    web.ca = bought.ca
+    web.add_site()
+    assert "no longer needs the KMS" in web.adopt("--undo")
+    assert not web.uses_kms() and not web.settings.with_name("api-key").exists()
+    assert "No site is adopted" in web.adopt("--undo")
+
+
 def test_a_used_file_on_another_machine(group, bought):
     assert "is used or has expired" in group.add_empty_server(bought).adopt(bought.file, "--no-timer")
 
