@@ -73,7 +73,13 @@ paths:
       responses:
         '200':
           description: When the backup began. It has the objects created before that second. The field is absent if no backup is known.
-          content: { application/json: { schema: { type: object, properties: { started_at: { $ref: '#/components/schemas/Time' } } } } }
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  started_at: { $ref: '#/components/schemas/Time' }
+                  failed: { type: boolean, description: Present if the latest attempt has failed }
         '401': { $ref: '#/components/responses/Unauthenticated' }
         '403': { $ref: '#/components/responses/Forbidden' }
         '429': { $ref: '#/components/responses/Throttled' }
@@ -2751,6 +2757,7 @@ components:
         sites: { type: array, maxItems: 5000, items: { $ref: '#/components/schemas/ReportedSite' } }
         challenges: { $ref: '#/components/schemas/ReportedChallenges' }
         problem: { $ref: '#/components/schemas/ReportText' }
+        starts: { type: boolean, description: Whether NGINX would start again. Absent if that was not tested. }
     Serving:
       type: object
       required: [server, host, last_report, standing, site]
@@ -2807,6 +2814,7 @@ components:
               not_after: { $ref: '#/components/schemas/UnixTime' }
               challenges: { $ref: '#/components/schemas/ReportedChallenges' }
               problem: { type: string }
+              starts: { type: boolean, description: Whether its NGINX would start again }
               alert: { type: string, enum: [stale, failing, silent], description: Present if it raises an alert }
     Statistics:
       type: object

@@ -74,10 +74,14 @@ package final class FallbackSlot {
     }
 
     /// Fails if a rotation has left the fallback behind. An unavailable fallback must not stop a renewal.
-    package func check(_ chain: CertificateChain?, ofKey name: String) throws {
-        guard let chain else { return }
+    ///
+    /// - Returns: whether the key was seen there.
+    @discardableResult
+    package func check(_ chain: CertificateChain?, ofKey name: String) throws -> Bool {
+        guard let chain else { return false }
         do {
             _ = try key(named: name, publicKey: chain.publicKeyInfo, binding: nil)
+            return true
         } catch var failure as CommandFailure where failure.code == .notFound {
             failure.message = "all steps for the certificate are done, but " + failure.message
             throw failure
@@ -85,6 +89,7 @@ package final class FallbackSlot {
             if (try? kms()) == nil {
                 Output.noteOnce(CommandFailure(error).message)
             }
+            return false
         }
     }
 }

@@ -100,6 +100,7 @@ package struct FleetJudgement: Sendable {
         row.is_silent = machine.isSilent
         row.challenges = machine.report?.header.challenges
         row.problem = machine.report?.header.problem
+        row.starts = machine.report?.header.starts
         return row
     }
 

@@ -70,6 +70,8 @@ package struct FleetTable: Codable, Sendable {
         package var not_after: Int64?
         package var challenges: ServerReport.Challenges?
         package var problem: String?
+        /// Whether its NGINX would start again; nil if it has not tested that.
+        package var starts: Bool?
         /// Why it raises an alert; nil if it does not. A stale server first has a few syncs to follow a new chain.
         package var alert: Serving.Standing?
 

@@ -79,6 +79,8 @@ package struct ServerReport: Codable, Equatable, Sendable {
     package var challenges: Challenges?
     /// A failure that concerns no single site.
     package var problem: String?
+    /// Whether NGINX would start again; nil if that was not tested.
+    package var starts: Bool?
 
     /// The route that takes it with PUT.
     package static var path: String { "/sys/v1/fleet/report" }

@@ -82,12 +82,7 @@ struct SiteTally {
         return chain.isPlaceholder ? nil : supersedingValidity ?? chain.validity
     }
 
-    /// ACME clients renew when a third of the lifetime, or 30 days, are left.
-    private func isOverdue(at now: Int64) -> Bool {
-        guard let validity else { return false }
-        let remaining: Int64 = validity.upperBound - now
-        return remaining < 20 * 86_400 && 4 * remaining < validity.upperBound - validity.lowerBound
-    }
+    private func isOverdue(at now: Int64) -> Bool { validity?.isOverdue(at: now) == true }
 
     func isOverdueAtRenewer(at now: Int64) -> Bool { key.chain?.renewal == .renewer && isOverdue(at: now) }
 

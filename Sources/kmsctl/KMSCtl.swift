@@ -44,7 +44,7 @@ struct KMSCtl: ParsableCommand {
                 AppCommand.self, ServerCommand.self, RenewerCommand.self, SiteCommand.self, NginxCommand.self,
                 KeyCommand.self, CertificateCommand.self, PluginCommand.self, ApprovalCommand.self, AuditCommand.self,
                 ConfigCommand.self,
-                DoctorCommand.self, AgentCommand.self,
+                StatusCommand.self, DoctorCommand.self, AgentCommand.self,
             ])
     }
 

@@ -48,6 +48,13 @@ package struct Target {
         return target
     }
 
+    /// This target at only one of its slot's endpoints.
+    package func at(_ node: String) -> Target {
+        var target = self
+        target.slot.endpoints = [node]
+        return target
+    }
+
     /// Whether only this machine reaches the address.
     package static func isLoopback(_ address: String) -> Bool {
         let host: String? = try? EndpointURL(address, allowsLoopbackHTTP: true).host

@@ -41,8 +41,8 @@ package protocol KeyManager: AnyObject, RenewerDirectory, ServerDirectory {
     /// Whether a key reference names one version, so that it survives a rotation.
     var hasVersionIDs: Bool { get }
 
-    /// When the KMS's last successful backup began; nil if it reports none.
-    func lastBackup() throws -> Timestamp?
+    /// Nil if the KMS does not report its backups.
+    func lastBackup() throws -> LastBackup?
 
     // MARK: Keys
 
@@ -171,7 +171,7 @@ extension KeyManager {
 
     package func servings(ofKey name: String) throws -> [FleetTable.Serving]? { nil }
 
-    package func lastBackup() throws -> Timestamp? { nil }
+    package func lastBackup() throws -> LastBackup? { nil }
 
     package func forgetResponses() {}
 

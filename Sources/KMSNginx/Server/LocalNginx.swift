@@ -13,6 +13,8 @@ package struct LocalNginx {
     /// The directory of the key references, the chains and the list of sites.
     package let directory: String
     package var control: any ServerControl
+    /// The shell command that tests the configuration.
+    package let testCommand: String
 
     /// A machine whose NGINX has no configuration yet, or that has no NGINX.
     package static var absent: LocalNginx { LocalNginx(NginxConfiguration(), program: nil) }
@@ -36,7 +38,8 @@ package struct LocalNginx {
         path = Target.absolute(configuration.paths.first ?? NginxConfiguration.defaultPath)
         directory = Path.parent(of: path).realPath + "/kms"
         let test = "\((program?.path ?? "nginx").shellWord) -t -q -c \(path.shellWord)"
-        control = ShellControl(testCommand: test + (configuration.startCommand?.pathOptions ?? "")) {
+        testCommand = test + (configuration.startCommand?.pathOptions ?? "")
+        control = ShellControl(testCommand: testCommand) {
             // A signal saves `nginx -s reload` from loading every key once more.
             guard let master = NginxProcess(configuration), !master.workers.isEmpty else { return "true" }
             return "kill -HUP \(master.pid)"

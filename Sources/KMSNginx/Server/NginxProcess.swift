@@ -42,12 +42,19 @@ package struct NginxProcess {
 
     /// The libraries that it runs, but that were replaced or deleted since. Only its own user and root can tell.
     package var replacedLibraries: [String] {
-        let suffix = " (deleted)"
-        let mappings = String(decoding: read(String(pid), "maps"), as: UTF8.self).split(separator: "\n")
-        let paths = mappings.filter { $0.hasSuffix(suffix) }.map {
-            String($0.drop { $0 != "/" }.dropLast(suffix.count))
+        mappedLibraries.filter { $0.hasSuffix(Self.deletedSuffix) }.map {
+            String($0.dropLast(Self.deletedSuffix.count))
         }
-        return paths.filter { $0.fileName.contains(".so") }.unique
+    }
+
+    /// The paths of the libraries that it has loaded.
+    package var libraries: [String] { mappedLibraries.map { $0.replacing(Self.deletedSuffix, with: "") } }
+
+    private static var deletedSuffix: String { " (deleted)" }
+
+    private var mappedLibraries: [String] {
+        let mappings = String(decoding: read(String(pid), "maps"), as: UTF8.self).split(separator: "\n")
+        return mappings.map { String($0.drop { $0 != "/" }) }.filter { $0.fileName.contains(".so") }.unique
     }
 
     /// A field of /proc/PID/stat, numbered as in proc(5). The second one is a name in parentheses.

@@ -1,8 +1,9 @@
-// SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import FortanixAPI
 import KMSAdmin
 import KMSChains
+// SPDX-License-Identifier: Apache-2.0
+import KMSFleet
 import KMSModel
 import KMSNginx
 import KMSSupport
@@ -105,7 +106,7 @@ package final class KeyFileDeletion: SiteChange {
         session: SharedSession, backup: Timestamp?
     ) {
         let session: SharedSession = SharedSession(slot: slot, connection)
-        let backup: Timestamp? = try session.get().lastBackup()
+        let backup: Timestamp? = try session.get().lastBackup()?.startedAt
         if backup == nil {
             caveats.append(
                 "kmsctl knows of no backup of the KMS in slot \"\(slot)\". Without one, it has the only copy of these keys."

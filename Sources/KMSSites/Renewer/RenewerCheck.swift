@@ -11,6 +11,8 @@ package struct RenewerCheck {
     /// What was tested.
     package let summary: String
     package let keys: Set<String>
+    /// The keys whose last order, with today's names and settings, has succeeded.
+    let provenKeys: Set<String>
 
     /// Throws what stops all of its renewals.
     package init(_ renewer: Renewer, _ timers: Timers) throws {
@@ -22,12 +24,14 @@ package struct RenewerCheck {
         let plan = try RenewerPlan(renewer)
         try settings.checkCA(
             in: renewer.folder, inherited: renewer.inherited, optionsFile: SiteVariables.Unit.renewer.sharedFile)
-        let proven = plan.tasks.count { $0.proof?.isProven == true }
+        provenKeys = Set(plan.tasks.filter { $0.proof?.isProven == true }.map(\.site.key))
         summary =
             "the renewer of \(settings.group) logs in, lego runs, and \(settings.acmeServer) responds;"
-            + " an order has succeeded for \(proven) of \(plan.tasks.count) sites"
+            + " an order has succeeded for \(provenKeys.count) of \(plan.tasks.count) sites"
         keys = Set(plan.tasks.map(\.site.key))
-        if let stop = RenewalCheck.stoppedTimer(RenewerTimer.name, timers) { warnings.append(stop) }
+        if let stop = RenewalCheck.stoppedTimer(RenewerTimer.name, timers) {
+            if settings.usesTimer == true { failures.append(stop) } else { warnings.append(stop) }
+        }
         if LegoUser.isMissing {
             warnings.append(
                 CommandFailure(.input, "lego runs as root", remedy: "Run: \(LegoUser.creation.joined(separator: " "))"))

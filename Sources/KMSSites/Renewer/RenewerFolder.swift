@@ -31,6 +31,8 @@ package struct RenewerSettings: Codable, Equatable {
     var importedKeys: ImportedKeyPolicy?
     /// Whether lego never runs as root. It is nil until the first setup by a version that has a user for lego.
     var confinesLego: Bool?
+    /// Whether the setup has enabled the timer. Otherwise cron may do its job.
+    var usesTimer: Bool?
 
     var keyPolicy: ImportedKeyPolicy { importedKeys ?? ImportedKeyPolicy(.undecided) }
 }

@@ -127,7 +127,7 @@ package struct RenewerSetup {
             variables: variables.filter { !$0.value.isEmpty },
             account: old?.account ?? found?.record?.thumbprint ?? "", formerAccounts: old?.formerAccounts ?? [],
             accountTime: old?.accountTime, syncWait: options.syncWait ?? old?.syncWait,
-            importedKeys: try keyPolicy(options, after: old), confinesLego: true)
+            importedKeys: try keyPolicy(options, after: old), confinesLego: true, usesTimer: options.usesTimer)
     }
 
     /// A new machine takes the policy from the KMS, so that it replaces no key that the old one kept.

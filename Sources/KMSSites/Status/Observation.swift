@@ -106,6 +106,7 @@ package struct Observation {
     /// The fingerprints of those that some clients of the installed chain would reject.
     var downgrades: Set<String> = []
     var fallbackGap: CommandFailure?
+    var isInFallback: Bool = false
 
     // The CA and the timers.
     /// The fingerprints of those chains that kmsctl has revoked.

@@ -179,7 +179,9 @@ extension Observer {
     private func compareReference(of site: Site, _ name: String, in slot: SlotView, into seen: inout Observation) throws
     {
         guard let installed = seen.installed, let version = try slot.version(of: name, for: installed) else { return }
-        do { try slot.fallback?.check(installed, ofKey: name) } catch { seen.fallbackGap = CommandFailure(error) }
+        do { seen.isInFallback = try slot.fallback?.check(installed, ofKey: name) == true } catch {
+            seen.fallbackGap = CommandFailure(error)
+        }
         // The next certificate brings a new reference anyway.
         guard site.hasCombinedFile, !seen.hasUncertifiedKey, let reference = try slot.kms().view(version).reference()
         else { return }

@@ -102,7 +102,7 @@ package final class Observer {
         return (labels.isEmpty && inventory.hasServerFile ? [nil] : labels).compactMap(slot(labeled:))
     }
 
-    private func slot(labeled given: String?) -> SlotView? {
+    func slot(labeled given: String?) -> SlotView? {
         guard let session = host.session else { return nil }
         let label = given ?? host.firstSlot
         if slots[label] == nil {

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import KMSFleet
 
 /// The state of a site. The raw values appear in `nginx status`, in doctor and in the metrics.
 package enum SiteState: String, Codable {
@@ -9,6 +10,7 @@ package enum SiteState: String, Codable {
 
     case outdated
     case renewalDue = "renewal-due"
+    case overdue
     case keyRotated = "key-rotated"
     case wrongName = "wrong-name"
     case caUnreachable = "ca-unreachable"
@@ -44,7 +46,7 @@ package enum SiteState: String, Codable {
         switch self {
         case .ok, .keyFile, .dynamic: .ok
         case .outdated, .renewalDue, .keyRotated, .wrongName, .caUnreachable, .unscheduled, .partlyAdopted,
-            .awaitingCertificate:
+            .awaitingCertificate, .overdue:
             .warning
         default: .failure
         }
@@ -57,6 +59,20 @@ package enum SiteState: String, Codable {
             .handshakeFails, .nginxStopped:
             true
         default: false
+        }
+    }
+
+    /// The question of `kmsctl status` that it answers.
+    var question: Finding.Question {
+        switch self {
+        case .ok, .keyFile, .dynamic, .wrongName, .awaitingCertificate, .expired, .revoked, .invalid, .kmsUnavailable,
+            .keyMissing, .keyDisabled, .notServed, .handshakeFails, .nginxStopped:
+            .serving
+        case .partlyAdopted, .reverted, .fileMissing, .fileUnusable, .keyMismatch: .restart
+        case .outdated, .renewalDue, .overdue, .keyRotated, .caUnreachable, .unscheduled, .unused, .interrupted,
+            .unrecorded, .chainUnusable, .originalReplaced, .challengeUnanswered, .timerStopped:
+            .renewal
+        case .fallbackBehind: .failover
         }
     }
 

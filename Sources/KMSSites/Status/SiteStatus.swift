@@ -22,7 +22,7 @@ package struct SiteStatus {
         self.observation = observation
         let steps = observation.steps(for: site)
         self.steps = steps
-        let finding = Findings(site: site, seen: observation, steps: steps).first
+        let finding = Differences(site: site, seen: observation, steps: steps).first
         state = finding?.state ?? (!site.hasCertificateFile ? .dynamic : site.usesKMS ? .ok : .keyFile)
         guard let attempt = observation.attempts.failure, steps.contains(attempt.step) else {
             problem = finding?.problem
@@ -35,25 +35,46 @@ package struct SiteStatus {
         problem = CommandFailure(attempt.code, message, remedy: attempt.remedy)
         severity = .failure
     }
+
+    /// The worst difference for each question that has one.
+    var findings: [Finding] {
+        var found = Differences(site: site, seen: observation, steps: steps).all.map { state, problem in
+            // Sync does not fail for these, but the certificate expires unless someone acts.
+            let isNeglected = state == .overdue || (state == .unscheduled && site.needsStoredChain)
+            let isFailure = state.severity == .failure || isNeglected
+            return Finding(state.question, isFailure ? .failure : .warning, of: site.title, problem)
+        }
+        if severity == .failure, let problem {
+            found.insert(Finding(state.question, .failure, of: site.title, problem), at: 0)
+        }
+        return Finding.Question.allCases.compactMap { question in
+            let own = found.filter { $0.question == question }
+            return own.first { $0.level == .failure } ?? own.first
+        }
+    }
 }
 
 /// The differences between a site and what it should be. A cause precedes its effects, and a failure precedes a warning.
-private struct Findings {
-    typealias Finding = (state: SiteState, problem: CommandFailure)
+private struct Differences {
+    typealias Difference = (state: SiteState, problem: CommandFailure)
 
     let site: Site
     let seen: Observation
     let steps: [SiteStep]
 
-    var first: Finding? {
-        let checks = [
-            configuration, files, certificate, key, handshake, records, store, leftovers, operation, upcoming,
+    var first: Difference? { checks.lazy.compactMap { $0() }.first }
+    var all: [Difference] { checks.compactMap { $0() } }
+
+    private var checks: [() -> Difference?] {
+        [
+            configuration, files, certificate, key, handshake, records, store, leftovers, operation, process, fallback,
+            upcoming, schedule, lateness,
         ]
-        return checks.lazy.compactMap { $0() }.first
     }
 
     /// - Parameter remedy: what the operator does if sync has no step.
-    private func finding(_ state: SiteState, _ code: CommandFailure.Code, _ cause: String, _ remedy: String?) -> Finding
+    private func finding(_ state: SiteState, _ code: CommandFailure.Code, _ cause: String, _ remedy: String?)
+        -> Difference
     {
         (state, CommandFailure(code, cause, remedy: steps.isEmpty ? remedy : syncRemedy))
     }
@@ -82,7 +103,7 @@ private struct Findings {
         }
     }
 
-    private func configuration() -> Finding? {
+    private func configuration() -> Difference? {
         switch seen.use {
         case .ownFiles: return nil
         case .original(let file):
@@ -109,12 +130,12 @@ private struct Findings {
         }
     }
 
-    private func files() -> Finding? {
+    private func files() -> Difference? {
         switch seen.defect {
         case nil: nil
         case .unusable(let failure)?: (.fileUnusable, failure)
         case .missing? where seen.hasPlaceholder && seen.storedChain?.isPlaceholder == true:
-            operation()
+            operation() ?? process()
                 ?? finding(
                     .awaitingCertificate, .data, "it has only a placeholder certificate yet", newCertificateRemedy)
         case .missing(let file)?:
@@ -130,7 +151,7 @@ private struct Findings {
         }
     }
 
-    private func certificate() -> Finding? {
+    private func certificate() -> Difference? {
         for case let chain? in [seen.installed, seen.servedChain] {
             if chain.expiry < seen.now {
                 let renewalRemedy = leftovers()?.problem.sentence ?? newCertificateRemedy
@@ -145,7 +166,7 @@ private struct Findings {
         return nil
     }
 
-    private func key() -> Finding? {
+    private func key() -> Difference? {
         if case .unavailable(let failure) = seen.kms { return (.kmsUnavailable, failure) }
         guard let keys = seen.keys else { return nil }
         let served = (seen.installed ?? seen.storedChain)?.publicKeyInfo ?? keys.newest
@@ -175,7 +196,7 @@ private struct Findings {
         return nil
     }
 
-    private func handshake() -> Finding? {
+    private func handshake() -> Difference? {
         let cause = seen.served.cause ?? ""
         switch seen.served {
         case .other, .notLoaded, .reloadRejected:
@@ -195,7 +216,7 @@ private struct Findings {
         }
     }
 
-    private func records() -> Finding? {
+    private func records() -> Difference? {
         if site.entry?.isPending == true {
             return finding(.interrupted, .input, "its adoption was interrupted", "Run `kmsctl nginx adopt` again.")
         }
@@ -206,7 +227,7 @@ private struct Findings {
         )
     }
 
-    private func store() -> Finding? {
+    private func store() -> Difference? {
         guard site.hasCombinedFile else { return nil }
         let place = site.store?.chainFile ?? "the KMS"
         switch seen.stored {
@@ -223,7 +244,7 @@ private struct Findings {
     }
 
     /// What another program has done to the site's files. The site's steps do not repair it.
-    private func leftovers() -> Finding? {
+    private func leftovers() -> Difference? {
         if let file = seen.strayKeyFile {
             let cause = "one of its server blocks names the key file \(file) now, as after certbot --nginx"
             let remedy = "Name \(site.keyFile) in that block again, or adopt that block."
@@ -249,7 +270,7 @@ private struct Findings {
         }
     }
 
-    private func operation() -> Finding? {
+    private func operation() -> Difference? {
         if case .stopped(let timer) = seen.schedule {
             let remedy = "Run `systemctl enable --now \(timer)`."
             return (
@@ -257,14 +278,25 @@ private struct Findings {
                 CommandFailure(.input, "nothing renews it, because \(timer) is not running", remedy: remedy)
             )
         }
-        if let gap = seen.challengeGap { return (.challengeUnanswered, gap) }
-        if case .stopped = seen.served {
-            return (.nginxStopped, CommandFailure(.unreachable, "NGINX is not running", remedy: "Start it."))
-        }
-        return seen.fallbackGap.map { (.fallbackBehind, $0) }
+        return seen.challengeGap.map { (.challengeUnanswered, $0) }
     }
 
-    private func upcoming() -> Finding? {
+    private func process() -> Difference? {
+        guard case .stopped = seen.served else { return nil }
+        return (.nginxStopped, CommandFailure(.unreachable, "NGINX is not running", remedy: "Start it."))
+    }
+
+    private func fallback() -> Difference? { seen.fallbackGap.map { (.fallbackBehind, $0) } }
+
+    private func lateness() -> Difference? {
+        guard let chain = seen.installed, chain.validity.isOverdue(at: seen.now) else { return nil }
+        // This machine can hold a restored certificate on purpose.
+        guard seen.renewalTime ?? .min <= seen.now else { return nil }
+        let expiry = Timestamp(seconds: chain.expiry).rfc3339
+        return finding(.overdue, .data, "the certificate is valid only until \(expiry)", newCertificateRemedy)
+    }
+
+    private func upcoming() -> Difference? {
         if let name = seen.foreignName {
             let remedy = "Correct ssl_certificate or server_name in that server block."
             return (
@@ -297,11 +329,15 @@ private struct Findings {
                 "NGINX cannot start if a program writes a certificate for another key to \(site.certificateFile)",
                 "Run \(adoption), which gives NGINX a copy. If a template writes that line, change it too.")
         }
+        return nil
+    }
+
+    private func schedule() -> Difference? {
         guard case .doubtful(let remedy) = seen.schedule else { return missingRenewer() }
         return finding(.unscheduled, .input, "nothing appears to keep its certificate current", remedy)
     }
 
-    private func missingRenewer() -> Finding? {
+    private func missingRenewer() -> Difference? {
         switch site.renewedBy {
         case .sync, .unit, .renewer(.some), .manual, .unknown: return nil
         case .renewer(nil):

@@ -128,5 +128,8 @@ final class SlotView {
     /// The sites whose chains this run has read. They cost no further request.
     var readSites: [StoredSite] { chains.map { StoredSite(key: $0.key, groupID: nil, chain: $0.value, storedAt: nil) } }
 
+    /// All objects, if the run has listed them.
+    func objects() throws -> [Sobject]? { try listing.get()?.objects }
+
     func contents() throws -> GroupContents { try knownContents.get() }
 }

@@ -103,9 +103,11 @@ package final class SiteSync {
         try recordMoves()
         unloadRemovedSites()
         let challenges = options.coversGroup ? updateChallenges() : nil
+        let starts = options.coversGroup ? testStart() : nil
         try save()
         if let challenges {
-            SyncReporter(observer: observer, challenges: challenges, failure: failure).send(outcomes.map(\.status))
+            SyncReporter(observer: observer, challenges: challenges, failure: failure, starts: starts).send(
+                outcomes.map(\.status))
         }
         return outcomes
     }
@@ -300,6 +302,24 @@ package final class SiteSync {
             failure = CommandFailure(
                 cause.code, "cannot answer the renewer's challenges: \(cause.message)", remedy: cause.remedy)
             return [:]
+        }
+    }
+
+    /// Returns whether NGINX would start again. After another failure, the test would often only show its effect.
+    private func testStart() -> Bool? {
+        let inventory = observer.inventory
+        guard inventory.nginx.program != nil, inventory.sites.contains(where: \.isManaged), failure == nil,
+            outcomes.allSatisfy({ $0.status.severity != .failure })
+        else { return nil }
+        do {
+            let last = observer.record.startTest.take()
+            let test = StartTest(inventory: inventory, now: now)
+            let hasReloaded = outcomes.contains { $0.completed != nil }
+            observer.record.startTest = try hasReloaded ? test.pass() : test.run(after: last)
+            return true
+        } catch {
+            failure = CommandFailure(error)
+            return false
         }
     }
 

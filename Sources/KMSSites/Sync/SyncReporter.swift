@@ -11,6 +11,8 @@ struct SyncReporter {
     let challenges: [String: ServerReport.Challenges]
     /// A failure of the run that concerns no single site.
     let failure: CommandFailure?
+    /// Whether NGINX would start again, if the run has tested that.
+    let starts: Bool?
 
     /// - Parameter statuses: those that the run has. The other sites get a quick check.
     func send(_ statuses: [SiteStatus]) {
@@ -35,6 +37,7 @@ struct SyncReporter {
         let omission = "the report has only \(report.sites.count) of its \(rows.count) sites"
         report.problem = (failure?.message ?? (rows.count > report.sites.count ? omission : nil)).map(
             ServerReport.bounded)
+        report.starts = starts
         return report
     }
 

@@ -37,6 +37,7 @@ struct SyncState: Codable {
     var metricsFile: String?
     /// When a run last covered all sites.
     var lastRun: Int64?
+    var startTest: StartTest.Pass?
 
     private static func path(_ nginx: LocalNginx) -> String { nginx.configuration.pidFile + ".kms-sync" }
 

@@ -65,8 +65,6 @@ enum FleetText {
 }
 
 extension FleetTable.Server {
-    var title: String { host == nil || host == name ? name : "\(name) (\(host ?? ""))" }
-
     /// The worst that is known about it; nil if it has never reported, and need not have.
     var standing: FleetTable.Serving.Standing? {
         if is_silent { return .silent }

@@ -221,6 +221,25 @@ def test_doctor(server):
     assert summary in server("mv /opt/pebble.pem /etc; kmsctl doctor")
 
 
+def test_the_next_restart(server):
+    assert server("kmsctl status --quiet") == ""
+    if server.kind in ("units", "container"):
+        return
+    old = server.served()
+    module = "/usr/lib/nginx/modules/ngx_kms_pause_module.so"
+    # An upgrade removes the module's package.
+    server("rm /etc/nginx/modules-enabled/50-mod-kms-pause.conf; systemctl restart nginx")
+    assert server("kmsctl nginx sync; kmsctl status --quiet") == "" and server.served() == old
+    server("rm /etc/nginx/modules-enabled/90-kms-engine.conf")
+    assert "Install kms-nginx" in server("kmsctl nginx sync", code=2)
+    server(f"install -D /usr/local/lib/ngx_kms_pause_module.so {module}")
+    for command in ("nginx sync", "status"):
+        output = server(f"kmsctl {command}", code=2)
+        assert f"load_module {module};" in output and "Run `kmsctl nginx adopt`" in output
+    server("kmsctl nginx adopt --yes; systemctl restart nginx; test -f /etc/nginx/modules-enabled/90-kms-engine.conf")
+    assert server("kmsctl nginx sync; kmsctl status --quiet") == "" and server.served() == old
+
+
 def test_import(server):
     for days in (40, 50):
         new = server.buy(days)
@@ -289,6 +308,11 @@ class TestEachMachine:
 
     def chain_place(self, server, machine):
         return "web server web1" if server.kind == "adopted with renewal" and machine != "web" else None
+
+    def test_status(self, three_machines, machine):
+        report = json.loads(three_machines.cell(machine, "status --json"))
+        role = {"web": "web server", "renewer": "renewer", "admin": "administrator's machine"}[machine]
+        assert report["roles"] == [role] and not report["needs_attention"]
 
     def test_reading(self, three_machines, machine):
         server, served = three_machines, three_machines.served()

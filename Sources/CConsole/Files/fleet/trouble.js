@@ -78,7 +78,7 @@ export const serverTroubles = [
  * A sentence whose commands are set as code.
  * @param {string} sentence  one of ours, never a report's
  */
-const withCode = (sentence) => sentence.split("`").map((part, index) => (index % 2 ? h("code", {}, part) : part));
+export const withCode = (sentence) => sentence.split("`").map((part, index) => (index % 2 ? h("code", {}, part) : part));
 
 /**
  * @param {Trouble<any>} trouble

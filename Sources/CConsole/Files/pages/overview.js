@@ -5,7 +5,7 @@ import { use } from "../chart.js";
 import { when } from "../dates.js";
 import { h } from "../dom.js";
 import { awaitsCertificate, hasOutdatedChain, siteAddress, siteExpiry, siteTitle } from "../fleet/reports.js";
-import { findings, watchFleet } from "../fleet/trouble.js";
+import { findings, watchFleet, withCode } from "../fleet/trouble.js";
 import { foldedKeys, keyName, versionName } from "../keys/versions.js";
 import { search } from "../log.js";
 import { badge, banner, emptyPage, heading, later, name, panel, view } from "../parts.js";
@@ -108,13 +108,16 @@ async function refused() {
 }
 
 /**
- * Version and health of the KMS, in its own words. It is healthy only if its sites and servers are.
+ * Version and health of the KMS, in its own words. It is healthy only if its sites, servers and backup are.
  * @param {Promise<Fleet | null>} reports
+ * @param {Promise<{ failed?: boolean } | null>} lastBackup  null if it could not be loaded
  */
-async function health(reports) {
-  const [{ version }, problem, fleet] = await Promise.all([ask("GET", "/sys/v1/version"),
-    ask("GET", "/sys/v1/health/ready").then(() => null, (error) => /** @type {Error} */ (error).message), reports]);
-  const severity = fleet ? findings(fleet).at(0)?.trouble.severity : "warn";
+async function health(reports, lastBackup) {
+  const [{ version }, problem, fleet, backup] = await Promise.all([ask("GET", "/sys/v1/version"),
+    ask("GET", "/sys/v1/health/ready").then(() => null, (error) => /** @type {Error} */ (error).message), reports, lastBackup]);
+  let severity = fleet ? findings(fleet).at(0)?.trouble.severity : "warn";
+  if (!backup) severity ??= "warn";
+  if (backup?.failed) severity = "bad";
   const state = problem ? badge("Not ready", "bad") : severity ? badge("Needs attention", severity) : badge("Healthy", "good");
   return h("p", { class: "quiet health" }, `kmsd ${version}`, state, problem);
 }
@@ -141,12 +144,15 @@ export async function overview(_place) {
     panel("Denied requests, last 24 hours", later(refused, "lines"),
       h("a", { href: "#/audit?outcome=refused&time=day" }, "All denied requests")),
     panel("Expiring soon", later(async () => nextToEnd((await figures)[0].items, await reports()), "lines")));
-  const state = later(() => health(reports()));
+  const backup = ask("GET", "/sys/v1/backup").catch(() => null);
+  const state = later(() => health(reports(), backup));
   const [soon, { metadata: { total_count: total, filtered_count: compromised } }, apps, usage, votes, scheduled, totp, fleet] = await figures;
   const pending = scheduled.metadata.filtered_count;
   const expiring = soon.metadata.filtered_count;
   const served = dueSites(fleet).length;
   return view(heading("Overview", state), summary, totpReminder(totp),
+    (await backup)?.failed && banner(h("span", {}, h("strong", {}, "The last backup has failed."), " ",
+      ...withCode("On kmsd's machine, run `systemctl start kmsd-backup`. Its journal has the cause.")), undefined, "bad"),
     pending > 0 && banner(`${number.format(pending)} security ${pending === 1 ? "object is" : "objects are"} scheduled for deletion.`,
       h("a", { class: "button small", href: "#/keys?state=pending" }, "Review deletions")),
     steps({ apps: apps.total, objects: total, isUsed: usage.num_operations > 0 }),

@@ -1,5 +1,6 @@
 internal import FortanixAPI
 internal import Hummingbird
+internal import KMSFleet
 internal import KMSModel
 internal import KMSStore
 
@@ -14,10 +15,11 @@ struct SystemController {
         }
         // A web server's app asks before it deletes a key file.
         routes.on(.get, "/sys/v1/backup") { _, _, _ in
-            let start: Timestamp = Timestamp(seconds: BackupStatus.current(in: core.directory).lastSuccess)
+            let status = BackupStatus.current(in: core.directory)
+            let start = Timestamp(seconds: status.lastSuccess)
             // A time in the future would vouch for keys that the backup lacks.
             let isKnown: Bool = start.seconds > 0 && start <= .now
-            return try .json(isKnown ? ["started_at": start] : [:])
+            return try .json(LastBackup(startedAt: isKnown ? start : nil, hasFailed: status.hasFailed))
         }
     }
 }

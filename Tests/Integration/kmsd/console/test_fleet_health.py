@@ -11,7 +11,7 @@ from clients.browser import Visitor
 from kms import running_kms
 from kmsd_checks.fake_clock import own_clock
 from kmsd_checks.troubled_fleet import HOUR
-from processes import wait_until
+from processes import run, wait_until
 
 NO_EXPIRY = "No keys or certificates expire within 30 days."
 
@@ -46,6 +46,16 @@ def expect_overview(visitor: Visitor, *troubles: str):
 
 def expiring_soon(visitor: Visitor):
     return visitor.page.locator(".panel", has_text="Expiring soon").get_by_role("listitem")
+
+
+def test_a_failed_backup(visitor, kms, tmp_path):
+    assert run(kms.program, "backup", "--data", kms.data, tmp_path / "missing/backup", check=False).returncode != 0
+    visitor.page.reload()
+    expect(visitor.page.get_by_text("The last backup has failed.")).to_be_visible()
+    expect(visitor.page.locator(".health .badge")).to_have_text("Needs attention")
+    run(kms.program, "backup", "--data", kms.data, tmp_path / "backup")
+    visitor.page.reload()
+    expect_overview(visitor)
 
 
 def test_the_empty_page_shows_the_first_commands(visitor):

@@ -51,6 +51,8 @@ def test_the_life_of_two_sites(web, pebble):
         files[1].unlink()
         assert keys[1] in web("remove", names[1], "--yes")
         assert "shop" not in metrics.read_text() and not list(web.folder.rglob("shop-*"))
+    # The first run after a change also tests whether NGINX would start.
+    web("sync")
     before = web.requests()
     assert web("sync") == ""
     # The login, the listing, the version, the report and the logout.

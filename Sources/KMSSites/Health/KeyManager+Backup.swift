@@ -1,0 +1,19 @@
+// SPDX-License-Identifier: Apache-2.0
+import FortanixAPI
+import KMSAdmin
+import KMSFleet
+import KMSModel
+
+extension KeyManager {
+    /// Whether a backup has every key that this credential sees.
+    ///
+    /// - Parameter objects: the listing, if the caller has it.
+    func backupFindings(_ objects: [Sobject]? = nil) throws -> [Finding] {
+        guard let backup = try lastBackup() else {
+            return [Finding(.backup, .unknown, "this KMS does not report its backups")]
+        }
+        let now = Timestamp.now.seconds
+        let keys = try (objects ?? inventory()).filter { $0.objType != .certificate && $0.objType != .opaque }
+        return backup.findings(for: keys.map { (name(of: $0), $0.createdAt?.seconds ?? now) }, at: now)
+    }
+}

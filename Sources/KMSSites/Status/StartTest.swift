@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import Glibc
+import KMSAdmin
+import KMSNginx
+import OpenSSLCrypto
+
+/// Whether NGINX would start again. The running one does not show that, because it has loaded its files already.
+struct StartTest {
+    /// A passed test. It holds for a day, or until a file changes that NGINX reads at its start.
+    struct Pass: Codable {
+        let files: String
+        let time: Int64
+    }
+
+    let inventory: Inventory
+    let now: Int64
+
+    private var nginx: LocalNginx { inventory.nginx }
+
+    /// The record of a test that the caller has just seen pass.
+    func pass() throws -> Pass { Pass(files: try digestOfFiles(), time: now) }
+
+    /// Runs `nginx -t`, unless the last test still holds.
+    func run(after last: Pass?) throws -> Pass {
+        let current = try pass()
+        if let last, last.files == current.files, (now - 86_400...now).contains(last.time) { return last }
+        let (output, failure) = try Subprocess.capture(environment: .module) { _ in
+            ["/bin/sh", "-c", nginx.testCommand]
+        }
+        guard let failure else { return current }
+        var problem = cause(in: output) ?? CommandFailure(.input, "its test \(failure.reason)", remedy: Self.remedy)
+        problem.message = "NGINX would not start again: " + problem.message
+        throw problem
+    }
+
+    private static var remedy: String { "Fix the error that `nginx -t` prints." }
+
+    private func cause(in output: String) -> CommandFailure? {
+        guard let line = output.split(separator: "\n").first(where: { $0.contains("[emerg] ") }),
+            let marker = line.firstRange(of: "[emerg] ")
+        else { return nil }
+        let error = String(line[marker.upperBound...].drop(while: "0123456789#: ".contains))
+        if error.contains(NginxProgram.moduleName) {
+            let remedy = "Install kms-nginx again, or build the module for this NGINX as install.md says."
+            return CommandFailure(.input, error, remedy: remedy)
+        }
+        if error.contains("cannot load certificate key"), let problem = lackOfModule { return problem }
+        // NGINX quotes a key's URI with its PIN, and an inline key.
+        guard !["pin-value", "data:"].contains(where: { error.contains($0) }) else { return nil }
+        return CommandFailure(.input, error, remedy: Self.remedy)
+    }
+
+    private var lackOfModule: CommandFailure? {
+        guard inventory.sites.contains(where: \.isManaged) else { return nil }
+        do {
+            guard let module = try nginx.missingModule() else { return nil }
+            return CommandFailure(
+                .input, "\(nginx.path) lacks the line `load_module \(module);`",
+                remedy: "Run `kmsctl nginx adopt\(nginx.option)`. If a template writes that file, add the line there.")
+        } catch {
+            return CommandFailure(error)
+        }
+    }
+
+    private func digestOfFiles() throws -> String {
+        let configuration = nginx.configuration
+        var paths = configuration.paths + configuration.values(of: "load_module").map(configuration.resolveInPrefix)
+        paths += inventory.sites.flatMap { [$0.certificateFile, $0.keyFile] }
+        paths += NginxProcess(configuration)?.libraries ?? []
+        paths += [
+            nginx.program?.path, ModuleSettings.path, OpenSSLConfiguration.defaultPath,
+            OpenSSLConfiguration.enginesFolder, OpenSSLConfiguration.providersFolder,
+        ].compactMap(\.self)
+        let versions = Set(paths).sorted().map { path in
+            var status = stat()
+            guard stat(path, &status) == 0 else { return path }
+            return "\(path) \(status.st_ino) \(status.st_ctim.tv_sec) \(status.st_ctim.tv_nsec)"
+        }
+        return try Array(versions.joined(separator: "\n").utf8).sha256
+    }
+}

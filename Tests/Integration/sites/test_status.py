@@ -1,0 +1,92 @@
+"""`kmsctl status` fails for what would stop the next restart, renewal, failover or restore."""
+
+import json
+import shutil
+
+import pytest
+from fleet import backends
+from key_file_host import Host
+from managed import pem
+
+from certificates import HOST
+from processes import free_port, output_of, run, wait_until
+from tls_material import DAY, NOW, make_key
+
+pytestmark = backends("fortanix")
+
+
+@pytest.fixture
+def web(binaries, nginx_module, backend, tmp_path):
+    with Host(binaries, shutil.copy(nginx_module, tmp_path), backend, tmp_path) as host:
+        host.env["SSL_CERT_FILE"] = str(tmp_path / "ca.pem")
+        yield host
+
+
+def adopt(web, files=None):
+    web.add_site(files=files)
+    web.start()
+    web.adopt(web.enroll(), "--no-timer", "--no-renewal")
+    web("sync")
+
+
+def status(web, *options):
+    command = (web.binaries.kmsctl, "status", "--nginx-conf", web.nginx.configuration, *options)
+    return run(*command, env=web.env, check=False)
+
+
+def levels(web) -> dict:
+    result = status(web, "--json")
+    found = {answer["question"]: answer["level"] for answer in json.loads(result.stdout)["answers"]}
+    assert result.returncode == (2 if "failure" in found.values() else 0)
+    return found
+
+
+def back_up(web, file):
+    run(web.binaries.kmsd, "backup", "--data", web.kms.data, "--force", file, check=False)
+    return levels(web)["backup"]
+
+
+def test_a_bought_certificate_and_its_backup(web):
+    adopt(web)
+    assert levels(web) == dict(serving="ok", restart="ok", renewal="unknown", failover="ok", backup="warning")
+    assert output_of(status(web, "--quiet")) == ""
+    assert back_up(web, web.folder / "missing/backup") == "failure"
+    assert "the last backup has failed" in output_of(status(web, "--quiet"))
+    wait_until(lambda: back_up(web, web.folder / "backup") == "ok", "a backup that began after the key's second")
+    assert len(output_of(status(web)).splitlines()) == 6
+    del web.env["SSL_CERT_FILE"]
+    assert levels(web)["serving"] == "unknown"
+
+
+def test_two_of_ninety_days(web):
+    key = make_key()
+    files = web.pair(HOST, key=key)
+    files[1].write_bytes(pem(web.ca.issue(HOST, key, begin=NOW - 88 * DAY, end=NOW + 2 * DAY)))
+    adopt(web, files)
+    assert (web.status()["state"], levels(web)["renewal"]) == ("overdue", "failure")
+
+
+@pytest.mark.parametrize("name", ["ngx_kms_pause_module.so", "kms.so"])
+def test_a_lost_library(web, name):
+    adopt(web)
+    library = web.folder / name
+    away = library.rename(web.folder / "away")
+    assert web.uses_kms() and levels(web)["restart"] == "failure"
+    assert "would not start again" in web("sync", code=2)
+    assert f"restart   failure   {web.name}" in output_of(web.kms.run_kmsctl("status", check=False))
+    away.rename(library)
+    assert web("sync") == "" and levels(web)["restart"] == "ok"
+
+
+def test_a_second_kms_that_is_down(web):
+    adopt(web)
+    lines = [
+        line for line in web.settings.read_text().splitlines() if not line.startswith(("api_endpoint", "endpoints"))
+    ]
+    nodes = [web.kms.url, f"https://127.0.0.1:{free_port()}"]
+    web.settings.write_text("\n".join([f"endpoints = {json.dumps(nodes)}", *lines]))
+    (answer,) = (row for row in json.loads(status(web, "--json").stdout)["answers"] if row["question"] == "failover")
+    assert [(row["level"], row["subjects"]) for row in answer["findings"]] == [
+        ("failure", nodes[1:]),
+        ("ok", nodes[:1]),
+    ]
