@@ -132,6 +132,7 @@ package struct NginxProgram: Sendable {
             name + arguments.map { " " + NginxDirective.quoted($0) }.joined() + ";"
         }
         func absolute(_ value: String) -> String {
+            guard KeySource(withoutFile: value) == nil else { return value }
             let path = site.resolve(value)
             return path.hasPrefix("/") ? path : "\(Path.resolved(".") ?? ".")/\(path)"
         }
