@@ -171,7 +171,10 @@ package struct SiteAddition {
 
     private func record(for site: StoredSite?, group: String?) throws -> SiteRecord {
         var record: SiteRecord = site.map { $0.record ?? SiteRecord(.manual) } ?? SiteRecord(.renewer)
-        if let site, record.renewal == .server {
+        // If a server added its renewal after the adoption, the stored record says manual. Its handover begins here.
+        let isStoredAsManual = fleet.contents.sites.first { $0.key == site?.key }?.record?.renewal == .manual
+        let isHandover = isStoredAsManual && (options.source == .http || options.source == .dns)
+        if let site, record.renewal == .server, !isHandover {
             throw site.renewedByServer(
                 "To add a name, run `kmsctl cert renew --site \(site.title.shellWord)` there, with a --domain for each name."
             )

@@ -105,6 +105,11 @@ def test_the_sites_are_handed_to_a_renewer(web, release, pebble, tmp_path):
     with web.traffic():
         web.adopt(web.file, "--no-timer")
         assert web.served(RENEWED) == old and web("sync") == "" and not renewal_record(web).exists()
+        if release == RELEASES[0]:
+            # This release imported keys that no app can replace.
+            with pytest.raises(AssertionError, match="kmsctl site rotate app-aserracorp-com"):
+                admin("renewer", "run", state, "--site", RENEWED, "--force")
+            admin("renewer", "setup", "--group=web1", "--site", RENEWED, "--imported-keys=keep", state, "--no-timer")
         admin("renewer", "run", state, "--site", RENEWED, "--force")
         assert "certificate deployed" in web("sync")
     assert web.served(RENEWED) != old and web.uses_kms(BOUGHT) and pebble.issued() == 1
