@@ -125,7 +125,7 @@ def test_replacing_the_imported_key(center):
 
 def test_a_wrong_certificate_on_one_server(center):
     web, good = center.servers["web1"], served(center)
-    center.follow(web, ONE, "--force")
+    center.follow(web, ONE, "site renew")
     wrong = served(center)
     assert wrong in center.follow(web, EMERGENCIES, "cert list")
     center.follow(web, EMERGENCIES, "cert rollback")
@@ -223,7 +223,7 @@ def test_a_new_site(center):
     center.follow(center.kms, MANY, "--dry-run")
     sync(center)
     assert served(center, SHOP) == first
-    center.follow(center.kms, MANY, "renewer run")
+    center.follow(center.kms, MANY, f"site renew {SHOP}\n")
     sync(center)
     assert served(center, SHOP) != first
 
@@ -270,7 +270,7 @@ def test_a_restore_loses_a_name_and_brings_back_a_stolen_key(center):
     stolen = served(center, SHOP)
     back_up(center)
     with center.syncing():
-        center.follow(center.kms, MANY, "www.shop.example.com")
+        center.follow(center.kms, MANY, f"site add {SHOP} www.{SHOP}")
         center.kms.shell(f"kmsctl site rotate {SHOP} --compromised --yes")
     restore(center)
     for web in center.servers.values():
@@ -285,6 +285,13 @@ def test_a_restore_loses_a_name_and_brings_back_a_stolen_key(center):
     sync(center)
     assert not center.is_revoked(served(center, SHOP))
     center.kms.shell("kmsctl renewer run; kmsctl site list")
+
+
+def test_a_name_is_dropped(center):
+    assert f"www.{SHOP}" in center.kms.shell("kmsctl site list --json")
+    center.follow(center.kms, MANY, "--drop")
+    sync(center)
+    assert f"www.{SHOP}" not in center.kms.shell("kmsctl site list --json")
 
 
 def test_a_bought_certificate_and_the_end_of_a_site(center):
