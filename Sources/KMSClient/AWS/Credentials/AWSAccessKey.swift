@@ -25,13 +25,17 @@ final class AWSAccessKey: Sendable {
 
     /// - Parameter text: `ID:SECRET` or `ID:SECRET:TOKEN`.
     convenience init(_ text: Secret) throws(BackendError) {
+        // A secret can be wrapped. Several words before the colon are no ID, and must not be sent.
+        let wordsInID = text.withBytes { bytes in
+            bytes.prefix(while: { $0 != UInt8(ascii: ":") }).split(separator: UInt8(ascii: " ")).count
+        }
         let word = (try? SecretText.word(text)) ?? text
         let parts = word.withBytes { bytes in
             bytes.split(separator: UInt8(ascii: ":"), maxSplits: 2, omittingEmptySubsequences: false).map { part in
                 Secret(UnsafeRawBufferPointer(rebasing: part))
             }
         }
-        guard parts.count >= 2, AWSAccessKey.isID(parts[0].text), !parts[1].isEmpty else {
+        guard wordsInID == 1, parts.count >= 2, AWSAccessKey.isID(parts[0].text), !parts[1].isEmpty else {
             throw BackendError(
                 .unauthenticated,
                 "this is not an AWS access key: write ID:SECRET, or ID:SECRET:TOKEN for temporary credentials")
