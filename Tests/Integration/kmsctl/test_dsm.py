@@ -52,7 +52,8 @@ cert import f --file {folder}/ca.pfx --passphrase-file {password} --manageable -
 cert import f --file {folder}/ca.pem --replace --allow-downgrade --state {folder}
 cert import c --file {folder}/ca.pem --replace --chain-file {folder}/chain.crt
 cert request b --domain a.example --output {folder}/csr
-site list --group shop
+site list --group shop --state none
+status --quiet --state none
 key disable a --yes --all-versions
 key enable a --all-versions
 key rotate a --yes
@@ -89,13 +90,13 @@ ELSEWHERE = ("agent", "audit --follow", "config", "help", "doctor --nginx-conf",
 # These need a CA or a second KMS. The tests in backends run them through the proxy.
 ELSEWHERE += ("cert renew", "cert list", "cert export", "cert rollback", "cert revoke", "key copy", "nginx")
 # These need a CA too. sites/fleet runs them through the proxy.
-ELSEWHERE += ("renewer", "site add", "site rotate", "site remove")
+ELSEWHERE += ("renewer", "site add", "site renew", "site rotate", "site remove")
 # These only select the key.
 ELSEWHERE += tuple(f"cert {verb} {option}" for verb in ("import", "request") for option in ("--site", "--nginx-conf"))
 # backends/test_full_doctor.py has the provider that these need.
 ELSEWHERE += ("doctor --full", "doctor --report", "doctor --scratch")
 # This contacts the web servers, and not the KMS.
-ELSEWHERE += ("site list --connect",)
+ELSEWHERE += ("site list --connect", "status --nginx-conf")
 # This is for the other KMSs, and sends nothing.
 ELSEWHERE += ("server add --print",)
 # This needs a terminal, and has its own test.

@@ -78,7 +78,7 @@ def test_stopping_a_key_names_its_servers(admin, kms, fleet, stop):
 @pytest.mark.parametrize("renewal, step", [("renewer", "The renewer orders"), ("server", "web1 orders")])
 def test_rotating_a_sites_key(admin, group, renewal, step):
     outcome = admin.done("key", "rotate", group.add_site("www", renewal=renewal, adoptedBy="web1"))
-    assert step in outcome.err and "/etc/nginx" not in outcome.all and "ssl_certificate" not in outcome.all
+    assert step in outcome.err and "key reference" not in outcome.all and "/etc/nginx/kms/" in outcome.out
     assert "kmsctl key reference" in admin.done("key", "rotate", group.add_site("other")).out
 
 

@@ -25,7 +25,8 @@ def test_an_existing_object(admin, name, tmp_path, command, others):
     arguments = command.format(name=name, **files).split()
     assert changes(admin, *arguments, "--if-not-exists") == [True, False]
     for more in ["", *(f"--if-not-exists {other}" for other in others)]:
-        refused = admin(*arguments, *more.format(**files).split(), "--json")
+        base = command.replace(" --file {key}", "") if "--file" in more else command
+        refused = admin(*base.format(name=name, **files).split(), *more.format(**files).split(), "--json")
         assert (refused.code, refused.error["code"], refused.error["reason"]) == (1, "refused", "exists"), more
 
 

@@ -55,6 +55,8 @@ COMMANDS = {
     "renewer remove": "--group g --yes --state {folder}/renewer",
     "site add": "a.example --state {folder}/renewer",
     "site rotate": "a.example --state {folder}/renewer",
+    "site renew": "a.example --state {folder}/renewer",
+    "status": "--state {folder}/renewer",
     "site remove": "a.example --yes",
     "key import": "k --file {folder}/client.pem",
     "key generate": "k --type ec",
