@@ -80,6 +80,18 @@ paths:
                 properties:
                   started_at: { $ref: '#/components/schemas/Time' }
                   failed: { type: boolean, description: Present if the latest attempt has failed }
+                  lost_files: { type: array, items: { type: string }, description: The files that kmsd needs for its next start and has lost }
+                  problems:
+                    type: array
+                    description: The findings of `kmsctl status` about the backup. Only users get them.
+                    items:
+                      type: object
+                      properties:
+                        question: { type: string }
+                        level: { type: string, enum: [warning, failure] }
+                        subjects: { type: array, items: { type: string } }
+                        detail: { type: string }
+                        remedy: { type: string }
         '401': { $ref: '#/components/responses/Unauthenticated' }
         '403': { $ref: '#/components/responses/Forbidden' }
         '429': { $ref: '#/components/responses/Throttled' }
@@ -2758,6 +2770,29 @@ components:
         challenges: { $ref: '#/components/schemas/ReportedChallenges' }
         problem: { $ref: '#/components/schemas/ReportText' }
         starts: { type: boolean, description: Whether NGINX would start again. Absent if that was not tested. }
+        second_kms: { $ref: '#/components/schemas/SecondKMSs' }
+    SecondKMSs:
+      type: array
+      description: A server's standbys and fallbacks
+      maxItems: 16
+      items:
+        type: object
+        required: [endpoint]
+        properties:
+          endpoint: { $ref: '#/components/schemas/ReportText' }
+          problem: { $ref: '#/components/schemas/ReportText' }
+    Troubles:
+      type: array
+      description: The ways in which a row can need attention
+      items:
+        type: object
+        required: [id, title, level, remedy]
+        properties:
+          id: { type: string }
+          title: { type: string }
+          level: { type: string, enum: [warning, failure] }
+          remedy: { type: string }
+          summary: { type: array, items: { type: string }, description: The words after a count of one and of many }
     Serving:
       type: object
       required: [server, host, last_report, standing, site]
@@ -2771,6 +2806,8 @@ components:
       type: object
       required: [sites, servers]
       properties:
+        site_troubles: { $ref: '#/components/schemas/Troubles' }
+        server_troubles: { $ref: '#/components/schemas/Troubles' }
         sites:
           type: array
           items:
@@ -2790,6 +2827,7 @@ components:
               behind: { type: array, items: { type: string }, description: Up to five servers that are not current }
               problem: { type: string }
               is_unproven: { type: boolean, description: The renewer has not tested the renewal yet }
+              troubles: { type: array, items: { type: string }, description: IDs from `site_troubles` }
               problem_kinds:
                 type: array
                 description: What `problem` describes
@@ -2815,6 +2853,10 @@ components:
               challenges: { $ref: '#/components/schemas/ReportedChallenges' }
               problem: { type: string }
               starts: { type: boolean, description: Whether its NGINX would start again }
+              second_kms: { $ref: '#/components/schemas/SecondKMSs' }
+              failed_site: { $ref: '#/components/schemas/ReportedSite' }
+              misnamed_site: { $ref: '#/components/schemas/ReportedSite' }
+              troubles: { type: array, items: { type: string }, description: IDs from `server_troubles` }
               alert: { type: string, enum: [stale, failing, silent], description: Present if it raises an alert }
     Statistics:
       type: object

@@ -27,6 +27,9 @@ package final class FallbackSlot {
     /// The fallback of this fallback.
     package var next: FallbackSlot? { FallbackSlot(of: try? options.target(for: .module).slot, options) }
 
+    /// Its first endpoint, or else its label.
+    package var endpoint: String { (try? options.target(for: .module))?.slot.endpoints.first ?? label }
+
     package var loginFailure: CommandFailure? {
         guard case .failure(let error) = connect() else { return nil }
         return CommandFailure(error)

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// One part of the answer to a question about a machine's or a fleet's health.
-package struct Finding: Encodable, Equatable, Sendable {
-    package enum Question: String, Encodable, CaseIterable, Sendable {
+package struct Finding: Codable, Equatable, Sendable {
+    package enum Question: String, Codable, CaseIterable, Sendable {
         /// Do clients get a valid, complete chain now?
         case serving
         /// Would NGINX start again?
@@ -16,7 +16,7 @@ package struct Finding: Encodable, Equatable, Sendable {
     }
 
     /// From the best to the worst. Only a failure needs someone to act.
-    package enum Level: String, Encodable, CaseIterable, Sendable { case ok, unknown, warning, failure }
+    package enum Level: String, Codable, CaseIterable, Sendable { case ok, unknown, warning, failure }
 
     package let question: Question
     package let level: Level

@@ -58,6 +58,10 @@ package struct FleetJudgement: Sendable {
         view.forEachSite(of: machine) { shared, key in
             let standing = view.standing(of: shared.site, key: key, on: machine)
             row.sites.add(standing)
+            if standing == .failing, row.failed_site == nil { row.failed_site = shared.site }
+            if shared.site.state == SiteState.wrongName.rawValue, row.misnamed_site == nil {
+                row.misnamed_site = shared.site
+            }
             if let key { tallies[key].add(shared, standing, of: server) }
             let chain: FleetInventory.Chain? = key.flatMap { view.inventory.keys[$0].chain }
             if let expiry = shared.site.notAfter, chain?.isPlaceholder(shared.site) != true {
@@ -101,11 +105,11 @@ package struct FleetJudgement: Sendable {
         row.challenges = machine.report?.header.challenges
         row.problem = machine.report?.header.problem
         row.starts = machine.report?.header.starts
+        row.second_kms = machine.report?.header.second_kms
         return row
     }
 
     private static func alert(of row: FleetTable.Server) -> FleetTable.Serving.Standing? {
-        if row.is_silent { return .silent }
-        return row.problem != nil || row.sites.failing > 0 ? .failing : nil
+        [.silent, .failing].first { $0 == row.standing }
     }
 }

@@ -48,6 +48,8 @@ package struct FleetTable: Codable, Sendable {
         package var problem_kinds: [String]?
         /// Whether its renewer has yet to test its renewal.
         package var is_unproven: Bool?
+        /// The IDs of its entries in `site_troubles`.
+        package var troubles: [String]?
 
         package init(key: String) { self.key = key }
     }
@@ -72,6 +74,12 @@ package struct FleetTable: Codable, Sendable {
         package var problem: String?
         /// Whether its NGINX would start again; nil if it has not tested that.
         package var starts: Bool?
+        package var second_kms: [ServerReport.SecondKMS]?
+        /// Its first site that has failed, and its first one with a certificate for other names.
+        package var failed_site: ServerReport.Site?
+        package var misnamed_site: ServerReport.Site?
+        /// The IDs of its entries in `server_troubles`.
+        package var troubles: [String]?
         /// Why it raises an alert; nil if it does not. A stale server first has a few syncs to follow a new chain.
         package var alert: Serving.Standing?
 
@@ -110,6 +118,9 @@ package struct FleetTable: Codable, Sendable {
 
     package var sites: [Site] = []
     package var servers: [Server] = []
+    /// All kinds of trouble, for the console. kmsctl applies the rules itself, so it also judges an older kmsd's table.
+    package var site_troubles: [Trouble]?
+    package var server_troubles: [Trouble]?
 
     /// The route that returns the table. It takes `group_id`.
     package static var path: String { "/sys/v1/fleet" }

@@ -8,21 +8,39 @@ package struct LastBackup: Codable, Sendable {
     /// True if the latest attempt has failed, and else nil.
     private let failed: Bool?
 
+    /// The files of its data directory that kmsd has started with, and that are gone.
+    private let lostFiles: [String]?
+    /// What `findings` says about the account's keys, for the console.
+    package var problems: [Finding]?
+
     private enum CodingKeys: String, CodingKey {
         case startedAt = "started_at"
-        case failed
+        case lostFiles = "lost_files"
+        case failed, problems
     }
 
     /// A nightly backup has a new key within this time.
     private static var graceSeconds: Int64 { 36 * 3_600 }
 
-    package init(startedAt: Timestamp?, hasFailed: Bool) {
+    package init(startedAt: Timestamp?, hasFailed: Bool, lostFiles: [String] = []) {
+        self.lostFiles = lostFiles.isEmpty ? nil : lostFiles
         self.startedAt = startedAt
         failed = hasFailed ? true : nil
     }
 
     /// - Parameter keys: each key's name, and when it was created.
     package func findings(for keys: [(name: String, createdAt: Int64)], at now: Int64) -> [Finding] {
+        let losses = (lostFiles ?? []).map { file in
+            Finding(
+                .restart, .failure, "kmsd would not start again, because its data directory has lost \(file)",
+                remedy: file == "master.key"
+                    ? "On kmsd's machine, put your copy back: `install -o kmsd -m 0600 COPY /var/lib/kmsd/data/master.key`."
+                    : "Restore the last backup, as backup.md says.")
+        }
+        return losses + coverage(of: keys, at: now)
+    }
+
+    private func coverage(of keys: [(name: String, createdAt: Int64)], at now: Int64) -> [Finding] {
         guard failed != true else {
             let remedy = "On kmsd's machine, run `systemctl start kmsd-backup`. Its journal has the cause."
             return [Finding(.backup, .failure, "the last backup has failed", remedy: remedy)]

@@ -11,6 +11,7 @@ extension ServerReport {
     /// Holds `maxSites` sites with the longest texts.
     package static var maxBodyBytes: Int { 8_388_608 }
     package static var maxNewNames: Int { 10_000 }
+    package static var maxSecondKMSs: Int { 16 }
     /// From 1970 to the end of the year 9999, so that no sum of times overflows.
     private static var validTimes: ClosedRange<Int64> { 0...253_402_300_799 }
 
@@ -35,6 +36,11 @@ extension ServerReport {
         report.host = try clean(host, "host")
         report.version = try clean(version, "version")
         report.problem = try cleanIfAny(problem, "problem")
+        try Self.check(count: second_kms?.count ?? 0, of: "second_kms", limit: Self.maxSecondKMSs)
+        for (index, second) in (second_kms ?? []).enumerated() {
+            report.second_kms?[index].endpoint = try clean(second.endpoint, "second_kms.endpoint")
+            report.second_kms?[index].problem = try cleanIfAny(second.problem, "second_kms.problem")
+        }
         if let challenges {
             var names: [String] = []
             for name in challenges.newNames { names.append(try clean(name, "challenges.new_names")) }

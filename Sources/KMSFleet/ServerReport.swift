@@ -70,6 +70,18 @@ package struct ServerReport: Codable, Equatable, Sendable {
         }
     }
 
+    /// A KMS that signs for the server while another one is unavailable.
+    package struct SecondKMS: Codable, Equatable, Sendable {
+        package var endpoint: String
+        /// Why it would not sign.
+        package var problem: String?
+
+        package init(endpoint: String, problem: String?) {
+            self.endpoint = endpoint
+            self.problem = problem
+        }
+    }
+
     package var role: Role
     /// The machine's host name. It tells apart the clones and the pods that share an app.
     package var host: String
@@ -81,6 +93,8 @@ package struct ServerReport: Codable, Equatable, Sendable {
     package var problem: String?
     /// Whether NGINX would start again; nil if that was not tested.
     package var starts: Bool?
+    /// Its standbys and fallbacks; nil if its kmsctl does not report them.
+    package var second_kms: [SecondKMS]?
 
     /// The route that takes it with PUT.
     package static var path: String { "/sys/v1/fleet/report" }

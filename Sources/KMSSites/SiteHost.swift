@@ -16,7 +16,8 @@ package struct SiteHost {
     var firstSlot: String?
     /// An adoption's `--chain-url`, before `sites.json` has it.
     var chainURL: String?
-    package var fallback: (_ slot: String?) -> FallbackSlot? = { _ in nil }
+    /// With them, the second KMS is checked.
+    package var connection: ConnectionOptions?
     package var acmeClient: (ACMESettings) -> any ACMEClient = { $0.lego }
 
     package init(_ nginx: LocalNginx, rules: CertificateRules) {
@@ -30,8 +31,6 @@ package struct SiteHost {
         guard let connection else { return }
         session = { SharedSession(slot: $0, connection) }
         firstSlot = try? connection.asModule(slot: nil).target(for: .module).slot.label
-        fallback = { slot in
-            FallbackSlot(of: try? connection.asModule(slot: slot).target(for: .module).slot, connection)
-        }
+        self.connection = connection
     }
 }

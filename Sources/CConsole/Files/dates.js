@@ -56,3 +56,27 @@ setInterval(() => {
     if (element.textContent !== text) element.textContent = text;
   }
 }, 15_000);
+
+/** Days before the end in which there is something to do. */
+const soon = 30;
+
+/**
+ * Whether an expiry is near or past.
+ * @param {Date | null} end
+ */
+export const isDue = (end) => end !== null && end < new Date(Date.now() + soon * 86_400_000);
+
+/** @param {Date | null} end */
+const isSoon = (end) => isDue(end) && Number(end) > Date.now();
+
+/** `filter` of all that ends so soon, also of certificates that say it themselves. */
+export function endingSoon() {
+  const now = Math.floor(Date.now() / 1000);
+  return { ends: { $gt: now, $lt: now + soon * 86_400 } };
+}
+
+/**
+ * The time of an end, which stands out when it is near.
+ * @param {Date | null} end
+ */
+export const ending = (end) => h("span", { class: isSoon(end) ? "soon" : "" }, when(end));

@@ -113,7 +113,7 @@ struct OpenSSLLoader {
         return (path, pin)
     }
 
-    /// Why nobody can log in with the PIN, and what to do; nil: somebody can, or only another user may know.
+    /// Why the PIN is unusable, with the remedy; nil if it is usable, or if this user cannot check it.
     private var pinProblem: (String, String)? {
         guard let pin else { return nil }
         let remedy = "Correct the PIN in this file, or remove the PIN and set api_key in kms-pkcs11.conf."

@@ -1,9 +1,10 @@
-// SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import Glibc
 import KMSAdmin
 import KMSChains
 import KMSClient
+// SPDX-License-Identifier: Apache-2.0
+import KMSFleet
 import KMSNginx
 import KMSSites
 
@@ -30,6 +31,10 @@ extension Diagnosis {
             {
                 let survey = observer.survey(served, milliseconds: Self.handshakeMilliseconds)
                 report(survey.statuses, isStrict: isStrict)
+                // After a failed step, these would only show its effect.
+                if isStrict, failure == nil, served.contains(where: \.isManaged), setup.isRequested || geteuid() == 0 {
+                    report(WebServerHealth(observer, statuses: survey.statuses).machineFindings())
+                }
                 if survey.quickOnly > 0 {
                     skip(.site, slot: nil, "no time was left for the handshakes of \(survey.quickOnly) certificates")
                 }
@@ -83,6 +88,16 @@ extension Diagnosis {
         pass(.nginx, subject: probe.text, "\(probe.text) serves its certificate (\(chain.summary))\(others)")
     }
 
+    /// The warnings concern no signature, so only `kmsctl status` shows them.
+    private mutating func report(_ findings: [Finding]) {
+        for finding in Finding.merged(findings) where finding.level == .failure {
+            let problem = CommandFailure(.input, finding.text, remedy: finding.remedy)
+            // kmsd does not see a snapshot of its disk.
+            let isBackup = finding.question == .backup
+            reportProblem(isBackup ? .backup : .nginx, subject: finding.subjects.first, problem, isError: !isBackup)
+        }
+    }
+
     private mutating func renewals(of sites: [Site], _ check: RenewalCheck, isStrict: Bool) {
         var passed: [String: [String]] = [:]
         var failed: [String: (failure: CommandFailure, sites: [String])] = [:]
@@ -113,6 +128,7 @@ extension SiteStatus {
     /// Doctor often runs between an edit and its reload. Only the files that kmsctl deploys must be served already.
     fileprivate var failsDoctor: Bool {
         let isOperators = !site.isManaged && !site.hasCombinedFile
+        if state == .overdue { return site.isManaged }
         return severity == .failure && (!isOperators || [.expired, .revoked].contains(state))
     }
 

@@ -13,7 +13,7 @@ package struct Diagnosis {
         package enum Name: String, Encodable, CaseIterable {
             case configuration, dns, tcp, proxy, tls, clock, authentication, list, signature, nodes, counters, openssl,
                 nginx, selinux, fallback, expiry, latency, token, paging, refusal, mechanism, handshake, scratch, site,
-                renewal
+                renewal, backup
 
             /// Those on the way of every signature.
             static var usual: [Name] { [.configuration, .dns, .tcp, .tls, .clock, .authentication, .list, .signature] }

@@ -34,9 +34,6 @@ package final class ConnectionChange: SiteChange {
     /// Whether the file's KMS has been the fallback so far.
     private let promotesFallback: Bool
 
-    /// The handshakes that must succeed before the old master process ends take at most this long.
-    private static var checkMilliseconds: Int { 5_000 }
-
     package init(_ nginx: LocalNginx, _ file: ServerFile, _ kind: Kind, _ options: ConnectionOptions) throws {
         let configuration: Configuration = try ModuleSettings.load()
         let first: Configuration.Slot = configuration.slots[0]
@@ -131,8 +128,7 @@ package final class ConnectionChange: SiteChange {
         if !isEmpty {
             try Transaction.run(nginx) { transaction in
                 try install(in: transaction)
-                try transaction.test()
-                if nginx.isRunning { try BinaryUpgrade.run(nginx, in: transaction, verify: verifyHandshakes) }
+                try nginx.restartWithNewSettings(in: transaction)
             }
             if promotesFallback { try FallbackSettings.removeFiles() }
             for index in report.sites.indices {
@@ -166,18 +162,6 @@ package final class ConnectionChange: SiteChange {
         case .fallback(let settings)?: try settings.install(in: transaction)
         }
         _ = try SharedSession(slot: kind == .move ? access.slot.label : FallbackSettings.label, options).get()
-    }
-
-    private func verifyHandshakes() throws {
-        try ModuleSettings.checkLoaded(by: nginx)
-        let observer: Observer = try Observer(SiteHost(nginx, nil))
-        let sites: [Site] = observer.inventory.sites.filter(\.usesKMS)
-        for status in observer.survey(sites, milliseconds: Self.checkMilliseconds).statuses {
-            guard case .handshakeFailed = status.observation.served else { continue }
-            throw CommandFailure(
-                .unreachable, "\(status.site.title): \(status.observation.served.cause ?? "")",
-                remedy: "See NGINX's error log.")
-        }
     }
 
     /// The key references get the names that the keys have now.

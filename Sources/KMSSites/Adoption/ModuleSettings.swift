@@ -43,6 +43,26 @@ struct ModuleSettings {
         )
     }
 
+    /// Whether a file or a setting of the adoption is gone. The operator may have changed a value.
+    static func hasLostParts(of connection: SiteList.Connection) -> Bool {
+        let present = settingNames(
+            in: String(decoding: (try? GivenFile(path: connection.file).bytes) ?? [], as: UTF8.self))
+        return !present.isSuperset(of: settingNames(in: connection.text))
+            || connection.createdFiles.contains(where: PrivateFile.isMissingOrEmpty)
+    }
+
+    private static func settingNames(in text: String) -> Set<Substring> {
+        Set(
+            text.split(separator: "\n").filter { !$0.hasPrefix("#") }.compactMap {
+                $0.split { " \t=".contains($0) }.first
+            })
+    }
+
+    static func repairRemedy(for nginx: LocalNginx) -> String {
+        "As the administrator, run `kmsctl server add NAME --group GROUP`. Move its file here, and run"
+            + " `kmsctl nginx adopt NAME.kms\(nginx.option)`."
+    }
+
     static func load() throws -> Configuration {
         // The adoption creates a named file that is missing. The default files must not stand in for it.
         let isNamed = Configuration.pathVariables.contains { Environment.value($0) != nil }
@@ -72,6 +92,11 @@ struct ModuleSettings {
             change.replace(endpoints: change.ownsEndpoints, ca: namedFiles.contains(caFile))
             return (Configuration.Slot(), change)
         }
+        if change.isReplacement, (try? load()) == nil {
+            // One of these lines can be lost. The installation reports any other error.
+            change.replace(endpoints: true, ca: true)
+            return (Configuration.Slot(), change)
+        }
         let configuration = try load()
         let own = configuration.slots.first { $0.apiKey == file.apiKey && !$0.endpoints.isEmpty }
         let slot = own ?? configuration.slots[0]
@@ -85,7 +110,7 @@ struct ModuleSettings {
         let ownsCA = namedFiles.contains(caFile) || slot.tls.authorities == nil
         let canReplace =
             change.isReplacement && FallbackSettings.isOnlyOtherSlot(in: configuration)
-            && (hasEndpoints || change.ownsEndpoints)
+            && (hasEndpoints || change.ownsEndpoints || slot.endpoints.isEmpty)
             && (hasCA || ownsCA)
         // A credential that works is given up only by a clone, for an unused file that sees all of its keys.
         if canReplace,
@@ -142,16 +167,13 @@ struct ModuleSettings {
 
     /// The lines that an adoption has put at the top of the file, unless the operator has added others among them.
     private static func installedLines() -> [String] {
-        guard let bytes = try? GivenFile(path: path).bytes, bytes.starts(with: marker.utf8),
-            let end = bytes.firstRange(of: "\n\(keyLine)\n".utf8)?.upperBound
-        else { return [] }
-        let lines = String(decoding: bytes[..<(end - 1)], as: UTF8.self).split(
-            separator: "\n", omittingEmptySubsequences: false
-        ).map(String.init)
-        let isUntouched = lines.allSatisfy { line in
+        guard let bytes = try? GivenFile(path: path).bytes, bytes.starts(with: marker.utf8) else { return [] }
+        let text = String(decoding: bytes, as: UTF8.self)
+        let lines = text.split(separator: "\n", omittingEmptySubsequences: false).map(String.init).prefix { line in
             [marker, caLine, keyLine].contains(line) || ServerFile.settingNames.contains { line.hasPrefix($0 + " = ") }
         }
-        return isUntouched ? lines : []
+        if let end = lines.firstIndex(of: keyLine) { return Array(lines[...end]) }
+        return settingNames(in: text).contains("api_key") ? [] : Array(lines)
     }
 
     private var ownsEndpoints: Bool { oldLines.contains { $0.hasPrefix("endpoints = ") } }

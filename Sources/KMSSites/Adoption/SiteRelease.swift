@@ -64,13 +64,17 @@ package final class SiteRelease: SiteChange {
             let hasLeftovers = list.connection != nil || EngineFile.installed(in: nginx) != nil
             leavesGroup = failure == nil && !hasOthers && hasLeftovers
         }
-        let warnings = purpose == .undo ? try checkCertificates(all, chosen) : []
+        // A site that has a new key file does not return to its originals.
+        let named = Set(directives.filter { $0.name.contains("ssl_") }.map { configuration.resolve($0.value).realPath })
+        let returning = all.filter { named.contains($0.keyFile) }
+        let warnings = purpose == .undo ? try checkCertificates(returning, chosen) : []
         report.sites = sites.map { site in
             let files = ["Delete \(site.files.joined(separator: ", ")) in \(nginx.directory)."]
+            let isReturning = named.contains(nginx.file(site.keyFile))
             let restored = (site.edits.map(\.source).unique + site.disabledFiles).map { "Use \($0) again." }
             return .init(
                 site: Output.firstFew(site.hosts), state: .planned, key: site.key,
-                details: (purpose == .undo ? restored : []) + files)
+                details: (purpose == .undo && isReturning ? restored : []) + files)
         }
         report.notes =
             isEmpty
@@ -84,7 +88,9 @@ package final class SiteRelease: SiteChange {
         }
     }
 
-    private static var newKeyRemedy: String { "give the site a new key file, as \"Remove\" in install.md says" }
+    private static var newKeyRemedy: String {
+        "give the site a new key file, as with `certbot --nginx -d NAME --cert-name NEW`, and repeat this command"
+    }
 
     /// A joined site, or one that was set up by hand, has no key file to return to.
     private func remainingNeed(among all: [Site]) -> CommandFailure? {
@@ -235,7 +241,9 @@ package final class SiteRelease: SiteChange {
             try editor.apply(in: transaction)
             try transaction.testAndReload(nginx)
             try handshakes.verify(nginx)
-            for file in sites.flatMap(\.disabledFiles) where purpose == .undo {
+            // A client would fail for a key file that is deleted.
+            let restored = sites.filter { $0.edits.allSatisfy { PrivateFile.exists($0.source) } }
+            for file in restored.flatMap(\.disabledFiles) where purpose == .undo {
                 try transaction.move(file + OtherACMEClient.disabledSuffix, to: file)
             }
         }

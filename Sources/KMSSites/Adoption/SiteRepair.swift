@@ -1,9 +1,10 @@
-// SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import FortanixAPI
 import KMSAdmin
 import KMSChains
 import KMSClient
+// SPDX-License-Identifier: Apache-2.0
+import KMSFleet
 import KMSNginx
 import OpenSSLCrypto
 
@@ -209,6 +210,7 @@ final class SiteRepair {
         try storeChains()
         try install(slot: slot)
         guard hasSites || (joins && !hasNewSites) else { return ([], nil) }
+        if settings != nil, (try? ModuleSettings.checkLoaded(by: nginx)) == nil { restart() }
         try ModuleSettings.checkLoaded(by: nginx)
         // NGINX reads a new credential, and looks for an imported key, when it loads the keys.
         let lacksFiles = lacksSnippet || statuses.contains { $0.observation.defect != nil }
@@ -220,6 +222,15 @@ final class SiteRepair {
             try Transaction(nginx.server).testAndReload(nginx)
         }
         return try syncSites(coversGroup: coversGroup)
+    }
+
+    private func restart() {
+        do {
+            try Transaction.run(nginx, nginx.restartWithNewSettings)
+            Output.note("NGINX has restarted with the new settings, without downtime")
+        } catch {
+            Output.note("NGINX could not be restarted. \(CommandFailure(error).sentence)")
+        }
     }
 
     func syncSites(coversGroup: Bool) throws -> Result {

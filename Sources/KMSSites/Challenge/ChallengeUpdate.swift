@@ -48,14 +48,17 @@ struct ChallengeUpdate {
                 group.renewers[site.groupID].map { (site, $0) }
             }
         }
-        guard !renewers.isEmpty || !challenge.installed.nameDirectories.isEmpty else { return [:] }
+        var blocks = ownBlocksWithoutInclude
+        guard !renewers.isEmpty || !challenge.installed.nameDirectories.isEmpty else {
+            if !blocks.isEmpty { try updateConfiguration([], blocks: blocks) }
+            return [:]
+        }
         let followed = observer.inventory.sites.filter { $0.isManaged && !$0.isRenewedBySync }
         let servedKeys = Set(followed.filter { observer.inventory.uses.contains($0.certificateFile) }.map(\.key))
         let files = Dictionary(grouping: followed, by: \.key)
         let foreignNames = namesWithOtherCertificates(besides: followed)
         var names: [String: Set<String>] = [:]
         var result: [String: ServerReport.Challenges] = [:]
-        var blocks: Set<Int> = []
         for renewer in renewers { result[renewer.thumbprint] = .init(thumbprint: renewer.thumbprint, newNames: []) }
         for (site, renewer) in sites {
             let all = site.chain.siteNames.filter(Self.isFileName)
@@ -80,6 +83,14 @@ struct ChallengeUpdate {
         try challenge.setNames(names)
         try updateConfiguration(renewers, blocks: challenge.canEdit ? blocks : [])
         return result
+    }
+
+    /// The blocks that would not answer the challenges of this server's own renewals.
+    private var ownBlocksWithoutInclude: Set<Int> {
+        guard challenge.canEdit, challenge.installed.webroot != nil else { return [] }
+        let served = observer.inventory.sites.filter { observer.inventory.uses.contains($0.certificateFile) }
+        let entries = served.compactMap(\.entry).filter { $0.renewal?.httpPort != nil }
+        return Set(entries.flatMap(challenge.servers)).filter { !challenge.isIncluded(in: $0) }
     }
 
     /// Without a listing, only this server's own sites count, and only as far as this run has read them anyway.

@@ -1,5 +1,6 @@
-// SPDX-License-Identifier: Apache-2.0
 import CommandSupport
+// SPDX-License-Identifier: Apache-2.0
+import KMSFleet
 import KMSModel
 import KMSSupport
 

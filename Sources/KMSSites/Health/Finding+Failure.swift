@@ -7,4 +7,7 @@ extension Finding {
         let failure = CommandFailure(error)
         self.init(question, level, of: subject, failure.message, remedy: failure.remedy)
     }
+
+    /// Its subjects and its detail.
+    package var text: String { subjects.isEmpty ? detail : Output.firstFew(subjects.unique) + ": " + detail }
 }

@@ -32,6 +32,7 @@ package struct MachineHealth {
         if !folders.isEmpty { roles.append(.renewer) }
         for folder in folders { addRenewer(in: folder, options) }
         try addAdministrator(options)
+        findings += Finding.autostart(of: "kmsd", .failure)
         let own = web?.findings(besides: renewedKeys) ?? []
         // An administrator's view has all keys.
         let hasBackup = roles.contains(.administrator)
@@ -50,11 +51,13 @@ package struct MachineHealth {
             for index in table.sites.indices {
                 table.sites[index].is_unproven = !check.provenKeys.contains(table.sites[index].key)
             }
-            let failed = FleetTable.Site.ProblemKind.renewalFailed.rawValue
-            if !check.failures.isEmpty {
-                seenKeys.formUnion(table.sites.filter { $0.problem_kinds == [failed] }.map(\.key))
+            let covered = Set([FleetTable.Site.ProblemKind.renewalFailed, .renewerSilent].map(\.rawValue))
+            for index in table.sites.indices {
+                guard let kinds = table.sites[index].problem_kinds, !covered.isDisjoint(with: kinds) else { continue }
+                table.sites[index].problem_kinds = kinds.filter { !covered.contains($0) }
+                table.sites[index].is_unproven = true
             }
-            add(table)
+            add(table, isRenewer: true)
             findings += try kms.backupFindings()
         } catch {
             findings.append(Finding(.renewal, .failure, error))
@@ -83,12 +86,18 @@ package struct MachineHealth {
         }
     }
 
+    private func silence(ofThisRenewer row: FleetTable.Server) -> [Finding] {
+        guard row.is_silent else { return [] }
+        let remedy = "Run `kmsctl renewer run`, and check the timer or cron job that should start it."
+        return row.problems.map { Finding($0.question, $0.level, of: row.title, $0.detail, remedy: remedy) }
+    }
+
     private static func table(ofGroup id: String?, _ kms: any KeyManager) throws -> FleetTable {
         try kms.fleet(ofGroup: id) ?? FleetSurvey(kms, groupID: id, names: [], servers: []).table
     }
 
     /// Leaves out what this machine sees directly.
-    private mutating func add(_ table: FleetTable) {
+    private mutating func add(_ table: FleetTable, isRenewer: Bool = false) {
         let ownKeys = Set(web?.statuses.compactMap(\.site.key) ?? [])
         let ownHost = ServerReport(.server).host
         for site in table.sites {
@@ -103,7 +112,11 @@ package struct MachineHealth {
         for server in table.servers
         where seenServers.insert([server.app_id, server.host, server.role.rawValue]).inserted {
             let isThisServer = !ownKeys.isEmpty && server.role == .server && server.host == ownHost
-            if !isThisServer || server.is_silent { findings += server.findings }
+            if isRenewer, server.role == .renewer {
+                findings += silence(ofThisRenewer: server)
+            } else if !isThisServer || server.is_silent {
+                findings += server.findings
+            }
         }
     }
 }

@@ -8,21 +8,24 @@ import KMSFleet
 import KMSNginx
 
 /// The findings about this machine's NGINX, with the module's credential.
-struct WebServerHealth {
+package struct WebServerHealth {
     let statuses: [SiteStatus]
     private let observer: Observer
-    private let options: ConnectionOptions
 
     /// With more sites, `nginx -t` takes seconds. The last sync's result then counts, as long as it holds.
     private static var maxSitesForOwnTest: Int { 100 }
 
     /// Returns nil if NGINX has no TLS site.
     init?(_ nginx: LocalNginx, _ options: ConnectionOptions) throws {
-        self.options = options
         observer = try Observer(SiteHost(nginx, options))
         observer.timers = Timers()
         statuses = observer.survey(observer.inventory.sites, milliseconds: 1_000).statuses
         if statuses.isEmpty { return nil }
+    }
+
+    package init(_ observer: Observer, statuses: [SiteStatus]) {
+        self.observer = observer
+        self.statuses = statuses
     }
 
     /// - Parameter renewed: the keys whose renewer is visible from here.
@@ -37,11 +40,17 @@ struct WebServerHealth {
             guard !failed.contains(.renewal), !renewed.contains(status.site.key ?? "") else { continue }
             found.append(renewal(status, check))
         }
-        if !found.contains(where: { $0.question == .restart && $0.level == .failure }) { found += restart() }
+        return found + machineFindings()
+    }
+
+    /// The findings that concern no single site.
+    package func machineFindings() -> [Finding] {
+        let knowsObstacle = statuses.contains { $0.severity == .failure && $0.state.question == .restart }
+        var found = knowsObstacle ? [] : restart()
         let bySlot = Dictionary(grouping: statuses.filter(\.site.usesKMS)) { $0.site.slot ?? observer.host.firstSlot }
         for (label, own) in bySlot.sorted(by: { $0.key ?? "" < $1.key ?? "" }) {
             guard let slot = observer.slot(labeled: label) else { continue }
-            found += failover(of: own, in: slot, labeled: label)
+            found += failover(of: own, in: slot)
             do {
                 found += try slot.kms().backupFindings(slot.objects())
             } catch {
@@ -93,6 +102,8 @@ struct WebServerHealth {
             return [Finding(.restart, .failure, error)]
         }
         var found = [Finding(.restart, .ok, "NGINX passes its test")]
+        // A cluster manager may start NGINX.
+        if nginx.isDefault { found += Finding.autostart(of: "nginx", .warning) }
         if observer.inventory.hasServerFile, EngineFile.missing(in: nginx) != nil {
             found.append(
                 Finding(
@@ -102,45 +113,21 @@ struct WebServerHealth {
         return found
     }
 
-    private func failover(of own: [SiteStatus], in slot: SlotView, labeled label: String?) -> [Finding] {
-        guard let target = try? options.asModule(slot: label).target(for: .module) else { return [] }
-        let nodes = target.slot.endpoints.count > 1 ? target.slot.endpoints : []
-        var found = nodes.map { node(target.at($0), named: $0, serving: own) }
-        guard let fallback = slot.fallback else {
-            return found.isEmpty ? [Finding(.failover, .ok, "no second KMS is configured")] : found
-        }
-        if let failure = fallback.loginFailure {
-            found.append(Finding(.failover, .failure, fallback.unusable(because: failure)))
-        } else if own.allSatisfy(\.observation.isInFallback) {
-            found.append(Finding(.failover, .ok, "the fallback \"\(fallback.label)\" has every key"))
-        } else {
-            found.append(
-                Finding(.failover, .unknown, "not every key was seen in the fallback", remedy: "Run `kmsctl doctor`."))
-        }
-        return found
-    }
-
-    private func node(_ target: Target, named address: String, serving own: [SiteStatus]) -> Finding {
-        do {
-            let kms = try OtherKMS(target, options)
-            defer { kms.close() }
-            func publicKeys(_ objects: [Sobject]) -> Set<[UInt8]?> {
-                Set(objects.filter { $0.isPrivateKey && $0.canSign }.map(\.publicKeyInfo))
+    private func failover(of own: [SiteStatus], in slot: SlotView) -> [Finding] {
+        guard slot.access != nil else { return [] }
+        let checks = SecondKMSCheck.all(of: slot, serving: own, kinds: [.standby, .node])
+        guard !checks.isEmpty else { return [Finding(.failover, .ok, "no second KMS is configured")] }
+        let readyNodes = checks.count { $0.kind == .node && $0.failure == nil }
+        return checks.map { check in
+            if let failure = check.failure {
+                let hasSpare = check.kind == .node && readyNodes > 1
+                return Finding(.failover, hasSpare ? .warning : .failure, of: check.endpoint, failure)
             }
-            // A policy can name single keys.
-            let listed = publicKeys((try? kms.inventory()) ?? [])
-            let missing = try own.first { status in
-                guard let name = status.site.key, let key = status.observation.installed?.publicKeyInfo else {
-                    return false
-                }
-                return try !listed.contains(key) && !publicKeys(kms.objects(near: name)).contains(key)
+            guard check.kind != .fallback || own.allSatisfy(\.observation.isInFallback) else {
+                return Finding(
+                    .failover, .unknown, "not every key was seen in the fallback", remedy: "Run `kmsctl doctor`.")
             }
-            guard let missing else { return Finding(.failover, .ok, of: address, "every key is there") }
-            return Finding(
-                .failover, .failure, of: address, "it cannot sign for \(missing.site.title)",
-                remedy: "Refresh that node. `kmsctl doctor` lists all differences.")
-        } catch {
-            return Finding(.failover, .failure, of: address, error)
+            return Finding(.failover, .ok, of: check.endpoint, "it accepts this server, and has its keys")
         }
     }
 }

@@ -13,8 +13,10 @@ package struct Inventory {
     package private(set) var renewedOnly: [Site] = []
     package let uses: CertificateUses
     let nginx: LocalNginx
+    /// What an adoption has written to the module's settings.
+    let connection: SiteList.Connection?
     /// Whether an adoption has connected this machine, so that it belongs to a group even without a site.
-    private(set) var hasServerFile: Bool = false
+    var hasServerFile: Bool { connection != nil }
     /// Each `ssl_certificate_key` line, with the names of the blocks that use it.
     private(set) var keyLines: [SiteList.Edit.Line: (directive: NginxDirective, names: [String])] = [:]
     private var files: Set<String> = []
@@ -24,6 +26,7 @@ package struct Inventory {
 
     init(_ nginx: LocalNginx, _ list: SiteList) throws {
         self.nginx = nginx
+        connection = list.connection
         uses = CertificateUses(nginx.configuration)
         for block in uses.sites.map({ nginx.configuration.blocks[$0.block] }) {
             for directive in nginx.configuration.directives("ssl_certificate_key", in: block) {
@@ -33,7 +36,6 @@ package struct Inventory {
             }
         }
         let units = SiteUnits()
-        hasServerFile = list.connection != nil
         add(adoptedSites(list))
         add(try Self.containerSites())
         add(deployedSites(units))

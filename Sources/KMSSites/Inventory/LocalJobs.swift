@@ -64,6 +64,6 @@ package struct LocalJobs {
         else { return nil }
         return CommandFailure(
             .issuance, "a server block on port \(port) lacks `\(challenge.directive)`",
-            remedy: "Add it as the block's first line, and reload NGINX.")
+            remedy: "Run `kmsctl nginx sync`, which adds it. If a template writes that file, add the line there too.")
     }
 }

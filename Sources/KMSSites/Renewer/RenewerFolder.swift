@@ -67,13 +67,15 @@ package struct RenewerFolder {
             .map { RenewerFolder(path: "\(directory)/\($0)") }.filter(\.isSetUp)
     }
 
-    var isSetUp: Bool { Path.isTaken(settingsFile) }
+    /// A folder that has lost its settings counts too, so that its failure shows.
+    var isSetUp: Bool { Path.isTaken(settingsFile) || Path.isTaken(keyFile) }
 
     package func settings() throws -> RenewerSettings {
-        let bytes: [UInt8] = try InputFile.text(settingsFile, what: "the renewer's settings")
+        let bytes = try Path.isTaken(settingsFile) ? InputFile.text(settingsFile, what: "the renewer's settings") : []
         guard let settings = try? JSONDecoder().decode(RenewerSettings.self, from: Data(bytes)) else {
             throw CommandFailure(
-                .input, "\(settingsFile) is damaged", remedy: "Run `kmsctl renewer setup` again, with all its options.")
+                .input, "\(settingsFile) is damaged or missing",
+                remedy: "Run `kmsctl renewer setup --group GROUP --acme-email ADDRESS` again, with all its options.")
         }
         return settings
     }
@@ -91,7 +93,8 @@ package struct RenewerFolder {
         do {
             return try APIKey.credential(inFile: keyFile)
         } catch var failure as CommandFailure {
-            failure.remedy = "Run `kmsctl renewer setup` again."
+            failure.remedy =
+                "Run `kmsctl renewer setup --group \((try? settings())?.group.shellWord ?? "GROUP")` again."
             throw failure
         }
     }

@@ -28,7 +28,13 @@ extension Observer {
             if depth == .full { try compareReference(of: site, seen.installedKeyName ?? key, in: slot, into: &seen) }
         } catch {
             slot.notice(CommandFailure(error))
-            seen.kms = .unavailable(CommandFailure(error))
+            var failure = CommandFailure(error)
+            if inventory.hasServerFile, site.slot ?? host.firstSlot == host.firstSlot || host.firstSlot == nil,
+                failure.code == .unauthenticated || hasLostSettings
+            {
+                failure.remedy = ModuleSettings.repairRemedy(for: host.nginx)
+            }
+            seen.kms = .unavailable(failure)
         }
     }
 

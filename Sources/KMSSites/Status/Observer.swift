@@ -1,7 +1,8 @@
-// SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import KMSAdmin
 import KMSChains
+// SPDX-License-Identifier: Apache-2.0
+import KMSFleet
 import KMSNginx
 import KMSSupport
 import OpenSSLCrypto
@@ -29,6 +30,7 @@ package final class Observer {
         let clients = OtherACMEClient.find(near: files).values.joined()
         return FileUsers(host.nginx.configuration, of: files, ignoring: clients.flatMap(\.directories).unique)
     }()
+    private(set) lazy var hasLostSettings: Bool = inventory.connection.map(ModuleSettings.hasLostParts) ?? false
     private var slots: [String?: SlotView] = [:]
     /// Parsing a certificate is the largest cost of a site.
     private var chains: [String: Result<CertificateChain, any Error>] = [:]
@@ -109,7 +111,7 @@ package final class Observer {
             // A container names its sites itself.
             let followsGroup =
                 inventory.hasServerFile || (challenge.canEdit && !challenge.installed.nameDirectories.isEmpty)
-            slots[label] = SlotView(session(label), fallback: host.fallback(label), followsGroup: followsGroup)
+            slots[label] = SlotView(session(label), label: label, host.connection, followsGroup: followsGroup)
         }
         return slots[label]
     }

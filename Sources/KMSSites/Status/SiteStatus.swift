@@ -179,7 +179,7 @@ private struct Differences {
             case false?:
                 return finding(
                     .keyDisabled, .refused, "\(subject) \"\(keyName)\" is disabled or not active",
-                    "Enable it with `kmsctl key enable`. If it is revoked, rotate it, and obtain a new certificate."
+                    "As the administrator, run `kmsctl key enable \(keyName.shellWord)`. If it is revoked, rotate it, and obtain a new certificate."
                         + moveRemedy)
             case nil:
                 let reimport =

@@ -18,6 +18,8 @@ final class SlotView {
     }
 
     private let session: SharedSession
+    /// How the module reaches this slot, if its other endpoints and its fallback are checked.
+    let access: (target: Target, options: ConnectionOptions)?
     let fallback: FallbackSlot?
     /// Whether the server must know all sites of its group, even if each costs a request.
     private let followsGroup: Bool
@@ -36,10 +38,11 @@ final class SlotView {
     /// Without a listing, the keys whose chain this run has read or found missing.
     private(set) var readKeys: Set<String> = []
 
-    init(_ session: SharedSession, fallback: FallbackSlot?, followsGroup: Bool) {
+    init(_ session: SharedSession, label: String?, _ options: ConnectionOptions?, followsGroup: Bool) {
         self.session = session
         self.followsGroup = followsGroup
-        self.fallback = fallback
+        access = try? options.map { (try $0.asModule(slot: label).target(for: .module), $0) }
+        fallback = access.flatMap { FallbackSlot(of: $0.target.slot, $0.options) }
     }
 
     func kms() throws -> any KeyManager {

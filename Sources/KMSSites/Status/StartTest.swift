@@ -41,8 +41,8 @@ struct StartTest {
             let marker = line.firstRange(of: "[emerg] ")
         else { return nil }
         let error = String(line[marker.upperBound...].drop(while: "0123456789#: ".contains))
-        if error.contains(NginxProgram.moduleName) {
-            let remedy = "Install kms-nginx again, or build the module for this NGINX as install.md says."
+        if error.contains(NginxProgram.moduleName) || error.contains("ENGINE_by_id(\"kms\")") {
+            let remedy = "Run `apt install kms-nginx`, or build the module for this NGINX as install.md says."
             return CommandFailure(.input, error, remedy: remedy)
         }
         if error.contains("cannot load certificate key"), let problem = lackOfModule { return problem }

@@ -104,6 +104,7 @@ package final class SiteSync {
         unloadRemovedSites()
         let challenges = options.coversGroup ? updateChallenges() : nil
         let starts = options.coversGroup ? testStart() : nil
+        if let starts { observer.record.starts = starts }
         try save()
         if let challenges {
             SyncReporter(observer: observer, challenges: challenges, failure: failure, starts: starts).send(

@@ -1,7 +1,8 @@
-// SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import KMSAdmin
 import KMSChains
+// SPDX-License-Identifier: Apache-2.0
+import KMSClient
 import KMSFleet
 
 /// Tells each slot's KMS what this server serves.
@@ -21,12 +22,28 @@ struct SyncReporter {
         // The sites have failed already if the KMS is unreachable.
         for slot in observer.groupSlots where (try? slot.isListed()) == true {
             let own = managed.filter { observer.slot(of: $0) === slot }
-            let rows = own.map { row(known[$0.certificateFile] ?? observer.status(of: $0, .quick)) }
+                .map { known[$0.certificateFile] ?? observer.status(of: $0, .quick) }
+            var report = report(own.map(row), renewers: (try? slot.renewers()) ?? [:])
+            if slot.access != nil { report.second_kms = secondKMSs(of: slot, serving: own) }
             do {
-                try slot.kms().send(report(rows, renewers: (try? slot.renewers()) ?? [:]))
+                try slot.kms().send(report)
             } catch {
                 Output.note("warning: the KMS has no report of this sync. \(CommandFailure(error).sentence)")
             }
+        }
+    }
+
+    private func secondKMSs(of slot: SlotView, serving sites: [SiteStatus]) -> [ServerReport.SecondKMS] {
+        let first = slot.access?.target.slot.endpoints.first
+        let checks = SecondKMSCheck.all(of: slot, serving: sites, kinds: [.standby])
+            .filter { $0.kind == .fallback || $0.endpoint != first }
+        for check in checks where check.kind == .standby {
+            if let failure = check.failure { Output.note("warning: \(check.endpoint): \(failure.sentence)") }
+        }
+        return checks.prefix(ServerReport.maxSecondKMSs).map { check in
+            ServerReport.SecondKMS(
+                endpoint: ServerReport.bounded(check.endpoint),
+                problem: check.failure.map { ServerReport.bounded($0.message) })
         }
     }
 

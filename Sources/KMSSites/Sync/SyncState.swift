@@ -1,8 +1,9 @@
-// SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import FoundationEssentials
 import KMSAdmin
 import KMSChains
+// SPDX-License-Identifier: Apache-2.0
+import KMSFleet
 import KMSNginx
 import KMSSupport
 
@@ -38,6 +39,8 @@ struct SyncState: Codable {
     /// When a run last covered all sites.
     var lastRun: Int64?
     var startTest: StartTest.Pass?
+    /// The result of the last start test.
+    var starts: Bool?
 
     private static func path(_ nginx: LocalNginx) -> String { nginx.configuration.pidFile + ".kms-sync" }
 
@@ -90,7 +93,8 @@ struct SyncState: Codable {
     private func metrics(of site: Site) -> [RunMetrics] {
         let entry = self[site]
         var deployment = RunMetrics(
-            "kms_deploy", key: site.name, isSuccess: !entry.hasDeploymentFailed, validity: entry.servedValidity)
+            "kms_deploy", key: site.name, isSuccess: !entry.hasDeploymentFailed && starts != false,
+            validity: entry.servedValidity)
         deployment.state = entry.state
         let renewal = RunMetrics(
             "kms_renewal", key: site.name, isSuccess: !entry.hasRenewalFailed, validity: entry.storedValidity)

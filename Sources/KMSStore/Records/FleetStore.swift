@@ -2,7 +2,7 @@
 internal import FortanixAPI
 package import FoundationEssentials
 package import GRDB
-internal import KMSModel
+package import KMSModel
 
 /// The queries behind the table of who serves what, and the saved reports.
 package enum FleetStore {
@@ -72,6 +72,26 @@ package enum FleetStore {
             if ObjectType(rawValue: row[2])?.isAsymmetric == true { groups[row[0]] = row[1] as String }
         }
         return groups
+    }
+
+    /// The first key that was created at or after a time.
+    ///
+    /// - Parameter groups: nil for all.
+    package static func oldestKey(
+        since time: Timestamp?, account: String, groups: [String]?, in db: Database
+    ) throws -> (name: String, createdAt: Int64)? {
+        let sql = """
+            SELECT name, json_extract(attributes, '$.created_at') AS created FROM sobject
+            WHERE acct_id = ?1 AND created >= ?2 AND obj_type NOT IN ('CERTIFICATE', 'OPAQUE') AND sealed_value IS NOT NULL
+                AND (?3 IS NULL OR group_id IN (SELECT value FROM json_each(?3)))
+            ORDER BY created LIMIT 1
+            """
+        let arguments: StatementArguments = [
+            account, time?.description ?? "", try groups.map { try StoredJSON.text($0) },
+        ]
+        guard let row = try Row.fetchOne(db, sql: sql, arguments: arguments), let created = Timestamp(row[1] as String)
+        else { return nil }
+        return (row[0], created.seconds)
     }
 
     /// The servers, the renewers, and the apps with these IDs.

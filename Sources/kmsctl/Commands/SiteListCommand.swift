@@ -58,7 +58,7 @@ struct SiteListCommand: ParsableCommand {
             servers = counts
             behind = site.behind
             problem = site.problem
-            needs_attention = site.problem != nil || counts.stale > 0 || counts.failing > 0 || counts.silent > 0
+            needs_attention = !site.problems.isEmpty
             self.servings = servings?.map(ServingRow.init)
         }
 
@@ -130,14 +130,9 @@ struct SiteListCommand: ParsableCommand {
         return sites.filter { keys.contains($0.key) }
     }
 
-    /// What concerns a whole server, and no single site.
+    /// A server can fail for a site that has no row, because its key is gone.
     private func serverProblems(_ servers: [FleetTable.Server]) -> [String] {
-        servers.compactMap { server in
-            let silence: String =
-                FleetText.time(server.last_report).map { "its last report is from \($0)" } ?? "it has never reported"
-            let isReportOld: Bool = server.is_silent && connect.isEmpty
-            return (isReportOld ? silence : server.problem).map { "\(server.title): \($0)" }
-        }
+        Finding.merged(servers.flatMap(\.problems).filter { $0.level == .failure }).map(\.text)
     }
 
     private func text(_ found: Findings) -> String {

@@ -59,7 +59,7 @@ struct SiteRemove: ParsableCommand {
         try deletion.confirm(
             [Deletion(kind: "the site", id: objects, name: title, path: "", idKey: "")],
             when: isRecoverable ? " in 7 days, and disable it now" : " for ever", options)
-        var result: Result = Result(name: name, key: key, names: hosts, recoverable: isRecoverable)
+        var result = Result(name: name, key: key, names: hosts, recoverable: isRecoverable)
         for plan in plans {
             let done: KeyChangeResult = try fleet.kms().apply(change, following: plan)
             if let failure = done.failed.first?.failure { throw failure }

@@ -38,8 +38,7 @@ struct StatusCommand: ParsableCommand {
             let hasProblem = level == .failure || level == .warning
             let shown = findings.filter { !hasProblem || $0.level != .ok }
             return shown.flatMap { finding in
-                let subjects = finding.subjects.isEmpty ? "" : Output.firstFew(finding.subjects.unique) + ": "
-                let line = column(question.rawValue) + column(finding.level.rawValue) + subjects + finding.detail
+                let line = column(question.rawValue) + column(finding.level.rawValue) + finding.text
                 guard let remedy = finding.remedy else { return [line] }
                 return [line, column("") + column("") + "-> " + remedy]
             }

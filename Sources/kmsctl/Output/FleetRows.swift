@@ -64,16 +64,6 @@ enum FleetText {
     }
 }
 
-extension FleetTable.Server {
-    /// The worst that is known about it; nil if it has never reported, and need not have.
-    var standing: FleetTable.Serving.Standing? {
-        if is_silent { return .silent }
-        if problem != nil || sites.failing > 0 { return .failing }
-        if sites.stale > 0 { return .stale }
-        return last_report == nil ? nil : .current
-    }
-}
-
 extension KeyManager {
     /// Who serves what; nil if the KMS keeps no reports, or hides them from this credential.
     func readableFleet(ofGroup id: String?, asJSON: Bool) throws -> FleetTable? {

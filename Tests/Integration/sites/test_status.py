@@ -73,6 +73,8 @@ def test_a_lost_library(web, name):
     away = library.rename(web.folder / "away")
     assert web.uses_kms() and levels(web)["restart"] == "failure"
     assert "would not start again" in web("sync", code=2)
+    doctor = run(web.binaries.kmsctl, "doctor", "--nginx-conf", web.nginx.configuration, env=web.env, check=False)
+    assert doctor.returncode != 0
     assert f"restart   failure   {web.name}" in output_of(web.kms.run_kmsctl("status", check=False))
     away.rename(library)
     assert web("sync") == "" and levels(web)["restart"] == "ok"
@@ -90,3 +92,7 @@ def test_a_second_kms_that_is_down(web):
         ("failure", nodes[1:]),
         ("ok", nodes[:1]),
     ]
+    assert nodes[1] in web("sync")
+    for command in (["status"], ["site", "list"]):
+        result = web.kms.run_kmsctl(*command, check=False)
+        assert result.returncode == 2 and nodes[1] in output_of(result)

@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // How sites, servers and their reports are displayed, in lists and on their own pages.
-import { when } from "../dates.js";
+import { ending, when } from "../dates.js";
 import { h } from "../dom.js";
-import { ending } from "../pages/keys.js";
 import { badge, name } from "../parts.js";
 import { listing } from "../table.js";
 import { byRank, pageOf } from "./paging.js";
 import { awaitsCertificate, reportedTime } from "./reports.js";
-import { serverTroubles, siteTroubles, worstBadge } from "./trouble.js";
+import { worstBadge } from "./trouble.js";
 
 /** @typedef {import("./reports.js").Serving} Serving */
 
@@ -24,11 +23,11 @@ const renewals = { renewer: "the renewer", server: "its server", manual: "an ope
 export const renewedBy = (site) => renewals[site.renewal ?? ""] ?? "unknown";
 
 /** @param {import("./reports.js").Site} site */
-export const siteStatus = (site) => worstBadge(siteTroubles, site)
+export const siteStatus = (site) => worstBadge(site)
   ?? (site.servers.current ? badge("Current", "good") : badge("No reports"));
 
 /** @param {import("./reports.js").Server} server */
-export const serverStatus = (server) => worstBadge(serverTroubles, server)
+export const serverStatus = (server) => worstBadge(server)
   ?? (server.last_report ? badge("Current", "good") : badge("No reports"));
 
 /**

@@ -6,6 +6,15 @@ import { ask } from "../api.js";
 /** @typedef {Record<Standing, number>} Counts */
 
 /**
+ * @typedef {object} Trouble
+ * @property {string} id  its value in the status filter
+ * @property {string} title
+ * @property {"failure" | "warning"} level
+ * @property {string} remedy  commands are in backquotes
+ * @property {[one: string, many: string]} [summary]  follows their number; absent if a server's trouble covers it
+ */
+
+/**
  * @typedef {object} Site
  * @property {string} key
  * @property {string} [group_id]
@@ -19,6 +28,7 @@ import { ask } from "../api.js";
  * @property {Counts} servers
  * @property {string} [problem]
  * @property {string[]} [problem_kinds]
+ * @property {Trouble[]} troubles
  */
 
 /**
@@ -35,7 +45,8 @@ import { ask } from "../api.js";
  * @property {Counts} sites
  * @property {number} [not_after]
  * @property {string} [problem]
- * @property {Standing} [alert]
+ * @property {{ endpoint: string, problem?: string }[]} [second_kms]
+ * @property {Trouble[]} troubles
  */
 
 /**
@@ -47,13 +58,20 @@ import { ask } from "../api.js";
  * @property {{ key: string, name: string, serial?: string, not_after?: number, public_key?: string, state: string, cause?: string }} site
  */
 
-/** @typedef {{ sites: Site[], servers: Server[] }} Fleet */
+/** @typedef {{ sites: Site[], servers: Server[], site_troubles: Trouble[], server_troubles: Trouble[] }} Fleet */
 
 /**
  * @param {string} [group]  its ID; by default all that the reader sees
  * @returns {Promise<Fleet>}
  */
-export const fleetTable = (group) => ask("GET", "/sys/v1/fleet", { query: { group_id: group } });
+export async function fleetTable(group) {
+  const fleet = await ask("GET", "/sys/v1/fleet", { query: { group_id: group } });
+  // The response has only the IDs of a row's troubles.
+  for (const [rows, kinds] of [[fleet.sites, fleet.site_troubles], [fleet.servers, fleet.server_troubles]]) {
+    for (const row of rows) row.troubles = kinds.filter((/** @type {Trouble} */ { id }) => row.troubles.includes(id));
+  }
+  return fleet;
+}
 
 /**
  * @param {{ key: string } | { app_id: string, host?: string }} query

@@ -5,7 +5,7 @@ import { h } from "../dom.js";
 import { expiry, remark, renewedBy, serial, serverStatus, siteStatus, tally } from "../fleet/cells.js";
 import { byRank, pageOf } from "../fleet/paging.js";
 import { hasOutdatedChain, reportedTime, serverAddress, siteAddress, siteExpiry, siteTitle } from "../fleet/reports.js";
-import { serverTroubles, siteTroubles, watchFleet } from "../fleet/trouble.js";
+import { watchFleet } from "../fleet/trouble.js";
 import { code, emptyPage, heading, name, view } from "../parts.js";
 import { listing } from "../table.js";
 
@@ -23,7 +23,7 @@ const firstSteps = (title) => emptyPage("fleet", title,
  * The filters and the `load` of a list of sites or servers.
  * @template {Site | Server} Item
  * @param {() => Promise<Item[]>} all
- * @param {import("../fleet/trouble.js").Trouble<Item>[]} troubles
+ * @param {import("../fleet/reports.js").Trouble[]} troubles
  * @param {(item: Item) => (string | undefined)[]} texts
  * @param {(item: Item) => Date | null} expiryOf
  */
@@ -35,11 +35,12 @@ async function source(all, troubles, texts, expiryOf) {
     { name: "status", label: "Any status", options: troubles.map(({ id, title }) => [id, title]) },
     { name: "group", label: "All groups", options: [...groups].sort(([, a], [, b]) => a.localeCompare(b)) },
   ];
-  const orders = { status: byRank(troubles, ({ applies }, /** @type {Item} */ item) => applies(item)), expiry: expiryOf };
+  const has = (/** @type {{ id: string }} */ trouble, /** @type {Item} */ item) => item.troubles.some(({ id }) => id === trouble.id);
+  const orders = { status: byRank(troubles, has), expiry: expiryOf };
   return { filters, async load(/** @type {import("../table.js").Wanted} */ wanted) {
     const { status, group } = wanted.filters;
     const trouble = troubles.find(({ id }) => id === status);
-    const items = (await all()).filter((item) => (!trouble || trouble.applies(item)) && (!group || item.group_id === group));
+    const items = (await all()).filter((item) => (!trouble || has(trouble, item)) && (!group || item.group_id === group));
     return pageOf(items, wanted, { texts, orders });
   } };
 }
@@ -48,7 +49,7 @@ async function source(all, troubles, texts, expiryOf) {
 const siteList = async (place, table) => listing(place, {
   label: "Sites",
   search: "Search by name or serial",
-  ...await source(async () => (await table()).sites, siteTroubles, (site) => [...site.names, site.key, site.serial], siteExpiry),
+  ...await source(async () => (await table()).sites, (await table()).site_troubles, (site) => [...site.names, site.key, site.serial], siteExpiry),
   columns: [
     { title: "Site", cell: (site) => h("div", {}, h("a", { href: siteAddress(site.key) }, name(siteTitle(site))),
       remark(site.names.slice(1).join(", ")), remark(site.problem),
@@ -66,7 +67,7 @@ const siteList = async (place, table) => listing(place, {
 const serverList = async (place, table) => listing(place, {
   label: "Servers",
   search: "Search by name, host or version",
-  ...await source(async () => (await table()).servers, serverTroubles, (server) => [server.name, server.host, server.version],
+  ...await source(async () => (await table()).servers, (await table()).server_troubles, (server) => [server.name, server.host, server.version],
     (server) => reportedTime(server.not_after)),
   columns: [
     { title: "Server", cell: (server) => h("div", {},

@@ -2,7 +2,7 @@
 import { ask, base64 } from "../api.js";
 import { bytes, certificate, pem } from "../certificate.js";
 import { use } from "../chart.js";
-import { time, when } from "../dates.js";
+import { ending, time, when } from "../dates.js";
 import { actionButton, attempt } from "../dialog.js";
 import { h } from "../dom.js";
 import { save } from "../export.js";
@@ -19,7 +19,7 @@ import { backTo, badge, banner, facts, heading, later, name, panel, reloadPage, 
 import { mayChange } from "../session.js";
 import { rows } from "../table.js";
 import { latest } from "./audit.js";
-import { ending, isKeyPair, kind, state } from "./keys.js";
+import { isKeyPair, kind, state } from "./keys.js";
 
 /** @typedef {import("./keys.js").SecurityObject} SecurityObject */
 /** @typedef {import("../fleet/reports.js").Site} Site */

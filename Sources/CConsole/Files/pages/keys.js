@@ -2,7 +2,7 @@
 // here and on its own page.
 import { allGroups, allOf, ask, containing } from "../api.js";
 import { bytes, certificate } from "../certificate.js";
-import { time, when } from "../dates.js";
+import { ending, endingSoon, time, when } from "../dates.js";
 import { menu } from "../dialog.js";
 import { h, icon } from "../dom.js";
 import { exportMenu } from "../export.js";
@@ -80,30 +80,6 @@ export function endOf(object) {
   const written = object.obj_type === "CERTIFICATE" && object.value ? certificate(bytes(object.value)).end : null;
   return date && written ? new Date(Math.min(date.getTime(), written.getTime())) : date ?? written;
 }
-
-/** Days before the end in which there is something to do. */
-const soon = 30;
-
-/**
- * Whether an expiry is near or past.
- * @param {Date | null} end
- */
-export const isDue = (end) => end !== null && end < new Date(Date.now() + soon * 86_400_000);
-
-/** @param {Date | null} end */
-const isSoon = (end) => isDue(end) && Number(end) > Date.now();
-
-/** `filter` of all that ends so soon, also of certificates that say it themselves. */
-export function endingSoon() {
-  const now = Math.floor(Date.now() / 1000);
-  return { ends: { $gt: now, $lt: now + soon * 86_400 } };
-}
-
-/**
- * The time of an end, which stands out when it is near.
- * @param {Date | null} end
- */
-export const ending = (end) => h("span", { class: isSoon(end) ? "soon" : "" }, when(end));
 
 const types = [...pairTypes, "AES", "DES3", "HMAC", "SECRET", "OPAQUE", "CERTIFICATE"];
 

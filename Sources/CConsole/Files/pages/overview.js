@@ -2,10 +2,10 @@
 // new KMS. Every figure is a link to what it counts.
 import { ask, page } from "../api.js";
 import { use } from "../chart.js";
-import { when } from "../dates.js";
+import { endingSoon, isDue, when } from "../dates.js";
 import { h } from "../dom.js";
 import { awaitsCertificate, hasOutdatedChain, siteAddress, siteExpiry, siteTitle } from "../fleet/reports.js";
-import { findings, watchFleet, withCode } from "../fleet/trouble.js";
+import { findings, severityOf, watchFleet, withCode } from "../fleet/trouble.js";
 import { foldedKeys, keyName, versionName } from "../keys/versions.js";
 import { search } from "../log.js";
 import { badge, banner, emptyPage, heading, later, name, panel, view } from "../parts.js";
@@ -14,9 +14,10 @@ import { user } from "../session.js";
 import { totpReminder, totpStatus } from "../totp.js";
 import { waiting } from "./approvals.js";
 import { records } from "./audit.js";
-import { endingSoon, endOf, isDue } from "./keys.js";
+import { endOf } from "./keys.js";
 
 /** @typedef {import("../fleet/reports.js").Fleet} Fleet */
+/** @typedef {{ level: string, subjects: string[], detail: string, remedy: string }} Finding */
 
 const number = new Intl.NumberFormat("en");
 
@@ -107,17 +108,30 @@ async function refused() {
   return records(some, archived ?? "No requests were denied.", await namesOf(actors));
 }
 
+/** @param {Finding} finding */
+const isFailure = ({ level }) => level === "failure";
+
+/**
+ * A key that waits for the nightly backup needs no banner.
+ * @param {Finding} finding
+ */
+function backupNotice(finding) {
+  const cause = h("strong", {}, "Backup: ", ...finding.subjects.flatMap((subject) => [name(subject), ": "]), `${finding.detail}.`);
+  const text = h("span", {}, cause, " ", ...withCode(finding.remedy));
+  return isFailure(finding) ? banner(text, undefined, "bad") : h("p", { class: "quiet" }, text);
+}
+
 /**
  * Version and health of the KMS, in its own words. It is healthy only if its sites, servers and backup are.
  * @param {Promise<Fleet | null>} reports
- * @param {Promise<{ failed?: boolean } | null>} lastBackup  null if it could not be loaded
+ * @param {Promise<{ problems: Finding[] } | null>} lastBackup  null if it could not be loaded
  */
 async function health(reports, lastBackup) {
   const [{ version }, problem, fleet, backup] = await Promise.all([ask("GET", "/sys/v1/version"),
     ask("GET", "/sys/v1/health/ready").then(() => null, (error) => /** @type {Error} */ (error).message), reports, lastBackup]);
-  let severity = fleet ? findings(fleet).at(0)?.trouble.severity : "warn";
-  if (!backup) severity ??= "warn";
-  if (backup?.failed) severity = "bad";
+  const worst = backup?.problems.find(isFailure) ?? (fleet && findings(fleet).at(0)?.trouble);
+  let severity = worst && severityOf(worst);
+  if (!fleet || !backup) severity ??= "warn";
   const state = problem ? badge("Not ready", "bad") : severity ? badge("Needs attention", severity) : badge("Healthy", "good");
   return h("p", { class: "quiet health" }, `kmsd ${version}`, state, problem);
 }
@@ -151,8 +165,7 @@ export async function overview(_place) {
   const expiring = soon.metadata.filtered_count;
   const served = dueSites(fleet).length;
   return view(heading("Overview", state), summary, totpReminder(totp),
-    (await backup)?.failed && banner(h("span", {}, h("strong", {}, "The last backup has failed."), " ",
-      ...withCode("On kmsd's machine, run `systemctl start kmsd-backup`. Its journal has the cause.")), undefined, "bad"),
+    ...(await backup)?.problems.map(backupNotice) ?? [],
     pending > 0 && banner(`${number.format(pending)} security ${pending === 1 ? "object is" : "objects are"} scheduled for deletion.`,
       h("a", { class: "button small", href: "#/keys?state=pending" }, "Review deletions")),
     steps({ apps: apps.total, objects: total, isUsed: usage.num_operations > 0 }),

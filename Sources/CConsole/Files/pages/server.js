@@ -4,7 +4,7 @@ import { when } from "../dates.js";
 import { h } from "../dom.js";
 import { expiry, serverStatus, servingList, tally } from "../fleet/cells.js";
 import { fleetTable, reportedTime, servings, siteAddress } from "../fleet/reports.js";
-import { adviceFor, serverTroubles } from "../fleet/trouble.js";
+import { adviceFor } from "../fleet/trouble.js";
 import { backTo, facts, heading, name, panel, view } from "../parts.js";
 
 /** @param {import("../main.js").Place} place */
@@ -20,9 +20,10 @@ export async function server(place) {
   const keys = new Set(sites.map(({ key }) => key));
   const list = await servingList(place, { subject: "Site", items, sites, none: "It has reported no sites.", cell: ({ site }) =>
     (keys.has(site.key) ? h("a", { href: siteAddress(site.key) }, name(site.name || site.key)) : name(site.name || site.key)) });
-  return view(back, heading(name(server.name), serverStatus(server)), adviceFor(serverTroubles, server),
+  return view(back, heading(name(server.name), serverStatus(server)), adviceFor(server),
     panel("Details", facts([
       ["Problem", server.problem && name(server.problem)],
+      ["Second KMS", Boolean(server.second_kms?.length) && name(server.second_kms?.map(({ endpoint, problem }) => `${endpoint}: ${problem ?? "ready"}`).join("; "))],
       ["Role", server.role === "renewer" ? "renewer" : "web server"],
       ["Host", server.host && name(server.host)],
       ["App", h("span", {}, h("a", { href: `#/apps/${server.app_id}` }, name(server.name)), clones.length > 1 && `, shared by ${clones.length} hosts`)],

@@ -4,7 +4,7 @@ import { ask } from "../api.js";
 import { h } from "../dom.js";
 import { expiry, remark, renewedBy, serial, servingList, siteStatus, tally } from "../fleet/cells.js";
 import { awaitsCertificate, fleetTable, hasOutdatedChain, reportedTime, serverAddress, servings, siteTitle } from "../fleet/reports.js";
-import { adviceFor, siteTroubles } from "../fleet/trouble.js";
+import { adviceFor } from "../fleet/trouble.js";
 import { backTo, facts, heading, name, panel, view } from "../parts.js";
 
 /** @param {import("../main.js").Place} place */
@@ -20,7 +20,7 @@ export async function site(place) {
     const machine = machines.get(JSON.stringify([server, host]));
     return h("div", {}, machine ? h("a", { href: serverAddress(machine) }, name(server)) : name(server), remark(host));
   } });
-  return view(back, heading(name(siteTitle(site)), siteStatus(site)), adviceFor(siteTroubles, site),
+  return view(back, heading(name(siteTitle(site)), siteStatus(site)), adviceFor(site),
     panel("Details", facts([
       ["Problem", site.problem && name(site.problem)],
       ["Names", site.names.length > 0 && name(site.names.join(", "))],

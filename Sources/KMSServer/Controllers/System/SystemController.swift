@@ -1,8 +1,10 @@
 internal import FortanixAPI
+internal import GRDB
 internal import Hummingbird
 internal import KMSFleet
 internal import KMSModel
 internal import KMSStore
+internal import KMSSupport
 
 /// GET /sys/v1/version, without authentication, and GET /sys/v1/backup.
 struct SystemController {
@@ -13,13 +15,24 @@ struct SystemController {
             try .json(
                 VersionResponse(version: Server.version, apiVersion: "v1", serverMode: "Software", product: "kmsd"))
         }
+        let startFiles = [core.directory.masterKeyFile, core.directory.databaseFile].filter(Path.isTaken)
         // A web server's app asks before it deletes a key file.
-        routes.on(.get, "/sys/v1/backup") { _, _, _ in
+        routes.on(.get, "/sys/v1/backup") { _, _, principal in
             let status = BackupStatus.current(in: core.directory)
             let start = Timestamp(seconds: status.lastSuccess)
             // A time in the future would vouch for keys that the backup lacks.
             let isKnown: Bool = start.seconds > 0 && start <= .now
-            return try .json(LastBackup(startedAt: isKnown ? start : nil, hasFailed: status.hasFailed))
+            let lost = startFiles.filter { !Path.isTaken($0) }.map {
+                String($0.dropFirst(core.directory.path.count + 1))
+            }
+            var backup = LastBackup(startedAt: isKnown ? start : nil, hasFailed: status.hasFailed, lostFiles: lost)
+            guard case .user = principal else { return try .json(backup) }
+            let oldest = try await core.fleet.database.read { [since = backup.startedAt] db in
+                try FleetStore.oldestKey(since: since, account: principal.acctID, groups: principal.groups, in: db)
+            }
+            let findings = backup.findings(for: oldest.map { [$0] } ?? [], at: Timestamp.now.seconds)
+            backup.problems = findings.filter { $0.level != .ok }
+            return try .json(backup)
         }
     }
 }

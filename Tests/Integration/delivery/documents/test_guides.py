@@ -34,13 +34,7 @@ def start_kmsd(center):
 
 
 def add_site_with_certbot(center, web, name: str):
-    site = f"server {{\n listen 80;\n server_name {name};\n}}\n"
-    web.machine.write(f"/etc/nginx/conf.d/{name.partition('.')[0]}.conf", site)
-    with center.resolving_to(web):
-        web.shell(f"""
-            systemctl restart nginx
-            certbot --nginx -n --agree-tos --register-unsafely-without-email --server {center.directory} -d {name}
-        """)
+    center.certify(web, name, name.partition(".")[0])
 
 
 def add_server_with_certbot(center):

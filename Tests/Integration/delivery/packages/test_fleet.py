@@ -17,15 +17,12 @@ from certificates import HOST
 from clients.tls_client import Traffic, both_versions
 from pages import ROOT, code_block
 from processes import clean_environment, output_of, run, wait_until
-from services.custom_nginx import PAGE
-from services.data_center import KMS_ADDRESS, DataCenter, network
-from services.openbao import Cluster
+from services.data_center import DataCenter, network
 from tls_material import DAY, NOW, make_ca
 
 pytestmark = [pytest.mark.soak, pytest.mark.timeout(1800)]
 
 SHOP = "shop.example.com"
-SITE = f'server {{\n listen 80;\n server_name {HOST};\n location / {{ return 200 "{PAGE}"; }}\n}}\n'
 FAST_TIMER = "[Timer]\nOnUnitInactiveSec=3s\n"
 
 
@@ -38,38 +35,12 @@ def emergency(words: str, site: str) -> str:
     return code_block("emergencies.md", words).strip().replace("www.example.com", site)
 
 
-def start_cluster(center):
-    """The administrator gets the variables of `bao`, with the manual's policy."""
-    cluster = center.cluster = Cluster(center.folder / "openbao", KMS_ADDRESS)
-    center.callback(cluster.stop)
-    with network(center.kms):
-        cluster.start()
-        token = cluster.leader().token_for(code_block("openbao.md", "# administrator.hcl"))
-        center.kms.variables = {"BAO_ADDR": cluster.follower().url, "BAO_CACERT": "/etc/bao-ca.pem"}
-    center.kms.machine.write("/etc/bao-ca.pem", cluster.nodes[0].ca_file.read_text())
-    center.kms.machine.write("/root/.vault-token", token, "600")
-
-
 @pytest.fixture(scope="module", params=["kmsd", "cluster"])
 def center(request, root, debs, tmp_path_factory):
     run(root / "pkcs11-conf/packaging/index", packages := debs("bookworm"))
     with DataCenter(tmp_path_factory.mktemp("fleet"), packages) as center:
-        center.cluster = None
         center.kms.shell("apt-get install kmsctl lego ca-certificates python3")
-        if request.param == "cluster":
-            start_cluster(center)
-            yield center
-            return
-        center.kms.shell("""
-            apt-get install kmsd
-            kmsd init --data /var/lib/kmsd/data --host kms.example.com
-            mkdir -p /etc/systemd/system/kmsd.service.d
-            printf '[Service]\\nEnvironment=KMSD_LISTEN=0.0.0.0:8443\\n' >/etc/systemd/system/kmsd.service.d/listen.conf
-            systemctl daemon-reload
-            systemctl enable --now kmsd
-            kmsctl login --user admin@localhost --endpoint https://kms.example.com:8443 \
-                --ca-file /var/lib/kmsd/data/ca.pem
-        """)
+        center.start_cluster() if request.param == "cluster" else center.install_kmsd()
         yield center
 
 
@@ -79,12 +50,7 @@ def traffic(center):
     for _ in range(3):
         web = center.add_server()
         web.shell("apt-get install nginx python3-certbot-nginx kms-nginx")
-        web.machine.write("/etc/nginx/conf.d/site.conf", SITE)
-        with center.resolving_to(web):
-            web.shell(f"""
-                systemctl restart nginx
-                certbot --nginx -n --agree-tos --register-unsafely-without-email --server {center.directory} -d {HOST}
-            """)
+        center.certify(web, HOST)
         center.balance(web)
     with ExitStack() as stack:
         with network(center.kms):
@@ -328,7 +294,7 @@ def test_the_move_to_a_cluster(center):
             join(center, web)
         assert len(serials(center)) == 1
         return
-    start_cluster(center)
+    center.start_cluster()
     for words in ("kmsd allow-export", "kmsctl key copy", "--undo --all"):
         center.kms.shell(code_block("migration.md", words))
     setup, add = code_block("migration.md", "--slot openbao --replace").splitlines()

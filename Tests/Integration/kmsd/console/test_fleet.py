@@ -63,7 +63,7 @@ def test_sites_are_listed_with_trouble_first(visitor, troubled):
     expect(names(page)).to_have_text(["web2", "web1", "web3"])
     old, new = serial(troubled.replaced), serial(troubled.shop.certificate)
     expect(page.locator("td .serial")).to_have_text([old, new, new])
-    expect(page.locator(".banner")).to_contain_text("kmsctl nginx status")
+    expect(page.locator(".banner")).to_contain_text("kmsctl status")
     visitor.inspect("fleet-site")
     names(page).first.click()
     expect(page.locator("main h1")).to_have_text("web2")

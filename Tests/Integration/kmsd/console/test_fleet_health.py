@@ -1,5 +1,6 @@
 """The overview is healthy only while sites and servers are, and warns of no expiry that does not matter."""
 
+import json
 import time
 from contextlib import closing
 
@@ -51,11 +52,22 @@ def expiring_soon(visitor: Visitor):
 def test_a_failed_backup(visitor, kms, tmp_path):
     assert run(kms.program, "backup", "--data", kms.data, tmp_path / "missing/backup", check=False).returncode != 0
     visitor.page.reload()
-    expect(visitor.page.get_by_text("The last backup has failed.")).to_be_visible()
+    expect(visitor.page.get_by_text("Backup: the last backup has failed.")).to_be_visible()
     expect(visitor.page.locator(".health .badge")).to_have_text("Needs attention")
     run(kms.program, "backup", "--data", kms.data, tmp_path / "backup")
     visitor.page.reload()
     expect_overview(visitor)
+
+
+def test_status_has_the_same_findings(fleet, visitor, kms):
+    fleet.add_site("shop.example.com")
+    fleet.add_server("web1").report(second_kms=[{"endpoint": "https://kms2", "problem": "it cannot sign"}])
+    expect_overview(visitor, "1 server reports a failure.", "1 site has no renewer.")
+    answers = json.loads(kms.run_kmsctl("status", "--json", check=False).stdout)["answers"]
+    problems = [one for answer in answers for one in answer["findings"] if one["level"] in ("warning", "failure")]
+    assert [one["question"] for one in problems] == ["renewal", "failover", "backup"]
+    for finding in problems:
+        expect(visitor.page.locator("main")).to_contain_text(finding["remedy"].replace("`", ""))
 
 
 def test_the_empty_page_shows_the_first_commands(visitor):

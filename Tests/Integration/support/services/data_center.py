@@ -8,9 +8,12 @@ from pathlib import Path
 
 from clients.tls_client import both_versions, connect
 from isolated_host import IsolatedHost
+from pages import code_block
 from processes import Service, clean_environment, is_listening, wait_until
 from reader import Operator
 from services.bare_server import bare_server, offline, put_packages
+from services.custom_nginx import PAGE
+from services.openbao import Cluster
 from services.pebble import Pebble
 
 KMS_ADDRESS = "10.73.0.1"
@@ -28,6 +31,7 @@ class DataCenter(ExitStack):
     def __init__(self, folder: Path, packages: Path):
         super().__init__()
         self.folder, self.packages, self.servers = folder, packages, {}
+        self.cluster = None
 
     def __enter__(self):
         try:
@@ -77,6 +81,59 @@ class DataCenter(ExitStack):
             proxy.start()
             self.callback(proxy.stop)
             wait_until(lambda: is_listening(port), "HAProxy's start")
+
+    def install_kmsd(self):
+        self.kms.shell("apt-get install kmsd\n" + code_block("fleet.md", "kmsd init"))
+        self.log_in()
+
+    def log_in(self):
+        self.kms.shell(code_block("fleet.md", "kmsctl login"))
+
+    def start_cluster(self):
+        """The administrator gets the variables of `bao`, with the manual's policy."""
+        cluster = self.cluster = Cluster(self.folder / "openbao", KMS_ADDRESS)
+        self.callback(cluster.stop)
+        with network(self.kms):
+            cluster.start()
+            token = cluster.leader().token_for(code_block("openbao.md", "# administrator.hcl"))
+            self.kms.variables = {"BAO_ADDR": cluster.follower().url, "BAO_CACERT": "/etc/bao-ca.pem"}
+        self.kms.machine.write("/etc/bao-ca.pem", cluster.nodes[0].ca_file.read_text())
+        self.kms.machine.write("/root/.vault-token", token, "600")
+
+    def certify(self, web: Operator, name: str, file: str = "site"):
+        """Sets up a site with certbot."""
+        site = f'server {{\n listen 80;\n server_name {name};\n location / {{ return 200 "{PAGE}"; }}\n}}\n'
+        web.machine.write(f"/etc/nginx/conf.d/{file}.conf", site)
+        with self.resolving_to(web):
+            web.shell(f"systemctl restart nginx; certbot --nginx -d {name} {self.certbot_options}")
+
+    @property
+    def certbot_options(self) -> str:
+        return f"-n --agree-tos --register-unsafely-without-email --server {self.directory}"
+
+    def reboot(self, machine: Operator):
+        """Stops the services, empties their part of /run, and starts those that a boot would."""
+        machine.shell("""
+            systemctl stop 'kms*.timer' 'kms*.service' 'nginx*'
+            systemctl reset-failed
+            rm -rf /run/nginx*
+            systemctl daemon-reload
+            for unit in /etc/systemd/system/{multi-user,timers}.target.wants/{kms,nginx}*; do
+                [ ! -e "$unit" ] || systemctl start "${unit##*/}" || :
+            done
+        """)
+
+    def run_timers(self):
+        """Each running timer of kmsctl fires once, the renewer's first."""
+        for machine in (self.kms, *self.servers.values()):
+            machine.shell("""
+                for unit in kms-renewer kms-nginx-sync; do
+                    systemctl is-active --quiet $unit.timer || continue
+                    while [ "$(systemctl is-active $unit)" = activating ]; do sleep 0.1; done
+                    systemctl reset-failed $unit || :
+                    systemctl start $unit || :
+                done
+            """)
 
     def add_server(self) -> Operator:
         """The balancer does not use it yet."""

@@ -242,3 +242,11 @@ class Cluster:
     def follower(self) -> OpenBao:
         leader = self.leader()
         return next(node for node in self.nodes if node is not leader)
+
+    def replace_leader(self):
+        """Kills the leader, and starts it again after the election."""
+        former = self.leader()
+        former.kill9()
+        self.leader()
+        former.start()
+        self.wait_until_whole()

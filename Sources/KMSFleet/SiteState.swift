@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-import KMSFleet
 
 /// The state of a site. The raw values appear in `nginx status`, in doctor and in the metrics.
-package enum SiteState: String, Codable {
+package enum SiteState: String, Codable, Sendable {
     case ok
     case keyFile = "key-file"
     /// A variable or inline data supplies the certificate.
@@ -63,7 +62,7 @@ package enum SiteState: String, Codable {
     }
 
     /// The question of `kmsctl status` that it answers.
-    var question: Finding.Question {
+    package var question: Finding.Question {
         switch self {
         case .ok, .keyFile, .dynamic, .wrongName, .awaitingCertificate, .expired, .revoked, .invalid, .kmsUnavailable,
             .keyMissing, .keyDisabled, .notServed, .handshakeFails, .nginxStopped:
@@ -77,7 +76,7 @@ package enum SiteState: String, Codable {
     }
 
     /// Whether the next renewal cannot succeed.
-    var preventsRenewal: Bool {
+    package var preventsRenewal: Bool {
         switch self {
         case .unused, .reverted, .fileUnusable, .keyMissing, .keyDisabled, .interrupted, .chainUnusable, .caUnreachable:
             true

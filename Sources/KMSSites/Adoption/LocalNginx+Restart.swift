@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import KMSNginx
+
+extension LocalNginx {
+    /// The handshakes that must succeed before the old master process ends take at most this long.
+    private static var checkMilliseconds: Int { 5_000 }
+
+    /// Makes NGINX read the module's settings, by a binary upgrade.
+    func restartWithNewSettings(in transaction: Transaction) throws {
+        try transaction.test()
+        if isRunning { try BinaryUpgrade.run(self, in: transaction, verify: verifyHandshakes) }
+    }
+
+    private func verifyHandshakes() throws {
+        try ModuleSettings.checkLoaded(by: self)
+        let observer = try Observer(SiteHost(self, nil))
+        let sites = observer.inventory.sites.filter(\.usesKMS)
+        for status in observer.survey(sites, milliseconds: Self.checkMilliseconds).statuses {
+            guard case .handshakeFailed = status.observation.served else { continue }
+            throw CommandFailure(
+                .unreachable, "\(status.site.title): \(status.observation.served.cause ?? "")",
+                remedy: "See NGINX's error log.")
+        }
+    }
+}
