@@ -81,6 +81,8 @@ bool task_is_current(void) { return current != NULL; }
 
 uint64_t task_began(void) { return current != NULL ? current->order.began : 0; }
 
+bool task_is_foreground(void) { return current != NULL && current->order.lane != TASK_BACKGROUND_LANE; }
+
 unsigned task_niceness(void) { return current != NULL ? current->order.niceness : 0; }
 
 bool task_has_been_cancelled(void *handle) {

@@ -6,6 +6,8 @@ public struct Deadline: Sendable {
     private var nanoseconds: UInt64
     /// False if the caller has another way to its result, so a failed request is not worth a pause and a retry.
     package var allowsRetries: Bool = true
+    /// True if the caller blocks nobody and has no other way, so that it waits for a KMS that is unavailable.
+    package var outlastsOutages: Bool = false
     /// True if the calling task hedges the request when it is late. The deadline then ends when the task is interrupted.
     package var isHedged: Bool = false
     /// For a hedge, the milliseconds for which the attempt before it has waited. Otherwise it is 0.
@@ -52,6 +54,9 @@ public struct Deadline: Sendable {
     }
 
     package var isOver: Bool { remaining == 0 }
+
+    /// Whether the caller still wants to wait for the end of an outage.
+    package var awaitsRecovery: Bool { outlastsOutages && !isOver && !task_is_cancelled() }
 
     /// Whether another attempt has made this one needless.
     package var isAbandoned: Bool { isHedged && task_is_interrupted() }

@@ -25,6 +25,15 @@ package final class SingleFlight<Key: Hashable & Sendable, Failure: Error>: Send
     package func run(
         _ key: Key, deadline: Deadline, _ body: () throws(Failure) -> Void
     ) -> (outcome: Outcome, isOwn: Bool) {
+        let first = join(key, deadline, body)
+        // The other thread may have had less time for an outage.
+        guard case (.failed, isOwn: false) = first, deadline.awaitsRecovery else { return first }
+        return join(key, deadline, body)
+    }
+
+    private func join(
+        _ key: Key, _ deadline: Deadline, _ body: () throws(Failure) -> Void
+    ) -> (outcome: Outcome, isOwn: Bool) {
         let generation = Gate.generation
         let own = Flight()
         let other = flights.withLock { flights -> Flight? in

@@ -62,6 +62,9 @@ bool task_is_cancelled(void);
 /* The same for a result of task_self. */
 bool task_has_been_cancelled(void *task);
 
+/* Whether the caller is a task that the program has started, and waits for. */
+bool task_is_foreground(void);
+
 /* The niceness of the calling task. */
 unsigned task_niceness(void);
 

@@ -62,7 +62,7 @@ final class SignatureBatch {
         } catch {
             switch error.kind {
             // The other items still need their signatures.
-            case _ where deadline.isAbandoned: break
+            case _ where deadline.isAbandoned || task_is_cancelled(): break
             case .unavailable, .timedOut, .throttled:
                 for item in items where item.deadline.remaining - deadline.remaining < Self.spareMilliseconds {
                     item.finish(.result(.failure(error)))

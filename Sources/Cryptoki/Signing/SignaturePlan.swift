@@ -99,6 +99,8 @@ package struct SignaturePlan {
         }
         limit.allowsRetries = step.allowsRetries
         limit.isHedged = isConcurrent
+        // The first attempt waits for the KMS. Waiting hedges would multiply the requests at its return.
+        if step.isHedge { limit.outlastsOutages = false }
         switch step.route {
         case .ownKMS:
             if isWaitingForOwnKMS { limit.hedgeDelay = Int32(clamping: max(1, (now &- lastStart) / 1_000_000)) }

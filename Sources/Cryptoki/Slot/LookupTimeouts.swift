@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+internal import CTaskScheduler
 internal import KMSClient
 internal import KMSSupport
 
@@ -28,7 +29,13 @@ final class LookupTimeouts: Sendable {
             return deadline
         }
         if loadingGeneration.withLock({ $0 }) == Gate.generation { return failoverDeadline() }
-        return Deadline(milliseconds: deadlineMilliseconds, since: CallClock.began)
+        return wholeDeadline()
+    }
+
+    func wholeDeadline() -> Deadline {
+        var deadline = Deadline(milliseconds: deadlineMilliseconds, since: CallClock.began)
+        deadline.outlastsOutages = !hasFallback && task_is_foreground()
+        return deadline
     }
 
     /// One failover timeout for each endpoint.

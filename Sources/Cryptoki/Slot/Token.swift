@@ -92,7 +92,7 @@ package final class Token: Sendable {
     }
 
     /// By when the C_ call that has just begun must have answered.
-    func deadline() -> Deadline { Deadline(milliseconds: timeouts.deadlineMilliseconds, since: CallClock.began) }
+    func deadline() -> Deadline { timeouts.wholeDeadline() }
 
     /// For key generation: the primes of a long RSA key take a busy KMS many seconds, and a second try would make a
     /// second key.

@@ -270,7 +270,11 @@ package final class KMSSession: Sendable {
         if let renewal, awaited != nil || !deadline.suspects(requestSince: renewal.began, now: now) {
             return .wait(number: renewal.number)
         }
-        if let awaited, let failure = state.lastFailure, failure.number == awaited { return .fail(failure.error) }
+        if let awaited, let failure = state.lastFailure, failure.number == awaited {
+            // That login's caller may have had less time.
+            let mayRetry = deadline.awaitsRecovery && failure.error.lacksVerdict && failure.error.kind != .throttled
+            if !mayRetry { return .fail(failure.error) }
+        }
         guard let credential = state.credential else {
             return .fail(BackendError(.unauthenticated, "not logged in to the KMS"))
         }

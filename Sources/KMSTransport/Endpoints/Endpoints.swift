@@ -53,9 +53,14 @@ package final class Endpoints: Sendable {
                 run.verdict == .later
                 ? throttling.record(attemptBegan: Deadline.now, now: began)
                 : outage.record(attemptBegan: began, now: Deadline.now)
-            guard let wait = run.wait(isOpen: isOpen) else { return try run.result() }
-            Log.info("\(run.lastWords); retrying in \(wait) ms")
-            Gate.pause(milliseconds: wait)
+            if deadline.outlastsOutages, deadline.allowsRetries, run.verdict != .later {
+                Log.info("\(run.lastWords); waiting for the KMS")
+                guard outage.awaitTurn(after: run.backoff(), before: deadline) else { return try run.result() }
+            } else {
+                guard let wait = run.wait(isOpen: isOpen) else { return try run.result() }
+                Log.info("\(run.lastWords); retrying in \(wait) ms")
+                Gate.pause(milliseconds: wait)
+            }
             began = Deadline.now
         }
     }
@@ -130,7 +135,9 @@ package final class Endpoints: Sendable {
             let now = position == 0 ? began : Deadline.now
             guard run.deadline.remaining(at: now) > 0 else { return try run.result(orTimedOutAt: address) }
             // Another endpoint has already refused the request: do not spend time on one that failed a moment ago.
-            guard !run.isRefused || !candidate.isSetAside else { return try run.result() }
+            if position > 0 || !run.deadline.outlastsOutages, run.isRefused, candidate.isSetAside {
+                return run.deadline.outlastsOutages && run.verdict != .later ? nil : try run.result()
+            }
             if position > 0 { Log.info("\(run.lastWords); trying \(address)") }
             let limits = limits(for: request, run.deadline, candidate, others: others, now: now)
             do throws(TransportError) {
@@ -175,7 +182,8 @@ package final class Endpoints: Sendable {
     private func limits(
         for request: HTTPRequest, _ end: Deadline, _ candidate: EndpointOrder.Candidate, others: Int, now: UInt64
     ) -> Limits {
-        let isSilent = endpoints[candidate.index].isSilent(now: now)
+        let mayWait = end.outlastsOutages && others == 0
+        let isSilent = !mayWait && endpoints[candidate.index].isSilent(now: now)
         let remaining = max(1, isSilent ? end.remaining(at: now) / 4 : end.remaining(at: now))
         let deadline = isSilent ? end.limited(toMilliseconds: remaining, since: now) : end
         guard others > 0, !end.isHedged || candidate.isProbe else {
@@ -275,6 +283,11 @@ private struct EndpointRun {
             isAllowed = isOpen && mayPass
         }
         return schedule.wait(isAllowed: isAllowed, requested: response?.retryAfterSeconds, before: deadline)
+    }
+
+    /// The pause of a caller that outlasts outages. A KMS that responds with its own error gets fewer retries.
+    mutating func backoff() -> Int {
+        schedule.next(limit: isRefused ? 1_000 : 250, requested: response?.retryAfterSeconds)
     }
 
     func result() throws(TransportError) -> HTTPResponse {

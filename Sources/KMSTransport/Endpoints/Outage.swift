@@ -7,6 +7,8 @@ package final class Outage: Sendable {
     private struct Span {
         var began: UInt64
         var lastSeen: UInt64
+        /// When one of the waiting requests may try again.
+        var nextProbe: UInt64 = 0
     }
 
     private let span = Locked<Span?>(nil)
@@ -15,7 +17,7 @@ package final class Outage: Sendable {
 
     package init() {}
 
-    /// How long after the beginning of an outage a refused or lost connection, or a 503, is tried again: 1.5 s.
+    /// How long after the beginning of an outage a blocking caller retries a refused or lost connection, or a 503: 1.5 s.
     ///
     /// A KMS that is restarted, or a load balancer that moves on, is back within a second; that must not show. Longer
     /// would be wrong: NGINX signs on its event loop, so a worker that waits here serves nobody. The time counts per
@@ -31,6 +33,29 @@ package final class Outage: Sendable {
         span.withLock { span in
             span = nil
             isOngoing.store(false, ordering: .relaxed)
+        }
+    }
+
+    /// Waits until the KMS has responded to another request, or it is this one's turn to try.
+    ///
+    /// However many requests wait, they probe only ten times a second together.
+    ///
+    /// - Returns: false if the caller has no time left.
+    func awaitTurn(after milliseconds: Int, before deadline: Deadline) -> Bool {
+        var pause = milliseconds
+        while deadline.awaitsRecovery, pause < deadline.remaining {
+            Gate.pause(milliseconds: pause)
+            if deadline.awaitsRecovery, claimProbe(at: Deadline.now) { return true }
+            pause = Int.random(in: 50...150)
+        }
+        return false
+    }
+
+    private func claimProbe(at now: UInt64) -> Bool {
+        span.withLock { span in
+            guard span?.nextProbe ?? 0 <= now else { return false }
+            span?.nextProbe = now &+ 100_000_000
+            return true
         }
     }
 

@@ -56,11 +56,15 @@ package struct RetrySchedule {
     ///   - requested: what the server asks for (Retry-After), in seconds.
     package mutating func wait(isAllowed: Bool, requested: Int? = nil, before deadline: Deadline) -> Int? {
         guard isAllowed, deadline.allowsRetries else { return nil }
-        // 50, 100, 200, 250, 250 … ms, each shortened by up to a half, so that many clients do not come back in step.
-        let step = min(50 << min(attempts, 3), 250)
-        attempts += 1
-        let wait = max(Int.random(in: step / 2...step), min(requested ?? 0, 3_600) * 1_000)
+        let wait = next(limit: 250, requested: requested)
         return wait < deadline.remaining ? wait : nil
+    }
+
+    /// 50, 100, 200 … ms, each shortened by up to a half, so that many clients do not come back in step.
+    mutating func next(limit: Int, requested: Int?) -> Int {
+        let step = min(50 << min(attempts, 5), limit)
+        attempts += 1
+        return max(Int.random(in: step / 2...step), min(requested ?? 0, 3_600) * 1_000)
     }
 
     /// Just above the default of `retry_timeout_millis`.

@@ -4,6 +4,7 @@
 import random
 import tempfile
 import threading
+import time
 from pathlib import Path
 
 import pytest
@@ -186,3 +187,55 @@ def test_a_hanging_kms_does_not_take_the_capacity_of_another_slot(two, many_file
     assert two.served("second.test")
     two.front.become("well")
     assert {get(client) for client in clients} == {PAGE}
+
+
+@pytest.mark.parametrize("failure", [name for name in FAILURES if name not in ("throttling", "without DNS")])
+def test_a_short_outage_without_a_fallback(two, sides, failure):
+    """Clients that give up take no other handshake with them."""
+    two.configure(**sides["first"].settings, fallback=None)
+    two.start()
+    assert two.works()
+    sides["first"].fail(failure)
+    before = len(two.front.requests)
+    for client in [begin_handshake(two.port, two.clients[1]) for _ in range(3)]:
+        threading.Timer(1, client.close).start()
+    threading.Timer(3, sides["first"].heal).start()
+    assert errors(handshakes(30, two.port, two.clients, threads=30)) == []
+    # Each has its first attempt, a hedge and its last attempt. All share ten probes a second.
+    assert len(two.front.requests) - before < 33 * 3 + 50
+
+
+def test_ten_restarts_of_five_seconds(two):
+    kmsd = two.first.server
+    two.add_key()
+    two.configure(**two.first.settings, fallback=None)
+    two.start(workers=2)
+    with Traffic(two.port, two.clients, threads=20, pause=0.2) as traffic:
+        for number in range(10):
+            serve(traffic)
+            kmsd.kill9() if number % 2 else kmsd.stop()
+            # New workers have neither a session nor the key.
+            reload = threading.Thread(target=two.nginx.command, args=("-s", "reload") if number == 4 else ("-v",))
+            reload.start()
+            time.sleep(5)
+            kmsd.start()
+            reload.join()
+        serve(traffic)
+    assert errors(traffic.visits) == []
+
+
+def test_memory_during_a_long_outage(two):
+    two.add_key()
+    two.configure(fallback=None)
+    two.start()
+    (worker,) = two.nginx.workers()
+    two.front.become("killed")
+    pages = []
+    with Traffic(two.port, two.clients, threads=100) as traffic:
+        # Each round lasts for the deadline of ten seconds.
+        for number in range(1, 7):
+            wait_until(lambda number=number: len(traffic.visits) >= 100 * number, "the next round")
+            pages.append(int(Path(f"/proc/{worker}/statm").read_text().split()[1]))
+        two.front.become("well")
+    assert pages[-1] - pages[2] < 512 and two.works(), pages
+    assert min(visit.seconds for visit in traffic.failures()) > 9

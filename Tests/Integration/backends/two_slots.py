@@ -129,7 +129,12 @@ class TwoSlots(Host):
         for slot, file in zip(slots, self.credentials, strict=True):
             file.chmod(0o600)
             slot |= {"api_key": f"file:{file}"} if file.read_text() else {}
-        self.settings.write_text("".join(f"[[slot]]\n{toml(slot)}\n" for slot in slots))
+        self.settings.write_text(
+            "".join(
+                f"[[slot]]\n{toml({name: value for name, value in slot.items() if value is not None})}\n"
+                for slot in slots
+            )
+        )
 
     def put_front_before_fallback(self, **settings) -> Front:
         front = Front(self.second.server.port, *self.pair("localhost"))

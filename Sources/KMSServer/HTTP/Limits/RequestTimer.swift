@@ -1,5 +1,6 @@
 internal import NIOCore
 internal import NIOHTTP1
+internal import NIOSSL
 
 /// Ends connections whose client takes too long: for the TLS handshake and the first request, for a request's body,
 /// between two requests (`Limits` has the times). It counts from the beginning of each, so that a byte now and then does
@@ -42,6 +43,16 @@ final class RequestTimer: ChannelDuplexHandler, RemovableChannelHandler {
         alarm?.task.cancel()
         deadline = nil
         context.fireChannelInactive()
+    }
+
+    /// An idle client sends no closing alert, so a stopping server does not wait for one.
+    func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
+        guard event is ChannelShouldQuiesceEvent, open <= 0, !isReading, context.channel.isWritable,
+            let tls = try? context.pipeline.syncOperations.context(handlerType: NIOSSLServerHandler.self)
+        else { return context.fireUserInboundEventTriggered(event) }
+        context.flush()
+        context.close(promise: nil)
+        tls.close(promise: nil)
     }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
