@@ -129,7 +129,9 @@ package struct Backup: Sendable {
                 start: start, size: 0, objects: try Int.fetchOne(db, sql: "SELECT count(*) FROM sobject") ?? 0,
                 auditRecords: try Int.fetchOne(db, sql: "SELECT count(*) FROM audit") ?? 0)
         }
+        let key = try copy.read { db in try BackupKey(in: directory, of: db) }
         try copy.close()
+        if let key { try BackupMAC.append(to: temporary, key: key) }
         var status = stat()
         guard stat(temporary, &status) == 0 else { throw StartError(cannot: "access \(temporary)", errno) }
         let folder = ArchiveFolder(of: directory)

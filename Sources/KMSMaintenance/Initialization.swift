@@ -91,6 +91,7 @@ package struct Initialization: Sendable {
         try pool.close()
         try directory.write(Secret(try authority.identity.certificate.pem()), to: directory.authorityFile, mode: 0o644)
         try directory.makeJournal()
+        try BackupKey(masterKey).save(in: directory)
         if let text = try newMasterKey.text(of: masterKey, in: context) {
             let file = masterKeyFile ?? directory.masterKeyFile
             try directory.write(text, to: file, mode: 0o600)

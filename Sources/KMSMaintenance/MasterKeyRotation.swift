@@ -117,6 +117,7 @@ package struct MasterKeyRotation {
             try StoreKeys.writeCheck(newKey, new, in: db)
             try store.keys.chain.append([AuditEvent(system: "The master key was replaced")], in: db)
         }
+        try BackupKey(newKey).save(in: directory)
     }
 
     private func replaceFile() throws {

@@ -34,6 +34,8 @@ package struct Restoration: Sendable {
         package var leftovers: [String] = []
         /// The scheduled deletions, with their new dates.
         package var deletions: [DeletionSchedule.Entry] = []
+        /// False for the backup of a release without a MAC.
+        package var isAuthenticated: Bool
     }
 
     /// - Parameters:
@@ -115,7 +117,10 @@ package struct Restoration: Sendable {
         _ tell: @escaping (String) -> Void
     ) throws -> Result {
         try copyDatabase(to: temporary, progress)
+        let code = try BackupMAC.remove(from: temporary.databaseFile)
         let found = try DataStore.masterKey(of: temporary, from: masterKey)
+        try authenticate(temporary, code: code, found)
+        try DatabaseQueue(path: temporary.databaseFile).writeWithoutTransaction(KMSDatabase.makeShrinkable)
         var keyText: Secret?
         if case .file(let path, _) = found.place { keyText = try MasterKeyFile.content(path) }
         // The key itself, so that nobody is asked for its passphrase again.
@@ -157,7 +162,7 @@ package struct Restoration: Sendable {
             time: manifest.time, verification: verification,
             masterKeyFile: keyText == nil ? nil : directory.masterKeyFile,
             archives: link.archived.sequence > link.deleted.sequence ? ArchiveFolder(of: directory).path : nil,
-            deletions: deletions)
+            deletions: deletions, isAuthenticated: code != nil)
     }
 
     /// The backup may have been restored to recover one of these objects, and it lacks later cancellations.
@@ -169,15 +174,32 @@ package struct Restoration: Sendable {
         }
     }
 
-    private func copyDatabase(to temporary: DataDirectory, _ progress: @escaping (String) -> Void) throws {
-        let source = try KMSDatabase.openForReading(file, remedy: "use another backup")
-        try temporary.makeDatabaseFile()
-        let copy = try DatabaseQueue(path: temporary.databaseFile)
-        try source.backup(to: copy, pagesPerStep: 4_096) { done in
-            progress("copied \(done.completedPageCount) of \(done.totalPageCount) pages")
+    private func authenticate(_ copy: DataDirectory, code: [UInt8]?, _ masterKey: FoundMasterKey) throws {
+        if let code {
+            if try Secret(BackupMAC.code(of: copy.databaseFile, BackupKey(masterKey.key))).equals(Secret(code)) {
+                return
+            }
+        } else {
+            let check = try KMSDatabase.openForReading(copy.databaseFile).read { db in
+                try StoreKeys.check(DataStore.engine(copy, masterKey, in: db), in: db)
+            }
+            if check != .whole { return }
         }
-        try copy.writeWithoutTransaction(KMSDatabase.makeShrinkable)
-        try copy.close()
-        try source.close()
+        throw StartError("the backup \(file) is damaged or was edited, so nothing was restored; use another one", .data)
+    }
+
+    /// Only these bytes are authenticated. SQLite would also read a journal beside the backup.
+    private func copyDatabase(to temporary: DataDirectory, _ progress: @escaping (String) -> Void) throws {
+        try temporary.makeDatabaseFile()
+        let descriptor = open(temporary.databaseFile, O_WRONLY | O_CLOEXEC)
+        defer { if descriptor >= 0 { close(descriptor) } }
+        var bytes = 0
+        try BackupMAC.forEachPart(of: file) { part in
+            guard writeAll(part, to: descriptor) else {
+                throw StartError(cannot: "write the database in \(directory.path)", errno)
+            }
+            bytes += part.count
+            progress("copied \(bytes) bytes")
+        }
     }
 }

@@ -44,6 +44,10 @@ struct RestoreCommand: ParsableCommand {
             Output.line("not restored:   archives of the audit log; copy them to \(archives)")
         }
         if ignoreRetention { Output.line("not restored:   retention.conf; set the audit log's limits in kmsd.conf") }
+        if !result.isAuthenticated {
+            Output.line(
+                "warning:        an earlier release wrote this backup, so edited permissions cannot be detected")
+        }
         Output.line("valid again:    any key or credential that was revoked after the backup; revoke it again")
         for deletion in result.deletions {
             Output.line("postponed:      the deletion of \(deletion.name.quoted), to \(deletion.date.rfc3339)")
@@ -52,6 +56,9 @@ struct RestoreCommand: ParsableCommand {
         for leftover in result.leftovers {
             Output.line("left over:      \(leftover), from an interrupted restore; it may hold a master key")
         }
+        Output.line("next:           systemctl enable --now kmsd kmsd-backup.timer")
+        Output.line("                if the renewer was lost too: kmsctl login, and kmsctl renewer setup --replace")
+        Output.line("                on each web server: kmsctl nginx sync, and kmsctl status")
         Output.line(result.verification.summary)
     }
 }

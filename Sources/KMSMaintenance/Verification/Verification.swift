@@ -48,7 +48,7 @@ package struct Verification {
                 let found = try directory.masterKey(from: source, in: db)
                 let engine = try DataStore.engine(directory, found, in: db)
                 guard try Migrations.all.appliedIdentifiers(db).contains(Migrations.firstRelease),
-                    try StoreKeys.check(engine, in: db) == .whole
+                    try StoreKeys.check(engine, in: db) != .withoutHead
                 else {
                     throw StartError(
                         "\(directory.path) was last written by an older kmsd; start kmsd serve on it once, "

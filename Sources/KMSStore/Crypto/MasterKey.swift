@@ -30,6 +30,10 @@ package struct MasterKey: Sendable {
         try KeyDerivation.hkdf(secret, info: "kms-pkcs11 kmsd seal 1", in: context)
     }
 
+    func backupKey(in context: LibraryContext) throws(CryptoError) -> Secret {
+        try KeyDerivation.hkdf(secret, info: "kms-pkcs11 kmsd backup 1", in: context)
+    }
+
     /// Of a data directory that a kmsd without `audit_head` made; newer ones have a random key, sealed (`StoreKeys`).
     package func transientKey(in context: LibraryContext) throws(CryptoError) -> Secret {
         try KeyDerivation.hkdf(secret, info: "kms-pkcs11 kmsd transient 1", in: context)

@@ -90,7 +90,7 @@ package struct DirectoryClaim {
     private var ownFiles: [String] {
         ["", "-wal", "-shm", "-journal"].map { directory.databaseFile + $0 } + [directory.authorityFile]
             + AuditJournal.paths(in: directory.path) + [
-                RetentionFile(in: directory).path, BackupStatus.path(in: directory),
+                RetentionFile(in: directory).path, BackupStatus.path(in: directory), BackupKey.path(in: directory),
             ]
     }
 

@@ -5,6 +5,8 @@ internal import KMSSupport
 package enum FileCheck {
     enum Kind {
         case directory, file
+        /// A file whose reader checks the mode.
+        case secret
     }
 
     /// - Parameters:
@@ -20,12 +22,12 @@ package enum FileCheck {
             throw StartError("\(file) does not exist; \(missing)", .noInput)
         }
         switch (kind, status.st_mode & S_IFMT) {
-        case (.directory, S_IFDIR), (.file, S_IFREG): break
+        case (.directory, S_IFDIR), (.file, S_IFREG), (.secret, S_IFREG): break
         case (.directory, _):
             throw StartError("\(file) is not a directory; --data must be a directory created by kmsd init", .data)
-        case (.file, _): throw StartError("\(file) is not a regular file; \(missing)", .data)
+        case (.file, _), (.secret, _): throw StartError("\(file) is not a regular file; \(missing)", .data)
         }
-        guard status.st_mode & 0o077 == 0 else {
+        guard status.st_mode & 0o077 == 0 || kind == .secret else {
             let mode = String(status.st_mode & 0o7777, radix: 8)
             throw StartError("\(file) is accessible to other users (mode \(mode)); run: \(remedy)", .permission)
         }

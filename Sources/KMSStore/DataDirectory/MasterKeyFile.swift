@@ -48,7 +48,7 @@ package enum MasterKeyFile {
         var status = stat()
         if stat(file, &status) != 0, errno == ENOENT || errno == ENAMETOOLONG { return nil }
         try FileCheck.check(
-            file, .file, remedy: "chmod 600 \(file)", missing: "restore the master key of this data directory")
+            file, .secret, remedy: "chmod 600 \(file)", missing: "restore the master key of this data directory")
         return try SecretFile.content(file, what: "master key")
     }
 

@@ -27,6 +27,7 @@ package struct DataStore: Sendable {
             }
             return keys
         }
+        try BackupKey(found.key).save(in: directory)
         let replacement = try pool.read { db in try KeyReplacement.latest(in: db) }
         return DataStore(pool: pool, masterKey: try directory.settle(found, after: replacement, tell: tell), keys: keys)
     }

@@ -9,9 +9,9 @@ package struct StoreKeys: Sendable {
     package let chain: AuditChain
     package let transientKeys: TransientKeys
 
-    /// What the sealed check says. Nobody can make a check that says "kmsd", by which a database counts as one that
-    /// never had a head of its audit log.
-    private static var text: Secret { Secret("kmsd 2") }
+    /// What the sealed check says. Without the master key, a database cannot be given the text of an earlier version.
+    private static var text: Secret { Secret("kmsd 3") }
+    private static var textWithoutBackupKey: Secret { Secret("kmsd 2") }
     private static var textWithoutHead: Secret { Secret("kmsd") }
 
     private init(_ engine: CryptoEngine, auditKey: Secret, transientKey: Secret) throws {
@@ -33,10 +33,15 @@ package struct StoreKeys: Sendable {
     /// - Returns: whether there was something to do.
     static func upgrade(_ masterKey: MasterKey, in db: Database) throws -> Bool {
         let context = try ProcessContext.get()
-        guard try check(CryptoEngine(masterKey: masterKey, in: context), in: db) == .withoutHead else { return false }
-        _ = try write(
-            masterKey, auditKey: try masterKey.auditKey(in: context),
-            transientKey: try masterKey.transientKey(in: context), in: db)
+        let engine = try CryptoEngine(masterKey: masterKey, in: context)
+        switch try check(engine, in: db) {
+        case .whole, .foreign: return false
+        case .withoutBackupKey: try writeCheck(masterKey, engine, in: db)
+        case .withoutHead:
+            _ = try write(
+                masterKey, auditKey: try masterKey.auditKey(in: context),
+                transientKey: try masterKey.transientKey(in: context), in: db)
+        }
         return true
     }
 
@@ -56,10 +61,13 @@ package struct StoreKeys: Sendable {
     package static func writeCheck(_ masterKey: MasterKey, _ engine: CryptoEngine, in db: Database) throws {
         try SettingStore.set(.masterKeyCheck, try engine.seal(text, as: .masterKeyCheck), in: db)
         try SettingStore.set(.masterKeyID, Array(try masterKey.id(in: engine.context).utf8), in: db)
+        try SettingStore.set(.backupKeyID, try BackupKey(masterKey).id(), in: db)
     }
 
     package enum Check: Sendable {
         case whole
+        /// Written by a kmsd that did not authenticate its backups.
+        case withoutBackupKey
         /// Written by a kmsd whose audit log had no head.
         case withoutHead
         /// Another master key's.
@@ -71,6 +79,7 @@ package struct StoreKeys: Sendable {
             let text = try? engine.open(box, as: .masterKeyCheck)
         else { return .foreign }
         if text.equals(self.text) { return .whole }
+        if text.equals(textWithoutBackupKey) { return .withoutBackupKey }
         return text.equals(textWithoutHead) ? .withoutHead : .foreign
     }
 

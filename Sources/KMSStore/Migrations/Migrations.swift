@@ -30,6 +30,8 @@ package enum Migrations {
         migrator.registerMigration("17: erasure of delivered results", migrate: Migrations.deliveredResults)
         migrator.registerMigration("18: passwords that administrators chose", migrate: Migrations.passwords)
         migrator.registerMigration("19: management records", migrate: Migrations.managementRecords)
+        // An older kmsd would take the new sealed check for that of another master key.
+        migrator.registerMigration("20: authenticated backups") { _ in }
         return migrator
     }
 

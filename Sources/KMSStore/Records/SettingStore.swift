@@ -16,6 +16,8 @@ package enum SettingStore {
         case auditKey = "audit-key"
         /// The sealed key of transient keys.
         case transientKey = "transient-key"
+        /// Identifies the key that authenticates backups (`BackupKey`).
+        case backupKeyID = "backup-key-id"
         /// In backups only: when and by which kmsd it was made.
         case backup = "backup"
         /// In backups only: the audit log's journal (`AuditJournal`).
