@@ -25,7 +25,8 @@ extension AuditEvent {
         let object = error.subject.map { " on \($0.name.quoted)" } ?? ""
         self.init(
             route.contains("/crypto/") ? .cryptoOperation : .administrative,
-            "\(principal.name) was refused \(route)\(object): \(error.message)", by: principal, context)
+            AuditVerb.refused.message(by: principal, "\(route)\(object): \(error.message)"),
+            by: principal, context)
         objectID = error.subject?.id ?? (context.parameters.get("kid") ?? context.parameters.get("id"))?.lowercased()
         groupIDs = error.subject?.groups ?? []
         severity = .warning

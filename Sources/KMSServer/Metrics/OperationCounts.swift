@@ -15,8 +15,7 @@ package final class OperationCounts: Sendable {
 
     package init() {}
 
-    /// - Parameter verb: as in the audit log.
-    package func count(_ verb: String, _ algorithm: String) {
+    func count(_ verb: AuditVerb, _ algorithm: String) {
         let name = Name(operation: OperationCounts.operation(verb), algorithm: algorithm)
         turn.add()
         shards[Int(turn.value % UInt64(shards.count))].withLock { $0[name, default: 0] &+= 1 }
@@ -29,16 +28,16 @@ package final class OperationCounts: Sendable {
             .sorted { ($0.name.operation, $0.name.algorithm) < ($1.name.operation, $1.name.algorithm) }
     }
 
-    private static func operation(_ verb: String) -> String {
+    private static func operation(_ verb: AuditVerb) -> String {
         switch verb {
-        case "signed with", "signed a CSR with": "sign"
-        case "verified a signature with": "verify"
-        case "made a MAC with": "mac"
-        case "verified a MAC with": "mac_verify"
-        case "encrypted with", "encrypted in parts with": "encrypt"
-        case "decrypted with", "decrypted in parts with": "decrypt"
-        case "began to encrypt with": "encrypt_init"
-        case "began to decrypt with": "decrypt_init"
+        case .signed, .signedRequest: "sign"
+        case .verified: "verify"
+        case .computedMAC: "mac"
+        case .verifiedMAC: "mac_verify"
+        case .encrypted, .finishedEncryption: "encrypt"
+        case .decrypted, .finishedDecryption: "decrypt"
+        case .beganEncryption: "encrypt_init"
+        case .beganDecryption: "decrypt_init"
         default: "other"
         }
     }

@@ -48,23 +48,22 @@ extension KMSCore {
     /// The audit record of an operation with a key.
     ///
     /// - Parameters:
-    ///   - verb: as in `App "web" signed with "key"`.
     ///   - how: the algorithm.
+    ///   - issued: the words between the verb and the key.
     func recordUse(
-        _ verb: String, _ object: Sobject, _ how: String, _ context: KMSContext, _ principal: Principal
+        _ verb: AuditVerb, _ object: Sobject, _ how: String, _ context: KMSContext, _ principal: Principal,
+        issued: String = ""
     ) async throws {
-        try await audit.record(use(verb, object, how, context.origin, principal))
+        try await audit.record(use(verb, object, how, context.origin, principal, issued: issued))
     }
 
     /// The event of such a record, and the operation is counted.
     func use(
-        _ verb: String, _ object: Sobject, _ how: String, _ origin: RequestOrigin, _ principal: Principal
+        _ verb: AuditVerb, _ object: Sobject, _ how: String, _ origin: RequestOrigin, _ principal: Principal,
+        issued: String = ""
     ) -> AuditEvent {
         metrics.operations.count(verb, how)
-        // An interpolation would allocate several times as it grows.
-        var message = ""
-        message.reserveCapacity(128)
-        for part in [principal.name, " ", verb, " ", object.quotedLabel, " (", how, ")"] { message.append(part) }
+        let message = verb.message(by: principal, issued + object.quotedLabel, detail: how)
         return AuditEvent(.cryptoOperation, message, by: principal, from: origin).about(object)
     }
 }

@@ -24,7 +24,7 @@ struct ObjectMaker: Sendable {
     ///   - before: other changes in the same transaction, ahead of the new object. Its result ends the audit message.
     ///   - material: makes or reads the key material; it may take seconds.
     func make(
-        _ draft: ObjectDraft, _ verb: CreationVerb, _ context: KMSContext, detail: String = "",
+        _ draft: ObjectDraft, _ verb: AuditVerb, _ context: KMSContext, detail: String = "",
         before: @escaping @Sendable (Database, Sobject) throws -> String = { _, _ in "" },
         material: @escaping @Sendable () throws -> KeyMaterial
     ) async throws -> Sobject {
@@ -58,21 +58,21 @@ struct ObjectMaker: Sendable {
     }
 
     private func event(
-        _ verb: CreationVerb, _ detail: String, _ object: Sobject, _ draft: ObjectDraft, _ context: KMSContext
+        _ verb: AuditVerb, _ detail: String, _ object: Sobject, _ draft: ObjectDraft, _ context: KMSContext
     ) -> AuditEvent {
-        let message = verb.message(by: draft.principal, of: object) + detail
+        let message = verb.message(by: draft.principal, object.quotedLabel, detail: object.objType.rawValue) + detail
         var event = AuditEvent(.cryptoOperation, message, by: draft.principal, context).about(object)
         event.isMaking = true
         event.uses = draft.source.uses.compactMap { key, action in
-            let how: String? =
+            let how: AuditVerb? =
                 switch action {
-                case .deriveKey: "derived a key from"
-                case .agreeKey: "agreed on a key with"
-                case .unwrapKey: "unwrapped a key with"
+                case .deriveKey: .derivedFrom
+                case .agreeKey: .agreedWith
+                case .unwrapKey: .unwrappedWith
                 default: nil
                 }
             return how.map { how in
-                let message = "\(draft.principal.name) \(how) \(key.quotedLabel)"
+                let message = how.message(by: draft.principal, key.quotedLabel)
                 return AuditEvent(.cryptoOperation, message, by: draft.principal, context).about(key)
             }
         }

@@ -5,27 +5,10 @@ internal import Glibc
 ///
 /// Stored records have no field for it, so the kind follows from the message. An unknown message is a management record.
 package enum AuditKind: String, Sendable {
-    /// What clients of a site, or unauthenticated clients of kmsd, can cause in bulk.
+    /// What clients of a site, a web server's credential, or unauthenticated clients of kmsd can cause in bulk.
     case routine
     /// Changes, exports, approvals, users' logins, and refusals of anything but a key's use.
     case management
-
-    /// The words after the actor's name in the record of a key's use.
-    private static let uses: [[UInt8]] = [
-        "signed with", "verified a", "encrypted with", "decrypted with", "began to", "made a", "derived a key from",
-        "agreed on a key with", "unwrapped a key with", "wrapped a key with", "wrapped a transient key",
-    ].map { Array(" \($0) ".utf8) }
-
-    /// These are a use if the key is transient, as in a key exchange.
-    private static let transientUses: [[UInt8]] =
-        [
-            CreationVerb.generated, .imported, .derived, .agreed, .unwrapped,
-        ].map { Array(" \($0.rawValue) ".utf8) } + [Array(" exported ".utf8)]
-
-    /// The last segments of the routes that use a key.
-    private static let useRoutes: Set<String> = [
-        "sign", "verify", "encrypt", "decrypt", "init", "update", "final", "mac", "macverify", "agree", "info",
-    ]
 
     /// - Parameter hasObject: whether the record has an `object_id`.
     package init(message: String, hasObject: Bool) {
@@ -53,14 +36,8 @@ package enum AuditKind: String, Sendable {
             if message.starts(with: "Login failed".utf8) { return end(of: "(correct password", in: message) == nil }
             return message.starts(with: "Audit records ".utf8) || message.starts(with: "The archive of ".utf8)
         }
-        let action: Slice<UnsafeBufferPointer<UInt8>> = message.afterQuotedName
-        if uses.contains(where: action.starts) { return true }
-        if action.starts(with: " logged in".utf8) { return isByApp }
-        let refusal: String.UTF8View = " was refused POST /crypto/".utf8
-        guard action.starts(with: refusal) else { return !hasObject && transientUses.contains(where: action.starts) }
-        let path = action.dropFirst(refusal.count).prefix { $0 != UInt8(ascii: " ") }
-        let segment = path.split { $0 == UInt8(ascii: "/") || $0 == UInt8(ascii: ":") }.last
-        return segment.map { useRoutes.contains(String(decoding: $0, as: UTF8.self)) } ?? false
+        guard let (verb, subject) = AuditVerb.parse(message) else { return false }
+        return verb.kind(subject: subject, isByApp: isByApp, hasObject: hasObject) == .routine
     }
 
     /// The index after the first occurrence of a pattern.

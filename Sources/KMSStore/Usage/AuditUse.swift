@@ -23,7 +23,7 @@ package struct AuditUse: Sendable, Hashable {
         self.init(
             severity: record.severity, action: record.actionType, actor: record.actorID, account: record.acctID,
             group: record.groupIDs.first,
-            object: CreationVerb(message: record.message) == nil ? record.objectID : nil)
+            object: AuditVerb.isCreation(record.message) ? nil : record.objectID)
     }
 
     package init?(severity: String?, action: String, actor: String?, account: String?, group: String?, object: String?)

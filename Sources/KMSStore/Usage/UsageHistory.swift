@@ -46,7 +46,7 @@ package enum UsageHistory {
             var object: String? = row[3]
             // Only the first record of an object can be that of its making.
             if let id = object, known.insert(id).inserted, let message: String = row[7],
-                CreationVerb(message: message) != nil
+                AuditVerb.isCreation(message)
             {
                 object = nil
             }

@@ -17,6 +17,8 @@ struct AuditKindTests {
         "Login failed 9950 more times", #"App "web" was refused POST /crypto/v1/sign on "key": disabled"#,
         #"App "web" was refused POST /crypto/v1/keys/:kid/decrypt: no"#, #"App "web" wrapped a key with "key" (AES)"#,
         #"App "web" was refused POST /crypto/v1/keys/batch/sign: no"#, "Audit records 1 to 9 were moved to an archive",
+        #"App "web" made a CSR with "key" (ECDSA)"#, #"App "web" requested the approval of POST /crypto/v1/sign"#,
+        #"App "web" wrapped a transient key with "key" (AES)"#, #"App "web" derived a key from "key""#,
         "The archive of the audit records 1 to 9 was deleted, because of audit.archive_days",
     ])
     func routine(message: String) { #expect(Self.kinds(message, hasObject: true) == [.routine]) }
@@ -26,6 +28,7 @@ struct AuditKindTests {
         #"App "web" generated "key" (EC)"#, #"App "web" signed a CSR with "key" (ECDSA)"#, #"App "web" created"#,
         #"App "x\" signed with \"y" exported "key""#, #"App "web" exported "x\" signed with \"y""#,
         #"App "web" was refused POST /crypto/v1/keys/export on "a/sign": no"#, "", "App \"", "Something new",
+        #"App "web" attested "key" (x509_certificate)"#, #"App "web" encrypted in parts with "key" (AES)"#,
         #"App "web" was refused DELETE /crypto/v1/keys/:kid: no"#, "Login failed (correct password, wrong code)",
         #"App "web" exported "\"message\":\"Login failed""#,
     ])

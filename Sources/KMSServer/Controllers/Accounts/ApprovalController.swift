@@ -81,7 +81,9 @@ struct ApprovalController {
                 subjects: subjects.subjects.sorted { $0.id ?? "" < $1.id ?? "" }, groups: groups, createdAt: .now)
             try ApprovalStore.insert(record, sealedBody: sealed, in: db)
             let review = try ApprovalReview(record, in: db)
-            let event = desk.event("asked for the approval of", record, context, principal)
+            let verb =
+                principal.isUserOrAdministrative ? "asked for the approval of" : AuditVerb.requestedApproval.rawValue
+            let event = desk.event(verb, record, context, principal)
             return (try desk.answer(review, to: principal, in: db), event)
         }
         return try .json(answer, status: .created)
@@ -169,7 +171,10 @@ struct ApprovalController {
             let review = try desk.review(id, principal, in: db)
             try review.checkRequester(principal)
             try ApprovalStore.delete(id, in: db)
-            return ((), desk.event("deleted the approval request for", review.record, context, principal))
+            let verb =
+                principal.isUserOrAdministrative
+                ? "deleted the approval request for" : AuditVerb.withdrewRequest.rawValue
+            return ((), desk.event(verb, review.record, context, principal))
         }
         return .noContent
     }

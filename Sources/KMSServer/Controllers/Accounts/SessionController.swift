@@ -76,7 +76,7 @@ struct SessionController {
         }
         let isPerson = if case .user = principal { true } else { false }
         try await core.audit.record(
-            AuditEvent(.authentication, "\(principal.name) logged in\(method)", by: principal, context),
+            AuditEvent(.authentication, AuditVerb.loggedIn.message(by: principal) + method, by: principal, context),
             isOfPerson: isPerson)
     }
 

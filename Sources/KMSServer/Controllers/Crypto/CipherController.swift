@@ -36,7 +36,7 @@ struct CipherController {
         let key = try await core.key(request.key, for: .encrypt, by: principal)
         let cipher = try KeyCipher(.encrypt, with: key, CipherFields(request), in: core.engine.context)
         let result = try cipher.encrypt(Secret(request.plain), field: "plain")
-        try await core.recordUse("encrypted with", key.object, cipher.method.label, context, principal)
+        try await core.recordUse(.encrypted, key.object, cipher.method.label, context, principal)
         return EncryptResponse(
             kid: key.object.kid, cipher: Data(result.cipher), iv: result.iv.map { Data($0) },
             tag: result.tag.map { Data($0) })
@@ -48,7 +48,7 @@ struct CipherController {
         let key = try await core.key(request.key, for: .decrypt, by: principal)
         let cipher = try KeyCipher(.decrypt, with: key, CipherFields(request), in: core.engine.context)
         let plaintext = try cipher.decrypt(request.cipher, field: "cipher")
-        try await core.recordUse("decrypted with", key.object, cipher.method.label, context, principal)
+        try await core.recordUse(.decrypted, key.object, cipher.method.label, context, principal)
         return DecryptResponse(kid: key.object.kid, plain: plaintext.withBytes { Data($0) })
     }
 
@@ -70,7 +70,8 @@ struct CipherController {
         let state = try core.multiPart.begin(
             direction, type, mode, kid: key.object.kid, key: secret, parameters, owner: principal.id)
         // Recorded now, for parts of the output leave before the end.
-        try await core.recordUse("began to \(direction.verb) with", key.object, method.label, context, principal)
+        try await core.recordUse(
+            direction == .encrypt ? .beganEncryption : .beganDecryption, key.object, method.label, context, principal)
         return CipherInitResponse(
             kid: key.object.kid, iv: direction == .encrypt ? Data(parameters.iv) : nil, state: Data(state))
     }
@@ -98,7 +99,8 @@ struct CipherController {
         let (output, tag, mode) = try core.multiPart.finish(
             Array(request.state), direction, kid: kid, key: secret, fields, owner: principal.id)
         let how = "\(object.objType.rawValue) \(mode.rawValue)"
-        try await core.recordUse("\(direction.verb)ed in parts with", object, how, context, principal)
+        try await core.recordUse(
+            direction == .encrypt ? .finishedEncryption : .finishedDecryption, object, how, context, principal)
         return answer(direction, output, tag: tag.map { Data($0) })
     }
 

@@ -21,7 +21,7 @@ struct MACController {
     func make(_ request: MACRequest, _ context: KMSContext, _ principal: Principal) async throws -> MACResponse {
         let key = try await core.key(request.key, for: .macGenerate, by: principal)
         let (algorithm, code) = try code(key, request.alg, Array(request.data))
-        try await core.recordUse("made a MAC with", key.object, algorithm.label(key.object), context, principal)
+        try await core.recordUse(.computedMAC, key.object, algorithm.label(key.object), context, principal)
         return MACResponse(kid: key.object.kid, mac: .init(code))
     }
 
@@ -38,7 +38,7 @@ struct MACController {
         }
         let (algorithm, code) = try code(key, request.alg, Array(request.data))
         let result = Secret(code).equals(Secret(claimed))
-        try await core.recordUse("verified a MAC with", key.object, algorithm.label(key.object), context, principal)
+        try await core.recordUse(.verifiedMAC, key.object, algorithm.label(key.object), context, principal)
         return VerifyResponse(kid: key.object.kid, result: result)
     }
 

@@ -72,7 +72,7 @@ struct SignatureController {
         guard let publicKey = key.publicKey else { throw KMSError.badRequest("The object has no public key") }
         let result = try publicKey.verify(
             rules.input, signature: Array(request.signature), algorithm: rules.algorithm)
-        try await core.recordUse("verified a signature with", key.object, rules.algorithm.label, context, principal)
+        try await core.recordUse(.verified, key.object, rules.algorithm.label, context, principal)
         return VerifyResponse(kid: key.object.kid, result: result)
     }
 }
@@ -98,7 +98,7 @@ private struct Signing: Sendable {
     }
 
     func event(_ origin: RequestOrigin, _ principal: Principal, _ core: KMSCore) -> AuditEvent {
-        core.use("signed with", key.object, rules.algorithm.label, origin, principal)
+        core.use(.signed, key.object, rules.algorithm.label, origin, principal)
     }
 }
 

@@ -45,13 +45,14 @@ struct WrappingController {
     private func record(
         _ subject: Sobject, _ key: Sobject, _ how: String, _ context: KMSContext, _ principal: Principal
     ) async throws {
-        let message = "\(principal.name) wrapped \(subject.quotedLabel) with \(key.quotedLabel) (\(how))"
+        let message = AuditVerb.wrapped.message(
+            by: principal, "\(subject.quotedLabel) with \(key.quotedLabel)", detail: how)
         var event = AuditEvent(.cryptoOperation, message, by: principal, context).about(subject)
         event.objectID = subject.kid ?? key.kid
         // The object's own group comes first.
         if let group = key.groupID, !event.groupIDs.contains(group) { event.groupIDs.append(group) }
         if subject.kid != nil, subject.kid != key.kid {
-            let message = "\(principal.name) wrapped a key with \(key.quotedLabel) (\(how))"
+            let message = AuditVerb.wrappedWith.message(by: principal, key.quotedLabel, detail: how)
             event.uses = [AuditEvent(.cryptoOperation, message, by: principal, context).about(key)]
         }
         try await core.audit.record(event)

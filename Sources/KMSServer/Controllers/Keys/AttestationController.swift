@@ -23,7 +23,7 @@ struct AttestationController {
         }
         let authority = try ServerIdentity(opening: row, .authority, by: core.engine)
         let statement = try CertificateAuthority(authority).attest(object)
-        try await core.recordUse("attested", object, "x509_certificate", context, principal)
+        try await core.recordUse(.attested, object, "x509_certificate", context, principal)
         return KeyAttestationResponse(
             authorityChain: [Data(authority.certificate.der)], attestationStatement: .init(x509: Data(statement)))
     }

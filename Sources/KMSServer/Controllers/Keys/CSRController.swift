@@ -41,7 +41,7 @@ struct CSRController {
         let pem = try SigningRequest.pem(names: names, key: publicKey, in: core.engine.context) {
             try privateKey.sign($0, algorithm: $1)
         }
-        try await core.recordUse("signed a CSR with", key.object, used.label, context, principal)
+        try await core.recordUse(.signedRequest, key.object, used.label, context, principal)
         return pem
     }
 }

@@ -52,7 +52,7 @@ struct KeyCheckController {
         let digest = try Digest(request.alg, in: core.engine.context)
         try secret.withBytes { try digest.update($0) }
         try await core.recordUse(
-            "made a digest of", value.object, request.alg.rawValue, context, principal)
+            .digested, value.object, request.alg.rawValue, context, principal)
         return try .json(KeyDigestResponse(kid: value.object.kid, digest: .init(try digest.finish())))
     }
 }

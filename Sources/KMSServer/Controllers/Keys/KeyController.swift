@@ -116,7 +116,7 @@ struct KeyController {
         var object = value.object
         object.value = material.withBytes { .init($0) }
         object.transientKey = descriptor.transientKey
-        let message = "\(principal.name) exported \(object.quotedLabel)"
+        let message = AuditVerb.exported.message(by: principal, object.quotedLabel)
         try await core.audit.record(AuditEvent(.cryptoOperation, message, by: principal, context).about(object))
         return try .json(object)
     }

@@ -26,8 +26,8 @@ struct X509CAPlugin: NativePlugin {
         let certificate = try issue(request, subject, authority, key, number, call.core.engine.context)
         let serial = Hex.text(number)
         try await call.core.recordUse(
-            "signed certificate \(serial) with", issuer.object, key.algorithm.label, call.context,
-            call.principal)
+            .signedCertificate, issuer.object, key.algorithm.label, call.context,
+            call.principal, issued: "\(serial) with ")
         return PluginOutcome(
             value: .text(String(decoding: try certificate.pem(), as: UTF8.self)),
             summary: "issued certificate \(serial) for \(subject.object.quotedReference), signed with "

@@ -153,3 +153,22 @@ def test_a_kill_at_any_write_loses_and_repeats_no_copy(kms, tmp_path, stride):
         assert kms.sql(copies) == expected
         number += stride
     assert number > 3 * stride
+
+
+def test_a_server_can_repeat_nothing_that_is_kept(kms):
+    signer = kms.json("key", "generate", "signer", "--type", "ec", "--group", "web")["kid"]
+    cipher = kms.json("key", "generate", "cipher", "--type", "aes", "--group", "web")["kid"]
+    archive_log(kms)
+    before = kms.sql("SELECT count(*) FROM audit_management")
+
+    def use(path: str, body: dict) -> dict:
+        return kms.ask("POST", f"/crypto/v1/{path}", body, f"Basic {kms.api_key}")
+
+    for _ in range(3):
+        use(f"keys/{signer}/csr", {"dns_names": ["www.example.com"]})
+        use("keys/key_attestation", {"key": {"kid": signer}})
+        for direction in ("encrypt", "decrypt"):
+            start = use(f"keys/{cipher}/{direction}/init", {"alg": "AES", "mode": "CTR", "iv": "A" * 22 + "=="})
+            use(f"keys/{cipher}/{direction}/final", {"state": start["state"]})
+    archive_log(kms)
+    assert kms.sql("SELECT count(*) FROM audit_management") == before and kms.verify().endswith("all is well")

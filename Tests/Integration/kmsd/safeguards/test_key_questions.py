@@ -50,7 +50,7 @@ def test_csr(kms):
         assert csr.is_signature_valid and csr.public_key() == load_pem_public_key(kms.public_key_pem(key).encode())
         found = csr.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
         assert [str(name.value) for name in found] == names["dns_names"] + names["ip_addresses"]
-    assert "signed a CSR with" in kms.ask("GET", "/sys/v1/logs?size=1")["hits"][0]["_source"]["message"]
+    assert "made a CSR with" in kms.ask("GET", "/sys/v1/logs?size=1")["hits"][0]["_source"]["message"]
     with closing(kms.admin_session()) as rest:
         for bad in ([], ["a,DNS:b"], ["a b"], ["a.example"] * 101):
             rest.expect(400, "POST", f"{path}/csr", {"dns_names": bad})
