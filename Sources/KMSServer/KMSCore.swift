@@ -33,6 +33,7 @@ package final class KMSCore: Sendable {
     package let transientKeys: TransientKeys
     package let multiPart: MultiPart
     let fleet: Fleet
+    let isStandby: Locked<Bool> = Locked(false)
     /// For work that takes longer than a signature: key generation, password hashes, checks of imported keys. It must
     /// hold up neither the event loops nor Swift's own threads, of which there is one per core.
     package let blocking: NIOThreadPool
@@ -78,7 +79,8 @@ package final class KMSCore: Sendable {
         by principal: Principal, _ context: KMSContext,
         _ body: @escaping @Sendable (Database) throws -> (Value, AuditEvent)
     ) async throws -> Value {
-        try await change { [admission] db in
+        try refuseOnStandby()
+        return try await change { [admission] db in
             try admission.check(principal, context, in: db)
             do {
                 return try body(db)
@@ -86,6 +88,13 @@ package final class KMSCore: Sendable {
                 throw conflict.error(for: principal)
             }
         }
+    }
+
+    /// The next refresh would discard a client's change, and the primary would never have it.
+    func refuseOnStandby() throws(KMSError) {
+        guard isStandby.withLock({ $0 }) else { return }
+        throw .forbidden(
+            "This kmsd is a standby, and accepts no changes; use the primary, or remove the setting standby")
     }
 
     /// The same whoever asks: for what follows from something that was decided and done before.

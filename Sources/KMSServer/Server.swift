@@ -38,6 +38,7 @@ package struct Server: Sendable {
         let limits = FileLimit.fitting(settings.limits, logger: logger)
         let core = try await KMSCore.open(
             directory, masterKey: masterKey, flushAudit: settings.flushAudit, limits: limits, logger: logger)
+        core.isStandby.withLock { $0 = settings.isStandby }
         await core.lookAtDisk()
         await AuthorityFile(directory: directory, core: core, logger: logger).lookAfter(isNeeded: settings.tls == nil)
         Request.limitBodies(to: limits.bodyBytes)
@@ -71,7 +72,8 @@ package struct Server: Sendable {
             async let _ = core.summarizeFailedLoginsRegularly(logger: logger)
             async let _ = core.indexLog()
             async let _ = housekeeping.run()
-            async let _ = deletions.run()
+            // The primary may have cancelled a deletion since the backup.
+            async let _ = settings.isStandby ? () : deletions.run()
             async let _ = FleetWatch(core: core).run()
             try await service.run {
                 let new = onReload()

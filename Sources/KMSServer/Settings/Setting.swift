@@ -56,6 +56,7 @@ package struct Setting: Sendable {
             list("listen", .addresses, ["127.0.0.1:8443"]) { settings, text throws(SettingError) in
                 settings.listen.append(try ListenAddress(text))
             },
+            flag("standby", false) { $0.isStandby = $1 },
             text("tls.certificate", .text) { $0.tlsCertificate = $1 }.reloaded,
             text("tls.key", .text) { $0.tlsKey = $1 }.reloaded,
             list("tls.names", .names) { $0.tlsNames.append($1) }.reloaded,

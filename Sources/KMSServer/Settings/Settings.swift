@@ -10,6 +10,8 @@ package struct Settings: Sendable {
     /// nil: nobody named one.
     package var data: String?
     package var listen: [ListenAddress] = []
+    /// Whether clients can only use and read what it has.
+    package var isStandby: Bool = false
     /// Files of another certificate than the own CA's.
     package var tlsCertificate: String?
     package var tlsKey: String?

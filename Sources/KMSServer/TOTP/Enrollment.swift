@@ -56,6 +56,7 @@ extension KMSCore {
         of user: UserRecord, _ verb: String, _ context: KMSContext,
         _ change: @escaping @Sendable (Database) throws -> Void
     ) async throws {
+        try refuseOnStandby()
         try await changeAll { db in
             let memberships = try UserStore.memberships(of: user.id, in: db)
             guard memberships.first?.credentialVersion == user.credentialVersion else { throw KMSError.wrongCredential }

@@ -37,6 +37,7 @@ struct OwnUserController {
     }
 
     private func settle(_ id: String, _ account: String, accept: Bool, _ context: KMSContext) async throws {
+        try core.refuseOnStandby()
         try await core.change { db in
             guard var user = try UserStore.find(id: id, account: account, in: db), user.isPending, user.isEnabled else {
                 throw KMSError.notFound("There is no invitation to account \(account.prefix(64).quoted)")
@@ -66,6 +67,7 @@ struct OwnUserController {
         let hash = try await core.blocking.runIfActive { [context = core.engine.context] in
             try PasswordHash.make(new, in: context)
         }
+        try core.refuseOnStandby()
         try await core.change { db in
             // Somebody may have changed it in the time that the two hashes took.
             guard try UserStore.memberships(of: id, in: db).first?.passwordHash == user.passwordHash else {
