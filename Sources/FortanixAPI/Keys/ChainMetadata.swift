@@ -9,7 +9,7 @@ package enum ChainMetadata {
     package static var notes: String { "chain-notes" }
 
     private static var prefix: String { "issuers-" }
-    private static var maxFieldBytes: Int { 4_096 }
+    package static var maxFieldBytes: Int { 4_096 }
 
     package static func isField(_ name: String) -> Bool { name == notes || name.hasPrefix(prefix) }
 

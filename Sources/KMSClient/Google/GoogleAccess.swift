@@ -17,16 +17,22 @@ extension Google {
         let ring: GoogleRingCommands = GoogleRingCommands(slot)
         let settings: GoogleSettings = slot[GoogleSettings.self]
         let level: [(key: String, text: String)] = settings.level == .hsm ? [("protection_level", "hsm")] : []
-        let account: String =
-            "gcloud iam service-accounts create \(accountID(of: server)) --project \(ring.project)"
-            + " --format 'value(email)'"
+        let id = accountID(of: server)
+        // The address of a project with a domain, as in example.com:name, has its parts reversed.
+        let address =
+            "\(id)@\(ring.project.split(separator: ":").reversed().joined(separator: ".")).iam.gserviceaccount.com"
+        let options = "--project \(ring.project) --format 'value(email)'"
+        let account =
+            "gcloud iam service-accounts describe \(address) \(options) 2>/dev/null ||\n"
+            + "    gcloud iam service-accounts create \(id) \(options)"
         return [
             .slot(
                 like: slot, defaultEndpoint: defaultEndpoint, settings: [("key_ring", settings.ring)] + level,
                 note: "The key ring is the group, so --group is not used."),
             AccessDocument(
                 name: "web-server.sh",
-                purpose: "Run it, and attach the new service account to \(server). It can sign with the ring's keys.",
+                purpose:
+                    "Run it, and attach the new service account to \(server). It can sign with the ring's keys. If Google does not know the account yet, repeat it after a minute.",
                 content: ring.script(role: "kmsPkcs11Signer", signing, to: "serviceAccount:$(\(account))")),
             AccessDocument(
                 name: "administrator.sh",

@@ -71,6 +71,24 @@ extension Diagnosis {
                 return (key, nil)
             }
         }
+        if let key = created.first, let name = key.name, let chainName = kms.certificateName(ofKey: name) {
+            let site = ScratchSite(keys: keys, name: name)
+            step("store and replace a chain") {
+                // Transit deletes a chain with its key.
+                if chainName != name { _ = try keys.request(for: chainName) }
+                let result = Result { try site.storeAndReplaceChain() }
+                if chainName != name, let chain = try kms.existing(chainName) { try keys.change(.delete, chain) }
+                try result.get()
+                return (key, nil)
+            }
+            step("revoke the old version") { (key, try site.revoke(key)) }
+            if let client = kms as? AdminClient {
+                step("store a renewer's record") {
+                    try site.storeRecord(client)
+                    return (key, nil)
+                }
+            }
+        }
         step("import") {
             var request = requests[1]
             let own = try PrivateKey.generateEC(.nistP256, in: ToolContext.get())
