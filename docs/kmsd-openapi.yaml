@@ -2854,8 +2854,7 @@ components:
               problem: { type: string }
               starts: { type: boolean, description: Whether its NGINX would start again }
               second_kms: { $ref: '#/components/schemas/SecondKMSs' }
-              failed_site: { $ref: '#/components/schemas/ReportedSite' }
-              misnamed_site: { $ref: '#/components/schemas/ReportedSite' }
+              troubled_sites: { type: array, items: { $ref: '#/components/schemas/ReportedSite' } }
               troubles: { type: array, items: { type: string }, description: IDs from `server_troubles` }
               alert: { type: string, enum: [stale, failing, silent], description: Present if it raises an alert }
     Statistics:

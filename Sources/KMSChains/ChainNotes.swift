@@ -19,6 +19,8 @@ package struct ChainNotes: Codable, Equatable {
     package var site: SiteRecord?
     /// The JSON that describes a group's renewer, in a KMS that has no other place for it.
     package var renewer: String?
+    /// When a site's chain was stored, in seconds since 1970, in a KMS that does not record that.
+    package var storedAt: UInt32?
     /// The name of each key by the digest of its public key, once a site has had keys of different names.
     package var keyNames: [String: String]?
 }

@@ -5,12 +5,11 @@ import KMSChains
 package struct FleetJudgement: Sendable {
     /// How long a server may take to follow a new chain before that raises an alert.
     private static var graceSeconds: Int64 { 3 * FleetClock.reportInterval }
+    private static var maxSitesNamed: Int { 10 }
 
     package private(set) var table: FleetTable = FleetTable()
     /// The validity of the certificate in use, for the keys whose servers have replaced the stored chain.
     package private(set) var servedValidity: [String: ClosedRange<Int64>] = [:]
-    /// The groups that have sites for a renewer, but no renewer.
-    package private(set) var groupsWithoutRenewer: Set<String> = []
 
     package init(_ view: FleetView) {
         var tallies: [SiteTally] = view.inventory.keys.map(SiteTally.init)
@@ -36,7 +35,6 @@ package struct FleetJudgement: Sendable {
         for tally in tallies where tally.isSite && view.isVisible(tally.key.groupID) {
             let group: String = tally.key.groupID
             let renewer: SiteTally.RenewerState = renewerStates[group] ?? .missing
-            if renewer == .missing, tally.key.chain?.renewal == .renewer { groupsWithoutRenewer.insert(group) }
             servedValidity[tally.key.name] = tally.supersedingValidity
             table.sites.append(tally.row(group: view.inventory.groups[group], renewer: renewer, at: view.clock.now))
         }
@@ -55,12 +53,13 @@ package struct FleetJudgement: Sendable {
         let title: String = isClone ? "\(machine.app.name) (\(report.header.host))" : machine.app.name
         let server = SiteTally.Server(number: number, name: machine.app.name, title: title)
         var isStaleForLong = false
+        let lastingWarnings = [SiteState.wrongName, .formerKey].map(\.rawValue)
+        var troubled: [String: [ServerReport.Site]] = [:]
         view.forEachSite(of: machine) { shared, key in
             let standing = view.standing(of: shared.site, key: key, on: machine)
             row.sites.add(standing)
-            if standing == .failing, row.failed_site == nil { row.failed_site = shared.site }
-            if shared.site.state == SiteState.wrongName.rawValue, row.misnamed_site == nil {
-                row.misnamed_site = shared.site
+            if shared.site.isFailure || lastingWarnings.contains(shared.site.state) {
+                troubled[shared.site.isFailure ? "" : shared.site.state, default: []].append(shared.site)
             }
             if let key { tallies[key].add(shared, standing, of: server) }
             let chain: FleetInventory.Chain? = key.flatMap { view.inventory.keys[$0].chain }
@@ -71,6 +70,9 @@ package struct FleetJudgement: Sendable {
             if standing == .stale, let chain, report.lastReport > chain.storedAt + graceSeconds {
                 isStaleForLong = true
             }
+        }
+        if !troubled.isEmpty {
+            row.troubled_sites = troubled.sorted { $0.key < $1.key }.flatMap { $0.value.prefix(maxSitesNamed) }
         }
         row.alert = alert(of: row) ?? (isStaleForLong ? .stale : nil)
         return row

@@ -75,9 +75,8 @@ package struct FleetTable: Codable, Sendable {
         /// Whether its NGINX would start again; nil if it has not tested that.
         package var starts: Bool?
         package var second_kms: [ServerReport.SecondKMS]?
-        /// Its first site that has failed, and its first one with a certificate for other names.
-        package var failed_site: ServerReport.Site?
-        package var misnamed_site: ServerReport.Site?
+        /// Its first sites that have failed, and those whose warning no timer resolves.
+        package var troubled_sites: [ServerReport.Site]?
         /// The IDs of its entries in `server_troubles`.
         package var troubles: [String]?
         /// Why it raises an alert; nil if it does not. A stale server first has a few syncs to follow a new chain.

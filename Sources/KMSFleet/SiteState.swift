@@ -10,6 +10,7 @@ package enum SiteState: String, Codable, Sendable {
     case outdated
     case renewalDue = "renewal-due"
     case overdue
+    case formerKey = "former-key"
     case keyRotated = "key-rotated"
     case wrongName = "wrong-name"
     case caUnreachable = "ca-unreachable"
@@ -45,7 +46,7 @@ package enum SiteState: String, Codable, Sendable {
         switch self {
         case .ok, .keyFile, .dynamic: .ok
         case .outdated, .renewalDue, .keyRotated, .wrongName, .caUnreachable, .unscheduled, .partlyAdopted,
-            .awaitingCertificate, .overdue:
+            .awaitingCertificate, .overdue, .formerKey:
             .warning
         default: .failure
         }
@@ -72,6 +73,7 @@ package enum SiteState: String, Codable, Sendable {
             .unrecorded, .chainUnusable, .originalReplaced, .challengeUnanswered, .timerStopped:
             .renewal
         case .fallbackBehind: .failover
+        case .formerKey: .backup
         }
     }
 

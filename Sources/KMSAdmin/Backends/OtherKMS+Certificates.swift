@@ -35,7 +35,8 @@ extension OtherKMS {
                 .refused, "kmsctl stores no certificates in this KMS",
                 remedy: "Keep the certificate in a file; see the certificates setting and `cert renew --chain-file`.")
         }
-        let chain = try CertificateChain(value: request.value, metadata: request.customMetadata)
+        var chain = try CertificateChain(value: request.value, metadata: request.customMetadata)
+        if chain.notes.site != nil { chain.notes.storedAt = UInt32(clamping: Timestamp.now.seconds) }
         guard let key = try version(ofKey: name, for: chain) else {
             throw CommandFailure(
                 .notFound, "there is no key \"\(name)\" that matches the certificate",

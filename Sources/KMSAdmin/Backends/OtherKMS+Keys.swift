@@ -88,7 +88,9 @@ extension OtherKMS: KeyManager {
     }
 
     package func deletionNotice(of key: KeyTarget) -> String? {
-        backend.administration?.deletionNotice(wholeKey: key.id)
+        let notices = [serversNotice(of: key), backend.administration?.deletionNotice(wholeKey: key.id)].compactMap(
+            \.self)
+        return notices.isEmpty ? nil : notices.joined(separator: "; ")
     }
 
     package func apply(_ change: KeyChange, to key: KeyTarget) throws -> Sobject? {

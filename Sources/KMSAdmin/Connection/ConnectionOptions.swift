@@ -40,7 +40,7 @@ package struct ConnectionOptions: ParsableArguments {
     package init() {}
 
     /// The address in the environment; nil with --slot, which may name another KMS.
-    var endpointVariable: String? {
+    package var endpointVariable: String? {
         slot == nil ? Environment.value("KMSCTL_ENDPOINT") ?? Environment.value("FORTANIX_API_ENDPOINT") : nil
     }
 

@@ -71,6 +71,7 @@ struct TransitRenewer: RenewerEntry {
             }
             if hasRole, kept == nil { try roles.delete(holder, deadline: kms.deadline) }
             try roles.create(holder, deadline: kms.deadline)
+            try kms.enableReports(for: holder)
             return try kept ?? roles.issue(.renewal, of: holder, seconds: nil, deadline: kms.deadline)
         }
     }

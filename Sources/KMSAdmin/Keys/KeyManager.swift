@@ -130,6 +130,12 @@ package protocol KeyManager: AnyObject, RenewerDirectory, ServerDirectory {
     /// Who serves what; nil if the KMS keeps no reports.
     func fleet(ofGroup id: String?) throws -> FleetTable?
 
+    /// The machines of `fleet`, for a caller that needs no comparison with the stored chains.
+    func reportedServers(ofGroup id: String?) throws -> [FleetTable.Server]?
+
+    /// The machines of all groups. It can select another group.
+    func allReportedServers() throws -> [FleetTable.Server]
+
     /// What each server has reported for a site; nil if the KMS keeps no reports.
     func servings(ofKey name: String) throws -> [FleetTable.Serving]?
 
@@ -170,6 +176,10 @@ extension KeyManager {
     package func fleet(ofGroup id: String?) throws -> FleetTable? { nil }
 
     package func servings(ofKey name: String) throws -> [FleetTable.Serving]? { nil }
+
+    package func reportedServers(ofGroup id: String?) throws -> [FleetTable.Server]? { try fleet(ofGroup: id)?.servers }
+
+    package func allReportedServers() throws -> [FleetTable.Server] { try fleet(ofGroup: nil)?.servers ?? [] }
 
     package func lastBackup() throws -> LastBackup? { nil }
 

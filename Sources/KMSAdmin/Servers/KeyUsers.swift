@@ -5,17 +5,24 @@ import KMSChains
 import KMSFleet
 import KMSModel
 
-extension AdminClient {
-    /// Names the servers that have reported a certificate of this key version; nil if there are none.
+extension KeyManager {
+    /// Names the servers that have reported a certificate of this key; nil if there are none.
     ///
     /// It never fails, because an incident must not wait for reports.
     package func serversNotice(of key: KeyTarget) -> String? {
-        guard (try? isKmsd()) == true, let object = try? info(SobjectDescriptor(kid: key.id)), object.isPrivateKey,
-            let digest = try? object.publicKeyDigest(), let servings = try? servings(ofKey: object.originalName)
-        else { return nil }
-        let users: [String] = servings.filter { $0.site.publicKey == digest }.map(\.title).unique
-        guard !users.isEmpty else { return nil }
+        let found = try? (self as? AdminClient)?.servings(ofVersion: key.id) ?? servings(ofKey: key.name)
+        guard let users = found?.map(\.title).unique, !users.isEmpty else { return nil }
         return "these servers still use \"\(key.name)\", and their handshakes will fail: \(Output.firstFew(users))"
+    }
+}
+
+extension AdminClient {
+    fileprivate func servings(ofVersion id: String) throws -> [FleetTable.Serving] {
+        guard try isKmsd(), case let object = try info(SobjectDescriptor(kid: id)), object.isPrivateKey else {
+            return []
+        }
+        let digest = try object.publicKeyDigest()
+        return try servings(ofKey: object.originalName)?.filter { $0.site.publicKey == digest } ?? []
     }
 
     /// What one host has reported for each site.

@@ -57,6 +57,7 @@ struct ServerRoles: ServerEntry {
         let holder: RoleHolder = RoleHolder(.server, name: name, group: group.name)
         let kms: OtherKMS = kms
         self.holder = holder
+        try kms.enableReports(for: holder)
         return try kms.withRoles { roles in
             try roles.create(holder, deadline: kms.deadline)
             return try ServerFile(
@@ -86,7 +87,7 @@ extension OtherKMS {
     package func servers(including others: Set<String>) throws -> [any ServerEntry] {
         try withRoles { try $0.holders(deadline: deadline) }.map {
             ServerRoles(
-                $0.kind == .server ? $0.name : RenewerRecord.name(ofGroup: $0.name), holder: $0, among: [], self)
+                $0.title, holder: $0, among: [], self)
         }.sorted { $0.name < $1.name }
     }
 

@@ -24,6 +24,19 @@ struct OpenBaoAccess {
         return nil
     }
 
+    /// Returns nil unless a holder of the group would have this auth mount.
+    init?(authMount: String, group: String) {
+        let kind: RoleHolder.Kind = authMount.hasPrefix("kms-renewer-") ? .renewer : .server
+        self.init(authMount: authMount, description: Self.description(of: kind, group: group))
+    }
+
+    static var reportMount: String { "kms-reports" }
+    static var reportDescription: String { "Created by kmsctl for the reports of web servers and renewers" }
+
+    static func reportFolder(ofGroup group: String) -> String { reportMount + "/" + flat(group) }
+
+    var reportPath: String { Self.reportFolder(ofGroup: holder.group) + "/" + authMount }
+
     static var groupDescription: String { "Created by kmsctl for the keys of a group of web servers" }
 
     var authMount: String { "kms-\(holder.kind.rawValue)-\(flatName)" }
@@ -31,7 +44,9 @@ struct OpenBaoAccess {
     /// The first line of its policies.
     var marker: String { "# kmsctl wrote this policy for auth/\(authMount), and overwrites it.\n" }
 
-    private var flatName: String { String(holder.name.map { $0 == "/" ? "." : $0 }) }
+    private var flatName: String { Self.flat(holder.name) }
+
+    private static func flat(_ name: String) -> String { String(name.map { $0 == "/" ? "." : $0 }) }
 
     private static func description(of kind: RoleHolder.Kind, group: String) -> String {
         "Created by kmsctl for a \(kind.rawValue) of the group \(group)"
@@ -75,8 +90,10 @@ struct OpenBaoAccess {
                 Self.rule("\(keys)/+/rotate", "update"),
                 Self.rule("\(keys)/+/set-certificate", "create", "update"),
                 Self.rule("\(holder.group)/sign/+", "update"),
+                Self.rule(Self.reportFolder(ofGroup: holder.group) + "/*", "read", "list"),
             ]
         }
+        if role != .setup { rules.append(Self.rule(reportPath + "/*", "create", "read", "update", "delete", "list")) }
         rules += [
             Self.rule("auth/token/lookup-self", "read"), Self.rule("auth/token/renew-self", "update"),
             Self.rule("auth/token/revoke-self", "update"),
@@ -116,6 +133,11 @@ extension OpenBao {
                 "echo \"$(bao read -field=role_id \(path)/role-id):$(bao write -f -field=secret_id \(path)/secret-id)\" >\(file)",
             ]
         }
+        commands += [
+            "bao secrets list | grep -q '^\(OpenBaoAccess.reportMount)/' ||",
+            "    bao secrets enable -path=\(OpenBaoAccess.reportMount) -description='\(OpenBaoAccess.reportDescription)' kv",
+            "bao write \(access.reportPath) since=\"$(date +%s)\"",
+        ]
         var settings: [String: String] = access.settings(namespace: slot[OpenBaoSettings.self].namespace)
         settings["backend"] = nil
         settings["ca_certs_file"] = slot.tls.authorities == nil ? nil : "/etc/kms-pkcs11/ca.pem"

@@ -5,7 +5,7 @@ package import KMSSupport
 internal import KMSTransport
 
 extension OpenBaoTransit: RoleAdministration {
-    private struct Mount: Decodable {
+    struct Mount: Decodable {
         let type: String
         let description: String?
     }
@@ -84,11 +84,7 @@ extension OpenBaoTransit: RoleAdministration {
                 doing: "create the auth mount \(access.authMount)", deadline)
         }
         for role in holder.roles {
-            var body: JSONText = JSONText()
-            body.add("policy", access.marker + access.policy(role))
-            let name: String = access.policyName(role)
-            try write(
-                .put, policyPath(name), json: body.finish(), doing: "write the policy \(name)", deadline: deadline)
+            try writePolicy(role, access, deadline)
             try writeRole(role, access, deadline)
         }
     }
@@ -100,6 +96,17 @@ extension OpenBaoTransit: RoleAdministration {
             try write(.delete, policyPath(name), doing: "delete the policy \(name)", deadline: deadline)
         }
         guard try authMount(of: access, deadline)?.description == access.authDescription else { return }
+        // The revocation comes first, because a stolen credential can have written any number of reports.
+        defer {
+            do throws(BackendError) {
+                let reports = try mounts("sys/mounts", deadline).first { $0.path == OpenBaoAccess.reportMount }
+                if reports?.mount.description == OpenBaoAccess.reportDescription {
+                    try deleteReports(of: holder, deadline: deadline)
+                }
+            } catch {
+                Log.warning("\(access.reportPath) stays in the KMS: \(error.message)")
+            }
+        }
         try write(
             .delete, path.whole("sys/auth/\(access.authMount)"), doing: "disable the auth mount \(access.authMount)",
             deadline: deadline)
@@ -193,7 +200,7 @@ extension OpenBaoTransit: RoleAdministration {
 
     // MARK: Requests
 
-    private func mounts(_ table: String, _ deadline: Deadline) throws(BackendError) -> [(path: String, mount: Mount)] {
+    func mounts(_ table: String, _ deadline: Deadline) throws(BackendError) -> [(path: String, mount: Mount)] {
         let answer: OpenBaoAnswer<[String: Mount]> = try session.get(
             path.whole(table), doing: "read \(table)", deadline: deadline)
         return answer.data.map { (String($0.key.dropLast()), $0.value) }.sorted { $0.path < $1.path }
@@ -203,7 +210,7 @@ extension OpenBaoTransit: RoleAdministration {
         try mounts("sys/auth", deadline).first { $0.path == access.authMount }?.mount
     }
 
-    private func enable(_ mount: String, type: String, _ description: String, doing: String, _ deadline: Deadline)
+    func enable(_ mount: String, type: String, _ description: String, doing: String, _ deadline: Deadline)
         throws(BackendError)
     {
         var body: JSONText = JSONText()
@@ -219,6 +226,13 @@ extension OpenBaoTransit: RoleAdministration {
         return try BackendError.ignoring(.notFound) { () throws(BackendError) -> OpenBaoAnswer<Policy> in
             try session.get(policyPath(name), doing: "read sys/policies/acl/\(name)", deadline: deadline)
         }?.data.policy
+    }
+
+    func writePolicy(_ role: Role, _ access: OpenBaoAccess, _ deadline: Deadline) throws(BackendError) {
+        var body = JSONText()
+        body.add("policy", access.marker + access.policy(role))
+        let name = access.policyName(role)
+        try write(.put, policyPath(name), json: body.finish(), doing: "write the policy \(name)", deadline: deadline)
     }
 
     private func writeRole(_ role: Role, _ access: OpenBaoAccess, _ deadline: Deadline) throws(BackendError) {

@@ -42,7 +42,7 @@ extension FleetTable.Server {
                 "misnamed", "Wrong name", .warning,
                 summary: ("server has a certificate for other names.", "servers have a certificate for other names."),
                 remedy: remedy
-            ) { $0.misnamed_site.map { [$0.asCause] } ?? [] },
+            ) { $0.causes { $0.state == SiteState.wrongName.rawValue && !$0.isFailure } },
         ]
     }
 
@@ -75,7 +75,8 @@ extension FleetTable.Server {
     }
 
     private func success(at question: Finding.Question) -> String? {
-        guard last_report != nil, !is_silent else { return nil }
+        // After an outage or a restore, an old report does not make a server silent.
+        guard let last_report, !FleetClock(now: Timestamp.now.seconds).isSilent(since: last_report) else { return nil }
         switch question {
         case .serving where sites.failing == 0: return "the last sync found no failure"
         case .restart where starts == true: return "NGINX passed its test at the last sync"
@@ -96,18 +97,27 @@ extension FleetTable.Server {
         guard !is_silent else { return [] }
         var found: [Rule.Cause] = []
         if let problem { found.append((starts == false ? .restart : .renewal, problem)) }
-        if sites.failing > 0 {
-            found.append(failed_site?.asCause ?? (role == .server ? .serving : .renewal, "a site has failed"))
+        found += causes { $0.isFailure || $0.state == SiteState.formerKey.rawValue }
+        if sites.failing > troubled_sites?.count(where: \.isFailure) ?? 0 {
+            found.append(
+                (
+                    role == .server ? .serving : .renewal,
+                    "\(sites.failing) of its sites \(sites.failing == 1 ? "has" : "have") failed"
+                ))
         }
         for second in second_kms ?? [] {
             if let problem = second.problem { found.append((.failover, "\(second.endpoint): \(problem)")) }
         }
         return found
     }
-}
 
-extension ServerReport.Site {
-    fileprivate var asCause: (question: Finding.Question, detail: String) {
-        (SiteState(rawValue: state)?.question ?? .renewal, "\(name): \(cause ?? state)")
+    /// One entry for all sites with the same cause.
+    private func causes(where isWanted: (ServerReport.Site) -> Bool) -> [Rule.Cause] {
+        let findings = (troubled_sites ?? []).filter(isWanted).map { site in
+            Finding(
+                SiteState(rawValue: site.state)?.question ?? .renewal, .failure, of: site.name, site.cause ?? site.state
+            )
+        }
+        return Finding.merged(findings).map { ($0.question, $0.subjects.joined(separator: ", ") + ": " + $0.detail) }
     }
 }

@@ -291,6 +291,8 @@ package final class SiteRelease: SiteChange {
         let remaining = all.filter(\.isManaged)
         let needsTimer = remaining.contains { ($0.hasCombinedFile && !$0.hasOwnTimer) || $0.entry?.usesTimer == true }
         if !needsTimer, !needsChallenge, nginx.isDefault, SyncTimer.isEnabled() { try SyncTimer.disable() }
+        var formerKeys = FormerKeys(current)
+        try formerKeys.keep(forSites: remaining)
         var state = SyncState(current)
         try state.save(remaining, current)
         for site in sites where site.renewal != nil { try Site(site, nginx).renewalState.forget() }

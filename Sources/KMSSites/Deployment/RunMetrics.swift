@@ -25,7 +25,7 @@ package struct RunMetrics {
         values = [isSuccess ? 1 : 0, Timestamp.now.seconds, validity?.upperBound, validity?.lowerBound]
     }
 
-    package static func write(_ all: [RunMetrics], to file: String) throws {
+    package static func write(_ all: [RunMetrics], fleets: [FleetTable] = [], to file: String) throws {
         // The last known expiry stays during an outage, so that its alert still fires.
         var last: [String: Int64] = [:]
         for line in String(decoding: (try? GivenFile(path: file, limit: 64 << 20).bytes) ?? [], as: UTF8.self).split(
@@ -48,6 +48,14 @@ package struct RunMetrics {
         }
         if !states.isEmpty {
             text += "# HELP kms_site_state The state of the site.\n# TYPE kms_site_state gauge\n" + states.joined()
+        }
+        var fleet = FleetGauges()
+        for table in fleets { fleet.add(table) }
+        for gauge in fleet.all where !fleets.isEmpty {
+            text += "# HELP \(gauge.name) \(gauge.help)\n# TYPE \(gauge.name) gauge\n"
+            for (state, value) in gauge.samples {
+                text += gauge.name + (state.map { "{state=\"\($0)\"}" } ?? "") + " \(value)\n"
+            }
         }
         // The directory may be writable for others, so a symbolic link is replaced and not followed.
         try PrivateFile.replace(file, with: Array(text.utf8), mode: 0o644)

@@ -10,7 +10,7 @@ extension KeyManager {
     /// - Parameter objects: the listing, if the caller has it.
     func backupFindings(_ objects: [Sobject]? = nil) throws -> [Finding] {
         guard let backup = try lastBackup() else {
-            return [Finding(.backup, .unknown, "this KMS does not report its backups")]
+            return [Finding(.backup, .unknown, "this KMS has backups of its own, which kmsctl cannot see")]
         }
         let now = Timestamp.now.seconds
         let keys = try (objects ?? inventory()).filter { $0.objType != .certificate && $0.objType != .opaque }

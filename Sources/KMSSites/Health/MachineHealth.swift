@@ -36,7 +36,8 @@ package struct MachineHealth {
         let own = web?.findings(besides: renewedKeys) ?? []
         // An administrator's view has all keys.
         let hasBackup = roles.contains(.administrator)
-        findings = Finding.merged(own.filter { !hasBackup || $0.question != .backup } + findings)
+        findings = Finding.merged(
+            own.filter { !hasBackup || $0.question != .backup || $0.level == .failure } + findings)
     }
 
     private mutating func addRenewer(in folder: RenewerFolder, _ options: ConnectionOptions) {
@@ -74,7 +75,7 @@ package struct MachineHealth {
                 (try Self.table(ofGroup: nil, $0), try $0.backupFindings())
             }
             add(table)
-            findings = findings.filter { $0.question != .backup } + backup
+            findings = findings.filter { $0.question != .backup || $0.level == .failure } + backup
             roles.append(.administrator)
         } catch var failure as CommandFailure {
             // An expired login must not fail a web server's cron job. The roles show that it was not used.

@@ -32,7 +32,10 @@ package struct WebServerHealth {
     func findings(besides renewed: Set<String>) -> [Finding] {
         let check = RenewalCheck(observer.host)
         var found: [Finding] = []
-        for status in statuses {
+        // A block with one reverted line also appears as a site of its own.
+        let reverted = Set(statuses.filter { $0.state == .reverted }.map(\.site.keyFile))
+        for status in statuses
+        where status.site.isManaged || reverted.isDisjoint(with: [status.site.keyFile, status.site.certificateFile]) {
             let own = status.findings
             let failed = Set(own.filter { $0.level == .failure }.map(\.question))
             found += own

@@ -13,9 +13,9 @@ struct GroupServers {
     init() {}
 
     init(ofGroup id: String?, _ kms: any KeyManager) throws {
-        let table: FleetTable? = try kms.fleet(ofGroup: id)
-        hasReports = table != nil
-        servers = table?.servers.filter { $0.role == .server } ?? []
+        let all = try kms.reportedServers(ofGroup: id)
+        hasReports = all != nil
+        servers = all?.filter { $0.role == .server } ?? []
     }
 
     private var live: [FleetTable.Server] { servers.filter { $0.last_report != nil && !$0.is_silent } }

@@ -80,6 +80,8 @@ package struct Observation {
     var nginxOption: String = ""
     var defect: Defect?
     package var installed: CertificateChain?
+    /// Whether the installed chain is for a key that the site had replaced.
+    var hasFormerKey: Bool = false
     /// The public key of the placeholder in its file.
     var placeholderKey: [UInt8]?
     var hasPlaceholder: Bool { placeholderKey != nil }
@@ -97,6 +99,8 @@ package struct Observation {
     // The KMS and the store.
     var kms: KMS = .notAsked
     var stored: Stored = .unknown
+    /// The name of its stored chain, if that is disabled.
+    var disabledChain: String?
     /// The name of the key that the site should use. A stored chain can move it to another one.
     var keyName: String?
     /// The name under which the KMS has the installed chain's key.

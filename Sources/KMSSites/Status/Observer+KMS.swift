@@ -23,6 +23,11 @@ extension Observer {
             if let store = site.store, store.chainFile == nil {
                 seen.stored = try newest == nil ? .nothing : storedChain(of: key, in: slot, installed: seen.installed)
             }
+            if case .nothing = seen.stored, let name = try slot.kms().certificateName(ofKey: key), name != key,
+                try slot.object(name)?.enabled == false
+            {
+                seen.disabledChain = name
+            }
             try readKeys(of: site, key, newest: newest, in: slot, into: &seen)
             try readRenewer(of: &site, group: newest?.groupID, in: slot, into: &seen)
             if depth == .full { try compareReference(of: site, seen.installedKeyName ?? key, in: slot, into: &seen) }

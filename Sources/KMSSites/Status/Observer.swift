@@ -20,6 +20,7 @@ package final class Observer {
     package private(set) var inventory: Inventory
     private(set) lazy var challenge: HTTPChallenge = HTTPChallenge(inventory.nginx)
     var record: SyncState
+    var formerKeys: FormerKeys
     /// Without them, the schedule is not checked.
     package var timers: Timers?
     private lazy var isRunning: Bool = host.nginx.isRunning
@@ -41,6 +42,7 @@ package final class Observer {
         list.setChainURL(host.chainURL)
         inventory = try Inventory(host.nginx, list)
         record = SyncState(host.nginx)
+        formerKeys = FormerKeys(host.nginx)
     }
 
     package func status(of site: Site, _ depth: Depth) -> SiteStatus {
@@ -165,6 +167,7 @@ package final class Observer {
             if found?.isPlaceholder == true { seen.placeholderKey = found?.publicKeyInfo }
             guard let chain = found, !seen.hasPlaceholder else { return seen.defect = .missing(site.certificateFile) }
             seen.installed = chain
+            seen.hasFormerKey = formerKeys.contains(keyOf: chain)
             guard site.isManaged else { return }
             seen.needsRewrite = PrivateFile.exists(Transaction.backup(of: site.keyFile))
             guard let reference = KeyFileKind.referenceURI(inFile: site.keyFile) else {

@@ -39,8 +39,9 @@ package struct SiteStatus {
     /// The worst difference for each question that has one.
     var findings: [Finding] {
         var found = Differences(site: site, seen: observation, steps: steps).all.map { state, problem in
-            // Sync does not fail for these, but the certificate expires unless someone acts.
-            let isNeglected = state == .overdue || (state == .unscheduled && site.needsStoredChain)
+            // Sync does not fail for these, but someone must act.
+            let isNeglected =
+                [.overdue, .formerKey].contains(state) || (state == .unscheduled && site.needsStoredChain)
             let isFailure = state.severity == .failure || isNeglected
             return Finding(state.question, isFailure ? .failure : .warning, of: site.title, problem)
         }
@@ -68,7 +69,7 @@ private struct Differences {
     private var checks: [() -> Difference?] {
         [
             configuration, files, certificate, key, handshake, records, store, leftovers, operation, process, fallback,
-            upcoming, schedule, lateness,
+            formerKey, upcoming, schedule, lateness,
         ]
     }
 
@@ -221,10 +222,13 @@ private struct Differences {
             return finding(.interrupted, .input, "its adoption was interrupted", "Run `kmsctl nginx adopt` again.")
         }
         guard seen.lacksRecord(of: site) else { return nil }
-        return finding(
-            .unrecorded, .input, "the file sites.json lacks it, so it is not renewed",
-            "Restore that file, or run \(adoption). A site that kmsctl renewed needs --acme-email and its other renewal options again."
-        )
+        var remedy = "Restore that file, or run \(adoption)."
+        // Only a site with a chain file has this origin and a combined file.
+        if case .unrecorded = site.origin, site.hasCombinedFile {
+            remedy =
+                "Restore that file, or run \(adoption.dropLast()) --acme-email ADDRESS --acme-server URL`, with its other renewal options."
+        }
+        return finding(.unrecorded, .input, "the file sites.json lacks it, so it is not renewed", remedy)
     }
 
     private func store() -> Difference? {
@@ -234,9 +238,10 @@ private struct Differences {
         case .unusable(let failure): return (.chainUnusable, failure)
         case .nothing where !site.needsStoredChain && !site.isRenewedBySync: return nil
         case .nothing:
+            let enabling = seen.disabledChain.map { "As the administrator, run `kmsctl key enable \($0.shellWord)`." }
             return finding(
                 .chainUnusable, .notFound, "the key \"\(keyName)\" has no active certificate in \(place)",
-                newCertificateRemedy)
+                enabling ?? newCertificateRemedy)
         case .chain(let chain) where seen.isRevoked(chain):
             return finding(.chainUnusable, .data, "the certificate in \(place) is revoked", newCertificateRemedy)
         case .chain, .unknown: return nil
@@ -287,6 +292,16 @@ private struct Differences {
     }
 
     private func fallback() -> Difference? { seen.fallbackGap.map { (.fallbackBehind, $0) } }
+
+    private func formerKey() -> Difference? {
+        guard seen.hasFormerKey else { return nil }
+        let remedy =
+            site.isRenewedBySync
+            ? "As the administrator, run `kmsctl key rotate \(keyName.shellWord)`. If the key was stolen, see emergencies.md."
+            : "On the renewer, run `kmsctl site rotate \(keyName.shellWord)`. If the key was stolen, add --compromised --again."
+        return finding(
+            .formerKey, .data, "it has returned to a replaced key, because the KMS has lost the newer one", remedy)
+    }
 
     private func lateness() -> Difference? {
         guard let chain = seen.installed, chain.validity.isOverdue(at: seen.now) else { return nil }
@@ -342,7 +357,8 @@ private struct Differences {
         case .sync, .unit, .renewer(.some), .manual, .unknown: return nil
         case .renewer(nil):
             return finding(
-                .unscheduled, .input, "its group has no renewer", "Run `kmsctl renewer setup` on one machine.")
+                .unscheduled, .input, "its group has no renewer",
+                "On the renewer's machine, run `kmsctl renewer setup --group GROUP --acme-email ADDRESS`.")
         case .server(let name):
             return finding(
                 .unscheduled, .input, "\(name ?? "another server") renews it only for itself",

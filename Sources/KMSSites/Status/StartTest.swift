@@ -45,6 +45,9 @@ struct StartTest {
             let remedy = "Run `apt install kms-nginx`, or build the module for this NGINX as install.md says."
             return CommandFailure(.input, error, remedy: remedy)
         }
+        if error.contains("\"ssl_engine\" directive is duplicate"), let engine = EngineFile.installed(in: nginx) {
+            return CommandFailure(.input, error, remedy: "Run `rm \(engine.path.shellWord)`.")
+        }
         if error.contains("cannot load certificate key"), let problem = lackOfModule { return problem }
         // NGINX quotes a key's URI with its PIN, and an inline key.
         guard !["pin-value", "data:"].contains(where: { error.contains($0) }) else { return nil }

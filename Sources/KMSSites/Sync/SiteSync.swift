@@ -54,7 +54,8 @@ package final class SiteSync {
         package var warning: CommandFailure? {
             let hasNewState: Bool = status.observation.attempts.state.map { $0 != status.state } ?? false
             let hasChanged: Bool = hasNewState || completed != nil
-            return status.state == .wrongName && hasChanged && failure == nil ? status.problem : nil
+            return [.wrongName, .formerKey].contains(status.state) && hasChanged && failure == nil
+                ? status.problem : nil
         }
     }
 
@@ -101,6 +102,7 @@ package final class SiteSync {
         }
         try updateNginx()
         try recordMoves()
+        try observer.formerKeys.keep(forSites: observer.inventory.sites)
         unloadRemovedSites()
         let challenges = options.coversGroup ? updateChallenges() : nil
         let starts = options.coversGroup ? testStart() : nil
@@ -232,6 +234,7 @@ package final class SiteSync {
     private func updateNginx() throws {
         let pending = outcomes.indices.filter { outcomes[$0].depth == .full && outcomes[$0].status.nginxStep != nil }
         guard !pending.isEmpty else { return }
+        try observer.formerKeys.noteReturns(among: pending.map { outcomes[$0].status })
         let update = NginxUpdate(observer, allowsDowngrade: options.renewal.allowsDowngrade)
         let results = try update.run(pending.map { outcomes[$0].status })
         try observer.refresh()

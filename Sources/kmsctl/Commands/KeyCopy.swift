@@ -55,9 +55,9 @@ struct KeyCopy: ParsableCommand {
         Environment.disableCoreDumps()
         var other = options
         (other.slot, other.endpoint, other.caFile, other.apiKeyFile) = (to, nil, nil, nil)
-        let source = try AdminClient.connect(options)
-        defer { source.close() }
         let target = try other.target(for: .keys)
+        let source = try AdminClient.connect(sourceOptions(besides: target))
+        defer { source.close() }
         guard !target.slot.endpoints.contains(source.node) || target.slot.label != source.target.slot.label else {
             throw CommandFailure(.input, "\"\(to)\" is also the source", remedy: "Select the source with --slot.")
         }
@@ -78,6 +78,21 @@ struct KeyCopy: ParsableCommand {
         var report = CopyReport(total: selection.items.count, asJSON: options.json, isDryRun: dryRun)
         try KeyTransfer(selection, from: source, to: destination, settings).run { try report.add($0, $1) }
         try report.finish()
+    }
+
+    /// If the destination is the first slot, the source is the KMS of the login.
+    private func sourceOptions(besides destination: Target) throws -> ConnectionOptions {
+        guard options.slot == nil, options.endpoint ?? options.endpointVariable == nil, options.apiKeyFile == nil,
+            (try? options.target(for: .keys))?.slot.endpoints == destination.slot.endpoints
+        else { return options }
+        guard let login = try UserSession.load(), !destination.slot.endpoints.contains(login.endpoint) else {
+            throw CommandFailure(
+                .input, "\"\(to)\" is also the source",
+                remedy: "Select the source with --slot, or log in to it with `kmsctl login --endpoint URL`.")
+        }
+        var source = options
+        source.endpoint = login.endpoint
+        return source
     }
 
     private func asksToRetry(after failure: CommandFailure) -> Bool {

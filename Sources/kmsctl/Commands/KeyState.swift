@@ -44,7 +44,7 @@ extension KeyCommand {
             try key.options.withKeyManager { kms in
                 try versions.run(.disable, keys: [key.name], in: kms, key.options) { keys in
                     if !key.options.json || prompt.isShown {
-                        keys.compactMap { (kms as? AdminClient)?.serversNotice(of: $0) }.forEach(Output.note)
+                        keys.compactMap(kms.serversNotice).forEach(Output.note)
                     }
                     try prompt.confirm("Disable", keys, in: kms)
                 }

@@ -115,7 +115,7 @@ struct NginxAdopt: ParsableCommand {
                 try ConnectionChange($0, server, move ? .move : .fallback, options)
             }
         }
-        try change.run(asJSON: options.json) { nginx in
+        try change.run(asJSON: options.json, first: { try LineRepair($0, options: settings) }) { nginx in
             try Adoption(
                 nginx, server.map { try ServerAccess($0, for: nginx, options) } ?? ServerAccess(options),
                 options: settings)

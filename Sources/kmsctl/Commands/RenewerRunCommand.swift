@@ -52,6 +52,7 @@ struct RenewerRunCommand: ParsableCommand {
         Environment.disableCoreDumps()
         var outcomes: [(group: String, outcome: RenewerRun.Outcome)] = []
         var failures: [CommandFailure] = []
+        var fleets: [FleetTable] = []
         for folder in try folders() {
             do {
                 try CAUpdate.update(folder)
@@ -59,6 +60,11 @@ struct RenewerRunCommand: ParsableCommand {
                 let run = RenewerRun(renewer, sites: sites.names, isForced: force) { if !options.json { show($0) } }
                 defer { outcomes += run.outcomes.map { (renewer.settings.group, $0) } }
                 try run.run()
+                // kmsd serves these metrics itself.
+                if report.metricsFile != nil, let table = try (renewer.session.get() as? OtherKMS)?.fleet(ofGroup: nil)
+                {
+                    fleets.append(table)
+                }
             } catch {
                 failures.append(CommandFailure(error))
             }
@@ -70,7 +76,7 @@ struct RenewerRunCommand: ParsableCommand {
                 all.map {
                     RunMetrics("kms_renewal", key: $0.key, isSuccess: $0.failure == nil, validity: $0.chain?.validity)
                 },
-                to: file)
+                fleets: fleets, to: file)
         }
         if options.json {
             let rows: [Row] = outcomes.map { row(for: $0.outcome, group: $0.group) }

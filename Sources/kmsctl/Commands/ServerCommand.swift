@@ -192,7 +192,9 @@ struct ServerCommand: ParsableCommand {
             let notice = "its handshakes will fail immediately" + (server.lastUse.map { ". Last use: \($0)" } ?? "")
             try deletion.confirm(
                 [Deletion(kind: "server", id: id, name: name, path: "", idKey: "", notice: notice)], when: "", options)
+            let hosts = (try? kms.allReportedServers())?.filter { $0.name == name } ?? []
             let keys = try server.remove()
+            kms.noteRemaining("\(name) can still sign", for: hosts, step: "remove the server there too")
             try Output.show(Result(name: name, remaining_keys: keys), changed: true, asJSON: options.json) {
                 Output.printable(
                     "Removed the server \(name)."

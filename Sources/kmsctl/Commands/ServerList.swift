@@ -9,7 +9,7 @@ import KMSModel
 struct ServerList: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
-            commandName: "list", abstract: "List the web servers and renewers, with what they have reported to kmsd.")
+            commandName: "list", abstract: "List the web servers and renewers, with what they have reported.")
     }
 
     @OptionGroup var options: ConnectionOptions
@@ -51,7 +51,7 @@ struct ServerList: ParsableCommand {
     func run() throws {
         let client: any KeyManager = try options.connect(for: .servers)
         defer { client.close() }
-        let reported: [FleetTable.Server] = try client.readableFleet(ofGroup: nil, asJSON: options.json)?.servers ?? []
+        let reported = try client.readingReports(asJSON: options.json, client.allReportedServers) ?? []
         let machines: [String: [FleetTable.Server]] = Dictionary(grouping: reported, by: \.name)
         let servers: [any ServerEntry] = try client.servers(including: Set(machines.keys))
         let rows: [Row] = try servers.filter { name == nil || $0.name == name }.map {

@@ -11,7 +11,7 @@ struct SiteListCommand: ParsableCommand {
         CommandConfiguration(
             commandName: "list", abstract: "List the sites with their certificates, and who serves what.",
             discussion: """
-                kmsd knows the servers from their reports. With another KMS, name them with --connect. The command \
+                The servers report to kmsd, OpenBao and Vault. With another KMS, name them with --connect. The command \
                 fails if a site has a problem, or if a server is stale, failing or silent.
                 """)
     }
@@ -102,7 +102,9 @@ struct SiteListCommand: ParsableCommand {
     }
 
     private func find(_ kms: any KeyManager, _ groupID: String?) throws -> Findings {
-        if connect.isEmpty, let table = try kms.readableFleet(ofGroup: groupID, asJSON: options.json) {
+        if connect.isEmpty,
+            let table = try kms.readingReports(asJSON: options.json, { try kms.fleet(ofGroup: groupID) })
+        {
             guard !names.isEmpty else { return (table.sites.map { Row($0, servings: nil) }, table.servers, true) }
             return (try chosen(table.sites).map { Row($0, servings: try kms.servings(ofKey: $0.key)) }, [], true)
         }

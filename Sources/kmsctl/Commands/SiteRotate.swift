@@ -56,6 +56,8 @@ struct SiteRotate: ParsableCommand {
                 "\(resumes ? "Continue to replace" : "Replace") the key of \(site.title), and revoke its earlier keys and certificates?"
             )
         }
+        // A failed revocation of a certificate must not hide this.
+        defer { if compromised { try? noteRemainingKeys(of: site, fleet.kms()) } }
         let request: String? = try compromised ? rotation.replaceCompromised(resumes: resumes) : rotation.rotate()
         let lines: [String] =
             try request.map { try order.write($0, forKey: site.key, fleet) } ?? summary(site, rotation)
@@ -75,6 +77,12 @@ struct SiteRotate: ParsableCommand {
             csr: request == nil ? nil : order.csr, revoked_serials: rotation.revokedSerials,
             revoked_keys: rotation.revokedKeys)
         try Output.show(result, changed: rotation.isChanged, asJSON: options.json) { lines.printableText }
+    }
+
+    private func noteRemainingKeys(of site: StoredSite, _ kms: any KeyManager) throws {
+        kms.noteRemaining(
+            "the old key can still sign", for: try kms.reportedServers(ofGroup: site.groupID) ?? [],
+            step: "repeat `kmsctl key copy`, and revoke the old versions there")
     }
 
     private func check(_ site: StoredSite, _ rotation: SiteRotation, _ fleet: FleetAccess, resumes: Bool) throws {

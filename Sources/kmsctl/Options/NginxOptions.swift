@@ -42,23 +42,24 @@ struct SiteChangeOptions: ParsableArguments {
     @Flag(name: .shortAndLong, help: "Do not ask for confirmation. Required if standard input is not a terminal.")
     var yes: Bool = false
 
-    func run(asJSON: Bool, _ plan: (LocalNginx) throws -> any SiteChange) throws {
+    /// - Parameter first: a repair without which the plan cannot be made.
+    func run(
+        asJSON: Bool, first: (LocalNginx) throws -> (any SiteChange)? = { _ in nil },
+        _ plan: (LocalNginx) throws -> any SiteChange
+    ) throws {
         Environment.disableCoreDumps()
         try LocalNginx(path: nginx.nginxConf).whileLocked { nginx in
             guard access(Path.parent(of: nginx.path), W_OK) == 0 else {
                 throw CommandFailure(
                     .input, "cannot write to \(Path.parent(of: nginx.path))", remedy: "Run this command as root.")
             }
-            let change = try plan(nginx)
+            let repair = try first(nginx).flatMap { $0.isEmpty ? nil : $0 }
+            var change = try repair ?? plan(nginx)
             let hasChanges = !change.isEmpty
-            if !dryRun {
-                if !change.isEmpty, !(asJSON && yes) { Output.write(change.report.text + "\n\n") }
-                if !change.isEmpty, !yes {
-                    let confirmation = Confirmation(verb: "change")
-                    try confirmation.requireTerminal()
-                    try confirmation.ask("Continue?")
-                }
-                try change.apply()
+            if !dryRun { try confirmAndApply(change, asJSON: asJSON) }
+            if !dryRun, repair != nil {
+                change = try plan(nginx.reread())
+                try confirmAndApply(change, asJSON: asJSON)
             }
             var report = change.report
             report.changed = hasChanges && !dryRun
@@ -67,5 +68,15 @@ struct SiteChangeOptions: ParsableArguments {
             }
             if let failure = change.failure { throw failure }
         }
+    }
+
+    private func confirmAndApply(_ change: any SiteChange, asJSON: Bool) throws {
+        if !change.isEmpty, !(asJSON && yes) { Output.write(change.report.text + "\n\n") }
+        if !change.isEmpty, !yes {
+            let confirmation = Confirmation(verb: "change")
+            try confirmation.requireTerminal()
+            try confirmation.ask("Continue?")
+        }
+        try change.apply()
     }
 }

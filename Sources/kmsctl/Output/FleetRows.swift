@@ -65,10 +65,10 @@ enum FleetText {
 }
 
 extension KeyManager {
-    /// Who serves what; nil if the KMS keeps no reports, or hides them from this credential.
-    func readableFleet(ofGroup id: String?, asJSON: Bool) throws -> FleetTable? {
+    /// Returns nil if the KMS keeps no reports, or hides them from this credential.
+    func readingReports<Value>(asJSON: Bool, _ read: () throws -> Value?) throws -> Value? {
         do {
-            return try fleet(ofGroup: id)
+            return try read()
         } catch let failure as CommandFailure where failure.code == .refused {
             if !asJSON { Output.note("the servers' reports are not shown: \(failure.message)") }
             return nil

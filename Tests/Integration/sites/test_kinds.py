@@ -231,7 +231,7 @@ def test_the_next_restart(server):
     server("rm /etc/nginx/modules-enabled/50-mod-kms-pause.conf; systemctl restart nginx")
     assert server("kmsctl nginx sync; kmsctl status --quiet") == "" and server.served() == old
     server("rm /etc/nginx/modules-enabled/90-kms-engine.conf")
-    assert "Install kms-nginx" in server("kmsctl nginx sync", code=2)
+    assert "apt install kms-nginx" in server("kmsctl nginx sync", code=2)
     server(f"install -D /usr/local/lib/ngx_kms_pause_module.so {module}")
     for command in ("nginx sync", "status"):
         output = server(f"kmsctl {command}", code=2)

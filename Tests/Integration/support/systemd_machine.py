@@ -30,6 +30,8 @@ class SystemdMachine:
         self.kmsctl = kmsctl
         self.system = system
         self._network = ["--net"] if alone else []
+        # Whether its own network is the one that the caller has entered.
+        self.joins_network = False
         # Version 2 of control groups comes first: systemd 258 and newer need it.
         hierarchies = (Path("/sys/fs/cgroup", name) for name in ("unified", "systemd", ""))
         self._groups = next(path for path in hierarchies if path.is_dir())
@@ -48,7 +50,7 @@ class SystemdMachine:
         # From its own control group on, so that the namespace begins there.
         self._starter = subprocess.Popen(
             ["sh", "-c", 'echo $$ >"$0/cgroup.procs" && exec "$@"', self._group, "setpriv", "--pdeathsig", "KILL",
-             "unshare", *NAMESPACES, *self._network,
+             "unshare", *NAMESPACES, *([] if self.joins_network else self._network),
              "setpriv", "--bounding-set", DENIED, SCRIPT, self.directory, self.kmsctl or "", self.system],
             env=clean_environment(), stdin=subprocess.DEVNULL, stdout=open(log, "wb"), stderr=subprocess.STDOUT,
         )  # fmt: skip
@@ -80,9 +82,13 @@ class SystemdMachine:
         return self("systemctl", "is-system-running", check=False).stdout == b"running\n"
 
     def __exit__(self, *_):
+        self.power_off()
+
+    def power_off(self):
         if self._init:
             with suppress(ProcessLookupError):
                 os.kill(self._init, signal.SIGKILL)
+        self._init = 0
         self._starter.kill()
         self._starter.wait(timeout=PATIENCE)
         wait_until(self._remove_group, "the end of all in the control group")

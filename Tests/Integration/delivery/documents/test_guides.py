@@ -70,7 +70,7 @@ def back_up(center):
 def restore(center):
     center.kms.shell(f"rm -rf {DATA}-before")
     center.follow(center.kms, "backup.md", "kmsd restore")
-    center.follow(center.kms, "backup.md", "Restore: systemctl start")
+    center.follow(center.kms, "backup.md", "Restore: kmsctl login")
 
 
 def test_one_server(center):
@@ -353,7 +353,6 @@ def test_a_break_in_on_a_web_server(center):
         center.serial(web, WWW)
     center.follow(center.kms, EMERGENCIES, "--summary")
     assert "www-example-com" in center.kms.machine.read("/root/web1-audit.jsonl")
-    center.follow(center.kms, EMERGENCIES, "Exportable")
     center.follow(web, EMERGENCIES, "certbot revoke", **{"--reason": f"-n --server {center.directory} --reason"})
     web.shell("systemctl stop nginx; rm -r /etc/nginx/kms /etc/kms-pkcs11/{api-key,ca.pem,kms-pkcs11.conf}")
     center.follow(center.kms, EMERGENCIES, "A break-in on a web server: server add")

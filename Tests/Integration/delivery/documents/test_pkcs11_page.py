@@ -62,7 +62,11 @@ def test_from_the_build_folder_to_the_permanent_setup(reader):
     """)
     steps = [block.script for block in examples(PAGE, "Try it")]
     steps += [inline_code(PAGE.name, "./kmsctl doctor"), inline_code(PAGE.name, "kill"), "wait"]
-    text = as_user(reader, "\n".join(steps))
+    # A reader sees that kmsd listens, before typing the next command.
+    started = (
+        "kmsd.log &\ntrap 'kill $! || :' EXIT; timeout 60 sh -c 'until grep -q started kmsd.log; do sleep 0.1; done'"
+    )
+    text = as_user(reader, "\n".join(steps).replace("kmsd.log &", started))
     assert "Private Key Object; EC" in text and f"\n{SERVED}" in text
     reader.shell("test $(wc -c <signature) = 64; chmod 755 /usr/lib/kms-pkcs11", BUILD)
 

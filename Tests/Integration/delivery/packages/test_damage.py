@@ -10,7 +10,6 @@ import re
 import pytest
 
 import damages
-from certificates import HOST
 from pages import code_block
 from processes import output_of, run, wait_until
 from reader import ENVIRONMENT
@@ -18,7 +17,7 @@ from services.data_center import DataCenter, network
 
 pytestmark = [pytest.mark.soak, pytest.mark.timeout(3600)]
 
-KEY, EMAIL = "www-example-com", "admin@example.com"
+HOST, KEY, EMAIL = "www.example.com", "www-example-com", "admin@example.com"
 SITE = "/etc/nginx/conf.d/site.conf"
 # Without these, nothing is left that could name a remedy.
 PROGRAMS = ("package kmsctl", "package kmsd")
@@ -53,6 +52,7 @@ def join(center, web, options: str = ""):
 
 def set_up(center, web):
     if not center.is_fleet:
+        center.kms.shell("cp /var/lib/kmsd/data/ca.pem .")
         return join(center, web, f"--acme-email {EMAIL}")
     center.kms.shell(f"kmsctl renewer setup --group web --acme-email {EMAIL} --acme-server {center.directory}")
     join(center, web)
@@ -69,7 +69,8 @@ def findings(center, *levels: str) -> list:
     """Without a login, except on a machine that has only kmsd."""
     found = []
     for machine in (*center.servers.values(), center.kms):
-        session = {} if machine is center.kms and not center.is_fleet else {"KMSCTL_SESSION": "/root/none"}
+        has_login = machine is center.kms and not center.is_fleet
+        session = {"KMSCTL_CA_FILE": "/root/ca.pem"} if has_login else {"KMSCTL_SESSION": "/root/none"}
         result = machine.machine("env", "kmsctl", "status", "--json", env=ENVIRONMENT | session, check=False)
         if b'"answers"' not in result.stdout:
             found.append((machine, {"remedy": output_of(result)}))
@@ -93,10 +94,9 @@ def restarts_and_renews(center) -> bool:
             center.log_in()
         old = serials(center)
         center.kms.shell(f"kmsctl key rotate {KEY} --yes")
-        center.run_timers()
-        return serials(center).isdisjoint(old)
-    except (OSError, AssertionError) as error:
-        print("  ", str(error)[-200:])
+        # The first round can repair what the order needs.
+        return any(center.run_timers() or serials(center).isdisjoint(old) for _ in range(2))
+    except (OSError, AssertionError):
         return False
 
 
@@ -104,7 +104,7 @@ def follow(center, machine, remedy: str):
     """Runs the remedy's first command, with this setup's values."""
     print(f"  {machine.name}: {remedy}")
     command = re.search("`([^`]+)`", remedy)[1]
-    for word, value in {"GROUP": "web", "ADDRESS": EMAIL, "COPY": "/root/lost"}.items():
+    for word, value in {"GROUP": "web", "ADDRESS": EMAIL, "COPY": "/root/lost", "URL": center.directory}.items():
         command = command.replace(word, value)
     if command.startswith("kmsctl server add"):
         return join(center, machine)
@@ -125,8 +125,12 @@ def check(center, damage):
         damage.machine.shell(damage.undo)
     else:
         machine, finding = failures[0]
-        follow(center, machine, finding["remedy"])
-    assert restarts_and_renews(center), "the remedy has not helped"
+        try:
+            follow(center, machine, finding["remedy"])
+        except AssertionError as error:
+            # The failed restart has left it stopped, so adopt cannot see its result.
+            assert "NGINX is not running" in str(error), error
+    assert restarts_and_renews(center), f"the remedy has left {[one for _, one in findings(center, 'failure')]}"
     center.run_timers()
     assert findings(center, "failure") == []
 

@@ -95,8 +95,7 @@ def wait_for_all(center, name: str, other_than: str | None = None, context=None)
 
 
 def listing(center) -> str:
-    addresses = "".join(f" --connect {web.address}" for web in center.servers.values())
-    return step("kmsctl site list").splitlines()[0] + (addresses if center.cluster else "")
+    return step("kmsctl site list").splitlines()[0]
 
 
 @contextmanager
@@ -142,8 +141,7 @@ def add_block(center, name: str):
 def test_seven_commands_for_three_servers(center):
     assert len(serials(center)) == 3
     issued = center.pebble.issued()
-    # The tests shorten the servers' timer.
-    options = f" --acme-server {center.directory}" + (" --sync-wait 20s" if center.cluster else "")
+    options = f" --acme-server {center.directory}"
     center.kms.shell(step("kmsctl renewer setup --group web ") + options)
     for web in center.servers.values():
         assert "The KMS signed a handshake" in join(center, web)
@@ -160,7 +158,7 @@ def test_a_renewal_is_one_order(center):
     down.shell("systemctl stop kms-nginx-sync.timer kms-nginx-sync; nginx -s quit; systemctl stop nginx")
     with after_leader_crash(center):
         center.kms.shell(f"kmsctl site renew {HOST}")
-    assert (down.address if center.cluster else "web3") in center.kms.shell(f"! {listing(center)}")
+    assert "web3" in center.kms.shell(f"! {listing(center)}")
     # As after a boot.
     down.shell("rm -rf /run/nginx*; systemctl start nginx kms-nginx-sync.timer")
     center.balance(down)

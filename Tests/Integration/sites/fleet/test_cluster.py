@@ -3,6 +3,7 @@
 import json
 import re
 import shlex
+import time
 import tomllib
 
 import pytest
@@ -76,7 +77,7 @@ def leader_of(admin):
 @both
 def test_a_whole_life(group, admin, pebble):
     first, second = group.add_certbot_server(), group.add_certbot_server()
-    thumbprint = group.set_up_renewer("--sync-wait=0s")
+    thumbprint = group.set_up_renewer()
     group.balance()
     for web in (first, second):
         assert "The KMS signed a handshake" in group.join(web)
@@ -116,10 +117,14 @@ def test_a_whole_life(group, admin, pebble):
     first("sync")
     assert first.uses_kms(SHOP)
     probes = [f"--connect=127.0.0.1:{web.port}" for web in group.servers]
-    assert admin.json("site", "list", HOST, *probes)[0]["servers"]["current"] == 3
+    for options in (probes, ()):
+        assert admin.json("site", "list", HOST, *options)[0]["servers"]["current"] == 3
+    assert "still use" in group.admin("site", "remove", SHOP, "--yes", code=1)
 
     stolen = first.served(SHOP)
     command = ("site", "rotate", SHOP, "--compromised", "--yes", group.state)
+    assert first.name in group.admin(*command, "--wait=1s", code=3) and first.served(SHOP) == stolen
+    first("sync")
     group.admin(*command)
     assert pebble.status(stolen.serial_number)["Status"] == "Revoked"
     old_version = {"input": "AAAA", "key_version": 1}
@@ -163,6 +168,77 @@ def test_the_credentials_can_do_little_and_end_with_the_server(admin, tmp_path):
     assert [status(token, *sign) for token in tokens] == [403, 403] and login(node, files[1])[0] == 400
 
 
+@pytest.fixture
+def web(group):
+    web = group.add_certbot_server()
+    group.set_up_renewer()
+    group.balance()
+    group.join(web)
+    group.admin("renewer", "run", group.state)
+    return web
+
+
+def standings(admin, web) -> list[str]:
+    return [host["standing"] for host in admin.json("server", "list", web.name)[0]["hosts"]]
+
+
+@both
+def test_reports_are_outside_input(group, admin, web, tmp_path):
+    node, folder = leader_of(admin), f"kms-reports/{group.name}"
+    token, own = login(node, tomllib.loads(web.file.read_text()))[1], f"{folder}/kms-server-{web.name}"
+    for path in (own, f"{own}2/host", f"{folder}/kms-renewer-{group.name}/host"):
+        assert [node.send(method, path, {"report": ""}, token)[0] for method in ("PUT", "GET", "DELETE")] == [403] * 3
+    assert "backups of its own" in admin("status") and standings(admin, web) == ["current"]
+
+    def report(age: int = 0, **fields) -> str:
+        content = {"role": "server", "host": "other", "version": "1", "sites": []} | fields
+        return json.dumps({"time": int(time.time()) - age, "report": content})
+
+    for text, shown in (
+        (report(problem="a\x1b[2Jb\nc"), "a [2Jb c"),
+        (report(age=-(2**62)), "its clock is ahead"),
+        *((text, "is invalid") for text in (7, "[" * 99_999, report(role="renewer"), report(problem="x" * 257))),
+    ):
+        assert node.send("PUT", f"{own}/other", {"report": text}, token)[0] == 204
+        assert shown in admin("site", "list", code=2) and shown in admin("status", code=2)
+    group.admin("renewer", "run", group.state, "--metrics-file", tmp_path / "fleet.prom")
+    assert 'kmsd_fleet_servers{state="failing"} 1' in (tmp_path / "fleet.prom").read_text()
+
+    # A host that is gone blocks nothing, and its twin deletes its report.
+    node.send("PUT", f"{own}/other", {"report": report(age=3600)}, token)
+    assert standings(admin, web) == ["current"] and web("sync") == "" and node.send("GET", f"{own}/other")[0] == 404
+    assert "still use" in admin("key", "disable", KEY)
+    admin("server", "remove", web.name, "--yes")
+    assert node.send("GET", f"{own}?list=true")[0] == 404
+
+
+@both
+def test_the_roles_of_a_release_without_reports(group, admin, web):
+    node = leader_of(admin)
+
+    def released(policy: str) -> str:
+        return re.sub(r"(?m)^.*kms-reports.*\n", "", policy)
+
+    node.ask("DELETE", "sys/mounts/kms-reports")
+    for name in (f"kms-server-{web.name}", f"kms-renewer-{group.name}"):
+        path = f"sys/policies/acl/{name}"
+        node.ask("PUT", path, {"policy": released(node.ask("GET", path)["data"]["policy"])})
+    current, admin.token = admin.token, node.token_for(released(admin.policy))
+    wait_until(lambda: admin.node.send("GET", "sys/mounts", token=admin.token)[0] == 200, "the token at the standby")
+    assert "are off" in admin("server", "add", f"{web.name}-new", "--group", group.name)
+    admin("server", "remove", f"{web.name}-new", "--yes")
+    assert web("sync") == "" and "--connect" in admin("site", "list")
+    group.renew()
+
+    admin.token = current
+    group.set_up_renewer()
+    assert f"with a current kmsctl: {web.name}" in admin("site", "list")
+    web("sync")
+    assert standings(admin, web) == ["current"]
+    group.renew()
+    assert standings(admin, web) == ["stale"] and "not served yet" in admin("status")
+
+
 def test_the_renewer_is_repeatable_and_cannot_export(group, admin, tmp_path):
     thumbprint = group.set_up_renewer()
     (file,) = (tmp_path / "renewer").glob("*/api-key")
@@ -183,6 +259,9 @@ def test_nothing_of_others_is_overwritten(admin):
     def state():
         return [node.ask("GET", path)["data"] for path in ("sys/mounts", "sys/auth", "sys/policies/acl?list=true")]
 
+    # The mount of the reports stays.
+    admin("server", "add", f"{name}-first", "--group", "transit", BAO_TOKEN=node.root)
+    admin("server", "remove", f"{name}-first", "--yes", BAO_TOKEN=node.root)
     node.ask("PUT", f"sys/policies/acl/kms-setup-{name}-a", {"policy": "# Mine."})
     node.ask("POST", f"sys/auth/kms-server-{name}-b", {"type": "userpass"})
     node.ask("POST", f"sys/mounts/{name}", {"type": "kv"})
@@ -307,6 +386,9 @@ def test_a_fallback_and_a_move_from_kmsd(binaries, nginx_module, backend, admin,
             web.served()
             assert admin.signatures() > signed
             kmsd.start()
+            web("sync")
+            spare = group.admin("status", "--json", group.state)
+            assert "the second KMS was ready" in spare
 
             group.admin("site", "rotate", HOST, group.state, "--group", group.name)
             assert "fallback" in web("sync", code=5)

@@ -16,8 +16,8 @@ class TransitAdmin:
     def __init__(self, binaries, nodes: list, folder: Path, prefix: str = "BAO"):
         self.binaries, self.nodes, self.node, self.folder, self.server = binaries, nodes, nodes[0], folder, self
         self.prefix, self.group = prefix, f"group-{uuid.uuid4().hex[:8]}"
-        policy = code_block("openbao.md", "# administrator.hcl").replace("web", self.group)
-        self.token = self.node.token_for(policy)
+        self.policy = code_block("openbao.md", "# administrator.hcl").replace("web", self.group)
+        self.token = self.node.token_for(self.policy)
 
     @property
     def variables(self) -> dict[str, str]:

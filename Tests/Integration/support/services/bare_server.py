@@ -13,11 +13,13 @@ RELEASE_KEY = "release@example.com"
 
 
 @contextmanager
-def bare_server(suite: str, directory: Path):
+def bare_server(suite: str, directory: Path, joins_network: bool = False):
     """`suite` is Debian's name of the release."""
     home = clean_environment(HOME=str(Path.home()))
     made = run(ROOT / "Tests/Integration/delivery/packages/make-root", suite, env=home, timeout=900)
-    with SystemdMachine(directory, None, alone=True, system=Path(made.stdout.decode().strip())) as machine:
+    machine = SystemdMachine(directory, None, alone=True, system=Path(made.stdout.decode().strip()))
+    machine.joins_network = joins_network
+    with machine:
         # Nobody is there to answer.
         machine.write("/etc/apt/apt.conf.d/90yes", 'APT::Get::Assume-Yes "true";\n')
         machine.systemctl("start", "systemd-journald")

@@ -58,8 +58,9 @@ class DataCenter(ExitStack):
                 text += f" server web{number} 10.73.0.{10 + number}:{port} disabled\n"
         return f"global\n stats socket {self.folder}/balancer level admin\n" + DEFAULTS + text
 
-    def _boot(self, name: str) -> Operator:
-        machine = self.enter_context(bare_server("bookworm", self.folder / name))
+    def _boot(self, name: str, joins_network: bool = False) -> Operator:
+        folder = self.folder / (name + "-new" * joins_network)
+        machine = self.enter_context(bare_server("bookworm", folder, joins_network))
         machine.name = name
         put_packages(machine, self.packages)
         machine.machine.write("/etc/hosts", f"127.0.0.1 localhost {name}\n{KMS_ADDRESS} kms.example.com\n")
@@ -134,6 +135,14 @@ class DataCenter(ExitStack):
                     systemctl start $unit || :
                 done
             """)
+
+    def replace_kms_machine(self):
+        """The old one ends with its disk. The new one has its network, where the CA and the balancer stay."""
+        old = self.kms.machine
+        with network(self.kms):
+            self.kms = self._boot("kms", joins_network=True)
+        old.power_off()
+        self._trust_pebble(self.kms)
 
     def add_server(self) -> Operator:
         """The balancer does not use it yet."""

@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import FortanixAPI
+import KMSBackend
+import KMSChains
+import KMSClient
+import KMSFleet
+import KMSModel
+import KMSSupport
+
+/// The reports in a cluster. kmsctl judges them with kmsd's code.
+extension OtherKMS {
+    private var groupName: String { slot.group ?? "" }
+    private var renewerHolder: RoleHolder { RoleHolder(.renewer, name: groupName, group: groupName) }
+
+    /// The administrator's policy of an earlier release lacks the mount. The group then works without reports.
+    func enableReports(for holder: RoleHolder) throws {
+        do {
+            try backend.reportStore?.enableReports(for: holder, deadline: deadline)
+        } catch {
+            guard error.kind == .forbidden || error.kind == .conflict else { return try perform { throw error } }
+            let remedy = error.remedy ?? "Use the administrator's policy of openbao.md, and repeat this command."
+            Output.note("warning: the reports of \(holder.name) are off: \(error.message). \(remedy)")
+        }
+    }
+
+    package func send(_ report: ServerReport) throws {
+        guard let store = backend.reportStore, let holder = report.role == .server ? store.ownServer : renewerHolder
+        else { return }
+        let now = Timestamp.now.seconds
+        let text = try StoredReport(report, at: now).text(maxBytes: store.maxReportBytes)
+        _ = try ifReportsAreKept {
+            try store.setReport(text, of: holder, host: report.host, deadline: deadline)
+            // Only the holder can delete the report of a host that is gone. Each run checks a few.
+            for host in try store.hosts(of: holder, deadline: deadline).filter({ $0 != report.host }).shuffled().prefix(
+                3)
+            {
+                guard let other = try read(holder, host, store, at: now),
+                    other.report.version.isEmpty || FleetClock(now: now).isSilent(since: other.time)
+                else { continue }
+                try store.setReport(nil, of: holder, host: host, deadline: deadline)
+            }
+        }
+    }
+
+    package func fleet(ofGroup id: String?) throws -> FleetTable? {
+        try view(of: inventory).map { FleetJudgement($0).table }
+    }
+
+    package func reportedServers(ofGroup id: String?) throws -> [FleetTable.Server]? {
+        try view { [] }.map { FleetJudgement($0).table.servers }
+    }
+
+    package func allReportedServers() throws -> [FleetTable.Server] {
+        try withRoles { try $0.holders(deadline: deadline) }.map(\.group).unique.flatMap { group in
+            try select(group: group)
+            return try selectedGroup() == nil ? [] : fleet(ofGroup: nil)?.servers ?? []
+        }
+    }
+
+    package func servings(ofKey name: String) throws -> [FleetTable.Serving]? {
+        try view { try objects(near: name) }?.servings(ofKey: name)
+    }
+
+    package func servings(of server: FleetTable.Server) throws -> [FleetTable.Serving] {
+        try select(group: server.group ?? groupName)
+        return try view(of: inventory)?.servings(ofApp: server.app_id, host: server.host) ?? []
+    }
+
+    /// Returns nil unless all of the group's servers can report.
+    ///
+    /// - Parameter objects: the keys to compare. Each costs a request.
+    private func view(of objects: () throws -> [Sobject]) throws -> FleetView? {
+        guard let store = backend.reportStore,
+            let reporters = try ifReportsAreKept({ try store.reporters(deadline: deadline) }),
+            case let servers = reporters.filter({ $0.holder.kind == .server }), !servers.isEmpty
+        else { return nil }
+        let clock = FleetClock(now: Timestamp.now.seconds)
+        var inventory = FleetInventory()
+        var ledger = ReportLedger()
+        inventory.groups[""] = groupName
+        for holder in try servers.map(\.holder) + (soleRenewer() == nil ? [] : [renewerHolder]) {
+            let since = reporters.first { $0.holder == holder }?.since ?? clock.now
+            inventory.apps.append(
+                FleetInventory.App(
+                    id: holder.reportID, name: holder.title, role: holder.role, groups: [""],
+                    managedGroups: holder.kind == .renewer ? [""] : [], createdAt: since))
+            try perform { try addReports(of: holder, store, to: &ledger, at: clock) }
+        }
+        let reporting = Set(ledger.reports.map(\.appID))
+        let outdated = servers.filter { $0.isUpgraded && !reporting.contains($0.holder.reportID) }
+        guard outdated.isEmpty else {
+            let names = Output.firstFew(outdated.map(\.holder.name))
+            Output.noteOnce("the reports are used once these servers have synced with a current kmsctl: \(names)")
+            return nil
+        }
+        ledger.removeGoneHosts(at: clock)
+        inventory.keys = try keys(among: objects())
+        return FleetView(inventory, reports: ledger.reports, visibleGroups: nil, clock: clock)
+    }
+
+    private func addReports(
+        of holder: RoleHolder, _ store: any ReportStore, to ledger: inout ReportLedger, at clock: FleetClock
+    ) throws {
+        let hosts = try store.hosts(of: holder, deadline: deadline)
+        do {
+            guard hosts.count <= ReportLedger.maxHostsPerApp else {
+                throw ReportRefusal.overLimit("more than \(ReportLedger.maxHostsPerApp) hosts report as this server")
+            }
+            for host in hosts {
+                guard let stored = try read(holder, host, store, at: clock.now) else { continue }
+                try ledger.add(stored.report, of: holder.reportID, at: FleetClock(now: stored.time))
+            }
+        } catch ReportRefusal.overLimit(let reason) {
+            var failure = ServerReport(holder.role, host: holder.title, version: "")
+            failure.problem = reason
+            ledger.removeReports(ofApp: holder.reportID)
+            try? ledger.add(failure, of: holder.reportID, at: clock)
+        }
+    }
+
+    private func read(_ holder: RoleHolder, _ host: String, _ store: any ReportStore, at now: Int64) throws
+        -> StoredReport?
+    {
+        try store.report(of: holder, host: host, deadline: deadline).map {
+            StoredReport(text: $0, of: holder.role, host: host, at: now, replacing: Output.isControl)
+        }
+    }
+
+    private func keys(among objects: [Sobject]) throws -> [FleetInventory.Key] {
+        guard !objects.isEmpty else { return [] }
+        let contents = try GroupContents(self, objects: objects)
+        var stored: [String: FleetInventory.StoredChain] = [:]
+        for (key, _) in contents.damaged { stored[key] = .damaged }
+        for site in contents.sites {
+            let time = site.chain.notes.storedAt.map(Int64.init) ?? site.chain.validity.lowerBound
+            stored[site.key] = .readable(FleetInventory.Chain(site.chain, storedAt: time))
+        }
+        return ServerGroup.keyNames(among: objects).unique.map {
+            FleetInventory.Key(name: $0, groupID: "", stored: stored[$0] ?? .missing)
+        }
+    }
+
+    /// Returns nil if the cluster lacks the mount, or the policy is from a release without reports.
+    private func ifReportsAreKept<Value>(_ body: () throws -> Value) throws -> Value? {
+        try perform {
+            do {
+                return try body()
+            } catch let error as BackendError where error.kind == .forbidden || error.kind == .notFound {
+                return nil
+            }
+        }
+    }
+}
+
+extension RoleHolder {
+    var title: String { kind == .server ? name : RenewerRecord.name(ofGroup: name) }
+    fileprivate var role: ServerReport.Role { kind == .server ? .server : .renewer }
+    fileprivate var reportID: String { "\(kind.rawValue)/\(name)" }
+}

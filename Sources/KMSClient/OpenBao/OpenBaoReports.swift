@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: Apache-2.0
+package import KMSBackend
+internal import KMSModel
+package import KMSSupport
+internal import KMSTransport
+
+/// The reports are in one key-value mount of version 1. `GROUP/HOLDER` lists a holder, and `GROUP/HOLDER/HOST` is a report.
+extension OpenBaoTransit: ReportStore {
+    /// All values are text, as `bao write` stores them.
+    private struct Entry: Codable {
+        var report: String?
+        var since: String?
+        var upgraded: String?
+    }
+
+    private var folder: String { OpenBaoAccess.reportFolder(ofGroup: settings.mount) }
+
+    package var ownServer: RoleHolder? {
+        settings.authMount.flatMap { OpenBaoAccess(authMount: $0, group: settings.mount) }
+            .flatMap { $0.holder.kind == .server ? $0.holder : nil }
+    }
+
+    /// Raft stores at most 1 MiB in an entry, and escaping adds to the text.
+    package var maxReportBytes: Int { 786_432 }
+
+    package func enableReports(for new: RoleHolder, deadline: Deadline) throws(BackendError) {
+        let name = OpenBaoAccess.reportMount
+        if let found = try mounts("sys/mounts", deadline).first(where: { $0.path == name }) {
+            guard found.mount.description == OpenBaoAccess.reportDescription else {
+                throw BackendError(.conflict, "kmsctl has not created the mount \(name)", remedy: "Move that mount.")
+            }
+        } else {
+            try enable(
+                "sys/mounts/\(name)", type: "kv", OpenBaoAccess.reportDescription, doing: "create the mount \(name)",
+                deadline)
+        }
+        let listed = try entries(in: folder, deadline)
+        let existing = try holders(deadline: deadline).filter { $0.group == new.group }
+        for holder in existing.contains(new) ? existing : existing + [new] {
+            let access = OpenBaoAccess(holder)
+            guard !listed.contains(access.authMount) else { continue }
+            var entry = Entry(since: String(Timestamp.now.seconds))
+            if existing.contains(holder) {
+                try checkNames(of: holder, deadline: deadline)
+                for role in holder.roles { try writePolicy(role, access, deadline) }
+                entry.upgraded = "true"
+            }
+            try set(entry, at: access.reportPath, deadline)
+        }
+    }
+
+    func deleteReports(of holder: RoleHolder, deadline: Deadline) throws(BackendError) {
+        try set(nil, at: OpenBaoAccess(holder).reportPath, deadline)
+        for host in try hosts(of: holder, deadline: deadline) {
+            try setReport(nil, of: holder, host: host, deadline: deadline)
+        }
+    }
+
+    package func reporters(deadline: Deadline) throws(BackendError) -> [Reporter] {
+        let listed = try entries(in: folder, deadline).compactMap {
+            OpenBaoAccess(authMount: $0, group: settings.mount)
+        }
+        return try Crew.map(listed, threads: 8) { access throws(BackendError) in
+            let entry = try self.entry(at: access.reportPath, deadline)
+            return Reporter(
+                holder: access.holder, since: entry?.since.flatMap { UInt32($0) }.map(Int64.init),
+                isUpgraded: entry?.upgraded != nil)
+        }
+    }
+
+    package func hosts(of holder: RoleHolder, deadline: Deadline) throws(BackendError) -> [String] {
+        try entries(in: OpenBaoAccess(holder).reportPath, deadline).filter(OpenBaoKeyID.isName)
+    }
+
+    package func report(of holder: RoleHolder, host: String, deadline: Deadline) throws(BackendError) -> String? {
+        do {
+            return try entry(at: OpenBaoAccess(holder).reportPath + "/" + host, deadline).map { $0.report ?? "" }
+        } catch {
+            // A holder can store any JSON.
+            guard error.kind == .protocolViolation else { throw error }
+            return ""
+        }
+    }
+
+    package func setReport(_ text: String?, of holder: RoleHolder, host: String, deadline: Deadline)
+        throws(BackendError)
+    {
+        let name = OpenBaoKeyID.isName(host) ? host : Hex.text(Array(host.utf8))
+        try set(text.map { Entry(report: $0) }, at: OpenBaoAccess(holder).reportPath + "/" + name, deadline)
+    }
+
+    private func entries(in folder: String, _ deadline: Deadline) throws(BackendError) -> [String] {
+        let answer = try BackendError.ignoring(.notFound) { () throws(BackendError) -> OpenBaoAnswer<OpenBaoNames> in
+            try session.get(path.whole(folder) + "?list=true", doing: "list \(folder)", deadline: deadline)
+        }
+        return answer?.data.keys?.filter { !$0.hasSuffix("/") } ?? []
+    }
+
+    private func entry(at place: String, _ deadline: Deadline) throws(BackendError) -> Entry? {
+        try BackendError.ignoring(.notFound) { () throws(BackendError) -> OpenBaoAnswer<Entry> in
+            try session.get(path.whole(place), doing: "read \(place)", deadline: deadline)
+        }?.data
+    }
+
+    private func set(_ entry: Entry?, at place: String, _ deadline: Deadline) throws(BackendError) {
+        guard let entry else {
+            try write(.delete, path.whole(place), doing: "delete \(place)", deadline: deadline)
+            return
+        }
+        try write(.put, path.whole(place), json: WireJSON.encode(entry), doing: "write \(place)", deadline: deadline)
+    }
+}

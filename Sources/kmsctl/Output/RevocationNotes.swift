@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import KMSAdmin
+import KMSFleet
+
+extension KeyManager {
+    /// Names the places that a revocation does not reach: the servers' second KMSs, and the last backup.
+    ///
+    /// - Parameters:
+    ///   - access: what still works there.
+    ///   - step: what ends that in a fallback.
+    func noteRemaining(_ access: String, for servers: [FleetTable.Server], step: String) {
+        for endpoint in servers.flatMap({ $0.second_kms ?? [] }).map(\.endpoint).unique {
+            Output.note(
+                "warning: \(access) at \(endpoint). If that is a standby, refresh or stop it. If it is a fallback, \(step)"
+            )
+        }
+        guard (try? lastBackup())?.startedAt != nil else { return }
+        Output.note("a restore would undo this, so run `systemctl start kmsd-backup` on kmsd's machine")
+    }
+}
