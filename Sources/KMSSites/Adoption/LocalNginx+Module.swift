@@ -14,7 +14,7 @@ extension LocalNginx {
         throw CommandFailure(
             .input, "the NGINX module, which reads key references, is not installed",
             remedy:
-                "Install kms-nginx. For an NGINX from another source, build the module as install.md says, and copy it to \(program?.moduleDirectory ?? "its modules")."
+                "Run `apt install kms-nginx`. For an NGINX from another source, build the module as install.md says, and copy it to \(program?.moduleDirectory ?? "its modules")."
         )
     }
 }

@@ -4,9 +4,10 @@ import KMSFleet
 extension Finding {
     /// The finding for a service that runs now, but would not after a reboot.
     package static func autostart(of service: String, _ level: Level) -> [Finding] {
-        guard Timers.hasSystemd,
-            let state = try? Timers.systemctl("show", "--property=ActiveState,UnitFileState", service + ".service"),
-            Set(state.split(separator: "\n")) == ["ActiveState=active", "UnitFileState=disabled"]
+        // `show` would give the state of the last daemon-reload.
+        guard Timers.hasSystemd, (try? Timers.systemctl("is-active", service)) != nil,
+            let files = try? Timers.systemctl("list-unit-files", "--state=disabled", service + ".service"),
+            files.contains(service)
         else { return [] }
         return [
             Finding(
