@@ -74,6 +74,7 @@ MEASURES = [
     route("`/metrics`", lambda stage: "/metrics", most=50),
     command("site", "list"),
     command("server", "list"),
+    command("status"),
     Measure("Fleet: slowest signature while tables are built", OF, slowest_signature, " ms"),
     Measure("Fleet: one report", OF, report, " ms"),
     Measure("Fleet: disk writes for an unchanged report from each server", OF, disk_traffic, " kB"),

@@ -11,6 +11,12 @@ def duration(verb: str) -> Callable[[Stage], float]:
     return lambda stage: statistics.median(elapsed(lambda: stage.web.kmsctl(verb)) for _ in range(3))
 
 
+def status_duration(stage: Stage) -> float:
+    # The timer's sync leaves the result of `nginx -t`.
+    stage.web.kmsctl("sync")
+    return statistics.median(elapsed(stage.web.status) for _ in range(3))
+
+
 def sync_requests(stage: Stage) -> float:
     """They include the routine checks of 16 sites, and the signatures of their handshakes."""
 
@@ -27,4 +33,5 @@ MEASURES = [
     Measure("`nginx sync`, unchanged: requests to the KMS", "sites", sync_requests, unit=""),
     Measure("`nginx sync`, unchanged", "sites", duration("sync")),
     Measure("`nginx status`", "sites", duration("status"), most=5),
+    Measure("`kmsctl status`", "sites", status_duration, most=5),
 ]
