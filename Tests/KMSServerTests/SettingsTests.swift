@@ -95,7 +95,7 @@ struct SettingsTests {
     @Test(
         "what is wrong is named with its line",
         arguments: [
-            ("a = 1\n", ":1: unknown key \"a\" in the configuration file; known keys: data, listen, tls, log,"),
+            ("a = 1\n", ":1: unknown key \"a\" in the configuration file; known keys: data, listen, standby, tls,"),
             ("[limits]\n\nrequest = 1\n", ":3: unknown key \"request\" in [limits]; known keys: body_bytes,"),
             ("[limits]\nrequests = 0\n", ":2: limits.requests must be an integer from 1 to 1000000"),
             ("[limits]\nrequests = \"1\"\n", ":2: limits.requests must be an integer from 1 to 1000000, not a string"),

@@ -159,7 +159,7 @@ def test_a_signature_with_two_approvals(office):
     assert sum("signed with" in hit["_source"]["message"] for hit in hits) == 1
     hits = office.admin.expect(200, "GET", f"/sys/v1/logs?object_id={request['request_id']}").json()["hits"]
     messages = [hit["_source"]["message"] for hit in hits[::-1]]
-    for verb in ("asked for", "approved POST", "started the approved", "got status 200", "read again"):
+    for verb in ("requested", "approved POST", "started the approved", "got status 200", "read again"):
         assert any(verb in message for message in messages), verb
     started = office.worker.expect(200, "GET", f"/sys/v1/approval_requests/{request['request_id']}").json()["started_at"]
     assert started >= request["created_at"]

@@ -86,6 +86,7 @@ def test_table_compares_reports_with_stored_chains(fleet):
         "key": shop.key, "group_id": fleet.group_id, "group": fleet.group, "names": shop.names, "renewal": "renewer",
         "serial": serial(shop.certificate), "not_after": expiry(shop.certificate), "served_not_after": expiry(old),
         "effective_not_after": expiry(shop.certificate), "servers": counts(current=1, stale=1), "behind": ["web2"],
+        "troubles": ["stale"],
     }  # fmt: skip
     assert sites[blog.key]["servers"] == counts(current=1, failing=1)
     assert "serial" not in sites[unstored.key] and sites[unstored.key]["effective_not_after"] == expiry(own)
@@ -100,7 +101,8 @@ def test_table_compares_reports_with_stored_chains(fleet):
     assert [row["site"] for row in by_app] == [shop.entry(), blog.entry(), unstored.entry(own)]
     for query in (f"key={idle.key}", "key=unknown", "app_id=unknown", f"app_id={web1.app_id}&host=other"):
         assert fleet.admin("GET", f"{SERVINGS}?{query}") == []
-    assert fleet.admin("GET", f"{TABLE}?group_id=unknown") == {"sites": [], "servers": []}
+    unknown = fleet.admin("GET", f"{TABLE}?group_id=unknown")
+    assert unknown["sites"] == unknown["servers"] == []
 
 
 def test_report_describes_only_its_sender(fleet, quiet_server):
@@ -135,7 +137,8 @@ def test_readers_see_only_their_groups(fleet, quiet_server):
     with closing(quiet_server.user_session("auditor@localhost", PASSWORD)) as user:
         for reader in (user, renewer):
             assert reader.ask("GET", TABLE).json() == fleet.table()
-            assert reader.ask("GET", f"{TABLE}?group_id={other.group_id}").json() == {"sites": [], "servers": []}
+            foreign = reader.ask("GET", f"{TABLE}?group_id={other.group_id}").json()
+            assert foreign["sites"] == foreign["servers"] == []
             assert reader.ask("GET", f"{SERVINGS}?key={hidden.key}").json() == []
             assert [row["site"] for row in reader.ask("GET", f"{SERVINGS}?app_id={web.app_id}").json()] == [
                 site.entry()

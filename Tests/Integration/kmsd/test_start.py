@@ -106,7 +106,7 @@ def test_damaged_master_key(new_kms, content):
 
 def test_open_modes(new_kms):
     kms = new_kms()
-    for path, mode, remedy in [("", 0o750, "chmod 700"), ("master.key", 0o640, "chmod 600"), ("kmsd.sqlite", 0o604, "chmod 600")]:  # fmt: skip
+    for path, mode, remedy in [("", 0o750, "chmod 700"), ("master.key", 0o644, "chmod 600"), ("kmsd.sqlite", 0o604, "chmod 600")]:  # fmt: skip
         target = kms.data / path
         before = target.stat().st_mode
         target.chmod(mode)

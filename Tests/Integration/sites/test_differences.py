@@ -102,7 +102,8 @@ def test_a_duplicate_name_causes_no_reload(web, pebble):
     web.start()
     web.adopt(web.enroll(), *web.renewal(pebble))
     assert web("sync") == "" and web.reloads() == 1 and "for b.test: signed" in web("check")
-    assert f"{KEY}, {KEY}-2" in web.cert("list", code=2)
+    listed = web.cert("list")
+    assert f"{KEY}-2:" in listed and listed.count("current") == 2
 
 
 @kmsd
@@ -275,6 +276,8 @@ class Events:
 
     def restore_backup(self):
         yield self.web.restore_kms()
+        assert self.web.status()["state"] == "former-key"
+        yield from self.rotate()
 
     def lose_file(self):
         yield (self.web.root / f"kms/{KEY}.{self.chance.choice(['pem', 'crt'])}").unlink()

@@ -18,6 +18,7 @@ from isolated_host import IsolatedHost
 from pages import ROOT, code_block, inline_code
 from processes import output_of, wait_until
 from reader import ENVIRONMENT, reader_of_the_pages
+from services.openbao import Cluster
 from services.pebble import Pebble
 from tls_material import DAY, NOW, key_der, make_ca, make_key, written
 
@@ -31,12 +32,13 @@ RENEWED_BY = {
     "units": "kms-renew@",
     "container": "elsewhere",
     "fleet": "renewer",
+    "cluster": "renewer",
 }
 TIMERS = {"adopted with renewal": "kms-nginx-sync.timer", "units": f"kms-renew@{KEY}.timer"}
 WITHOUT_RENEWER = "mkdir -p -m 700 /var/lib/kms-renewer; mount -t tmpfs none /var/lib/kms-renewer"
 WITHOUT_NGINX = """unset KMS_NGINX_SITES; mount --bind /dev/null /usr/sbin/nginx
     for folder in /etc/nginx /etc/kms-pkcs11; do mount -t tmpfs none $folder; done
-    cp /var/lib/kmsd/data/ca.pem /etc/kms-pkcs11"""
+    [ ! -d /var/lib/kmsd/data ] || cp /var/lib/kmsd/data/ca.pem /etc/kms-pkcs11"""
 MACHINES = {
     "web": WITHOUT_RENEWER,
     "renewer": WITHOUT_NGINX,
@@ -49,6 +51,7 @@ ACCOUNTS = {
     "units": ("web", "on the machine that renews it"),
     "container": (None, "on the machine that renews it"),
     "fleet": ("renewer", "on the renewer, "),
+    "cluster": ("renewer", "on the renewer, "),
 }
 
 
@@ -63,16 +66,20 @@ class Server:
         self.client = both_versions(trusted)[1]
         self.env = ENVIRONMENT | {"KMSCTL_SESSION": "/root/no-session"}
         self.renews = kind in TIMERS
+        self.is_fleet = RENEWED_BY[kind] == "renewer"
+        self.reader = reader
+        self.cluster = None
 
     def __call__(self, script: str, code: int = 0) -> str:
-        result = self.on("web" if self.kind == "fleet" else None, script)
+        result = self.on("web" if self.is_fleet else None, script)
         assert result.returncode == code, output_of(result)
         return output_of(result)
 
     def on(self, machine: str | None, script: str):
         prefix = ("unshare", "--mount") if machine else ()
         script = f"{MACHINES.get(machine, '')}\ncd /root\n{script}"
-        return self.machine(*prefix, "bash", "-ec", script, env=self.env, check=False)
+        login = self.reader.variables if machine == "admin" else {}
+        return self.machine(*prefix, "bash", "-ec", script, env=self.env | login, check=False)
 
     def cell(self, machine: str, command: str, elsewhere: str | None = None) -> str:
         """The command succeeds there, unless it must name another place and change nothing."""
@@ -87,6 +94,15 @@ class Server:
     def set_up_renewer(self):
         account = f"--acme-email a@example.com --acme-server https://127.0.0.1:{self.pebble.port}/dir"
         self.admin(f"LEGO_CA_CERTIFICATES=/etc/pebble.pem kmsctl renewer setup --group web1 {account}")
+
+    def start_cluster(self, cluster: Cluster):
+        self.cluster = cluster
+        with IsolatedHost(self.machine)._network():
+            cluster.start()
+            token = cluster.leader().token_for(code_block("openbao.md", "# administrator.hcl"))
+            address = cluster.follower().url
+        self.reader.variables = {"BAO_ADDR": address, "BAO_CACERT": "/etc/bao-ca.pem", "BAO_TOKEN": token}
+        self.machine.write("/etc/bao-ca.pem", cluster.nodes[0].ca_file.read_text())
 
     def join_fleet(self):
         self.set_up_renewer()
@@ -162,7 +178,12 @@ def server(request, binaries, tmp_path_factory):
         trusted = written(folder / "trusted.pem", CA.pem + pebble.root.read_bytes())
         server = Server(request.param, reader, pebble, trusted)
         reader.install_for_nginx()
-        reader.follow("kmsd")
+        if server.kind == "cluster":
+            cluster = Cluster(folder / "openbao")
+            stack.callback(cluster.stop)
+            server.start_cluster(cluster)
+        else:
+            reader.follow("kmsd")
         key = make_key()
         for path, content in {
             "/etc/pebble.pem": pebble.ca_file.read_bytes(),
@@ -176,8 +197,8 @@ def server(request, binaries, tmp_path_factory):
         server.use("www.crt", "www.key")
         server("systemctl daemon-reload; systemctl start nginx")
         assert server.status()["state"] == "key-file"
-        setups = {"units": server.set_up_units, "container": server.start_as_container, "fleet": server.join_fleet}
-        setups.get(server.kind, server.adopt)()
+        setups = {"units": server.set_up_units, "container": server.start_as_container}
+        setups.get(server.kind, server.join_fleet if server.is_fleet else server.adopt)()
         yield server
 
 
@@ -298,6 +319,9 @@ def test_revoke(server):
 @pytest.fixture(scope="module")
 def three_machines(server):
     server.set_up_renewer()
+    if server.cluster:
+        with IsolatedHost(server.machine)._network():
+            server.cluster.replace_leader()
     server("kmsctl nginx sync")
     return server
 
@@ -368,7 +392,7 @@ class TestEachMachine:
         server.cell(machine, f"site add {NAME}", place)
         removal = {"web": place, "renewer": "only an administrator", "admin": "still use"}
         server.cell(machine, f"site remove {NAME} --yes", removal[machine])
-        if place or server.kind != "fleet":
+        if place or not server.is_fleet:
             server.cell(machine, f"site rotate {NAME}", place or "--csr")
             return
         if machine == "admin":
@@ -381,15 +405,20 @@ class TestEachMachine:
 
 
 def test_doctor_reports_an_ending_api_key_and_replaced_libraries(server):
-    server.admin("kmsctl app reset-key web1 --keep-old 1h --output web1.api-key")
+    if not server.cluster:
+        server.admin("kmsctl app reset-key web1 --keep-old 1h --output web1.api-key")
     module = "/usr/lib/kms-pkcs11/kms_pkcs11.so"
     output = server(f"cp {module} {module}.new; mv {module}.new {module}; kmsctl doctor")
-    assert "the API key has been replaced, and expires at" in output and f"have been replaced: {module}" in output
+    assert server.cluster or "the API key has been replaced, and expires at" in output
+    assert f"have been replaced: {module}" in output
 
 
 def test_an_outage(server):
     serial = server.status()["serial"]
-    server("systemctl stop kmsd")
+    if server.cluster:
+        server.cluster.stop()
+    else:
+        server("systemctl stop kmsd")
     row = server.status(code=3)
     assert (row["state"], row["serial"]) == ("kms-unavailable", serial)
     for command in (f"nginx sync {SITE}", "doctor"):

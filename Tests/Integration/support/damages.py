@@ -74,7 +74,9 @@ def of_lines(machine: Operator, name: str, old: list[str], new: list[str]) -> It
 
 def of_the_kms(administrator: Operator) -> Iterator[Damage]:
     for name in sorted({key["name"] for key in json.loads(output(administrator, "kmsctl key list --json"))}):
-        yield Damage(f"key {name}", administrator, f"kmsctl key disable {name} --yes", f"kmsctl key enable {name}")
+        # A cluster lists the issuers of a key's chain, which are no objects of their own.
+        if " issuer " not in name:
+            yield Damage(f"key {name}", administrator, f"kmsctl key disable {name} --yes", f"kmsctl key enable {name}")
     for row in json.loads(output(administrator, "kmsctl server list --json")):
         if row["role"] == "server":
             yield Damage(f"credential {row['name']}", administrator, f"kmsctl server remove {row['name']} --yes")

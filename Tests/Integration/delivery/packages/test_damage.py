@@ -113,6 +113,15 @@ def follow(center, machine, remedy: str):
     machine.shell(command + " --yes" * command.startswith("kmsctl nginx adopt"))
 
 
+def end_backoff(center):
+    """The renewal with the damage may have failed at the CA. The renewer would wait before the next order."""
+    for machine, finding in findings(center, "failure"):
+        if "the CA reports" in finding.get("detail", ""):
+            for web in center.servers.values():
+                web.shell("systemctl start nginx kms-nginx-sync")
+            follow(center, machine, finding["remedy"])
+
+
 def check(center, damage):
     damage.machine.shell(damage.script)
     center.run_timers()
@@ -130,6 +139,7 @@ def check(center, damage):
         except AssertionError as error:
             # The failed restart has left it stopped, so adopt cannot see its result.
             assert "NGINX is not running" in str(error), error
+        end_backoff(center)
     assert restarts_and_renews(center), f"the remedy has left {[one for _, one in findings(center, 'failure')]}"
     center.run_timers()
     assert findings(center, "failure") == []

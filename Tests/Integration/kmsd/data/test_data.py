@@ -158,9 +158,9 @@ def test_backup_and_restore_refuse(new_kms, tmp_path):
 def test_restore_refuses_what_does_not_verify(new_kms, rest_client, tmp_path):
     kms = new_kms()
     filled(kms, rest_client).close()
-    kmsd(kms, "backup", tmp_path / "backup")
-    with closing(sqlite3.connect(tmp_path / "backup")) as database, database:
+    with closing(sqlite3.connect(kms.data / "kmsd.sqlite")) as database, database:
         database.execute("UPDATE sobject SET sealed_value = zeroblob(150)")
+    kmsd(kms, "backup", tmp_path / "backup")
     text = kmsd(kms, "restore", "--master-key-file", kms.data / "master.key", tmp_path / "backup",
                 data=tmp_path / "new", code=DATA)  # fmt: skip
     assert '"key": its value cannot be decrypted' in text and "nothing was restored" in text

@@ -269,7 +269,7 @@ def test_a_lost_api_key_has_a_remedy(web):
     adopt(web)
     (web.settings.parent / "api-key").unlink()
     row = web.status()
-    assert row["state"] == "kms-unavailable" and "kmsctl nginx adopt FILE" in row["remedy"]
+    assert row["state"] == "kms-unavailable" and "kmsctl nginx adopt NAME.kms" in row["remedy"]
     web.adopt(web.enroll())
     web("sync")
     assert web.status()["state"] == "ok"

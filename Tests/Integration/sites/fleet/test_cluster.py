@@ -207,7 +207,7 @@ def test_reports_are_outside_input(group, admin, web, tmp_path):
     # A host that is gone blocks nothing, and its twin deletes its report.
     node.send("PUT", f"{own}/other", {"report": report(age=3600)}, token)
     assert standings(admin, web) == ["current"] and web("sync") == "" and node.send("GET", f"{own}/other")[0] == 404
-    assert "still use" in admin("key", "disable", KEY)
+    assert "still use" in admin("site", "remove", HOST, "--yes", code=1)
     admin("server", "remove", web.name, "--yes")
     assert node.send("GET", f"{own}?list=true")[0] == 404
 
