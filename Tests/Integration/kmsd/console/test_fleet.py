@@ -34,7 +34,7 @@ def test_the_renewers_record_is_no_key(visitor, kms, other):
     other.add_renewer()
     key = other.add_site("unused.example.com").key
     visitor.go(f"keys?group={other.group_id}", "Security Objects")
-    expect(names(visitor.page)).to_have_text([key])
+    expect(names(visitor.page)).to_have_text([key, "certificate"])
     open_key(visitor, kms, f"{other.group}-renewer")
     expect(visitor.page.get_by_text("kmsctl renewer remove")).to_be_visible()
     expect(visitor.page.locator("main button")).to_have_count(0)
@@ -63,7 +63,7 @@ def test_sites_are_listed_with_trouble_first(visitor, troubled):
     expect(names(page)).to_have_text(["web2", "web1", "web3"])
     old, new = serial(troubled.replaced), serial(troubled.shop.certificate)
     expect(page.locator("td .serial")).to_have_text([old, new, new])
-    expect(page.locator(".banner")).to_contain_text("kmsctl status")
+    expect(page.locator(".banner")).to_contain_text("kmsctl nginx sync")
     visitor.inspect("fleet-site")
     names(page).first.click()
     expect(page.locator("main h1")).to_have_text("web2")
