@@ -5,6 +5,7 @@ The container's site runs the image's entry point on that machine. delivery/cont
 """
 
 import json
+import re
 from contextlib import ExitStack
 from types import SimpleNamespace
 
@@ -99,7 +100,8 @@ class Server:
         self.cluster = cluster
         with IsolatedHost(self.machine)._network():
             cluster.start()
-            token = cluster.leader().token_for(code_block("openbao.md", "# administrator.hcl"))
+            policy = re.sub(r"\bweb\b", "web1", code_block("openbao.md", "# administrator.hcl"))
+            token = cluster.leader().token_for(policy)
             address = cluster.follower().url
         self.reader.variables = {"BAO_ADDR": address, "BAO_CACERT": "/etc/bao-ca.pem", "BAO_TOKEN": token}
         self.machine.write("/etc/bao-ca.pem", cluster.nodes[0].ca_file.read_text())

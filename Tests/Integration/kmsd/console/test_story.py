@@ -44,7 +44,7 @@ def test_from_an_empty_kms_to_a_served_page(browser, binaries, authority, tmp_pa
         expect(page.get_by_label("Group", exact=True)).to_contain_text("web")
         page.get_by_role("button", name="Import").click()
         expect(page.get_by_role("heading", name=f"{NAME}-key")).to_be_visible()
-        expect(page.locator(".facts")).to_contain_text("never")
+        expect(page.locator(".facts").first).to_contain_text("never")
 
         page.get_by_role("radio", name="libp11").check()
         line = re.search(r"ssl_certificate_key (\S+);", visitor.copy("Copy nginx configuration"))[1]
