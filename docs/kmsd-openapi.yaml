@@ -80,6 +80,8 @@ paths:
                 properties:
                   started_at: { $ref: '#/components/schemas/Time' }
                   failed: { type: boolean, description: Present if the latest attempt has failed }
+                  invalid_settings: { type: boolean, description: kmsd's next start would refuse its settings }
+                  standby: { type: boolean, description: The app has reached a standby }
                   lost_files: { type: array, items: { type: string }, description: The files that kmsd needs for its next start and has lost }
                   problems:
                     type: array

@@ -8,14 +8,20 @@ package struct LastBackup: Codable, Sendable {
     /// True if the latest attempt has failed, and else nil.
     private let failed: Bool?
 
-    /// The files of its data directory that kmsd has started with, and that are gone.
+    /// The files of its data directory that kmsd has started with, and that are gone or overwritten.
     private let lostFiles: [String]?
+    /// True if kmsd's next start would refuse its settings, and else nil.
+    package var hasInvalidSettings: Bool?
+    /// True if an app has reached a standby, and else nil.
+    package var isStandby: Bool?
     /// What `findings` says about the account's keys, for the console.
     package var problems: [Finding]?
 
     private enum CodingKeys: String, CodingKey {
         case startedAt = "started_at"
         case lostFiles = "lost_files"
+        case hasInvalidSettings = "invalid_settings"
+        case isStandby = "standby"
         case failed, problems
     }
 
@@ -30,14 +36,26 @@ package struct LastBackup: Codable, Sendable {
 
     /// - Parameter keys: each key's name, and when it was created.
     package func findings(for keys: [(name: String, createdAt: Int64)], at now: Int64) -> [Finding] {
-        let losses = (lostFiles ?? []).map { file in
+        var found = (lostFiles ?? []).map { file in
             Finding(
                 .restart, .failure, "kmsd would not start again, because its data directory has lost \(file)",
                 remedy: file == "master.key"
                     ? "On kmsd's machine, put your copy back: `install -o kmsd -m 0600 COPY /var/lib/kmsd/data/master.key`."
                     : "Restore the last backup, as backup.md says.")
         }
-        return losses + coverage(of: keys, at: now)
+        if hasInvalidSettings == true {
+            found.append(
+                Finding(
+                    .restart, .failure, "kmsd would not start again, because its settings are invalid",
+                    remedy: "On kmsd's machine, fix the error that `kmsd serve --check` prints."))
+        }
+        guard isStandby == true else { return found + coverage(of: keys, at: now) }
+        return found + [
+            Finding(
+                .renewal, .failure, "the kmsd that responds is a standby, which accepts no changes",
+                remedy: "Start the primary. If this is the primary, remove its setting standby, and restart it."),
+            Finding(.backup, .unknown, "a standby does not know the primary's backups"),
+        ]
     }
 
     private func coverage(of keys: [(name: String, createdAt: Int64)], at now: Int64) -> [Finding] {

@@ -20,6 +20,8 @@ package struct Server: Sendable {
     package var manager = ServiceManager(environment: [:])
     /// Called on SIGHUP: the settings as they are then; nil: they cannot be read, which the log has been told.
     package var onReload: @Sendable () -> Settings?
+    /// Whether the next start would accept the settings. It changes nothing.
+    package var settingsTest: @Sendable () -> Bool = { true }
 
     package init(directory: DataDirectory, settings: Settings, logger: Logger) {
         self.directory = directory
@@ -39,6 +41,7 @@ package struct Server: Sendable {
         let core = try await KMSCore.open(
             directory, masterKey: masterKey, flushAudit: settings.flushAudit, limits: limits, logger: logger)
         core.isStandby.withLock { $0 = settings.isStandby }
+        core.settingsTest.withLock { $0 = settingsTest }
         await core.lookAtDisk()
         await AuthorityFile(directory: directory, core: core, logger: logger).lookAfter(isNeeded: settings.tls == nil)
         Request.limitBodies(to: limits.bodyBytes)

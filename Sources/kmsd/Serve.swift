@@ -95,6 +95,7 @@ struct Serve: AsyncParsableCommand {
         var server = Server(directory: DataDirectory(data), settings: settings, logger: Logger(label: "kmsd"))
         server.masterKey = source
         server.manager = ServiceManager(environment: environment)
+        server.settingsTest = { (try? self.settings(environment)) != nil }
         server.onReload = { [logger = server.logger] in
             do {
                 let settings = try self.settings(environment)

@@ -158,6 +158,7 @@ package final class SiteRelease: SiteChange {
                 }
                 if !hasSameKey, try old.publicKeyInfo.sha256 == entry.publicKey {
                     warnings.append("Warning: \(site.title) returns to a key that a rotation has replaced.")
+                    warnings.append("If that key was compromised, do not go on: \(Self.newKeyRemedy).")
                 }
             }
         }
@@ -257,6 +258,9 @@ package final class SiteRelease: SiteChange {
             })
         report.notes = sites.isEmpty ? ["NGINX no longer needs the KMS."] : kept
         if !nginx.isRunning { report.notes.append("NGINX is not running. Start it.") }
+        if purpose == .undo, rest.connection != nil, !remaining.contains(where: \.isManaged) {
+            report.notes.append("The KMS lists this server until the administrator runs `kmsctl server remove NAME`.")
+        }
         // An outdated sites.json can lack a file that NGINX uses.
         let others = Set(rest.sites.map(\.key) + remaining.compactMap(\.key))
         for key in sites.map(\.key).unique where others.contains(key) {

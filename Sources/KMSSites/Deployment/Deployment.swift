@@ -245,7 +245,9 @@ package final class Deployment {
         guard try installed.names.overlap(stored.names) || kms.version(ofKey: name, for: installed) != nil else {
             throw CommandFailure(
                 .data, "\(file) belongs to another site (\(installed.names.text)), and was not changed",
-                remedy: "Check the key's name and --output. If the change is intended, add --allow-downgrade.")
+                remedy:
+                    "If that is the wrong file, check the key's name and --output. To overwrite it, add --allow-downgrade,"
+                    + " as in `kmsctl nginx sync --site \(name.shellWord) --allow-downgrade`.")
         }
         guard !isAllowed(stored, over: installed) else { return }
         var problem: ChainProblem = problem

@@ -43,7 +43,20 @@ package struct WebServerHealth {
             guard !failed.contains(.renewal), !renewed.contains(status.site.key ?? "") else { continue }
             found.append(renewal(status, check))
         }
-        return found + machineFindings()
+        return found + machineFindings() + lostModule
+    }
+
+    /// The engine keeps the sites up, so nothing else shows the loss.
+    private var lostModule: [Finding] {
+        let nginx = observer.host.nginx
+        guard EngineFile.installed(in: nginx) != nil, nginx.configuration.kmsModules.isEmpty,
+            nginx.program?.hasStaticModule != true
+        else { return [] }
+        return [
+            Finding(
+                .serving, .warning, "NGINX does not load the NGINX module, so each signature blocks a worker",
+                remedy: "Run `apt install kms-nginx`, and keep the module's link in modules-enabled.")
+        ]
     }
 
     /// The findings that concern no single site.
@@ -65,7 +78,9 @@ package struct WebServerHealth {
 
     private func serving(_ status: SiteStatus) -> Finding {
         let site = status.site
-        guard site.usesKMS else { return Finding(.serving, .unknown, of: site.title, "the key is not in the KMS") }
+        guard site.usesKMS else {
+            return Finding(.serving, .unknown, of: site.title, "NGINX does not use the KMS for it")
+        }
         guard status.observation.hasSigned, let chain = status.observation.installed else {
             return Finding(
                 .serving, .unknown, of: site.title, "no handshake was made", remedy: "Run `kmsctl nginx check`.")

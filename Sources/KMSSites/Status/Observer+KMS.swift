@@ -39,6 +39,9 @@ extension Observer {
             {
                 failure.remedy = ModuleSettings.repairRemedy(for: host.nginx)
             }
+            if failure.code == .unreachable, failure.remedy == nil {
+                failure.remedy = "Start the KMS. If it runs, `kmsctl doctor` finds the obstacle."
+            }
             seen.kms = .unavailable(failure)
         }
     }

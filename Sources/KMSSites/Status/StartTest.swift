@@ -48,6 +48,9 @@ struct StartTest {
         if error.contains("\"ssl_engine\" directive is duplicate"), let engine = EngineFile.installed(in: nginx) {
             return CommandFailure(.input, error, remedy: "Run `rm \(engine.path.shellWord)`.")
         }
+        if HTTPChallenge(nginx).isSnippetMissing {
+            return CommandFailure(.input, error, remedy: "Run `\(SyncTimer.command(for: nginx))`.")
+        }
         if error.contains("cannot load certificate key"), let problem = lackOfModule { return problem }
         // NGINX quotes a key's URI with its PIN, and an inline key.
         guard !["pin-value", "data:"].contains(where: { error.contains($0) }) else { return nil }

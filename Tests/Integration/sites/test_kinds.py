@@ -253,6 +253,7 @@ def test_the_next_restart(server):
     # An upgrade removes the module's package.
     server("rm /etc/nginx/modules-enabled/50-mod-kms-pause.conf; systemctl restart nginx")
     assert server("kmsctl nginx sync; kmsctl status --quiet") == "" and server.served() == old
+    assert "each signature blocks a worker" in server("kmsctl status")
     server("rm /etc/nginx/modules-enabled/90-kms-engine.conf")
     assert "apt install kms-nginx" in server("kmsctl nginx sync", code=2)
     server(f"install -D /usr/local/lib/ngx_kms_pause_module.so {module}")
@@ -261,6 +262,16 @@ def test_the_next_restart(server):
         assert f"load_module {module};" in output and "Run `kmsctl nginx adopt`" in output
     server("kmsctl nginx adopt --yes; systemctl restart nginx; test -f /etc/nginx/modules-enabled/90-kms-engine.conf")
     assert server("kmsctl nginx sync; kmsctl status --quiet") == "" and server.served() == old
+
+
+def check_the_next_restart_of_kmsd(server):
+    key, settings = "/var/lib/kmsd/data/master.key", "/etc/kmsd/kmsd.conf"
+    output = server(f"cp {key} COPY; openssl rand -hex 32 >{key}; kmsctl status --quiet", code=2)
+    server(output.split("`")[1])
+    assert "settings are invalid" in server(f"echo 'standbye = true' >>{settings}; kmsctl status", code=2)
+    output = server(f"sed -i s/standbye/standby/ {settings}; systemctl restart kmsd; kmsctl status", code=2)
+    assert "is a standby" in output
+    assert server(f"sed -i /^standby/d {settings}; systemctl restart kmsd; kmsctl status --quiet") == ""
 
 
 def test_import(server):
@@ -420,6 +431,7 @@ def test_an_outage(server):
     if server.cluster:
         server.cluster.stop()
     else:
+        check_the_next_restart_of_kmsd(server)
         server("systemctl stop kmsd")
     row = server.status(code=3)
     assert (row["state"], row["serial"]) == ("kms-unavailable", serial)

@@ -15,18 +15,22 @@ struct SystemController {
             try .json(
                 VersionResponse(version: Server.version, apiVersion: "v1", serverMode: "Software", product: "kmsd"))
         }
-        let startFiles = [core.directory.masterKeyFile, core.directory.databaseFile].filter(Path.isTaken)
+        let startFiles = StartFiles(core.directory)
         // A web server's app asks before it deletes a key file.
         routes.on(.get, "/sys/v1/backup") { _, _, principal in
             let status = BackupStatus.current(in: core.directory)
             let start = Timestamp(seconds: status.lastSuccess)
             // A time in the future would vouch for keys that the backup lacks.
             let isKnown: Bool = start.seconds > 0 && start <= .now
-            let lost = startFiles.filter { !Path.isTaken($0) }.map {
-                String($0.dropFirst(core.directory.path.count + 1))
+            var backup = LastBackup(
+                startedAt: isKnown ? start : nil, hasFailed: status.hasFailed, lostFiles: startFiles.lost)
+            let hasValidSettings = core.settingsTest.withLock { $0 }
+            if !hasValidSettings() { backup.hasInvalidSettings = true }
+            guard case .user = principal else {
+                // A user logs in to a standby on purpose.
+                if core.isStandby.withLock({ $0 }) { backup.isStandby = true }
+                return try .json(backup)
             }
-            var backup = LastBackup(startedAt: isKnown ? start : nil, hasFailed: status.hasFailed, lostFiles: lost)
-            guard case .user = principal else { return try .json(backup) }
             let oldest = try await core.fleet.database.read { [since = backup.startedAt] db in
                 try FleetStore.oldestKey(since: since, account: principal.acctID, groups: principal.groups, in: db)
             }

@@ -58,7 +58,7 @@ def test_from_an_empty_kms_to_a_served_page(browser, binaries, authority, tmp_pa
             nginx.stop()
 
         page.reload()
-        expect(page.locator(".facts")).to_contain_text(re.compile("Last used(just now|.* ago)"))
+        expect(page.locator(".facts").first).to_contain_text(re.compile("Last used(just now|.* ago)"))
         expect(page.get_by_role("img", name="Usage of this key: 4 operations")).to_be_visible()
         expect(page.get_by_role("region", name="Records")).to_contain_text("signed with")
         visitor.turn_to("Apps")
