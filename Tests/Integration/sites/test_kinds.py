@@ -281,7 +281,8 @@ def test_import(server):
             server(f"kmsctl cert import {SITE} --file new.crt")
         else:
             assert "administrator's machine" in server(f"kmsctl cert import {SITE} --file new.crt", code=1)
-            server.admin(f"kmsctl cert import {KEY}-cert --file new.crt --replace --group web1 --manageable")
+            subject = SITE if server.cluster else f"{KEY}-cert --replace --group web1 --manageable"
+            server.admin(f"kmsctl cert import {subject} --file new.crt")
             assert "[outdated]" in server("kmsctl nginx sync --dry-run") and server.served() != new
             assert "certificate deployed" in server("kmsctl nginx sync")
         assert server.served() == new == x509.load_pem_x509_certificate(server(f"kmsctl cert export {SITE}").encode())
@@ -367,8 +368,10 @@ class TestEachMachine:
             assert x509.load_pem_x509_csr(request.encode()).public_key() == served.public_key()
         elif machine == "admin":
             assert place in output_of(server.on(machine, f"kmsctl cert list {KEY}"))
-        sites = server.cell(machine, f"site list {NAME}", "administrator's machine" if machine == "web" else None)
-        assert machine == "web" or f"{served.not_valid_after_utc:%F}" in sites
+        # A cluster shows a server the sites, without the reports.
+        is_refused = machine == "web" and not server.cluster
+        sites = server.cell(machine, f"site list {NAME}", "administrator's machine" if is_refused else None)
+        assert is_refused or f"{served.not_valid_after_utc:%F}" in sites
 
     def test_the_ca(self, three_machines, machine):
         server = three_machines
@@ -402,7 +405,7 @@ class TestEachMachine:
     def test_changing_the_site(self, three_machines, machine):
         server, old = three_machines, three_machines.served()
         place = "administrator's machine" if machine == "web" else self.chain_place(server, machine)
-        server.cell(machine, f"site add {NAME}", place)
+        server.cell(machine, f"site add {NAME}", None if server.cluster else place)
         removal = {"web": place, "renewer": "only an administrator", "admin": "still use"}
         server.cell(machine, f"site remove {NAME} --yes", removal[machine])
         if place or not server.is_fleet:
