@@ -145,8 +145,12 @@ struct CertificateCommand: ParsableCommand {
                 }
                 let key = try version(of: subject.key, for: new, kms)
                 // A damaged chain file must not prevent its repair.
-                let old =
+                var old =
                     path == nil ? try subject.source.read(subject.key, kms) : try? subject.source.read(subject.key, kms)
+                // An adopted site's original file does not say who renews it.
+                if path == nil, subject.source.chainFile != nil, let stored = try kms.chain(ofKey: subject.key) {
+                    old?.notes = stored.notes
+                }
                 let chain = try admitted(new, replacing: old)
                 let isChanged: Bool = !isStored(chain, as: old, at: nil)
                 // Writing a chain file also repairs it, and adds nothing to its history.

@@ -67,7 +67,9 @@ def test_scratch_keys(doctor, backend, public_keys):
     before = doctor.keys()
     steps = [step for step in doctor("--scratch", "trial") if step["step"] == "scratch"]
     skipped = {"aws": ["rotate"], "vault": ["disable and enable"]}.get(kind(backend), [])
-    assert len(steps) == 7 and [step["subject"] for step in steps if step["state"] != "ok"] == skipped
+    # A KMS that stores certificates also gets a fleet's steps.
+    count = {"fortanix": 10, "openbao": 9, "vault": 9}.get(kind(backend), 7)
+    assert len(steps) == count and [step["subject"] for step in steps if step["state"] != "ok"] == skipped
     assert "was not touched" in doctor("--scratch", "p256", fails=True)[-1]["detail"]
     # The clouds keep the names of deleted keys.
     doctor("--key=p256", "--scratch", "trial")

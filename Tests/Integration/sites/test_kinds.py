@@ -268,7 +268,7 @@ def check_the_next_restart_of_kmsd(server):
     key, settings = "/var/lib/kmsd/data/master.key", "/etc/kmsd/kmsd.conf"
     output = server(f"cp {key} COPY; openssl rand -hex 32 >{key}; kmsctl status --quiet", code=2)
     server(output.split("`")[1])
-    assert "settings are invalid" in server(f"echo 'standbye = true' >>{settings}; kmsctl status", code=2)
+    assert "settings are invalid" in server(f"sed -i '1i standbye = true' {settings}; kmsctl status", code=2)
     output = server(f"sed -i s/standbye/standby/ {settings}; systemctl restart kmsd; kmsctl status", code=2)
     assert "is a standby" in output
     assert server(f"sed -i /^standby/d {settings}; systemctl restart kmsd; kmsctl status --quiet") == ""
@@ -279,13 +279,15 @@ def test_import(server):
         new = server.buy(days)
         if server.renews:
             server(f"kmsctl cert import {SITE} --file new.crt")
+        elif server.cluster:
+            server.admin(f"kmsctl cert import {SITE} --file new.crt")
         else:
             assert "administrator's machine" in server(f"kmsctl cert import {SITE} --file new.crt", code=1)
-            subject = SITE if server.cluster else f"{KEY}-cert --replace --group web1 --manageable"
-            server.admin(f"kmsctl cert import {subject} --file new.crt")
+            server.admin(f"kmsctl cert import {KEY}-cert --file new.crt --replace --group web1 --manageable")
             assert "[outdated]" in server("kmsctl nginx sync --dry-run") and server.served() != new
             assert "certificate deployed" in server("kmsctl nginx sync")
         assert server.served() == new == x509.load_pem_x509_certificate(server(f"kmsctl cert export {SITE}").encode())
+    assert not server.is_fleet or server.status()["renewed_by"] == "renewer"
 
 
 def test_renew(server):
@@ -307,7 +309,10 @@ def test_roll_back(server):
         server(steps)
     else:
         assert "administrator's machine" in server(steps, code=1)
-        server.admin(inline_code("emergencies.md", f"kmsctl cert rollback {KEY}"))
+        if server.cluster:
+            server.cell("admin", f"cert rollback {NAME}")
+        else:
+            server.admin(inline_code("emergencies.md", f"kmsctl cert rollback {KEY}"))
         server("kmsctl nginx sync")
     assert server.served().serial_number == int(previous["serial"], 16)
     assert server(f"kmsctl nginx sync {SITE}") == ""
@@ -407,6 +412,8 @@ class TestEachMachine:
         place = "administrator's machine" if machine == "web" else self.chain_place(server, machine)
         server.cell(machine, f"site add {NAME}", None if server.cluster else place)
         removal = {"web": place, "renewer": "only an administrator", "admin": "still use"}
+        if server.cluster:
+            removal |= {"web": "permission denied"}
         server.cell(machine, f"site remove {NAME} --yes", removal[machine])
         if place or not server.is_fleet:
             server.cell(machine, f"site rotate {NAME}", place or "--csr")
