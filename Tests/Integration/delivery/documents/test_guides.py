@@ -258,6 +258,10 @@ def test_a_restore(center):
     for web in center.servers.values():
         center.follow(web, "backup.md", "nginx sync")
     served(center, SHOP)
+    remedy = f"kmsctl site rotate {WWW.replace('.', '-')}"
+    assert remedy in center.servers["web1"].shell("! kmsctl status")
+    center.kms.shell(remedy)
+    sync(center)
 
 
 def test_a_restore_loses_a_name_and_brings_back_a_stolen_key(center):

@@ -139,7 +139,7 @@ def check(center, damage):
         except AssertionError as error:
             # The failed restart has left it stopped, so adopt cannot see its result.
             assert "NGINX is not running" in str(error), error
-        end_backoff(center)
+    end_backoff(center)
     assert restarts_and_renews(center), f"the remedy has left {[one for _, one in findings(center, 'failure')]}"
     center.run_timers()
     assert findings(center, "failure") == []
