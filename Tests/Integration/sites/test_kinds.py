@@ -411,9 +411,9 @@ class TestEachMachine:
         server, old = three_machines, three_machines.served()
         place = "administrator's machine" if machine == "web" else self.chain_place(server, machine)
         server.cell(machine, f"site add {NAME}", None if server.cluster else place)
+        if server.cluster and machine == "web":
+            place = "permission denied"
         removal = {"web": place, "renewer": "only an administrator", "admin": "still use"}
-        if server.cluster:
-            removal |= {"web": "permission denied"}
         server.cell(machine, f"site remove {NAME} --yes", removal[machine])
         if place or not server.is_fleet:
             server.cell(machine, f"site rotate {NAME}", place or "--csr")
