@@ -83,14 +83,14 @@ paths:
                   invalid_settings: { type: boolean, description: kmsd's next start would refuse its settings }
                   standby: { type: boolean, description: The app has reached a standby }
                   lost_files: { type: array, items: { type: string }, description: The files that kmsd needs for its next start and has lost }
-                  problems:
+                  findings:
                     type: array
                     description: The findings of `kmsctl status` about the backup. Only users get them.
                     items:
                       type: object
                       properties:
                         question: { type: string }
-                        level: { type: string, enum: [warning, failure] }
+                        level: { type: string, enum: [ok, warning, failure] }
                         subjects: { type: array, items: { type: string } }
                         detail: { type: string }
                         remedy: { type: string }

@@ -14,15 +14,16 @@ package struct LastBackup: Codable, Sendable {
     package var hasInvalidSettings: Bool?
     /// True if an app has reached a standby, and else nil.
     package var isStandby: Bool?
-    /// What `findings` says about the account's keys, for the console.
-    package var problems: [Finding]?
+    /// What `findings` says about the keys of a user.
+    package var allFindings: [Finding]?
 
     private enum CodingKeys: String, CodingKey {
         case startedAt = "started_at"
         case lostFiles = "lost_files"
         case hasInvalidSettings = "invalid_settings"
         case isStandby = "standby"
-        case failed, problems
+        case allFindings = "findings"
+        case failed
     }
 
     /// A nightly backup has a new key within this time.
@@ -71,7 +72,7 @@ package struct LastBackup: Codable, Sendable {
         return missing.map { key in
             Finding(
                 .backup, key.createdAt < now - Self.graceSeconds ? .failure : .warning, of: key.name,
-                "no backup has the key",
+                "no backup has the key, or any newer one",
                 remedy: "On kmsd's machine, run `systemctl start kmsd-backup`, and keep its timer enabled.")
         }
     }

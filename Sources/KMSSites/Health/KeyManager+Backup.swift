@@ -13,6 +13,8 @@ extension KeyManager {
             return [Finding(.backup, .unknown, "this KMS has backups of its own, which kmsctl cannot see")]
         }
         let now = Timestamp.now.seconds
+        // For a user, kmsd has judged the keys, which saves their listing.
+        if let judged = backup.allFindings { return judged }
         let keys = try (objects ?? inventory()).filter { $0.objType != .certificate && $0.objType != .opaque }
         return backup.findings(for: keys.map { (name(of: $0), $0.createdAt?.seconds ?? now) }, at: now)
     }

@@ -19,7 +19,9 @@ package struct WebServerHealth {
     init?(_ nginx: LocalNginx, _ options: ConnectionOptions) throws {
         observer = try Observer(SiteHost(nginx, options))
         observer.timers = Timers()
-        statuses = observer.survey(observer.inventory.sites, milliseconds: 1_000).statuses
+        let sites = observer.inventory.sites
+        // A second would not cover a large server either. It gets a sample, beginning with the sites in trouble.
+        statuses = observer.survey(sites, milliseconds: sites.count > Self.maxSitesForOwnTest ? 0 : 1_000).statuses
         if statuses.isEmpty { return nil }
     }
 

@@ -24,7 +24,7 @@ package final class RenewalCheck {
 
     /// Returns a description of what was tested.
     package func run(for site: Site, timer: String) throws -> String {
-        let isTimed = Timers.hasSystemd && Timers.isEnabled(timer) && (usesSyncTimer || !site.isRenewedBySync)
+        let isTimed = (usesSyncTimer || !site.isRenewedBySync) && Timers.hasSystemd && Timers.isEnabled(timer)
         let inherited =
             try environments[timer] ?? (isTimed ? Timers.environment(of: timer) : ProcessInfo.processInfo.environment)
         environments[timer] = inherited

@@ -72,7 +72,8 @@ package final class Observer {
         guard let milliseconds else { return (sites.map { status(of: $0, .full) }, 0) }
         var statuses = sites.map { status(of: $0, .quick) }
         let deadline = Deadline(milliseconds: milliseconds)
-        let bySuspicion = Dictionary(grouping: sites.indices.filter { sites[$0].usesKMS }) { statuses[$0].isSuspect }
+        let candidates = sites.indices.filter { sites[$0].usesKMS && !lacksEveryKMS(statuses[$0]) }
+        let bySuspicion = Dictionary(grouping: candidates) { statuses[$0].isSuspect }
         var remaining = ((bySuspicion[true] ?? []) + (bySuspicion[false] ?? []))[...]
         var count = 0
         // A small server gets the same result on a slow machine, unless its handshakes hang.
@@ -86,6 +87,14 @@ package final class Observer {
     }
 
     private static var minFullChecks: Int { 16 }
+
+    /// A handshake would then only wait for its deadline.
+    private func lacksEveryKMS(_ status: SiteStatus) -> Bool {
+        guard case .unavailable(let failure) = status.observation.kms, failure.code == .unreachable,
+            let slot = slot(of: status.site)
+        else { return false }
+        return slot.access != nil && slot.fallback == nil
+    }
 
     /// Call it after a change to the site's files.
     func forget(_ site: Site) {

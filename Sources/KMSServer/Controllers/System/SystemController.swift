@@ -34,8 +34,7 @@ struct SystemController {
             let oldest = try await core.fleet.database.read { [since = backup.startedAt] db in
                 try FleetStore.oldestKey(since: since, account: principal.acctID, groups: principal.groups, in: db)
             }
-            let findings = backup.findings(for: oldest.map { [$0] } ?? [], at: Timestamp.now.seconds)
-            backup.problems = findings.filter { $0.level != .ok }
+            backup.allFindings = backup.findings(for: oldest.map { [$0] } ?? [], at: Timestamp.now.seconds)
             return try .json(backup)
         }
     }
