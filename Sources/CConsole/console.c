@@ -97,6 +97,9 @@ static const unsigned char approvals_subjects_js[] = {
 static const unsigned char audit_changes_js[] = {
 #embed "Files/audit/changes.js"
 };
+static const unsigned char audit_patterns_js[] = {
+#embed "Files/audit/patterns.js"
+};
 static const unsigned char audit_fold_js[] = {
 #embed "Files/audit/fold.js"
 };
@@ -231,6 +234,7 @@ static const struct console_file files[] = {
     FILE("approvals/changes.js", approvals_changes_js),
     FILE("approvals/subjects.js", approvals_subjects_js),
     FILE("audit/changes.js", audit_changes_js),
+    FILE("audit/patterns.js", audit_patterns_js),
     FILE("audit/fold.js", audit_fold_js),
     FILE("audit/totals.js", audit_totals_js),
     FILE("fleet/cells.js", fleet_cells_js),

@@ -1,11 +1,12 @@
 // Records of the audit log: the form in which the API has them, how one is told, and all fields of one in a dialog.
 import { ask } from "./api.js";
 import { splitChanges } from "./audit/changes.js";
+import { failedLogin, refusal } from "./audit/patterns.js";
 import { exact, time } from "./dates.js";
 import { dialog } from "./dialog.js";
 import { h } from "./dom.js";
 import { badge, facts, notify } from "./parts.js";
-import { parts, quoted } from "./words.js";
+import { parts } from "./words.js";
 
 /**
  * @typedef {object} LogRecord
@@ -41,8 +42,6 @@ export async function search(query) {
 /** @param {LogRecord} record */
 export const isBad = ({ outcome, severity }) => outcome === "refusal" || severity === "ERROR";
 
-const refusal = new RegExp(String.raw`^(\w+ ${quoted} was refused \S+ \S+(?: on ${quoted})?): (?:Requested operation is not allowed: )?(.+)$`, "s");
-
 /**
  * A sentence of the log. Each name keeps the direction in which it is written.
  * @param {string} text
@@ -58,7 +57,7 @@ export function told({ message, actor_id: actor }, names) {
   const [, deed, reason] = message.match(refusal) ?? [];
   const name = names?.get(actor ?? "");
   // Most messages begin with whoever did it, but those about apps, groups and users do not.
-  const who = /^Login failed($| \()/.test(message) && actor ? `: ${name ?? actor}`
+  const who = failedLogin.test(message) && actor ? `: ${name ?? actor}`
     : name && !message.includes(JSON.stringify(name)) ? ` by ${name}` : "";
   const { summary, changes } = splitChanges(deed ?? message, names);
   return h("span", { class: "told" }, ...sentence(summary), who, ...changes,

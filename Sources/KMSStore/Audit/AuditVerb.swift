@@ -30,7 +30,7 @@ package enum AuditVerb: String, CaseIterable, Sendable {
     case exported, wrapped
 
     case loggedIn = "logged in"
-    /// Of those that are management records, `ManagementCopy` keeps only a few each day.
+    /// A refusal. `ManagementCopy` keeps only a few each day.
     case refused = "was refused"
     /// What an app does with its approval requests. The votes are management records.
     case requestedApproval = "requested the approval of"

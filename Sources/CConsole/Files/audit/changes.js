@@ -3,12 +3,8 @@
 //   App "www" updated: enabled from true to false; groups.ID from 'all' to ['SIGN']
 import { exact, time } from "../dates.js";
 import { h } from "../dom.js";
-import { parts, quoted } from "../words.js";
-
-/** A text in single quotes, or any other character but the separator. */
-const unit = String.raw`(?:'(?:[^'\\]|\\.)*'|[^';])`;
-const update = new RegExp(String.raw`^((?:${quoted}|[^":])*): ([a-z]\w*(?:\.| from | changed)[^"]*)$`, "s");
-const change = new RegExp(`^(${unit}+?) from (${unit}+?) to (${unit}+)$`, "s");
+import { parts } from "../words.js";
+import { change, unit, update } from "./patterns.js";
 
 /** @type {Map<string, string>} */
 const labels = new Map([["key_ops", "Key operations"], ["deactivation_date", "Expires"], ["group_id", "Group"], ["account_role", "Role"],

@@ -1,6 +1,7 @@
 // Overview: how many there are of what, what needs somebody's attention, how much keys are used, and the first steps with a
 // new KMS. Every figure is a link to what it counts.
 import { ask, page } from "../api.js";
+import { beginsWithActor } from "../audit/patterns.js";
 import { use } from "../chart.js";
 import { endingSoon, isDue, when } from "../dates.js";
 import { h } from "../dom.js";
@@ -37,17 +38,17 @@ const figure = (count, [one, many], href, kind = "") => h("a", { class: `figure 
  */
 function steps({ apps, objects, isUsed }) {
   if (apps && objects && isUsed) return null;
-  /** @param {boolean} isDone @param {string} title @param {string} text @param {string} href @param {string} action */
-  const step = (isDone, title, text, href, action) => h("li", { class: isDone ? "done" : "" },
-    h("div", {}, h("h3", {}, title, isDone && h("span", { class: "hidden" }, " (done)")), h("p", { class: "quiet" }, text)),
-    !isDone && h("a", { class: "button", href }, action));
+  /** @param {boolean} isDone @param {string} title @param {string} text */
+  const step = (isDone, title, text) => h("li", { class: isDone ? "done" : "" },
+    h("div", {}, h("h3", {}, title, isDone && h("span", { class: "hidden" }, " (done)")), h("p", { class: "quiet" }, ...withCode(text))));
   return panel("First steps", h("ol", { class: "steps" },
-    step(apps > 0, "Create an app",
-      "An app represents a client that uses keys, such as your web server. It gets an API key and a group.", "#/apps", "Apps"),
-    step(objects > 0, "Import the TLS key", "Or generate a new key. Put it in the app's group. The key stays in the KMS.",
-      "#/keys/new", "New security object"),
-    step(isUsed, "Configure NGINX", "Get the key reference and the configuration from the key's page. Usage appears here after the first handshake.",
-      "#/keys", "Security Objects")));
+    step(apps > 0, "Add a web server",
+      "After `kmsctl login`, run `kmsctl server add web1 --group web`. For several servers, run `kmsctl renewer setup` first."),
+    step(objects > 0, "Move its keys into the KMS",
+      "Move the file to that server, and run `kmsctl nginx adopt web1.kms --acme-email admin@example.com`."),
+    step(isUsed, "Check the result", "Run `kmsctl status` there. Usage appears here after the first handshake.")),
+  h("p", { class: "quiet" }, "Another PKCS#11 program needs an app and a key instead."),
+  h("p", { class: "links" }, h("a", { href: "#/apps" }, "Create an app"), h("a", { href: "#/keys/new" }, "Generate or import a key")));
 }
 
 async function busiest() {
@@ -103,7 +104,7 @@ function nextToEnd(objects, fleet) {
 async function refused() {
   const { hits: some, archived } = await search({ severity: "WARNING", size: 5, range_from: Math.floor(Date.now() / 1000) - 86_400 });
   // Most messages begin with whoever did it.
-  const actors = some.filter(({ _source: { message } }) => !/^(App|User) "/.test(message))
+  const actors = some.filter(({ _source: { message } }) => !beginsWithActor.test(message))
     .map(({ _source: { actor_type: type, actor_id: id } }) => ({ [type === "App" ? "app" : "user"]: id ?? undefined }));
   return records(some, archived ?? "No requests were denied.", await namesOf(actors));
 }
@@ -116,6 +117,7 @@ const isFailure = ({ level }) => level === "failure";
  * @param {Finding} finding
  */
 function backupNotice(finding) {
+  if (finding.level === "ok") return null;
   const cause = h("strong", {}, "Backup: ", ...finding.subjects.flatMap((subject) => [name(subject), ": "]), `${finding.detail}.`);
   const text = h("span", {}, cause, " ", ...withCode(finding.remedy));
   return isFailure(finding) ? banner(text, undefined, "bad") : h("p", { class: "quiet" }, text);
@@ -124,12 +126,12 @@ function backupNotice(finding) {
 /**
  * Version and health of the KMS, in its own words. It is healthy only if its sites, servers and backup are.
  * @param {Promise<Fleet | null>} reports
- * @param {Promise<{ problems: Finding[] } | null>} lastBackup  null if it could not be loaded
+ * @param {Promise<{ findings: Finding[] } | null>} lastBackup  null if it could not be loaded
  */
 async function health(reports, lastBackup) {
   const [{ version }, problem, fleet, backup] = await Promise.all([ask("GET", "/sys/v1/version"),
     ask("GET", "/sys/v1/health/ready").then(() => null, (error) => /** @type {Error} */ (error).message), reports, lastBackup]);
-  const worst = backup?.problems.find(isFailure) ?? (fleet && findings(fleet).at(0)?.trouble);
+  const worst = backup?.findings.find(isFailure) ?? (fleet && findings(fleet).at(0)?.trouble);
   let severity = worst && severityOf(worst);
   if (!fleet || !backup) severity ??= "warn";
   const state = problem ? badge("Not ready", "bad") : severity ? badge("Needs attention", severity) : badge("Healthy", "good");
@@ -165,7 +167,7 @@ export async function overview(_place) {
   const expiring = soon.metadata.filtered_count;
   const served = dueSites(fleet).length;
   return view(heading("Overview", state), summary, totpReminder(totp),
-    ...(await backup)?.problems.map(backupNotice) ?? [],
+    ...(await backup)?.findings.map(backupNotice) ?? [],
     pending > 0 && banner(`${number.format(pending)} security ${pending === 1 ? "object is" : "objects are"} scheduled for deletion.`,
       h("a", { class: "button small", href: "#/keys?state=pending" }, "Review deletions")),
     steps({ apps: apps.total, objects: total, isUsed: usage.num_operations > 0 }),

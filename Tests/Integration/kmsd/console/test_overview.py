@@ -8,6 +8,7 @@ from playwright.sync_api import expect
 from clients.browser import Visitor, tab_to
 from kms import RSA_KEY, running_kms
 from kmsd_checks.people import Person
+from pages import FOLDER
 
 
 def test_every_figure_leads_to_what_it_counts(visitor, kms):
@@ -60,8 +61,9 @@ def test_first_steps_of_a_new_kms(browser, binaries, tmp_path):
         steps = page.locator(".steps li")
         expect(steps).to_have_count(3)
         expect(page.get_by_text("No key was used in the last 7 days.")).to_be_visible()
-        # The first button is the first step, and Enter is enough.
-        tab_to(page, steps.first.get_by_role("link"))
+        for command in steps.locator("code").all_inner_texts():
+            assert command in (FOLDER / "nginx.md").read_text()
+        tab_to(page, page.get_by_role("link", name="Create an app"))
         page.keyboard.press("Enter")
         expect(page.locator("main h1")).to_have_text("Apps")
 
