@@ -43,8 +43,10 @@ package struct Backup: Sendable {
     ///
     /// - Parameter onPrune: called with each deleted backup.
     package func run(onPrune: (String) -> Void = { _ in }) throws -> Result {
+        // A repeated command is no failed backup.
+        let isRepeat = !overwrites && access(file, F_OK) == 0
         var start: Timestamp?
-        defer { BackupStatus.record(start: start, in: directory) }
+        defer { if !isRepeat { BackupStatus.record(start: start, in: directory) } }
         let result = try create(onPrune)
         start = result.start
         return result

@@ -53,6 +53,7 @@ def test_a_bought_certificate_and_its_backup(web):
     assert back_up(web, web.folder / "missing/backup") == "failure"
     assert "the last backup has failed" in output_of(status(web, "--quiet"))
     wait_until(lambda: back_up(web, web.folder / "backup") == "ok", "a backup that began after the key's second")
+    assert run(web.binaries.kmsd, "backup", "--data", web.kms.data, web.folder / "backup", check=False).returncode
     assert len(output_of(status(web)).splitlines()) == 6
     del web.env["SSL_CERT_FILE"]
     assert levels(web)["serving"] == "unknown"
