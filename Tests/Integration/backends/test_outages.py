@@ -202,7 +202,10 @@ def test_a_short_outage_without_a_fallback(two, sides, failure):
     threading.Timer(3, sides["first"].heal).start()
     assert errors(handshakes(30, two.port, two.clients, threads=30)) == []
     # Each has its first attempt, a hedge and its last attempt. All share ten probes a second.
-    assert len(two.front.requests) - before < 33 * 3 + 50
+    # After a 404, a health check shows whether the KMS itself has responded.
+    requests = two.front.requests[before:]
+    health_checks = sum("health" in request for request in requests)
+    assert health_checks <= len(requests) - health_checks < 33 * 3 + 50
 
 
 def test_ten_restarts_of_five_seconds(two):
