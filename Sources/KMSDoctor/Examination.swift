@@ -43,7 +43,7 @@ extension Diagnosis {
             return (plan, plan.notes.joined(separator: "; "))
         }
         guard let plan else {
-            for step in Step.Name.usual.dropFirst() { skip(step, slot: nil, "not tried") }
+            for step in Step.Name.usual.dropFirst() { skip(step, slot: nil, Step.notTried) }
             return
         }
         targets = plan.targets

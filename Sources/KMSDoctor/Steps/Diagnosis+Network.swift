@@ -28,7 +28,7 @@ extension Diagnosis {
     }
 
     private mutating func skipRest(_ names: [Step.Name], slot: String, subject: String) -> Connection? {
-        for name in names { skip(name, slot: slot, subject: subject, "not tried") }
+        for name in names { skip(name, slot: slot, subject: subject, Step.notTried) }
         return nil
     }
 
@@ -43,7 +43,7 @@ extension Diagnosis {
                 "Check the host name in \(variable)api_endpoint, and this machine's DNS.")
         }
         guard let addresses else {
-            skip(.tcp, slot: slot.label, subject: url.text, "not tried")
+            skip(.tcp, slot: slot.label, subject: url.text, Step.notTried)
             return nil
         }
         return run(.tcp, slot: slot.label, subject: "\(url.host):\(url.port)") { () throws(CommandFailure) in

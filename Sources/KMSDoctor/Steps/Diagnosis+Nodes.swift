@@ -66,7 +66,7 @@ extension Diagnosis {
             }
             detail = "\(other.endpoint) differs from \(first.endpoint): \(differences.joined(separator: "; "))"
         case (.loginFailed, .loginFailed), (.loggedIn, .loggedIn):
-            return skip(.nodes, slot: slot, subject: other.endpoint, "not tried")
+            return skip(.nodes, slot: slot, subject: other.endpoint, Step.notTried)
         }
         warn(.nodes, slot: slot, subject: other.endpoint, detail, remedy: remedy)
     }

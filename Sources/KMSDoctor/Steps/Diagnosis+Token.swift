@@ -66,7 +66,7 @@ extension Diagnosis {
     }
 
     mutating func skipToken(_ steps: [Step.Name], _ label: String) {
-        for step in steps { skip(step, slot: label, "not tried") }
+        for step in steps { skip(step, slot: label, Step.notTried) }
     }
 
     private static func authenticate(

@@ -32,6 +32,9 @@ package struct Diagnosis {
         package var detail: String
         package var remedy: String?
         var milliseconds: Int?
+
+        /// The detail of a step that needs a failed one.
+        package static var notTried: String { "not tried" }
     }
 
     package private(set) var steps: [Step] = []
@@ -63,9 +66,10 @@ package struct Diagnosis {
         self.report = report
     }
 
-    /// How it ended, if no step failed.
+    /// How it ended.
     package var summary: String {
-        switch steps.count(where: { $0.state == .warning }) {
+        if let failedStep { return "Fix the first failed step, \(failedStep.rawValue), and run doctor again." }
+        return switch steps.count(where: { $0.state == .warning }) {
         case 0: "All steps pass."
         case 1: "No step fails, but one has a warning."
         case let count: "No step fails, but \(count) have a warning."

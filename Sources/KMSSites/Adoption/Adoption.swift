@@ -123,10 +123,9 @@ package final class Adoption: SiteChange {
         }
         if isEmpty, let idle = plan.idleRenewalOption { throw idle }
         guard !plan.items.isEmpty else { return }
-        report.notes.append(
-            "The KMS is \(access.endpoint)\(access.file.map { ", and this server is \"\($0.name)\"" } ?? ""). Full handshakes will need it."
-        )
-        if let settings { report.notes.append(settings.description) }
+        report.notes.append(settings?.description ?? "The KMS is \(access.endpoint).")
+        let identity = access.file.map { "This server is \"\($0.name)\". " } ?? ""
+        report.notes.append(identity + "Full handshakes will need the KMS.")
         if let module { report.notes.append("\(nginx.path) gets the line `load_module \(module);`.") }
         if let engine { report.notes.append(engine.note) }
         let withRSAKeyExchange = SiteHandshakes.acceptingRSAKeyExchange(nginx, blocks: blocks)
@@ -179,6 +178,7 @@ package final class Adoption: SiteChange {
         if hasEdits, repaired.failure != nil { repaired = try repair.syncSites(coversGroup: true) }
         siteFailure = repaired.failure ?? siteFailure
         summarize(verified: verified, others: repaired.entries)
+        defer { report.notes += nextStep }
         // The next attempt may need the permission.
         guard failure == nil, let note = try access.revokeImport() else { return }
         report.notes.append(note)
@@ -332,7 +332,7 @@ package final class Adoption: SiteChange {
         guard var last = failures.last?.failure else { return }
         for (_, failure) in failures.dropLast() { Output.note(failure.message) }
         if renewed.contains(where: { $0.renewal?.httpPort != nil }), last.code == .issuance {
-            last.remedy = [last.remedy, "Servers behind a load balancer need `kmsctl renewer setup`: see fleet.md."]
+            last.remedy = [last.remedy, "Servers behind a load balancer need `kmsctl renewer setup`: see nginx.md."]
                 .compactMap(\.self).joined(separator: " ")
         }
         if failures.count < plan.items.count {
@@ -367,22 +367,19 @@ package final class Adoption: SiteChange {
             report.sites.append(.init(site: item.title, state: .adopted, key: item.site.key, details: details))
         }
         report.sites += others + untouched
-        let tested =
-            "A test renewal succeeded for \(min(renewed.count, Self.maxTestOrders)) of \(renewed.count) certificates. "
-        let cron = "Run `\(SyncTimer.command(for: nginx))` every five minutes."
-        let hasTimer = plan.items.first?.site.usesTimer == true
-        if !renewed.isEmpty { report.notes.append(tested + (hasTimer ? "\(SyncTimer.name) renews them." : cron)) }
+        if !renewed.isEmpty {
+            report.notes.append(
+                "A test renewal succeeded for \(min(renewed.count, Self.maxTestOrders)) of \(renewed.count) certificates."
+            )
+        }
         if let renewer = stored.renewer, !byRenewer.isEmpty {
             report.notes.append(
-                "The renewer on \(renewer.host) renews \(byRenewer.count) of \(plan.items.count) certificates. "
-                    + (hasTimer ? "\(SyncTimer.name) deploys them." : cron))
-            report.notes.append(
-                "  Its next runs test these renewals. `kmsctl doctor` on \(renewer.host) shows the result.")
+                "The renewer on \(renewer.host) renews \(byRenewer.count) of \(plan.items.count) certificates."
+                    + " Its next runs test that, and `kmsctl status` there shows the result.")
         }
         if followers.count > byRenewer.count {
             report.notes.append(
-                "Another server publishes \(followers.count - byRenewer.count) of \(plan.items.count) certificates. "
-                    + (hasTimer ? "\(SyncTimer.name) deploys them." : cron))
+                "Another server publishes \(followers.count - byRenewer.count) of \(plan.items.count) certificates.")
         }
         if let failure = unstored.first?.failure {
             report.notes.append(
@@ -391,22 +388,27 @@ package final class Adoption: SiteChange {
             if let remedy = failure.remedy { report.notes.append("  " + remedy) }
         }
         if renewed.count + followers.count < plan.items.count {
-            report.notes.append(
-                "NGINX no longer reads the original certificate files. Sync deploys a new certificate from them. "
-                    + (hasTimer ? "\(SyncTimer.name) runs it." : cron))
+            report.notes.append("To replace a certificate that kmsctl does not renew, overwrite its original file.")
         }
+        if let site = plan.items.first?.site {
+            let job = renewed.isEmpty ? "deploys new certificates" : "renews and deploys the certificates"
+            let cron = "Run `\(SyncTimer.command(for: nginx))` every five minutes. It"
+            report.notes.append("\(site.usesTimer == true ? SyncTimer.name : cron) \(job).")
+        }
+    }
+
+    private var nextStep: [String] {
+        guard failure == nil else { return [] }
+        let replacement = ReplacementAdvice(
+            items: plan.items, nginx: nginx, hasRenewer: stored.renewer != nil,
+            rotatesKeys: access.slot.remedies.offersRotation
+        ).lines
         let keyFiles = list.sites.flatMap(\.edits).filter { $0.digest != nil }.map(\.source).unique.filter(
             PrivateFile.exists)
-        if !keyFiles.isEmpty, failure == nil {
-            report.notes.append("The key files are still on disk: \(Output.firstFew(keyFiles)).")
-            report.notes.append(
-                "  Once the KMS has a backup, run `kmsctl nginx delete-key-files\(nginx.option)`. Until then, `kmsctl nginx adopt --undo\(nginx.option)` returns to them."
-            )
-        }
-        report.notes +=
-            ReplacementAdvice(
-                items: plan.items, nginx: nginx, hasRenewer: stored.renewer != nil,
-                rotatesKeys: access.slot.remedies.offersRotation
-            ).lines
+        guard !keyFiles.isEmpty else { return replacement }
+        let fact = "The key files are still on disk: \(Output.firstFew(keyFiles))."
+        let deletion = "`kmsctl nginx delete-key-files\(nginx.option)`"
+        guard !replacement.isEmpty else { return [fact, "Next, back up the KMS, and run \(deletion)."] }
+        return ["\(fact) --undo returns to them until you run \(deletion)."] + replacement
     }
 }

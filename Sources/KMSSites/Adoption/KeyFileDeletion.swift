@@ -94,7 +94,7 @@ package final class KeyFileDeletion: SiteChange {
                 if let backup = slot.backup, key.createdAt ?? backup >= backup {
                     item.add(
                         "The key \"\(site.key)\" is newer than the KMS's last backup, of \(backup.rfc3339).",
-                        remedy: "Run `kmsd backup` on the KMS, or add --allow-no-backup.",
+                        remedy: "On kmsd's machine, run `systemctl start kmsd-backup`, or add --allow-no-backup.",
                         isOverridden: overrides.noBackup)
                 }
                 items.append(item)
@@ -107,11 +107,8 @@ package final class KeyFileDeletion: SiteChange {
     ) {
         let session: SharedSession = SharedSession(slot: slot, connection)
         let backup: Timestamp? = try session.get().lastBackup()?.startedAt
-        if backup == nil {
-            caveats.append(
-                "kmsctl knows of no backup of the KMS in slot \"\(slot)\". Without one, it has the only copy of these keys."
-            )
-        }
+        let caveat = "kmsctl knows of no backup of the KMS. Without one, the KMS has the only copy of these keys."
+        if backup == nil, !caveats.contains(caveat) { caveats.append(caveat) }
         return (session, backup)
     }
 
@@ -182,7 +179,8 @@ package final class KeyFileDeletion: SiteChange {
             isEmpty
             ? ["No key file was deleted."]
             : caveats + [
-                "Backups and ACME clients can have copies, as in certbot's directories keys and archive. A copy is harmless once the site has a new key, and the old certificate has expired or is revoked."
+                "Disk backups and ACME clients can have copies, as in /etc/letsencrypt. A copy can impersonate the site until the last certificate for that key has expired or is revoked.",
+                "Next, run `kmsctl status\(nginx.option)`.",
             ]
     }
 }

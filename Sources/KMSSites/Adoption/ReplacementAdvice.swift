@@ -26,27 +26,26 @@ struct ReplacementAdvice {
         let (command, next): (String, [String]) = rotatesKeys ? rotation(of: item.site) : move(of: item)
         let others: [String] = fromDisk.map(\.site.key).unique.filter { $0 != item.site.key }
         let first: String =
-            "Replace each key with a new one, because it has been on a disk. As the administrator, run: \(command)"
+            "Next, replace each key, because it has been on a disk. As the administrator, run: \(command)"
         return [first]
             + (next + (others.isEmpty ? [] : ["Repeat that for \(Output.firstFew(others))."])).map { "  " + $0 }
     }
 
     private func inGroup(_ sites: [SiteList.Entry]) -> [String] {
         let renewed: String? = sites.first(where: \.isRenewedByGroup).map {
-            "replace each on the renewer's machine: kmsctl site rotate \($0.key.shellWord)"
+            "  On the renewer: kmsctl site rotate \($0.key.shellWord)"
         }
         let bought: String? = sites.first { !$0.isRenewedByGroup }.map {
-            "replace each without ACME as the administrator: kmsctl site rotate \($0.key.shellWord) --csr \(($0.key + ".csr").shellWord)"
+            "  Without ACME, as the administrator: kmsctl site rotate \($0.key.shellWord) --csr \(($0.key + ".csr").shellWord)"
         }
-        return [renewed, bought].compactMap(\.self).map {
-            "The keys have been on a disk. When all servers are adopted, " + $0
-        }
+        return ["Next, when all servers are adopted, replace each key, because it has been on a disk."]
+            + [renewed, bought].compactMap(\.self)
     }
 
     private func rotation(of site: SiteList.Entry) -> (String, [String]) {
         let next: String =
             site.renewal == nil
-            ? "Then see \"Renew a certificate\" in nginx.md." : "The next sync then obtains its certificate."
+            ? "Then see \"Use a bought certificate\" in nginx.md." : "The next sync then obtains its certificate."
         return ("kmsctl key rotate \(site.key.shellWord)", [next])
     }
 

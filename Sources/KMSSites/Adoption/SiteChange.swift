@@ -16,7 +16,7 @@ extension SiteChange {
 }
 
 package struct SiteReport: Encodable {
-    package struct Entry: Encodable {
+    package struct Entry: Encodable, Hashable {
         enum State: String, Encodable {
             case planned, adopted, unchanged, repaired, failed, skipped, restored, removed, deleted
         }
@@ -31,6 +31,18 @@ package struct SiteReport: Encodable {
     var notes: [String] = []
     /// Whether the command has changed anything.
     package var changed: Bool = false
+
+    /// The part of a plan that the result will not repeat. Before a question, it also has what is left out.
+    package func preview(beforeQuestion asks: Bool) -> SiteReport {
+        SiteReport(sites: sites.filter { $0.state == .planned || (asks && $0.state != .unchanged) }, notes: notes)
+    }
+
+    /// This result without the sentences that the operator has read already.
+    package func omitting(_ shown: SiteReport) -> SiteReport {
+        let known = Set(shown.sites)
+        let entries = sites.map { known.contains($0) ? Entry(site: $0.site, state: $0.state) : $0 }
+        return SiteReport(sites: entries, notes: notes.filter { !shown.notes.contains($0) })
+    }
 
     package var text: String {
         var lines: [String] = []

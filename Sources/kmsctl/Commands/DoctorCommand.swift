@@ -10,28 +10,15 @@ struct DoctorCommand: ParsableCommand {
         CommandConfiguration(
             commandName: "doctor", abstract: "Diagnose the setup, from the configuration to a test signature.",
             discussion: """
-                Tests each step with the module's own configuration and code: configuration, DNS, TCP or proxy, TLS, \
-                clock, authentication, key listing and a test signature. It reports which step fails and how to fix \
-                it. With several endpoints, it tests each node and reports the differences.
+                Run it with the user and environment of the program that uses the module. For example:
 
-                It also checks that:
-                  - the file in OPENSSL_CONF loads the module through an engine or provider
-                  - NGINX can load its key references, and the KMS has their keys
-                  - each key matches its certificate, and the running NGINX serves that certificate
-                  - each site is in a good state, and its next renewal can work: timer, lego and CA
-                  - NGINX can serve other clients while it waits for a signature
-                  - NGINX's configuration uses no real private keys
-                  - no credential is world-readable
-                  - SELinux allows web servers to connect
+                  kmsctl doctor
 
-                If counters_dir is set, it sums the counters of all processes that use the module.
-
-                Run it with the same user and environment as the application that uses the module. The exit code is 0 \
-                if no step fails, even if there are warnings.
+                It tests configuration, network, TLS, login and a signature, and then OpenSSL, NGINX and renewal. Each problem \
+                has a remedy. Warnings do not change the exit code.
                 """)
     }
 
-    @OptionGroup var options: ConnectionOptions
     @Option(
         name: .customLong("key"),
         help: ArgumentHelp(
@@ -57,6 +44,7 @@ struct DoctorCommand: ParsableCommand {
         help: ArgumentHelp("With --full: write a report without secrets or names to this new file.", valueName: "file"),
         completion: .file())
     var report: String?
+    @OptionGroup var options: ConnectionOptions
 
     func validate() throws {
         guard full || (scratch == nil && report == nil) else {
@@ -73,14 +61,15 @@ struct DoctorCommand: ParsableCommand {
 
     func run() throws {
         let isUTF8 = Environment.isUTF8
+        var shownRemedies: Set<String> = []
         var diagnosis = Diagnosis(showsProgress: !options.json) { step in
-            guard !options.json else { return }
+            guard !options.json, step.detail != Diagnosis.Step.notTried else { return }
             let name = step.step.rawValue
             let title = name + String(repeating: " ", count: max(1, 15 - name.count))
             let symbol = step.state.symbol(isUTF8: isUTF8)
             let detail = step.node.map { "\($0): \(step.detail)" } ?? step.detail
             Output.print("\(symbol) \(title) \(Output.printable(detail))")
-            if let remedy = step.remedy {
+            if let remedy = step.remedy, !remedy.isEmpty, shownRemedies.insert(remedy).inserted {
                 Output.print(
                     String(repeating: " ", count: symbol.count + title.count + 2) + "-> " + Output.printable(remedy))
             }
@@ -92,9 +81,8 @@ struct DoctorCommand: ParsableCommand {
         if let report {
             try PrivateFile.write(Array((Output.compact(FullReport(diagnosis)) + "\n").utf8), to: report, mode: 0o644)
         }
-        if options.json { try Output.json(Result(diagnosis)) }
+        try Output.show(Result(diagnosis), asJSON: options.json) { diagnosis.summary }
         if let code = diagnosis.failure { throw ExitCode(code.exit.command.status) }
-        if !options.json { Output.print(diagnosis.summary) }
     }
 }
 

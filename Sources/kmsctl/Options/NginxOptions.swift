@@ -56,27 +56,35 @@ struct SiteChangeOptions: ParsableArguments {
             let repair = try first(nginx).flatMap { $0.isEmpty ? nil : $0 }
             var change = try repair ?? plan(nginx)
             let hasChanges = !change.isEmpty
-            if !dryRun { try confirmAndApply(change, asJSON: asJSON) }
+            var result = change.report
+            if !dryRun { result = try confirmAndApply(change, asJSON: asJSON) }
             if !dryRun, repair != nil {
                 change = try plan(nginx.reread())
-                try confirmAndApply(change, asJSON: asJSON)
+                result = try confirmAndApply(change, asJSON: asJSON)
             }
             var report = change.report
             report.changed = hasChanges && !dryRun
             try Output.show(report, asJSON: asJSON) {
-                change.report.text + (dryRun ? "\nThis was a dry run, so nothing was changed." : "")
+                result.text + (dryRun ? "\nThis was a dry run, so nothing was changed." : "")
             }
             if let failure = change.failure { throw failure }
         }
     }
 
-    private func confirmAndApply(_ change: any SiteChange, asJSON: Bool) throws {
-        if !change.isEmpty, !(asJSON && yes) { Output.write(change.report.text + "\n\n") }
-        if !change.isEmpty, !yes {
+    /// Returns what is left to print.
+    private func confirmAndApply(_ change: any SiteChange, asJSON: Bool) throws -> SiteReport {
+        guard !change.isEmpty else {
+            try change.apply()
+            return change.report
+        }
+        let preview = change.report.preview(beforeQuestion: !yes)
+        if !(asJSON && yes) { Output.write(preview.text + "\n\n") }
+        if !yes {
             let confirmation = Confirmation(verb: "change")
             try confirmation.requireTerminal()
             try confirmation.ask("Continue?")
         }
         try change.apply()
+        return change.report.omitting(preview)
     }
 }

@@ -189,7 +189,8 @@ def test_human_failure(doctor):
     outcome = doctor(api_endpoint="https://kms.invalid")
     assert outcome.code == 3
     lines = outcome.out.splitlines()
-    assert lines[1].startswith("✗ dns") and lines[2].strip().startswith("->") and lines[3].startswith("· tcp")
+    assert lines[1].startswith("✗ dns") and lines[2].strip().startswith("->")
+    assert lines[3:] == ["Fix the first failed step, dns, and run doctor again."]
     assert "All steps pass" not in outcome.out
 
 
