@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Three servers on the last release's packages upgrade from the signed repository. The tests build on each other.
 
-They have a site of each kind that its manual describes: an adopted one that web1 renews, and one with per-site timers.
+They have a site of each kind that its manual describes: an adopted one with a renewer, and one with per-site timers.
 """
 
 import os
@@ -12,14 +12,14 @@ from pathlib import Path
 import pytest
 
 from clients.tls_client import both_versions, connect
-from pages import ROOT, code_block
+from pages import ROOT, code_block, inline_code
 from processes import output_of, run, wait_until
 from services.bare_server import add_release, offline
 from services.data_center import KMS_ADDRESS, DataCenter, network
 
 pytestmark = [pytest.mark.soak, pytest.mark.timeout(5400)]
 
-LAST_RELEASE = "67051451"
+LAST_RELEASE = "6632af3b"
 WWW, SHOP = "www.example.com", "shop.example.com"
 DATA = "/var/lib/kmsd/data"
 LOGIN = f"kmsctl login --user admin@localhost --endpoint https://kms.example.com:8443 --ca-file {DATA}/ca.pem"
@@ -33,10 +33,10 @@ FORWARDING_BLOCK = f"""server {{
 """
 
 
-def adopt(center, web, options: str = ""):
+def adopt(center, web):
     center.kms.shell(f"kmsctl server add {web.name} --group web")
     center.hand_over(web)
-    web.shell(f"kmsctl nginx adopt {web.name}.kms --yes {options}")
+    web.shell(f"kmsctl nginx adopt {web.name}.kms --yes")
 
 
 def set_up_adopted_site(center):
@@ -49,7 +49,10 @@ def set_up_adopted_site(center):
             systemctl restart nginx
             certbot --nginx -n --agree-tos --register-unsafely-without-email --server {center.directory} -d {WWW}
         """)
-        adopt(center, first, "--acme-email admin@example.com")
+    center.kms.shell(
+        f"kmsctl renewer setup --group web --acme-email admin@example.com --acme-server {center.directory}"
+    )
+    adopt(center, first)
     for web in others:
         files = ("fullchain.pem", "privkey.pem")
         for file in files:
@@ -159,9 +162,9 @@ def renew_both_sites(center):
     for web in center.servers.values():
         start(web, "kms-deploy@shop")
     wait_for_new_certificate(center, SHOP, old[SHOP])
-    with center.resolving_to(first):
-        first.shell(f"kmsctl nginx sync --site {WWW} --force")
-    wait_until(lambda: center.serial(first, WWW) != old[WWW], "the renewed certificate on web1")
+    center.kms.shell(f"kmsctl renewer run --site {WWW} --force")
+    center.run_timers()
+    wait_for_new_certificate(center, WWW, old[WWW])
 
 
 def test_sites_renew_after_each_machines_upgrade(center, release):
@@ -183,15 +186,13 @@ def test_sites_renew_after_each_machines_upgrade(center, release):
     assert "all is well" in center.kms.shell(f"kmsd verify --data {DATA}")
 
 
-def test_a_renewer_takes_over_the_adopted_site(center):
-    setup = code_block("fleet.md", "kmsctl renewer setup").strip()
-    center.kms.shell(f"{setup} --acme-server {center.directory}")
+def test_the_further_steps_leave_no_warning(center):
+    center.kms.shell(inline_code("install.md", "kmsctl renewer setup") + " --imported-keys replace")
     for web in center.servers.values():
-        adopt(center, web)
-        start(web, "kms-nginx-sync")
-    old = center.serial(center.servers["web1"], WWW)
-    center.kms.shell(f"kmsctl renewer run --site {WWW} --force")
-    for web in center.servers.values():
-        start(web, "kms-nginx-sync")
-    wait_for_new_certificate(center, WWW, old)
+        web.shell(inline_code("install.md", "kmsctl nginx adopt") + " --yes")
+    renew_both_sites(center)
+    center.kms.shell("systemctl start kmsd-backup")
+    center.run_timers()
     assert "3 current" in center.kms.shell(f"kmsctl site list {WWW}")
+    for machine in center.order:
+        assert "warning" not in machine.shell("kmsctl status")
