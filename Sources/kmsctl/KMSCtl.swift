@@ -11,33 +11,7 @@ struct KMSCtl: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
             commandName: "kmsctl",
-            abstract: "Set up a KMS for the PKCS#11 module, and diagnose problems.",
-            discussion: """
-                Log in as a user with `kmsctl login`, or act as an app with --api-key-file or FORTANIX_API_KEY.
-
-                Environment:
-                  KMSCTL_ENDPOINT              URL of the KMS
-                  FORTANIX_API_ENDPOINT        used if KMSCTL_ENDPOINT is not set
-                  KMSCTL_CA_FILE               CA certificate file for verifying the KMS
-                  KMSCTL_SESSION               path of the session file
-                  KMSCTL_PASSWORD              your password, for `login` and `password`
-                  KMSCTL_CODE                  your TOTP or recovery code, for `login`
-                  KMSCTL_OPTIONS_FILE          options file of a renewal or deployment unit
-                  FORTANIX_API_KEY             API key of the app to act as
-                  KMS_PKCS11_CONF              path of the module's configuration file
-                  FORTANIX_PKCS11_CONFIG_PATH  used if KMS_PKCS11_CONF is not set
-
-                Exit codes:
-                  0   success
-                  1   the KMS rejected the request
-                  2   a local file, key or setting is unusable, or output cannot be written
-                  3   the KMS is unreachable, untrusted or unavailable
-                  4   you are not logged in, or the KMS rejected the credential
-                  5   object not found
-                  6   the ACME client obtained no usable certificate
-                  64  usage error
-                `kmsctl config check` and `kmsctl agent` use the codes of sysexits.h instead.
-                """,
+            abstract: "Keep private keys in a key management service (KMS).",
             version: version,
             subcommands: [
                 LoginCommand.self, LogoutCommand.self, PasswordCommand.self, UserCommand.self, GroupCommand.self,
@@ -64,6 +38,10 @@ struct KMSCtl: ParsableCommand {
             if let path = Environment.value("KMSCTL_OPTIONS_FILE"), access(path, R_OK) == 0 {
                 _ = try OptionsFile(path: path)
             }
+            if root == KMSCtl.self {
+                if let page = HelpPages.page(for: arguments) { throw CleanExit.message(page) }
+                if let unknown = UnknownCommand(arguments) { refuse(unknown, arguments) }
+            }
             var command = try root.parseAsRoot(arguments)
             try command.run()
             try Output.check()
@@ -73,6 +51,16 @@ struct KMSCtl: ParsableCommand {
         } catch {
             root.conclude(error, asJSON: arguments.contains("--json"))
         }
+    }
+
+    private static func refuse(_ command: UnknownCommand, _ arguments: [String]) -> Never {
+        let message = Redaction.usageError(command.message, arguments: arguments)
+        if arguments.contains("--json") {
+            Output.report(usage: message)
+        } else {
+            Output.write("Error: \(Output.printable(message))\n")
+        }
+        end(ExitCode.validationFailure.rawValue)
     }
 }
 

@@ -59,7 +59,9 @@ enum Fortanix: BackendKind {
             hiding: "Keep it in a group that this app is not in.",
             keylessCredential: "app's certificate",
             exposedCredential: "Then replace the credential: `kmsctl app reset-key NAME` for an API key.",
-            outdatedNode: "New keys and revocations do not reach a restored copy of kmsd. Refresh the copy")
+            outdatedNode:
+                "New keys and revocations do not reach a restored copy of kmsd. Restore a new backup there, as failover.md says"
+        )
     }
 
     /// The API's errors are plain text. kmsd marks each response with a request ID, which DSM does not promise.

@@ -48,13 +48,27 @@ package final class FleetAccess {
         guard !isExplicit, [.unauthenticated, .input].contains(failure.code) else { throw failure }
         let candidates = renewers.filter { group == nil || $0.settings.group == group }
         guard candidates.isEmpty else { return candidates }
+        throw withPlace(failure)
+    }
+
+    /// Runs a command that changes a site. A cluster lets a web server read the sites, and refuses only the change.
+    package static func changing(_ command: () throws -> Void) throws {
+        do {
+            try command()
+        } catch let failure as CommandFailure where failure.cause == .denied {
+            throw withPlace(failure)
+        }
+    }
+
+    /// On a web server, it names the machine for the command.
+    private static func withPlace(_ failure: CommandFailure) -> CommandFailure {
         var failure = failure
         let local = try? LocalNginx.ifReadable().map { try Inventory($0).sites }
         if local?.contains(where: \.isManaged) == true {
             failure.remedy =
-                "Run this command on the administrator's machine, after `kmsctl login`. This web server's sites are in `kmsctl nginx status`."
+                "Run this command on the administrator's machine, after `kmsctl login` or with a cluster's token. This web server's sites are in `kmsctl nginx status`."
         }
-        throw failure
+        return failure
     }
 
     /// The certificates with this key or server name.

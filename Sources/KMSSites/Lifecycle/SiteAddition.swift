@@ -214,6 +214,7 @@ package struct SiteAddition {
             .input, "the group has no renewer, so nothing would order the certificate",
             remedy:
                 "Run `kmsctl renewer setup --group GROUP --acme-email ADDRESS` first. For a CA without ACME, add --csr FILE."
+                + " On a single server, you can instead give the site a key file, and adopt it."
         )
     }
 

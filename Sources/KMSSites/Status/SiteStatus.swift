@@ -362,7 +362,7 @@ private struct Differences {
         case .server(let name):
             return finding(
                 .unscheduled, .input, "\(name ?? "another server") renews it only for itself",
-                "See \"From one server to many\" in fleet.md.")
+                "See \"From one server to many\" in nginx.md.")
         }
     }
 

@@ -17,10 +17,16 @@ struct AppCommand: ParsableCommand {
 
     struct Create: ParsableCommand {
         static var configuration: CommandConfiguration {
-            CommandConfiguration(abstract: "Create an app. Get its API key with `app show-key`.")
+            CommandConfiguration(
+                abstract: "Create an app, which is a program's identity in the KMS.",
+                discussion: """
+                    Its API key is the PIN of the PKCS#11 module. For example, for a program that only signs:
+
+                      kmsctl app create signer --group web=SIGN
+                      kmsctl app show-key signer
+                    """)
         }
 
-        @OptionGroup var options: ConnectionOptions
         @Argument(help: "Name of the new app.", transform: ObjectName.parse)
         var name: String
         @Option(
@@ -33,6 +39,7 @@ struct AppCommand: ParsableCommand {
         @Option(help: "Description of the app.")
         var description: String?
         @OptionGroup var existing: ExistingOption
+        @OptionGroup var options: ConnectionOptions
 
         func validate() throws {
             guard !groups.isEmpty else { throw ValidationError("Specify at least one --group.") }

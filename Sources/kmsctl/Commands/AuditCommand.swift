@@ -15,14 +15,13 @@ struct AuditCommand: ParsableCommand {
                 --summary counts all matching entries by user or app and client address. For example, to see who used \
                 a key in the last week:
 
-                  kmsctl audit --object KEY --since 7d --summary
+                  kmsctl audit --object www-example-com --since 7d --summary
 
                 --follow prints new entries until interrupted, and retries while the KMS is unreachable. An app logs \
                 in again automatically. If a user's session expires, run `kmsctl login` in another terminal.
                 """)
     }
 
-    @OptionGroup var options: ConnectionOptions
     @Option(help: "Maximum number of entries, counted from the newest. Default: 50, or all with --json.")
     var limit: Int?
     @Option(help: "Show only entries for this object (name or kid), even if it was deleted.")
@@ -47,6 +46,7 @@ struct AuditCommand: ParsableCommand {
     var follow = false
     @Flag(help: "Count entries by user or app and client address, with first and last timestamps.")
     var summary = false
+    @OptionGroup var options: ConnectionOptions
 
     func validate() throws {
         guard limit ?? 1 > 0 else { throw ValidationError("--limit must be 1 or more.") }

@@ -6,7 +6,16 @@ import KMSModel
 
 struct KeyGenerate: ParsableCommand {
     static var configuration: CommandConfiguration {
-        CommandConfiguration(commandName: "generate", abstract: "Generate a key in the KMS.")
+        CommandConfiguration(
+            commandName: "generate", abstract: "Generate a key in the KMS.",
+            discussion: """
+                In kmsd and DSM, each key is in a group. For example:
+
+                  kmsctl group create web
+                  kmsctl key generate www --type ec --group web
+
+                `kmsctl key show www` then prints its PKCS#11 label, ID and URI. For a key that you have, use `kmsctl key import`.
+                """)
     }
 
     struct KeyType: WordArgument, Equatable {
@@ -81,7 +90,6 @@ struct KeyGenerate: ParsableCommand {
         }
     }
 
-    @OptionGroup var options: ConnectionOptions
     @Argument(help: "Name of the new key.", transform: ObjectName.parse)
     var name: String
     @Option(help: "Key type.")
@@ -96,6 +104,7 @@ struct KeyGenerate: ParsableCommand {
     @OptionGroup var operations: OperationOptions
     @OptionGroup var object: ObjectOptions
     @OptionGroup var existing: ExistingOption
+    @OptionGroup var options: ConnectionOptions
 
     func validate() throws {
         if type == .ec, size != nil { throw ValidationError("--size does not apply to --type ec; use --curve.") }

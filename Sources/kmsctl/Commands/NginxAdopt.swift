@@ -10,15 +10,17 @@ struct NginxAdopt: ParsableCommand {
         CommandConfiguration(
             commandName: "adopt", abstract: "Move a running NGINX's keys into the KMS.",
             discussion: """
-                kmsctl shows its plan and asks. It then imports the keys, points both certificate lines at its own files, \
-                reloads NGINX, and verifies each site by a handshake. If a step fails, it restores the configuration. \
-                The key files stay. It also verifies and repairs the sites that were adopted before. For example:
+                Run it as root on the web server, with the file from `kmsctl server add`. For example:
 
                   kmsctl nginx adopt web1.kms --acme-email admin@example.com
+
+                Omit --acme-email if the group has a renewer, or if you buy your certificates.
+
+                kmsctl shows its plan and asks. If a step fails, it restores the configuration. The key files stay until \
+                `kmsctl nginx delete-key-files`. A repeat verifies and repairs the adopted sites.
                 """)
     }
 
-    @OptionGroup var options: ConnectionOptions
     @Argument(
         help:
             "File from `kmsctl server add`. Default: the configured slot; --api-key-file then applies only to the imports."
@@ -58,6 +60,7 @@ struct NginxAdopt: ParsableCommand {
     @OptionGroup var change: SiteChangeOptions
     @Argument(parsing: .postTerminator, help: "Further options for lego, such as --dns PROVIDER.")
     var legoOptions: [String] = []
+    @OptionGroup var options: ConnectionOptions
 
     func validate() throws {
         let own = ["--site", "--undo", "--nginx-conf", "--except", "--accept-loss", "--no-renewal", "--chain-url"]

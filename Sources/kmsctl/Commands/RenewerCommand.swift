@@ -44,7 +44,6 @@ struct RenewerCommand: ParsableCommand {
 
         enum KeyChoice: String, WordArgument { case keep, replace }
 
-        @OptionGroup var options: ConnectionOptions
         @Option(help: ArgumentHelp("Group of the web servers.", valueName: "name"), transform: ObjectName.parse)
         var group: String
         @Option(help: ArgumentHelp("Contact of the ACME account. Required the first time.", valueName: "address"))
@@ -80,6 +79,7 @@ struct RenewerCommand: ParsableCommand {
             parsing: .postTerminator,
             help: "Further options for lego, such as --dns PROVIDER. They replace all earlier ones.")
         var legoOptions: [String] = []
+        @OptionGroup var options: ConnectionOptions
 
         private struct Result: Encodable {
             let group: String

@@ -21,16 +21,17 @@ struct ServerCommand: ParsableCommand {
         static var configuration: CommandConfiguration {
             CommandConfiguration(
                 abstract: "Create a web server's group and credentials, and write its file for `kmsctl nginx adopt`.",
-                discussion:
-                    """
+                discussion: """
+                    Run it as an administrator. For example:
+
+                      kmsctl server add web1 --group web
+
                     The file has the endpoints, the CA, a credential that can only sign, and a temporary one that can \
                     import. To adopt more keys later, run this command again. For OpenBao or Vault, set BAO_ADDR or \
                     VAULT_ADDR and an administrator's token; a group is then a Transit mount. For a cloud, add --print.
-                    """
-            )
+                    """)
         }
 
-        @OptionGroup var options: ConnectionOptions
         @Argument(help: "Name of the web server.")
         var name: String
         @Option(
@@ -55,6 +56,7 @@ struct ServerCommand: ParsableCommand {
             help: "Use an existing app of this name that this command did not create. Its API key goes into the file.")
         var reuseApp: Bool = false
         @OptionGroup var documents: PrintOption
+        @OptionGroup var options: ConnectionOptions
 
         private struct Result: Encodable {
             let name: String
@@ -167,13 +169,21 @@ struct ServerCommand: ParsableCommand {
 
     struct Remove: ParsableCommand {
         static var configuration: CommandConfiguration {
-            CommandConfiguration(abstract: "Revoke a web server's credentials. Its keys stay in the KMS.")
+            CommandConfiguration(
+                abstract: "Revoke a web server's credentials. Its keys stay in the KMS.",
+                discussion: """
+                    Run it as an administrator. The server's handshakes fail immediately. For example:
+
+                      kmsctl server remove web1
+
+                    To give it a new credential, repeat `kmsctl server add` and `kmsctl nginx adopt`.
+                    """)
         }
 
-        @OptionGroup var options: ConnectionOptions
         @Argument(help: "Name of the web server.")
         var name: String
         @OptionGroup var deletion: DeletionOptions
+        @OptionGroup var options: ConnectionOptions
 
         private struct Result: Encodable {
             let name: String

@@ -14,10 +14,12 @@ struct SiteAdd: ParsableCommand {
         CommandConfiguration(
             commandName: "add", abstract: "Generate a site's key in the KMS, and get its certificate.",
             discussion: """
-                On the renewer's machine, kmsctl orders the certificate itself. Elsewhere it waits for the renewer. \
-                If the first name belongs to a site, the others are added to it. For example:
+                Run it as root on the group's renewer. Elsewhere it waits for the renewer. If the first name belongs to a site, \
+                the others are added to it. For example:
 
                   kmsctl site add shop.example.com www.shop.example.com
+
+                Without a renewer, give the new site a key file, and repeat `kmsctl server add` and `kmsctl nginx adopt`.
                 """)
     }
 
@@ -44,7 +46,6 @@ struct SiteAdd: ParsableCommand {
         }
     }
 
-    @OptionGroup var options: ConnectionOptions
     @Argument(help: ArgumentHelp("DNS names, wildcards or IP addresses.", valueName: "name"), transform: Self.parse)
     var names: [AlternativeName]
     @Option(help: ArgumentHelp("Group of the web servers. Default: the only one with a renewer.", valueName: "name"))
@@ -66,6 +67,7 @@ struct SiteAdd: ParsableCommand {
     var profile: String?
     @OptionGroup var downgrade: DowngradeOption
     @OptionGroup var order: SiteOrderOptions
+    @OptionGroup var options: ConnectionOptions
 
     private struct Result: Encodable {
         let key: String
@@ -91,7 +93,9 @@ struct SiteAdd: ParsableCommand {
         }
     }
 
-    func run() throws {
+    func run() throws { try FleetAccess.changing(add) }
+
+    private func add() throws {
         try order.checkPlace()
         var settings: SiteAddition.Options = SiteAddition.Options()
         settings.names = names.unique

@@ -33,7 +33,9 @@ struct SiteRemove: ParsableCommand {
     private static var delay: Int64 { 7 * 86_400 }
     private var name: String { subject.name }
 
-    func run() throws {
+    func run() throws { try FleetAccess.changing(remove) }
+
+    private func remove() throws {
         let fleet: FleetAccess = try subject.fleet(options, state: nil)
         let found = try fleet.sites(named: name)
         if let first = found.first, !found.contains(where: isNamed) { throw furtherName(of: first, fleet) }

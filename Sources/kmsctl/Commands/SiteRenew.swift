@@ -12,9 +12,10 @@ struct SiteRenew: ParsableCommand {
         CommandConfiguration(
             commandName: "renew", abstract: "Get a new certificate for a site now.",
             discussion: """
-                Run it as root on the machine that renews the site: the web server, or its group's renewer. For example:
+                A timer renews each certificate when it is due. To renew earlier, run this as root on the machine that renews \
+                the site: the web server, or its group's renewer. For example:
 
-                  kmsctl site renew www.example.com --drop old.example.com
+                  kmsctl site renew www.example.com
                 """)
     }
 

@@ -14,13 +14,18 @@ struct SiteRotate: ParsableCommand {
         CommandConfiguration(
             commandName: "rotate", abstract: "Give a site a new key and certificate.",
             discussion: """
-                The old key of an ACME site signs until 30 days after its certificate expires. With --compromised, kmsctl instead waits \
-                until the web servers report the new certificate, and then revokes all earlier versions of the key \
-                and their certificates. Run that on the renewer's machine. A repeat resumes it.
+                Run it as root on the group's renewer. For example:
+
+                  kmsctl site rotate www.example.com
+
+                Without a renewer, run `kmsctl key rotate KEY` as an administrator. The server's next sync does the rest.
+
+                The old key of an ACME site signs until 30 days after its certificate expires. With --compromised, kmsctl \
+                instead waits until the web servers report the new certificate, and then revokes all earlier versions of the \
+                key and their certificates. A repeat resumes it.
                 """)
     }
 
-    @OptionGroup var options: ConnectionOptions
     @OptionGroup var subject: SiteArgument
     @Flag(help: "Also revoke the old keys and certificates.")
     var compromised: Bool = false
@@ -29,6 +34,7 @@ struct SiteRotate: ParsableCommand {
     @Flag(name: .shortAndLong, help: "Revoke without confirmation. Required if standard input is not a terminal.")
     var yes: Bool = false
     @OptionGroup var order: SiteOrderOptions
+    @OptionGroup var options: ConnectionOptions
 
     private struct Result: Encodable {
         let key: String
@@ -44,7 +50,9 @@ struct SiteRotate: ParsableCommand {
         if compromised, !yes { try Confirmation(verb: "revoke").requireTerminal() }
     }
 
-    func run() throws {
+    func run() throws { try FleetAccess.changing(rotate) }
+
+    private func rotate() throws {
         try order.checkPlace()
         let fleet: FleetAccess = try subject.fleet(options, state: order.directory.state)
         let site: StoredSite = try fleet.site(named: subject.name)

@@ -10,16 +10,20 @@ struct StatusCommand: ParsableCommand {
         CommandConfiguration(
             commandName: "status", abstract: "Check the sites now, after the next restart, and at the next renewal.",
             discussion: """
-                Run it as root on a web server or a renewer, or anywhere after `kmsctl login`. It also checks the \
-                second KMS and the backup. It fails if someone must act.
+                Run it as root on a web server or a renewer, or anywhere after `kmsctl login`. It also checks the second KMS \
+                and the backup. It fails if someone must act. For example:
+
+                  kmsctl status
+
+                For each certificate's expiry, see `kmsctl site list`, or `kmsctl nginx status` on a web server.
                 """)
     }
 
-    @OptionGroup var options: ConnectionOptions
     @OptionGroup var nginx: NginxOption
     @OptionGroup var directory: RenewerStateOption
     @Flag(name: .shortAndLong, help: "Print nothing unless someone must act, as for cron.")
     var quiet: Bool = false
+    @OptionGroup var options: ConnectionOptions
 
     private struct Answer: Encodable {
         let question: Finding.Question

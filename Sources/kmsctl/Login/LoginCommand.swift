@@ -11,14 +11,22 @@ struct LoginCommand: ParsableCommand {
         CommandConfiguration(
             commandName: "login", abstract: "Log in as a user. Later commands run as this user.",
             discussion: """
-                The password is read from --password-file or KMSCTL_PASSWORD; otherwise kmsctl prompts for it. A \
-                second factor is read in the same way, from --code-file or KMSCTL_CODE. The \
-                session token is saved with mode 0600 in ~/.config/kmsctl/session.json, or at the path in \
-                KMSCTL_SESSION.
+                For example:
+
+                  kmsctl login --user admin@localhost --endpoint https://localhost:8443 \\
+                    --ca-file /var/lib/kmsd/data/ca.pem
+
+                If you have no KMS yet, first run this as root. It prints the password. If other machines will connect, add \
+                --host with the name that they use:
+
+                  kmsd init --data /var/lib/kmsd/data
+                  systemctl enable --now kmsd kmsd-backup.timer
+
+                kmsctl prompts for the password and a second factor, unless an option, KMSCTL_PASSWORD or KMSCTL_CODE has \
+                them. It saves the session in ~/.config/kmsctl/session.json. OpenBao and Vault need no login: see \
+                `kmsctl help environment`.
                 """)
     }
-
-    @OptionGroup var options: ConnectionOptions
 
     @Option(help: ArgumentHelp("The user's email address.", valueName: "email"))
     var user: String
@@ -30,6 +38,7 @@ struct LoginCommand: ParsableCommand {
     var account: String?
 
     @OptionGroup var secondFactor: SecondFactorOptions
+    @OptionGroup var options: ConnectionOptions
 
     func validate() throws {
         guard passwordFile != "-" || secondFactor.codeFile != "-" else {

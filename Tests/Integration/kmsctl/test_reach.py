@@ -140,7 +140,7 @@ def test_timeout_and_progress(kmsctl, kms):
 
 
 def test_usage(kmsctl):
-    assert kmsctl("--help").code == 0 and "Exit codes" in kmsctl("--help").out
+    assert kmsctl("--help").code == 0 and "usage error" in kmsctl("help", "exit-codes").out
     assert kmsctl("key", "frobnicate").code == 64
     assert kmsctl("key", "show").code == 64
     assert kmsctl("key", "list", "--timeout", "0").code == 64
