@@ -1,4 +1,4 @@
-# Sets up the fleet of fleet.md. The inventory has the web servers in the group `web`, and the renewer in the group
+# Sets up the fleet of nginx.md. The inventory has the web servers in the group `web`, and the renewer in the group
 # `renewer`, where root has run `kmsctl login` or `bao login` as an administrator.
 # The variables are in group_vars/all.yml.
 - name: Set up the renewer

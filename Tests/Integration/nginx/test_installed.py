@@ -39,7 +39,7 @@ MODULE = "/usr/lib/kms-pkcs11/kms_pkcs11.so"
 @pytest.fixture(scope="module")
 def reader(binaries, tmp_path_factory):
     with reader_of_the_pages(binaries, tmp_path_factory.mktemp("installed")) as reader:
-        reader.follow("kmsd")
+        reader.start_kmsd()
         reader.install_for_nginx()
         reader.set_up_nginx()
         reader.do(procedure("vendor-clients.md", "apt-get install libengine-pkcs11-openssl"), "/root/nginx")

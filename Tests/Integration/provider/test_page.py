@@ -34,7 +34,7 @@ def reload(reader):
 
 def test_cloudhsm(reader):
     """The engine works without the NGINX module."""
-    reader.follow("kmsd")
+    reader.start_kmsd()
     reader.install_for_nginx()
     reader.adopt_site()
     reader.shell("systemctl stop nginx; rm /etc/nginx/modules-enabled/50-mod-kms-pause.conf")

@@ -185,7 +185,7 @@ def server(request, binaries, tmp_path_factory):
             stack.callback(cluster.stop)
             server.start_cluster(cluster)
         else:
-            reader.follow("kmsd")
+            reader.start_kmsd()
         key = make_key()
         for path, content in {
             "/etc/pebble.pem": pebble.ca_file.read_bytes(),
@@ -411,8 +411,6 @@ class TestEachMachine:
         server, old = three_machines, three_machines.served()
         place = "administrator's machine" if machine == "web" else self.chain_place(server, machine)
         server.cell(machine, f"site add {NAME}", None if server.cluster else place)
-        if server.cluster and machine == "web":
-            place = "permission denied"
         removal = {"web": place, "renewer": "only an administrator", "admin": "still use"}
         server.cell(machine, f"site remove {NAME} --yes", removal[machine])
         if place or not server.is_fleet:

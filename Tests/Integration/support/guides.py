@@ -51,7 +51,7 @@ class Machines(DataCenter):
         ]
         after = found[found.index(step) + 1 :][:1]
         shown = "".join(block.text for block in after if not block.language and block.section == step.section)
-        script = re.sub(ASKS, r"\g<0> --yes", step.text)
+        script = re.sub(ASKS, r"\g<0> --yes", step.text.replace(" --yes", ""))
         for old, new in changes.items():
             script, shown = script.replace(old, new), shown.replace(old, new)
         result = machine.machine(

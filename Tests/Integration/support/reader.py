@@ -111,6 +111,12 @@ class Reader(Operator):
         assert steps, f"{page}.md has no examples"
         return self._do_with_site(steps, f"/root/{page}", **environment)
 
+    def start_kmsd(self) -> str:
+        """Logs in with the copy of its CA that the manual setup needs."""
+        start, login = (step.text for step in procedure("nginx.md", "kmsd init"))
+        original, copy = "/var/lib/kmsd/data/ca.pem", "/etc/kms-pkcs11/ca.pem"
+        return self.shell(f"{start}install -D -m 0644 {original} {copy}\n{login.replace(original, copy)}")
+
     def set_up_nginx(self) -> str:
         """Does the manual setup in /root/nginx, from which the pages for other programs continue."""
         first_words = ("kmsctl key import", "--domain example.com", "two-sites.conf")

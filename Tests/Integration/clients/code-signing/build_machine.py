@@ -84,7 +84,7 @@ def documented_label(kms: str) -> str:
 def with_kmsd(binaries: Binaries, directory: Path):
     """Follows the whole setup as it is written."""
     with reader_of_the_pages(binaries, directory) as reader:
-        reader.follow("kmsd")
+        reader.start_kmsd()
         build = BuildMachine(reader, directory, {}, documented_label("kmsd"))
         reader.shell(commands("Create the keys") + commands("Configure the credential"), PROJECT)
         build.obtain_certificate()

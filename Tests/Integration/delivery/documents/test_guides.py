@@ -1,6 +1,7 @@
 """A reader follows the guides and the emergency steps, and gets their output. The tests build on each other."""
 
 import re
+import time
 
 import pytest
 from cryptography import x509
@@ -9,13 +10,14 @@ from managed import pem
 from clients.tls_client import both_versions
 from guides import Machines
 from pages import FOLDER, SHELL, blocks, code_block
+from processes import wait_until
 from services.data_center import KMS_ADDRESS, network
 from services.openbao import Cluster
 from tls_material import DAY, NOW, make_ca
 
 pytestmark = pytest.mark.timeout(900)
 
-ONE, MANY, CLUSTER, EMERGENCIES = "nginx.md", "fleet.md", "migration.md", "emergencies.md"
+TUTORIAL, SITES, CLUSTER, EMERGENCIES = "tutorial.md", "nginx.md", "migration.md", "emergencies.md"
 WWW, SHOP = "www.example.com", "shop.example.com"
 DATA = "/var/lib/kmsd/data"
 
@@ -23,14 +25,12 @@ DATA = "/var/lib/kmsd/data"
 @pytest.fixture(scope="module")
 def center(binaries, tmp_path_factory):
     with Machines(tmp_path_factory.mktemp("guides"), binaries) as center:
-        start_kmsd(center)
-        add_server_with_certbot(center)
         yield center
 
 
 def start_kmsd(center):
-    center.follow(center.kms, MANY, "kmsd init")
-    center.kms.shell(f"cp {DATA}/ca.pem .")
+    center.follow(center.kms, SITES, "kmsd init")
+    center.follow(center.kms, SITES, "kmsctl login")
 
 
 def add_site_with_certbot(center, web, name: str):
@@ -73,53 +73,81 @@ def restore(center):
     center.follow(center.kms, "backup.md", "Restore: kmsctl login")
 
 
+def remove_from_one_server(center, name: str):
+    printed = center.follow(center.servers["web1"], SITES, "nginx remove", shop=name)
+    center.kms.shell(re.search("kmsctl key delete.*", printed)[0] + " --yes")
+    assert name not in center.kms.shell("kmsctl key list")
+
+
+def test_the_tutorial(center):
+    """kmsd has a machine of its own here. test_install.py follows the page on one machine."""
+    web = center.add_server()
+    web.machine.write("/etc/nginx/conf.d/first.conf", code_block(TUTORIAL, "listen 443").replace("www", "first"))
+    center.follow(web, TUTORIAL, "openssl req", www="first")
+    start_kmsd(center)
+    center.follow(center.kms, TUTORIAL, "server add")
+    center.hand_over(web)
+    for machine, words in ((web, "nginx adopt"), (web, "curl"), (center.kms, "kmsctl audit"), (web, "kmsctl status")):
+        center.follow(machine, TUTORIAL, words, www="first")
+
+
 def test_one_server(center):
     web = center.servers["web1"]
+    add_site_with_certbot(center, web, WWW)
+    center.balance(web)
     first = served(center)
-    center.follow(center.kms, ONE, "kmsctl login")
-    center.follow(center.kms, ONE, "server add")
+    center.follow(center.kms, SITES, "kmsctl login")
+    center.follow(center.kms, SITES, "server add")
     center.hand_over(web)
-    center.follow(web, ONE, "adopt web1.kms")
-    center.follow(web, ONE, "nginx status")
-    center.follow(web, ONE, "--undo")
+    center.follow(web, SITES, "adopt web1.kms")
+    remove_from_one_server(center, "first")
+    assert "renewal   ok" in center.follow(web, SITES, "kmsctl status")
+    center.follow(web, SITES, "--undo")
     assert "/etc/nginx/kms" not in web.machine.read("/etc/nginx/conf.d/www.conf")
     center.kms.shell("kmsctl server add web1 --group web")
     center.hand_over(web)
-    center.follow(web, ONE, "adopt web1.kms")
+    center.follow(web, SITES, "adopt web1.kms")
     center.stop_timers()
     assert served(center) == first
 
 
-def test_removing_a_site_of_one_server(center):
+def test_a_second_site_of_one_server(center):
     web = center.servers["web1"]
     add_site_with_certbot(center, web, SHOP)
     center.kms.shell("kmsctl server add web1 --group web")
     center.hand_over(web)
     web.shell("kmsctl nginx adopt web1.kms --acme-email admin@example.com --yes")
     center.stop_timers()
-    printed = center.follow(web, ONE, "nginx remove")
-    assert code_block(ONE, "key delete").strip() in printed
-    center.follow(center.kms, ONE, "key delete")
-    assert "shop" not in center.kms.shell("kmsctl key list")
+    center.follow(web, SITES, "--domain")
+    assert f"www.{SHOP}" in web.shell(f"kmsctl cert list {SHOP}")
+    center.follow(web, SITES, "--drop")
+    assert not re.search(f"current .*www.{SHOP}", web.shell(f"kmsctl cert list {SHOP}"))
+    remove_from_one_server(center, "shop")
+
+
+def delete_key_files(center, web):
+    """A backup counts only for the keys of earlier seconds."""
+    second = int(time.time())
+    wait_until(lambda: int(time.time()) > second, "the next second")
+    center.follow(center.kms, SITES, "start kmsd-backup")
+    assert "privkey.pem: deleted" in center.follow(web, SITES, "delete-key-files")
 
 
 def test_replacing_the_imported_key(center):
     web, old = center.servers["web1"], served(center)
-    center.follow(center.kms, ONE, "key rotate")
-    center.follow(web, ONE, "Replace the imported keys: nginx sync")
+    center.follow(center.kms, SITES, "key rotate")
+    delete_key_files(center, web)
     new = served(center)
     assert new != old
     rollback = f"kmsctl cert rollback --site {WWW}"
     undo = re.search(r"returns to an imported key.* (--serial \w+)", web.shell(rollback))[1]
     web.shell(f"{rollback} {undo}")
     assert served(center) == new
-    back_up(center)
-    center.follow(web, ONE, "delete-key-files")
 
 
 def test_a_wrong_certificate_on_one_server(center):
     web, good = center.servers["web1"], served(center)
-    center.follow(web, ONE, "site renew")
+    center.follow(web, SITES, f"site renew {SHOP}\n", shop="www")
     wrong = served(center)
     assert wrong in center.follow(web, EMERGENCIES, "cert list")
     center.follow(web, EMERGENCIES, "cert rollback")
@@ -142,35 +170,32 @@ def test_a_bought_certificate_on_one_server(center):
     (center.folder / "bank-ca.pem").write_bytes(ca.pem)
     web.shell(f"openssl req -newkey rsa:2048 -nodes -subj /CN={name} -keyout /etc/nginx/bank.key -out bank.csr")
 
-    def buy(path: str, days: int) -> int:
-        request = x509.load_pem_x509_csr(web.machine.read("/root/bank.csr").encode())
+    def buy(owner, path: str, days: int) -> int:
+        request = x509.load_pem_x509_csr(owner.machine.read("/root/bank.csr").encode())
         chain = pem(ca.issue(name, request, NOW - DAY, NOW + days * DAY))
-        web.machine.write(path, chain)
-        web.shell("rm bank.csr")
-        return x509.load_pem_x509_certificate(web.machine.read(path).encode()).serial_number
+        owner.machine.write(path, chain)
+        owner.shell("rm bank.csr")
+        return x509.load_pem_x509_certificate(owner.machine.read(path).encode()).serial_number
 
-    buy("/etc/nginx/bank.crt", 100)
+    buy(web, "/etc/nginx/bank.crt", 100)
     web.machine.write("/etc/nginx/conf.d/bank.conf", code_block("tutorial.md", "listen 443").replace("www", "bank"))
     center.kms.shell("kmsctl server add web1 --group web")
     center.hand_over(web)
     web.shell(f"systemctl restart nginx; kmsctl nginx adopt web1.kms --site {name} --yes")
     center.stop_timers()
-    center.follow(web, ONE, "cert request", www="bank")
-    serial = buy("/root/bank.crt", 200)
-    center.follow(web, ONE, "cp www.crt", www="bank")
+    center.follow(center.kms, SITES, "cert request", shop="bank")
+    serial = buy(center.kms, "/root/bank.crt", 200)
+    center.follow(center.kms, SITES, "cert import", shop="bank")
+    sync(center)
     assert int(center.serial(web, name, both_versions(center.folder / "bank-ca.pem")[1]), 16) == serial
-    center.follow(web, ONE, "nginx remove", shop="bank")
-    center.follow(center.kms, ONE, "key delete", shop="bank")
+    remove_from_one_server(center, "bank")
 
 
-def test_a_name_and_an_api_key(center):
+def test_an_api_key(center):
     web = center.servers["web1"]
-    center.follow(web, ONE, "--domain")
-    assert ", example.com" in web.shell(f"kmsctl cert list --site {WWW}")
-    web.shell(f"kmsctl nginx sync --site {WWW} --force --allow-downgrade --domain {WWW}")
-    center.follow(center.kms, ONE, "reset-key")
+    center.follow(center.kms, SITES, "reset-key")
     center.hand_over(web, "api-key")
-    center.follow(web, ONE, "install -m")
+    center.follow(web, SITES, "install -m")
 
 
 def test_another_program_on_an_adopted_server(center):
@@ -181,7 +206,7 @@ def test_another_program_on_an_adopted_server(center):
 def test_the_kms_is_down(center):
     web = center.servers["web1"]
     center.kms.shell("systemctl stop kmsd")
-    center.follow(web, EMERGENCIES, "kmsctl doctor", fails=True)
+    assert "first failed step, tcp" in center.follow(web, EMERGENCIES, "kmsctl doctor", fails=True)
     center.follow(center.kms, EMERGENCIES, "The KMS is down: systemctl start")
     center.follow(web, EMERGENCIES, "The KMS is down: nginx check")
 
@@ -189,35 +214,34 @@ def test_the_kms_is_down(center):
 def test_from_one_server_to_many(center):
     first = served(center)
     add_server_with_certbot(center)
-    center.follow(center.kms, MANY, "kmsctl login")
-    center.follow(center.kms, MANY, "renewer setup", **with_pebble(center))
+    center.follow(center.kms, SITES, "kmsctl login")
+    center.follow(center.kms, SITES, "renewer setup", **with_pebble(center))
     for web in center.servers.values():
-        center.follow(center.kms, MANY, "server add", web1=web.name)
+        center.follow(center.kms, SITES, "server add", web1=web.name)
         center.hand_over(web)
-        center.follow(web, MANY, "nginx adopt", web1=web.name)
+        center.follow(web, SITES, "adopt web1.kms", web1=web.name, **{" --acme-email admin@example.com": ""})
     center.stop_timers()
     sync(center)
     assert served(center) == first
-    center.follow(center.kms, MANY, "site rotate")
+    center.follow(center.kms, SITES, "site rotate")
     sync(center)
     assert served(center) != first
-    center.follow(center.kms, MANY, "site list")
-    center.follow(center.kms, MANY, "start kmsd-backup")
-    center.follow(center.servers["web2"], MANY, "delete-key-files")
+    assert "2 current" in center.follow(center.kms, SITES, "site list")
+    delete_key_files(center, center.servers["web2"])
 
 
 def test_a_new_site(center):
     back_up(center)
     with center.syncing():
-        center.follow(center.kms, MANY, "Add a site: site add")
+        center.follow(center.kms, SITES, "Add a site: site add")
     for web in center.servers.values():
-        web.machine.write("/etc/nginx/conf.d/shop.conf", code_block(MANY, "ssl_certificate_key"))
-        center.follow(web, MANY, "Add a site: nginx sync")
+        web.machine.write("/etc/nginx/conf.d/shop.conf", code_block(SITES, "ssl_certificate_key"))
+        center.follow(web, SITES, "Add a site: nginx sync")
     first = served(center, SHOP)
-    center.follow(center.kms, MANY, "--dry-run")
+    center.kms.shell(f"kmsctl site renew {SHOP} --dry-run")
     sync(center)
     assert served(center, SHOP) == first
-    center.follow(center.kms, MANY, f"site renew {SHOP}\n")
+    center.follow(center.kms, SITES, f"site renew {SHOP}\n")
     sync(center)
     assert served(center, SHOP) != first
 
@@ -254,7 +278,7 @@ def test_a_restore(center):
         assert "[key-missing]" in web.shell("! kmsctl nginx sync")
     assert served(center) == old
     with center.syncing():
-        center.follow(center.kms, MANY, "Add a site: site add")
+        center.follow(center.kms, SITES, "Add a site: site add")
     for web in center.servers.values():
         center.follow(web, "backup.md", "nginx sync")
     served(center, SHOP)
@@ -268,7 +292,7 @@ def test_a_restore_loses_a_name_and_brings_back_a_stolen_key(center):
     stolen = served(center, SHOP)
     back_up(center)
     with center.syncing():
-        center.follow(center.kms, MANY, f"site add {SHOP} www.{SHOP}")
+        center.follow(center.kms, SITES, f"site add {SHOP} www.{SHOP}")
         center.kms.shell(f"kmsctl site rotate {SHOP} --compromised --yes")
     restore(center)
     for web in center.servers.values():
@@ -287,7 +311,7 @@ def test_a_restore_loses_a_name_and_brings_back_a_stolen_key(center):
 
 def test_a_name_is_dropped(center):
     assert f"www.{SHOP}" in center.kms.shell("kmsctl site list --json")
-    center.follow(center.kms, MANY, "--drop")
+    center.follow(center.kms, SITES, "--drop")
     sync(center)
     assert f"www.{SHOP}" not in center.kms.shell("kmsctl site list --json")
 
@@ -297,13 +321,13 @@ def test_a_bought_certificate_and_the_end_of_a_site(center):
     for machine in (center.kms, *center.servers.values()):
         machine.machine.write("/usr/local/share/ca-certificates/bought.crt", ca.pem)
         machine.shell("update-ca-certificates")
-    center.follow(center.kms, MANY, "cert request")
+    center.follow(center.kms, SITES, "cert request")
     request = x509.load_pem_x509_csr(center.kms.machine.read("/root/shop.csr").encode())
     center.kms.machine.write("/root/shop.crt", pem(ca.issue(f"{SHOP} www.{SHOP}", request, NOW - DAY, NOW + 200 * DAY)))
-    center.follow(center.kms, MANY, "cert import")
+    center.follow(center.kms, SITES, "cert import")
     for web in center.servers.values():
-        center.follow(web, MANY, "Remove a site: nginx sync")
-    center.follow(center.kms, MANY, "site remove")
+        center.follow(web, SITES, "Remove a site: nginx sync")
+    center.follow(center.kms, SITES, "site remove")
     assert SHOP not in center.kms.shell("kmsctl site list")
 
 
@@ -316,14 +340,14 @@ def test_a_site_from_a_pfx_file(center):
     kms.machine.write("/root/pfx-password", "the outlet's passphrase", "600")
     kms.shell("openssl pkcs12 -export -inkey outlet.key -in outlet.crt -passout file:pfx-password -out site.pfx")
     center.follow(kms, "kmsctl.md", "site.pfx", shop="outlet")
-    block = code_block(MANY, "ssl_certificate_key").replace("shop", "outlet")
+    block = code_block(SITES, "ssl_certificate_key").replace("shop", "outlet")
     client = both_versions(center.folder / "outlet-ca.pem")[1]
     for web in center.servers.values():
         web.machine.write("/etc/nginx/conf.d/outlet.conf", block)
-        center.follow(web, MANY, "Add a site: nginx sync", shop="outlet")
+        center.follow(web, SITES, "Add a site: nginx sync", shop="outlet")
         assert int(center.serial(web, name, client), 16) == certificate.serial_number
-        center.follow(web, MANY, "Remove a site: nginx sync", shop="outlet")
-    center.follow(kms, MANY, "site remove", shop="outlet")
+        center.follow(web, SITES, "Remove a site: nginx sync", shop="outlet")
+    center.follow(kms, SITES, "site remove", shop="outlet")
 
 
 def test_the_units_write_metrics(center):
@@ -376,7 +400,7 @@ def test_a_restore_after_that_break_in(center):
     attack = "kmsctl key list --api-key-file stolen"
     with center.syncing():
         center.kms.shell(f"kmsctl site rotate {WWW}; kmsctl site add blog.example.com")
-    block = code_block(MANY, "ssl_certificate_key").replace("shop", "blog")
+    block = code_block(SITES, "ssl_certificate_key").replace("shop", "blog")
     for server in (web, other):
         server.machine.write("/etc/nginx/conf.d/blog.conf", block)
     sync(center)
@@ -396,8 +420,8 @@ def test_a_restore_after_that_break_in(center):
     sync(center)
     assert served(center) != served(center, "blog.example.com")
     for server in (web, other):
-        center.follow(server, MANY, "Remove a site: nginx sync", shop="blog")
-    center.follow(center.kms, MANY, "site remove", shop="blog")
+        center.follow(server, SITES, "Remove a site: nginx sync", shop="blog")
+    center.follow(center.kms, SITES, "site remove", shop="blog")
 
 
 def test_a_break_in_on_the_renewer(center):
@@ -417,7 +441,6 @@ def test_a_break_in_on_the_kms(center):
     old = served(center)
     center.kms.shell(f"systemctl disable --now kmsd; rm -r {DATA} /var/lib/kms-renewer/* /root/.config/kmsctl")
     start_kmsd(center)
-    center.follow(center.kms, MANY, "kmsctl login")
     center.follow(center.kms, EMERGENCIES, "--csr", **with_pebble(center))
     center.kms.shell("kmsctl server add web2 --group web")
     early = center.kms.shell(
@@ -437,7 +460,7 @@ def test_a_stolen_password(center):
     kms = center.kms
     kms.shell('echo "$KMSCTL_PASSWORD" | kmsctl user create alice@example.com --role administrator --password-file -')
     kms.shell(
-        code_block(ONE, "kmsctl login").replace("admin@localhost", "alice@example.com"), KMSCTL_SESSION="/root/alice"
+        code_block(SITES, "kmsctl login").replace("admin@localhost", "alice@example.com"), KMSCTL_SESSION="/root/alice"
     )
     center.follow(kms, EMERGENCIES, "user update")
     kms.shell("! kmsctl user list", KMSCTL_SESSION="/root/alice")
@@ -460,7 +483,7 @@ def test_a_stolen_backup(center):
     assert "master key" in kms.shell(
         "! kmsd restore --data old-data --master-key-file /safe/master.key /backup/*monday"
     )
-    center.follow(kms, MANY, "kmsctl login")
+    center.follow(kms, SITES, "kmsctl login")
     served(center)
 
 
@@ -492,7 +515,5 @@ def test_the_move_to_a_cluster(center):
 
 
 def test_every_command_has_run(center):
-    steps = {
-        block.place for page in (ONE, MANY, EMERGENCIES) for block in blocks(FOLDER / page) if block.language == SHELL
-    }
+    steps = {block.place for page in (SITES, EMERGENCIES) for block in blocks(FOLDER / page) if block.language == SHELL}
     assert steps - center.followed == set()

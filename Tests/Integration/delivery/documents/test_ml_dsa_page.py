@@ -8,7 +8,7 @@ pytestmark = pytest.mark.provider
 
 
 def test_ml_dsa(reader):
-    reader.follow("kmsd")
+    reader.start_kmsd()
     reader.install_for_nginx()
     reader.adopt_site()
     text = reader.follow("ml-dsa")

@@ -39,7 +39,7 @@ threading.Event().wait()
 
 
 def test_kmsd(reader):
-    text = reader.follow("kmsd")
+    text = reader.start_kmsd() + reader.follow("kmsd")
     assert "Logged in at https://kms.example.com:8443 as admin@localhost" in text
     assert "# KMSD_LIMITS_REQUESTS" in text
 

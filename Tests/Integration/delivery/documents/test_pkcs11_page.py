@@ -86,7 +86,7 @@ def test_from_the_build_folder_to_the_permanent_setup(reader):
 
 
 def test_from_fortanix(reader):
-    reader.follow("kmsd")
+    reader.start_kmsd()
     reader.set_up_nginx()
     reader.shell(f"""
         mkdir -p /usr/lib/engines /opt/fortanix/pkcs11 /etc/fortanix

@@ -28,7 +28,7 @@ def haproxy_workers(reader) -> set[bytes]:
 
 
 def test_provider(reader):
-    reader.follow("kmsd")
+    reader.start_kmsd()
     reader.install_for_nginx()
     assert PAGE in reader.set_up_nginx()
     # HAProxy's unit needs the log, which no other test does.

@@ -123,7 +123,7 @@ def follow_renewal_on_an_existing_site(reader, pebble):
 
 def test_renewal(reader, pebble):
     reader.install_for_nginx()
-    reader.follow("kmsd")
+    reader.start_kmsd()
     reader.set_up_nginx()
     follow_renewal_on_an_existing_site(reader, pebble)
     first = wait_until_served(reader, pebble)

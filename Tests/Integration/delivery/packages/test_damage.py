@@ -153,7 +153,7 @@ def test_a_healthy_setup_has_no_warning(center):
         return not found
 
     wait_until(is_quiet, "a status without a warning")
-    cron_job = code_block("fleet.md", "status --quiet").partition("root ")[2]
+    cron_job = code_block("nginx.md", "status --quiet").partition("root ")[2]
     assert damages.output(center.kms, cron_job) == ""
     assert restarts_and_renews(center)
 

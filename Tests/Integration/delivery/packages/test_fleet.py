@@ -1,4 +1,4 @@
-"""fleet.md, from packages: the KMS's machine and web servers behind a balancer. The tests build on each other.
+"""nginx.md, from packages: the KMS's machine and web servers behind a balancer. The tests build on each other.
 
 They run with kmsd, and with three OpenBao nodes, which the administrator reaches through a standby.
 """
@@ -27,8 +27,8 @@ FAST_TIMER = "[Timer]\nOnUnitInactiveSec=3s\n"
 
 
 def step(words: str, site: str = SHOP, server: str = "web1") -> str:
-    """A command of fleet.md."""
-    return code_block("fleet.md", words).strip().replace(SHOP, site).replace("web1", server)
+    """A command of nginx.md."""
+    return code_block("nginx.md", words).strip().replace(SHOP, site).replace("web1", server)
 
 
 def emergency(words: str, site: str) -> str:
@@ -69,7 +69,7 @@ def no_handshake_fails(traffic):
 def join(center, web) -> str:
     center.kms.shell(step("kmsctl server add web1 --group", server=web.name))
     web.machine.write(f"/root/{web.name}.kms", center.kms.machine.read(f"/root/{web.name}.kms"), "600")
-    return web.shell(step("kmsctl nginx adopt web1.kms", server=web.name) + " --yes")
+    return web.shell(step("kmsctl nginx adopt web1.kms", server=web.name).partition("--acme-email")[0] + "--yes")
 
 
 def hurry(web):
@@ -133,7 +133,7 @@ def hung_kms(center):
 
 
 def add_block(center, name: str):
-    block = code_block("fleet.md", "ssl_certificate_key").replace(SHOP, name)
+    block = code_block("nginx.md", "ssl_certificate_key").replace(SHOP, name)
     for web in center.servers.values():
         web.machine.write(f"/etc/nginx/conf.d/{name}.conf", block.replace("shop-example-com", name.replace(".", "-")))
 
@@ -196,7 +196,7 @@ def test_an_outage_does_not_hold_up_nginx(center, traffic):
 
 def test_a_new_site(center):
     output = center.kms.shell(step("kmsctl site add shop"))
-    lines = [line.strip() for line in code_block("fleet.md", "ssl_certificate_key").splitlines() if "ssl_cert" in line]
+    lines = [line.strip() for line in code_block("nginx.md", "ssl_certificate_key").splitlines() if "ssl_cert" in line]
     assert len(lines) == 2 and all(line in output for line in lines)
     add_block(center, SHOP)
     first = wait_for_all(center, SHOP)

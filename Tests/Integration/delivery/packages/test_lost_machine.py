@@ -18,7 +18,7 @@ def center(root, debs, tmp_path_factory):
     with DataCenter(tmp_path_factory.mktemp("loss"), packages) as center:
         center.kms.shell("apt-get install kmsctl lego ca-certificates")
         center.install_kmsd()
-        center.kms.shell(code_block("fleet.md", "renewer setup").strip() + f" --acme-server {center.directory}")
+        center.kms.shell(code_block("nginx.md", "renewer setup").strip() + f" --acme-server {center.directory}")
         web = center.add_server()
         web.shell("apt-get install kms-nginx python3-certbot-nginx")
         center.certify(web, WWW)
@@ -58,7 +58,7 @@ def test_a_standby(center):
     refresh()
     endpoints = code_block("failover.md", "--server-endpoint").partition("--group web")[2].strip()
     assert "NGINX has restarted" in join(center, web, endpoints)
-    second.shell(code_block("fleet.md", "kmsctl login").replace("//kms.", "//kms2."))
+    second.shell(code_block("nginx.md", "kmsctl login").replace("//kms.", "//kms2."))
     for change in ("key rotate www-example-com --yes", "server remove web1 --yes", "group create other"):
         assert "is a standby" in second.shell(f"kmsctl key list; ! kmsctl {change}")
 
@@ -80,7 +80,7 @@ def test_a_copy_to_a_second_kmsd(center):
     second = center.second
     second.shell("systemctl stop kmsd; rm -r /var/lib/kmsd/data /etc/kmsd/kmsd.conf")
     for words in ("kmsd init", "kmsctl login"):
-        second.shell(code_block("fleet.md", words).replace("kms.example", "kms2.example"))
+        second.shell(code_block("nginx.md", words).replace("kms.example", "kms2.example"))
     second.shell(code_block("failover.md", "app show-key"))
     center.kms.machine.write("/root/second.key", second.machine.read("/root/second.key"), "600")
     center.kms.machine.write("/root/second-ca.pem", second.machine.read("/var/lib/kmsd/data/ca.pem"))
@@ -95,7 +95,7 @@ def test_a_lost_machine(center):
     center.kms.shell(f"kmsctl site rotate {WWW}; ! kmsctl site add {SHOP} --wait 0s")
     center.run_timers()
     center.kms.shell(f"kmsctl site add {SHOP}")
-    web.machine.write("/etc/nginx/conf.d/shop.conf", code_block("fleet.md", "ssl_certificate_key"))
+    web.machine.write("/etc/nginx/conf.d/shop.conf", code_block("nginx.md", "ssl_certificate_key"))
     center.run_timers()
 
     center.replace_kms_machine()

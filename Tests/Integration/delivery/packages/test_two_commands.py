@@ -6,7 +6,7 @@ import pytest
 
 from clients.tls_client import Traffic, both_versions, connect
 from isolated_host import IsolatedHost
-from pages import FOLDER, blocks, code_block, procedure
+from pages import FOLDER, blocks, code_block
 from processes import wait_until
 from services.bare_server import add_release, bare_server, offline
 from services.custom_nginx import PAGE
@@ -111,7 +111,7 @@ def test_removal(server):
     adopt(server)
     server.shell("apt-get install --reinstall kmsctl; systemctl is-active kms-nginx-sync.timer")
     server.shell("kmsctl nginx delete-key-files --yes; systemctl restart nginx; systemctl start kms-nginx-sync")
-    for step in procedure("nginx.md", "kmsctl nginx remove"):
-        server.shell(step.text.rstrip() + " --yes")
+    printed = server.shell(code_block("nginx.md", "kmsctl nginx remove").rstrip() + " --yes")
+    server.shell(next(line for line in printed.splitlines() if "kmsctl key delete" in line) + " --yes")
     left = server.shell("kmsctl key list; systemctl list-timers --all; find /etc/nginx /var/lib/kms-renew /run/nginx*")
     assert "shop" not in left and "-sync" not in left and "nginx/kms" not in left

@@ -67,7 +67,7 @@ def server(binaries, tmp_path_factory):
             pebble = stack.enter_context(Pebble(folder / "pebble", challenge_port=80))
         server = Server(reader, pebble)
         reader.install_for_nginx()
-        reader.follow("kmsd")
+        reader.start_kmsd()
         for path, content in {
             "/etc/ssl/certs/ca-certificates.crt": pebble.ca_file.read_bytes() + pebble.root.read_bytes(),
             "/etc/systemd/system/kms-.timer.d/test.conf": "[Timer]\nOnActiveSec=\nOnActiveSec=1d\n",

@@ -42,7 +42,7 @@ def reader(binaries, tmp_path_factory):
         try:
             reader.pebble = pebble
             reader.install_for_nginx()
-            reader.follow("kmsd")
+            reader.start_kmsd()
             reader.machine.write("/root/pebble.pem", pebble.ca_file.read_bytes(), "600")
             reader.machine.write("/etc/ssl/certs/ca-certificates.crt", pebble.root.read_bytes())
             # No timer elapses during the tests.

@@ -84,11 +84,11 @@ class DataCenter(ExitStack):
             wait_until(lambda: is_listening(port), "HAProxy's start")
 
     def install_kmsd(self):
-        self.kms.shell("apt-get install kmsd\n" + code_block("fleet.md", "kmsd init"))
+        self.kms.shell("apt-get install kmsd\n" + code_block("nginx.md", "kmsd init"))
         self.log_in()
 
     def log_in(self):
-        self.kms.shell(code_block("fleet.md", "kmsctl login"))
+        self.kms.shell(code_block("nginx.md", "kmsctl login"))
 
     def start_cluster(self):
         """The administrator gets the variables of `bao`, with the manual's policy."""
