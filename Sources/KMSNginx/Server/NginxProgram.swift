@@ -42,9 +42,16 @@ package struct NginxProgram: Sendable {
         // `nginx -V` shows neither fact, so the binary's symbol names decide. A wrapper script can precede it in PATH.
         let binary = programs.lazy.compactMap { try? GivenFile(path: $0, limit: 256 << 20).bytes }
             .first { $0.starts(with: "\u{7F}ELF".utf8) }
-        let strings: [ArraySlice<UInt8>]? = binary?.split { $0 == 0 }
-        hasStaticModule = strings?.contains { $0.elementsEqual(Self.moduleName.utf8) } ?? false
-        supportsEngines = strings?.contains { $0.starts(with: "ENGINE_by_id".utf8) } ?? true
+        hasStaticModule = binary.map { Self.hasString(startingWith: Self.moduleName + "\0", in: $0) } ?? false
+        supportsEngines = binary.map { Self.hasString(startingWith: "ENGINE_by_id", in: $0) } ?? true
+    }
+
+    /// Splitting the binary into its strings would take a sixth of the CPU time of `kmsctl status`.
+    private static func hasString(startingWith text: String, in binary: [UInt8]) -> Bool {
+        let first = text.utf8.first
+        return binary.indices.dropFirst().contains {
+            binary[$0] == first && binary[$0 - 1] == 0 && binary[$0...].starts(with: text.utf8)
+        }
     }
 
     /// The configuration file that it reads without `-c`.
