@@ -1,8 +1,9 @@
-// SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import KMSAdmin
 import KMSClient
 import KMSNginx
+// SPDX-License-Identifier: Apache-2.0
+import KMSSites
 
 extension Diagnosis {
     /// Runs all steps, in order. Without `keys`, it tests every signing key.
@@ -18,6 +19,9 @@ extension Diagnosis {
         if nginxConfiguration == nil { unitVariables = NginxVariables.adoptIfNeeded(options, nginx: try? nginx.get()) }
         if !unitVariables.isEmpty { nginx = readNginx() }
         let setup = try? nginx.get()
+        if let setup, NginxSetup.usesModuleSettings(options), options.slot == nil {
+            credentialRemedy = LocalNginx(setup.configuration, program: setup.program).credentialRemedy
+        }
         references = ReferenceFile.all(keyFiles: keyFiles, nginx: setup)
         if keys.isEmpty, !hasScratch, Self.isOnlyRenewer(options, nginx: setup) {
             skip(.configuration, slot: nil, "the module is not configured, and a renewer does not need it")

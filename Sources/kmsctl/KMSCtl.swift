@@ -77,7 +77,7 @@ extension ParsableCommand {
         } else if code.isSuccess {
             Output.print(text)
         } else if !text.isEmpty {
-            Output.write(text + "\n")
+            Output.write(text + "\n" + CertbotOptions.hint(for: Array(Environment.arguments.dropFirst())))
         }
         do {
             try Output.check()

@@ -20,13 +20,16 @@ extension Diagnosis {
         let names = names.map(backend.shortName)
         defer { backend.signOut(deadline: Deadline(milliseconds: 1000)) }
         var refusal: CommandFailure? = refusedLogins[label]
+        let ownRemedy = label == targets.first?.slot.label ? credentialRemedy : nil
         let authenticated: Void? = run(.authentication, slot: label) { () throws(CommandFailure) in
             if let refusal { throw refusal }
             do throws(CommandFailure) {
                 return try Self.authenticate(target, at: endpoint, backend)
             } catch {
-                refusal = error
-                throw error
+                var failure = error
+                if failure.code == .unauthenticated, let ownRemedy { failure.remedy = ownRemedy }
+                refusal = failure
+                throw failure
             }
         }
         if let refusal { noteFailedLogin(refusal, of: slot) }

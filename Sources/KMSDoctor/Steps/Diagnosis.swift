@@ -47,6 +47,8 @@ package struct Diagnosis {
     /// The variables that doctor has taken from NGINX's unit.
     var unitVariables: [String] = []
     var references: [ReferenceFile] = []
+    /// The remedy for a rejected credential of the first slot, on an adopted server.
+    var credentialRemedy: String?
     /// The public keys of the private keys that the slots have listed, by label.
     var publicKeys: [String: [[UInt8]]] = [:]
     /// The keys that can sign, by the slot's label.

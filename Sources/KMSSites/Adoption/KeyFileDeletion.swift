@@ -44,6 +44,8 @@ package final class KeyFileDeletion: SiteChange {
     private var items: [Item] = []
     /// What could not be checked.
     private var caveats: [String] = []
+    /// The keys that are still those of the files, and that no renewer will replace.
+    private var unreplacedKeys: [String] = []
 
     package init(_ nginx: LocalNginx, sites names: [String], _ overrides: Overrides, _ connection: ConnectionOptions)
         throws
@@ -82,6 +84,9 @@ package final class KeyFileDeletion: SiteChange {
             let slot = try slots[site.slot] ?? connect(to: site.slot, connection)
             slots[site.slot] = slot
             let key: Sobject = try checkedKey(of: site, users, slot.session.get())
+            if !site.isRenewedByGroup, try key.publicKeyInfo?.sha256 == site.publicKey {
+                unreplacedKeys.append(site.key)
+            }
             for file in files {
                 var item: Item = Item(file: file, key: site.key)
                 try checkContent(&item)
@@ -160,6 +165,12 @@ package final class KeyFileDeletion: SiteChange {
         return .init(site: item.file.source, state: state, key: item.key, details: details)
     }
 
+    private var nextStep: String {
+        guard !unreplacedKeys.isEmpty else { return "Next, run `kmsctl status\(nginx.option)`." }
+        return
+            "Next, replace the imported keys (\(Output.firstFew(unreplacedKeys.unique))). `kmsctl help site rotate` shows how."
+    }
+
     package func apply() throws {
         // The question may have waited for a long time.
         for index in items.indices where items[index].obstacles.isEmpty { try checkContent(&items[index]) }
@@ -180,7 +191,7 @@ package final class KeyFileDeletion: SiteChange {
             ? ["No key file was deleted."]
             : caveats + [
                 "Disk backups and ACME clients can have copies, as in /etc/letsencrypt. A copy can impersonate the site until the last certificate for that key has expired or is revoked.",
-                "Next, run `kmsctl status\(nginx.option)`.",
+                nextStep,
             ]
     }
 }

@@ -258,3 +258,11 @@ struct ModuleSettings {
             remedy: "Restart NGINX, and run this command again. `service nginx upgrade` restarts it without downtime.")
     }
 }
+
+extension LocalNginx {
+    /// How this server gets a new credential, if a server file has installed the current one.
+    package var credentialRemedy: String? {
+        guard (try? SiteList(self))?.connection != nil else { return nil }
+        return ModuleSettings.repairRemedy(for: self)
+    }
+}

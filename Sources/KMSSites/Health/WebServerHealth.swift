@@ -81,7 +81,9 @@ package struct WebServerHealth {
     private func serving(_ status: SiteStatus) -> Finding {
         let site = status.site
         guard site.usesKMS else {
-            return Finding(.serving, .unknown, of: site.title, "NGINX does not use the KMS for it")
+            return Finding(
+                .serving, .unknown, of: site.title, "NGINX does not use the KMS for it",
+                remedy: "To move its key there, see `kmsctl help nginx adopt`.")
         }
         guard status.observation.hasSigned, let chain = status.observation.installed else {
             return Finding(

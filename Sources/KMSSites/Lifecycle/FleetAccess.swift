@@ -68,6 +68,10 @@ package final class FleetAccess {
             failure.remedy =
                 "Run this command on the administrator's machine, after `kmsctl login` or with a cluster's token. This web server's sites are in `kmsctl nginx status`."
         }
+        if local?.contains(where: \.isRenewedBySync) == true {
+            failure.remedy? +=
+                " It has no renewer, so see `kmsctl help site add` or `kmsctl help site rotate` for those tasks."
+        }
         return failure
     }
 

@@ -110,6 +110,9 @@ struct NginxAdopt: ParsableCommand {
         settings.stateDirectory = directory.state ?? settings.stateDirectory
         settings.usesTimer = !noTimer
         settings.chainURL = try chainFolder()
+        if let file, !PrivateFile.exists(file), PrivateFile.exists(file + ".kms") {
+            throw CommandFailure(.input, "there is no file \(file)", remedy: "Specify \(file).kms.")
+        }
         var server = try file.map(ServerFile.init(path:))
         // A deployment tool can repeat this command with the same file for years.
         try server?.connection.renewCA(proxy: .fromEnvironment())

@@ -1,7 +1,8 @@
-// SPDX-License-Identifier: Apache-2.0
 import ArgumentParser
 import CommandSupport
 import KMSAdmin
+// SPDX-License-Identifier: Apache-2.0
+import KMSChains
 import KMSClient
 import KMSFleet
 import KMSSites
@@ -125,10 +126,21 @@ struct RenewerCommand: ParsableCommand {
             let result: Result = Result(
                 group: done.settings.group, app: done.app, thumbprint: done.settings.account,
                 acme_server: done.settings.acmeServer, group_created: done.hasNewGroup)
-            try Output.show(result, changed: done.isChanged, asJSON: options.json) { lines(for: done).printableText }
+            try Output.show(result, changed: done.isChanged, asJSON: options.json) {
+                lines(for: done, handover: handover(inGroup: done.settings.groupID, kms)).printableText
+            }
         }
 
-        private func lines(for done: RenewerSetup.Result) -> [String] {
+        /// The step for the servers that still renew by themselves.
+        private func handover(inGroup id: String?, _ kms: any KeyManager) -> String? {
+            let sites = ((try? GroupContents(kms))?.sites ?? []).filter { $0.groupID == id }
+            let servers = sites.compactMap(\.record).filter { $0.renewal == .server }.compactMap(\.adoptedBy).unique
+            guard let first = servers.first else { return nil }
+            return "These servers still renew by themselves: \(Output.firstFew(servers))."
+                + " To hand over their sites, begin with: kmsctl server add \(first.shellWord)"
+        }
+
+        private func lines(for done: RenewerSetup.Result, handover: String?) -> [String] {
             let group: String = done.settings.group
             guard done.isChanged else {
                 return ["This machine is the renewer of the group \(group); nothing was changed."]
@@ -150,7 +162,8 @@ struct RenewerCommand: ParsableCommand {
             case (true, nil): lines.append(following)
             case (true, _): lines.append("The old API key has ended. " + following)
             case (false, nil): lines.append("To add a site, run: kmsctl site add NAME")
-            case (false, _): lines.append("To add a web server, run: kmsctl server add NAME --group \(group.shellWord)")
+            case (false, _):
+                lines.append(handover ?? "To add a web server, run: kmsctl server add NAME --group \(group.shellWord)")
             }
             return lines
         }

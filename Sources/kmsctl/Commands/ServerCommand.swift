@@ -110,7 +110,7 @@ struct ServerCommand: ParsableCommand {
                 file.connection.endpoints = try serverEndpoint.map { try EndpointURL($0).text }
             }
             if !isNew {
-                Output.note("\"\(name)\" exists and keeps its API key. Give another machine a name of its own")
+                Output.note("\"\(name)\" exists and keeps its API key, so use this file only on that machine")
             }
             if serverEndpoint.isEmpty, file.endpoints.allSatisfy(Target.isLoopback) {
                 Output.note("\(target.endpoint) works only on this machine. For another one, add --server-endpoint URL")
@@ -199,7 +199,8 @@ struct ServerCommand: ParsableCommand {
                     .notFound, "there is no server \"\(name)\"",
                     remedy: "See `kmsctl server list`. For a renewer, use `kmsctl renewer remove`.")
             }
-            let notice = "its handshakes will fail immediately" + (server.lastUse.map { ". Last use: \($0)" } ?? "")
+            let notice =
+                "the handshakes of \(name) will fail immediately" + (server.lastUse.map { ". Last use: \($0)" } ?? "")
             try deletion.confirm(
                 [Deletion(kind: "server", id: id, name: name, path: "", idKey: "", notice: notice)], when: "", options)
             let hosts = (try? kms.allReportedServers())?.filter { $0.name == name } ?? []

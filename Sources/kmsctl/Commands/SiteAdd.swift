@@ -19,7 +19,10 @@ struct SiteAdd: ParsableCommand {
 
                   kmsctl site add shop.example.com www.shop.example.com
 
-                Without a renewer, give the new site a key file, and repeat `kmsctl server add` and `kmsctl nginx adopt`.
+                Without a renewer, give the new site a key file, and repeat `kmsctl server add` and `kmsctl nginx adopt`. \
+                To add a name, run this on that server:
+
+                  kmsctl nginx sync --site NAME --domain NAME --domain NEW-NAME
                 """)
     }
 

@@ -18,7 +18,8 @@ struct SiteRotate: ParsableCommand {
 
                   kmsctl site rotate www.example.com
 
-                Without a renewer, run `kmsctl key rotate KEY` as an administrator. The server's next sync does the rest.
+                Without a renewer, run `kmsctl key rotate KEY` as an administrator. The server's next sync does the rest. \
+                AWS needs other steps: see aws-kms.md.
 
                 The old key of an ACME site signs until 30 days after its certificate expires. With --compromised, kmsctl \
                 instead waits until the web servers report the new certificate, and then revokes all earlier versions of the \

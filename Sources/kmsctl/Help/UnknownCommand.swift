@@ -15,6 +15,7 @@ struct UnknownCommand {
             ("test, validate, debug, diagnose", "kmsctl doctor, kmsctl config check"),
             ("reload, deploy", "kmsctl nginx sync"),
             ("undo, uninstall, nginx rollback", "kmsctl nginx adopt --undo"),
+            ("rollback", "kmsctl cert rollback, kmsctl nginx adopt --undo"),
             ("revoke", "kmsctl cert revoke, kmsctl key revoke, kmsctl server remove"),
             ("server revoke, server disable", "kmsctl server remove"),
             ("delete, remove", "kmsctl site remove, kmsctl server remove, kmsctl key delete"),

@@ -13,13 +13,13 @@ struct LoginCommand: ParsableCommand {
             discussion: """
                 For example:
 
-                  kmsctl login --user admin@localhost --endpoint https://localhost:8443 \\
+                  kmsctl login --user admin@localhost --endpoint https://kms.example.com:8443 \\
                     --ca-file /var/lib/kmsd/data/ca.pem
 
-                If you have no KMS yet, first run this as root. It prints the password. If other machines will connect, add \
-                --host with the name that they use:
+                Use the name by which your web servers reach the KMS. If you have no KMS yet, first run this as root. It \
+                prints the password:
 
-                  kmsd init --data /var/lib/kmsd/data
+                  kmsd init --data /var/lib/kmsd/data --host kms.example.com
                   systemctl enable --now kmsd kmsd-backup.timer
 
                 kmsctl prompts for the password and a second factor, unless an option, KMSCTL_PASSWORD or KMSCTL_CODE has \

@@ -35,6 +35,9 @@ GUESSES = {
     "start": "systemctl start kmsd",
     "stauts": "kmsctl status",
     "validate": "kmsctl doctor",
+    "--nginx -d shop.example.com": "kmsctl help nginx adopt",
+    "site add shop.example.com --staging": "kmsctl site renew NAME --dry-run",
+    "site renew --force-renewal": "kmsctl site renew NAME",
     "frobnicate": "kmsctl help all",
     "key frobnicate": "kmsctl help key",
 }

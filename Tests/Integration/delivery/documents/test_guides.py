@@ -130,7 +130,8 @@ def delete_key_files(center, web):
     second = int(time.time())
     wait_until(lambda: int(time.time()) > second, "the next second")
     center.follow(center.kms, SITES, "start kmsd-backup")
-    assert "privkey.pem: deleted" in center.follow(web, SITES, "delete-key-files")
+    output = center.follow(web, SITES, "delete-key-files")
+    assert "privkey.pem: deleted" in output and "Next, run `kmsctl status`" in output
 
 
 def test_replacing_the_imported_key(center):
@@ -215,7 +216,7 @@ def test_from_one_server_to_many(center):
     first = served(center)
     add_server_with_certbot(center)
     center.follow(center.kms, SITES, "kmsctl login")
-    center.follow(center.kms, SITES, "renewer setup", **with_pebble(center))
+    assert "kmsctl server add web1" in center.follow(center.kms, SITES, "renewer setup", **with_pebble(center))
     for web in center.servers.values():
         center.follow(center.kms, SITES, "server add", web1=web.name)
         center.hand_over(web)
@@ -379,6 +380,7 @@ def test_a_break_in_on_a_web_server(center):
     center.follow(center.kms, EMERGENCIES, "server remove")
     with pytest.raises(OSError):
         center.serial(web, WWW)
+    assert "kmsctl server add" in web.shell("! kmsctl doctor")
     center.follow(center.kms, EMERGENCIES, "--summary")
     assert "www-example-com" in center.kms.machine.read("/root/web1-audit.jsonl")
     center.follow(web, EMERGENCIES, "certbot revoke", **{"--reason": f"-n --server {center.directory} --reason"})

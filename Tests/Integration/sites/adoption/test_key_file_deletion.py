@@ -184,7 +184,9 @@ def test_another_kms_reports_no_backup(web, backend):
     key = add_site(web, "site")
     web.start()
     web.adopt()
-    assert "knows of no backup" in web("delete-key-files", "--yes") and not key.exists()
+    output = web("delete-key-files", "--yes")
+    assert output.count("knows of no backup") == 1 and "Next, replace the imported keys" in output
+    assert not key.exists()
 
 
 @kmsd
