@@ -21,6 +21,8 @@ package final class Endpoints: Sendable {
     private let outage = Outage()
     /// How long the KMS has responded with nothing but 429.
     private let throttling = Outage()
+    /// The outage as paused handshakes see it. A 500 does not end it, so they go on sharing their probes.
+    private let recovery: Outage = Outage()
     private let failoverMilliseconds: Int
     private let retriesInternalErrors: Bool
     private let counters: Counters
@@ -55,7 +57,8 @@ package final class Endpoints: Sendable {
                 : outage.record(attemptBegan: began, now: Deadline.now)
             if deadline.outlastsOutages, deadline.allowsRetries, run.verdict != .later {
                 Log.info("\(run.lastWords); waiting for the KMS")
-                guard outage.awaitTurn(after: run.backoff(), before: deadline) else { return try run.result() }
+                _ = recovery.record(attemptBegan: began, now: Deadline.now)
+                guard recovery.awaitTurn(after: run.backoff(), before: deadline) else { return try run.result() }
             } else {
                 guard let wait = run.wait(isOpen: isOpen) else { return try run.result() }
                 Log.info("\(run.lastWords); retrying in \(wait) ms")
@@ -207,6 +210,7 @@ package final class Endpoints: Sendable {
             return setAside(index, isSilence: false) { "\(endpoints[index].address) returned \(response.status)" }
         }
         outage.end()
+        if response.status != 500 { recovery.end() }
         if response.status != 429 { throttling.end() }
         // A node with an error of its own is no better choice than before.
         if mayPrefer, response.status != 500 { order.prefer(index) }
