@@ -30,6 +30,7 @@ class Machines(DataCenter):
         machine.install_for_nginx()
         machine.machine.write("/etc/hosts", f"127.0.0.1 localhost {name}\n{KMS_ADDRESS} kms.example.com\n")
         machine.shell(f"hostname {name}; rm /etc/systemd/system/kmsd.service.d/listen.conf; systemctl daemon-reload")
+        machine.shell("systemctl enable nginx")
         return machine
 
     def _trust_pebble(self, machine: Operator):
@@ -39,7 +40,7 @@ class Machines(DataCenter):
     def follow(self, machine: Operator, page: str, words: str, fails: bool = False, **changes: str) -> str:
         """Runs the one `sh` block with these words. If the page has several, begin `words` with "Heading: ".
 
-        The output must match the block after it, if that has no language. There, `…` stands for any text.
+        The output must match the block right after it, if that has no language. There, `…` stands for any text.
         `changes` replaces the page's example values, in both blocks.
         """
         section, _, words = words.rpartition(": ")
@@ -50,7 +51,7 @@ class Machines(DataCenter):
             if block.language == SHELL and words in block.text and section in ("", block.section)
         ]
         after = found[found.index(step) + 1 :][:1]
-        shown = "".join(block.text for block in after if not block.language and block.section == step.section)
+        shown = "".join(block.text for block in after if block.is_output_of(step))
         script = re.sub(ASKS, r"\g<0> --yes", step.text.replace(" --yes", ""))
         for old, new in changes.items():
             script, shown = script.replace(old, new), shown.replace(old, new)

@@ -30,6 +30,11 @@ class Block:
         )
         return found[1]
 
+    def is_output_of(self, step: "Block") -> bool:
+        """It has no language, and only an empty line is between the two."""
+        start, own = (int(block.place.partition(":")[2]) for block in (step, self))
+        return not self.language and own == start + step.text.count("\n") + 3
+
     @property
     def script(self) -> str:
         """Shell commands that do what the reader does with the block."""
