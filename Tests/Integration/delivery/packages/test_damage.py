@@ -35,8 +35,12 @@ def center(request, root, debs, tmp_path_factory):
         installed = [damages.packages(machine) for machine in machines]
         kms.shell("apt-get install kmsctl lego ca-certificates" + " kmsd" * (request.param != "cluster"))
         web.shell("apt-get install kms-nginx")
+        # The administrator's own files for the cluster are no part of our setup.
+        if request.param == "cluster":
+            center.start_cluster()
         written = [damages.files(machine) for machine in machines]
-        center.start_cluster() if request.param == "cluster" else center.install_kmsd()
+        if not center.cluster:
+            center.install_kmsd()
         set_up(center, web)
         center.damages = list(damages.of_the_kms(kms))
         for machine, files, names in zip(machines, written, installed, strict=True):
