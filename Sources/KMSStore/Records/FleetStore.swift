@@ -81,7 +81,7 @@ package enum FleetStore {
         since time: Timestamp?, account: String, groups: [String]?, in db: Database
     ) throws -> (name: String, createdAt: Int64)? {
         let sql = """
-            SELECT name, json_extract(attributes, '$.created_at') AS created FROM sobject
+            SELECT name, json_extract(attributes, '$.created_at') AS created FROM sobject INDEXED BY sobject_by_facts
             WHERE acct_id = ?1 AND created >= ?2 AND obj_type NOT IN ('CERTIFICATE', 'OPAQUE') AND sealed_value IS NOT NULL
                 AND (?3 IS NULL OR group_id IN (SELECT value FROM json_each(?3)))
             ORDER BY created LIMIT 1
