@@ -45,10 +45,12 @@ struct ModuleSettings {
 
     /// Whether a file or a setting of the adoption is gone. The operator may have changed a value.
     static func hasLostParts(of connection: SiteList.Connection) -> Bool {
-        let present = settingNames(
-            in: String(decoding: (try? GivenFile(path: connection.file).bytes) ?? [], as: UTF8.self))
-        return !present.isSuperset(of: settingNames(in: connection.text))
+        !settingNames(inFile: connection.file).isSuperset(of: settingNames(in: connection.text))
             || connection.createdFiles.contains(where: PrivateFile.isMissingOrEmpty)
+    }
+
+    private static func settingNames(inFile path: String) -> Set<Substring> {
+        settingNames(in: String(decoding: (try? GivenFile(path: path).bytes) ?? [], as: UTF8.self))
     }
 
     private static func settingNames(in text: String) -> Set<Substring> {
@@ -104,7 +106,9 @@ struct ModuleSettings {
             do { _ = try SharedSession(slot: slot.label, options).get() } catch { return CommandFailure(error) }
             return nil
         }
-        let hasEndpoints = file.endpoints.allSatisfy(slot.endpoints.contains) && file.hasBackendSettings(of: slot)
+        let hasEndpoints =
+            file.endpoints.allSatisfy(slot.endpoints.contains) && file.hasBackendSettings(of: slot)
+            && !change.lacksBackendSetting
         let hasCA = file.authorities.map { (slot.tls.authorities ?? []).firstRange(of: $0) != nil } ?? true
         if own != nil, hasEndpoints, hasCA { return (slot, nil) }
         let ownsCA = namedFiles.contains(caFile) || slot.tls.authorities == nil
@@ -177,6 +181,13 @@ struct ModuleSettings {
     }
 
     private var ownsEndpoints: Bool { oldLines.contains { $0.hasPrefix("endpoints = ") } }
+
+    /// Whether the adoption's lines have lost a setting such as `auth`, whose default then applies.
+    private var lacksBackendSetting: Bool {
+        guard ownsEndpoints else { return false }
+        let missing = Self.settingNames(in: Self.text(file.settings)).subtracting(Self.settingNames(inFile: Self.path))
+        return missing.contains { Configuration.Slot.backendSettingNames.contains(String($0)) }
+    }
 
     private mutating func replace(endpoints: Bool, ca: Bool) {
         let writesCA = ca && file.authorities != nil
