@@ -163,7 +163,7 @@ struct CertificateSubject {
             if !sites.isEmpty { return (sites, fleet) }
             failure.remedy = "\(localFailure.remedy ?? "") For those in the KMS, see `kmsctl site list`."
         } catch let cause as CommandFailure where cause.code != .unreachable {
-            failure.remedy = "\(localFailure.remedy ?? "") The KMS was not searched: \(cause.message)."
+            failure.remedy = "\(localFailure.remedy ?? "") The KMS was not searched. \(cause.sentence)"
         }
         throw failure
     }
