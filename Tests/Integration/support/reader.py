@@ -112,7 +112,8 @@ class Reader(Operator):
         return self._do_with_site(steps, f"/root/{page}", **environment)
 
     def start_kmsd(self) -> str:
-        """Logs in with the copy of its CA that the manual setup needs."""
+        """Installs the package's settings, and logs in with the copy of its CA that the manual setup needs."""
+        self.shell("install -D -m 0644 -t /etc/kmsd /usr/share/kms-pkcs11/kmsd.conf")
         start, login = (step.text for step in procedure("nginx.md", "kmsd init"))
         original, copy = "/var/lib/kmsd/data/ca.pem", "/etc/kms-pkcs11/ca.pem"
         return self.shell(f"{start}install -D -m 0644 {original} {copy}\n{login.replace(original, copy)}")
