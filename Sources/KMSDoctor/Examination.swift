@@ -1,8 +1,8 @@
+// SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import KMSAdmin
 import KMSClient
 import KMSNginx
-// SPDX-License-Identifier: Apache-2.0
 import KMSSites
 
 extension Diagnosis {

@@ -1,8 +1,8 @@
+// SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import FortanixAPI
 import KMSBackend
 import KMSChains
-// SPDX-License-Identifier: Apache-2.0
 import KMSFleet
 import KMSModel
 import KMSSupport

@@ -1,3 +1,4 @@
+// SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import FortanixAPI
 import FoundationEssentials
@@ -6,7 +7,6 @@ import KMSChains
 import KMSFleet
 import KMSModel
 import KMSSupport
-// SPDX-License-Identifier: Apache-2.0
 import KMSTransport
 import OpenSSLCrypto
 

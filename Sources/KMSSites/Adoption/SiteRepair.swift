@@ -1,9 +1,9 @@
+// SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import FortanixAPI
 import KMSAdmin
 import KMSChains
 import KMSClient
-// SPDX-License-Identifier: Apache-2.0
 import KMSFleet
 import KMSNginx
 import OpenSSLCrypto

@@ -1,5 +1,5 @@
-import CommandSupport
 // SPDX-License-Identifier: Apache-2.0
+import CommandSupport
 import KMSFleet
 import KMSModel
 import KMSSupport

@@ -1,5 +1,5 @@
-import CommandSupport
 // SPDX-License-Identifier: Apache-2.0
+import CommandSupport
 import KMSFleet
 
 /// One cause, with all sites that it affects. So an outage is one line.

@@ -1,6 +1,6 @@
+// SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import KMSChains
-// SPDX-License-Identifier: Apache-2.0
 import KMSFleet
 import KMSModel
 import KMSNginx

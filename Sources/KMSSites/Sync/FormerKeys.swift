@@ -1,6 +1,6 @@
+// SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import FoundationEssentials
-// SPDX-License-Identifier: Apache-2.0
 import KMSAdmin
 import KMSChains
 import KMSNginx

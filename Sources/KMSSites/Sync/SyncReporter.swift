@@ -1,7 +1,7 @@
+// SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import KMSAdmin
 import KMSChains
-// SPDX-License-Identifier: Apache-2.0
 import KMSClient
 import KMSFleet
 

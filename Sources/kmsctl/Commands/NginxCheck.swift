@@ -1,6 +1,6 @@
+// SPDX-License-Identifier: Apache-2.0
 import ArgumentParser
 import CommandSupport
-// SPDX-License-Identifier: Apache-2.0
 import KMSFleet
 import KMSNginx
 import KMSSites

@@ -1,7 +1,7 @@
+// SPDX-License-Identifier: Apache-2.0
 import ArgumentParser
 import CommandSupport
 import KMSAdmin
-// SPDX-License-Identifier: Apache-2.0
 import KMSChains
 import KMSClient
 import KMSFleet
