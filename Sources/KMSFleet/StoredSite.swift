@@ -29,6 +29,13 @@ package struct StoredSite {
     }
 }
 
+extension [StoredSite] {
+    /// The servers whose stored chains say that they renew by themselves.
+    package var selfRenewingServers: [String] {
+        Set(compactMap(\.record).filter { $0.renewal == .server }.compactMap(\.adoptedBy)).sorted()
+    }
+}
+
 extension CertificateChain {
     /// The names that the site's next certificate gets.
     package var siteNames: [String] { notes.site?.wantedNames ?? names.map(\.text) }

@@ -17,7 +17,7 @@ package struct ServerGroup {
     package let servers: [String]
     package let renewer: RenewerRecord?
     private let objects: [Sobject]
-    private let sites: [StoredSite]
+    package let sites: [StoredSite]
     private let kms: any KeyManager
 
     init(id: String?, name: String, isNew: Bool, servers: [String], objects: [Sobject], _ kms: any KeyManager) throws {
@@ -58,11 +58,6 @@ package struct ServerGroup {
         CommandFailure(
             .refused, "the server \"\(server)\" exists, and uses another group: \(Output.firstFew(groups))",
             remedy: "Omit --group, or choose another name.")
-    }
-
-    /// The servers whose stored chains say that they renew by themselves.
-    package var selfRenewingServers: [String] {
-        Set(sites.compactMap { $0.record?.renewal == .server ? $0.record?.adoptedBy : nil }).sorted()
     }
 
     /// Deletes the stored chains of the sites that a server renews into local files. Its next adoption stores the

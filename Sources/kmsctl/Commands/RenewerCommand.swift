@@ -134,7 +134,7 @@ struct RenewerCommand: ParsableCommand {
         /// The step for the servers that still renew by themselves.
         private func handover(inGroup id: String?, _ kms: any KeyManager) -> String? {
             let sites = ((try? GroupContents(kms))?.sites ?? []).filter { $0.groupID == id }
-            let servers = sites.compactMap(\.record).filter { $0.renewal == .server }.compactMap(\.adoptedBy).unique
+            let servers = sites.selfRenewingServers
             guard let first = servers.first else { return nil }
             return "These servers still renew by themselves: \(Output.firstFew(servers))."
                 + " To hand over their sites, begin with: kmsctl server add \(first.shellWord)"

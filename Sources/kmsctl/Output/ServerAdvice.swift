@@ -33,7 +33,7 @@ struct ServerAdvice {
 
     /// The steps after which one machine renews for all servers.
     var handover: [String] {
-        let renewing: [String] = group.selfRenewingServers.filter { $0 != server || group.renewer == nil }
+        let renewing: [String] = group.sites.selfRenewingServers.filter { $0 != server || group.renewer == nil }
         var lines: [String] = []
         if group.renewer == nil {
             guard !group.servers.isEmpty else { return [] }
