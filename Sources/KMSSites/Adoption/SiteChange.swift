@@ -44,12 +44,21 @@ package struct SiteReport: Encodable {
         return SiteReport(sites: entries, notes: notes.filter { !shown.notes.contains($0) })
     }
 
+    /// The sentences that the plan has for each of several sites.
+    private var sharedDetails: [String] {
+        let planned = sites.filter { $0.state == .planned }
+        guard planned.count > 1, let first = planned.first else { return [] }
+        return first.details.filter { sentence in planned.allSatisfy { $0.details.contains(sentence) } }
+    }
+
     package var text: String {
+        let shared = sharedDetails
         var lines: [String] = []
         for entry in sites {
             lines.append(entry.state == .planned ? "\(entry.site):" : "\(entry.site): \(entry.state.rawValue)")
-            lines += entry.details.map { "  \($0)" }
+            lines += entry.details.filter { entry.state != .planned || !shared.contains($0) }.map { "  \($0)" }
         }
+        if !shared.isEmpty { lines += ["For each site that changes:"] + shared.map { "  \($0)" } }
         if !lines.isEmpty, !notes.isEmpty { lines.append("") }
         return (lines + notes).map { Output.printable($0) }.joined(separator: "\n")
     }

@@ -19,11 +19,13 @@ final class StoredSites {
     private var byName: [AlternativeName: [StoredSite]] = [:]
     /// The name of each key by the public keys of its versions.
     private var keyNames: [[UInt8]: String] = [:]
+    /// The public keys of the keys that the KMS has generated.
+    private var generatedKeys: Set<[UInt8]> = []
     /// The keys that are gone, but whose chain is left.
     private var leftovers: Set<String> = []
 
-    /// Whether a server without any site has a reason to join.
     var hasFallback: Bool { access.slot.fallback != nil }
+    /// Whether a server without any site has a reason to join.
     var isFleet: Bool { renewer != nil || !byKey.isEmpty }
     /// A server file's permission ends with its first use.
     private(set) lazy var canAdd: Bool = storesChains && access.hasImportCredential
@@ -50,9 +52,13 @@ final class StoredSites {
         }
         leftovers.subtract(byKey.keys)
         for key in objects where key.isPrivateKey {
-            if let publicKey = key.publicKeyInfo { keyNames[publicKey] = key.originalName }
+            guard let publicKey = key.publicKeyInfo else { continue }
+            keyNames[publicKey] = key.originalName
+            if kms.hasGenerated(key) { generatedKeys.insert(publicKey) }
         }
     }
+
+    func hasGeneratedKey(for chain: CertificateChain) -> Bool { generatedKeys.contains(chain.publicKeyInfo) }
 
     /// The site of this certificate's key. A renewer's group has one key for the same names, so there they decide too.
     func site(for group: CertificateGroup) -> StoredSite? {

@@ -90,6 +90,7 @@ extension RenewalPlanner {
     }
 
     private func futureOfKey(of group: CertificateGroup, at renewer: RenewerRecord) -> String? {
+        guard !stored.hasGeneratedKey(for: group.chain) else { return nil }
         let site = stored.site(for: group)
         guard site == nil || site?.chain.publicKeyInfo == group.chain.publicKeyInfo else { return nil }
         let option = "`kmsctl renewer setup --imported-keys`"
