@@ -217,7 +217,7 @@ package struct TargetResolver {
         guard !slot.endpoints.isEmpty else {
             throw CommandFailure(
                 .input, "slot \"\(slot.label)\" has no endpoint, so its token is not present",
-                remedy: "To add one, \(slot.endpointRemedy).")
+                remedy: "To add one, \(slot.endpointRemedy). On a new web server, `kmsctl nginx adopt` does that.")
         }
         switch purpose {
         case .keys, .fleet, .servers, .diagnosis, .module: return

@@ -68,7 +68,8 @@ extension FleetTable.Server {
         return problems
             + open.map { question in
                 guard let success = success(at: question) else {
-                    return Finding(question, .unknown, of: title, "no recent report says so")
+                    return Finding(
+                        question, .unknown, of: title, "the server has not confirmed this in a recent report")
                 }
                 return Finding(question, .ok, of: title, success)
             }

@@ -182,6 +182,7 @@ package final class SiteRelease: SiteChange {
                 .input, "\(edit.source) is gone, so nothing was changed",
                 remedy: edit.isOfKey || edit.digest != nil
                     ? "The KMS does not export the key, so \(Self.newKeyRemedy). Restore it from a backup only if no rotation has replaced it."
+                        + (sites.count > 1 ? " To undo only other sites, name them with --site." : "")
                     : "Restore it, or copy the certificates from \(nginx.file(edit.target)) into it.")
         }
         guard edit.directive == "ssl_certificate", let old = try? CertificateChain(file: edit.source),

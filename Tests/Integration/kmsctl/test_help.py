@@ -95,5 +95,9 @@ def test_the_commands_of_kmsd(ask, binaries):
         assert f"`kmsd {command['commandName']}`" in ask(command["commandName"], code=64)
 
 
+def test_doctor_names_the_first_step(ask):
+    assert "`kmsctl nginx adopt`" in ask("doctor", code=2)
+
+
 def test_an_unknown_command_in_json(ask):
     assert json.loads(ask("renew --json", code=64))["error"]["exit_code"] == 64

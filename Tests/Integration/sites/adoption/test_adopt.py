@@ -185,7 +185,8 @@ def test_key_files_are_deleted_only_if_nothing_is_lost(web):
     web.kms.run_kmsctl("key", "enable", key)
     web("delete-key-files", "--yes")
     assert {file.stem for file in web.root.glob("*.key")} == {"changed.test", "used.test"}
-    assert "is gone" in web.adopt("--undo", code=2)
+    refusal = web.adopt("--undo", code=2)
+    assert "is gone" in refusal and "--site" in refusal
     web.nginx.reload()
     assert web.uses_kms()
 
