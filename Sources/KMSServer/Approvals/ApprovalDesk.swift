@@ -57,12 +57,14 @@ struct ApprovalDesk: Sendable {
         try secret.withBytes { try JSONDecoder().decode(type, from: Data($0)) }
     }
 
+    /// - Parameter part: the words between the verb and the request.
     func event(
-        _ verb: String, _ record: ApprovalRecord, _ context: KMSContext, _ principal: Principal
+        _ verb: AuditVerb, part: String? = nil, _ record: ApprovalRecord, _ context: KMSContext, _ principal: Principal
     ) -> AuditEvent {
         let path = record.operation.prefix { $0 != "?" }
+        let subject = [part, "\(record.method) \(path)"].compactMap { $0 }.joined(separator: " ")
         return AuditEvent(
-            .administrative, "\(principal.name) \(verb) \(record.method) \(path)", by: principal, context
+            .administrative, verb.message(by: principal, subject), by: principal, context
         ).about(record.id, groups: record.groups)
     }
 }

@@ -76,8 +76,8 @@ struct ApprovalRunner: Sendable {
                         + "its objects was restricted or deleted; request another approval")
             }
             let secret = try core.engine.open(box, as: .approvalResult(id: record.id))
-            var again = desk.event("read again the answer to the approved", record, context, principal)
-            again.uses = try deliveries("read again the result", record, needed.subjects, context, principal, in: db)
+            var again = desk.event(.readAgain, part: "the answer to the approved", record, context, principal)
+            again.uses = try deliveries(.readAgain, "the result", record, needed.subjects, context, principal, in: db)
             return (.finished(secret), again)
         }
         guard record.status == .approved, let method = HTTPRequest.Method(record.method) else {
@@ -88,7 +88,7 @@ struct ApprovalRunner: Sendable {
             // The policy has become stricter, or another's, since the approval.
             record.status = .pending
             try ApprovalStore.update(record, in: db)
-            let lapsed = desk.event("needs further approvals for", record, context, principal)
+            let lapsed = desk.event(.needsApprovals, record, context, principal)
             return (.refused(.approvalRequired), lapsed)
         }
         guard try ApprovalStore.start(record.id, in: db) else {
@@ -100,7 +100,7 @@ struct ApprovalRunner: Sendable {
         try desk.eraseSecrets(ofBody: record, in: db)
         let permissions = try PermissionSnapshot(of: principal, on: subjects(record, body, principal, in: db), in: db)
         let run = Run(record: record, method: method, body: body, permissions: permissions)
-        return (.run(run), desk.event("started the approved", record, context, principal))
+        return (.run(run), desk.event(.started, part: "the approved", record, context, principal))
     }
 
     /// Records the outcome, and returns the JSON to deliver.
@@ -131,9 +131,9 @@ struct ApprovalRunner: Sendable {
                     record.id, core.engine.seal(json, as: .approvalResult(id: record.id)), in: db)
             }
             try ApprovalStore.update(record, in: db)
-            var event = desk.event("got status \(answer.status) from the approved", record, context, principal)
-            let verb = kind == .secret ? "received the secret result" : "received the result"
-            event.uses = try deliveries(verb, record, used, context, principal, in: db)
+            var event = desk.event(.gotStatus, part: "\(answer.status) from the approved", record, context, principal)
+            let part = kind == .secret ? "the secret result" : "the result"
+            event.uses = try deliveries(.received, part, record, used, context, principal, in: db)
             return ((), event)
         }
         return json
@@ -150,11 +150,12 @@ struct ApprovalRunner: Sendable {
 
     /// The records of a delivery in the history of each key.
     private func deliveries(
-        _ verb: String, _ record: ApprovalRecord, _ subjects: Set<ApprovalRecord.Subject>, _ context: KMSContext,
+        _ verb: AuditVerb, _ part: String, _ record: ApprovalRecord, _ subjects: Set<ApprovalRecord.Subject>,
+        _ context: KMSContext,
         _ principal: Principal, in db: Database
     ) throws -> [AuditEvent] {
         guard record.status != .failed else { return [] }
-        let event = desk.event("\(verb) of approval request \(record.id) for", record, context, principal)
+        let event = desk.event(verb, part: "\(part) of approval request \(record.id) for", record, context, principal)
         return try subjects.compactMap(\.sobject).sorted().compactMap { kid -> AuditEvent? in
             try KeyStore.find(kid: kid, account: record.acctID, in: db).map { event.about($0.object) }
         }

@@ -7,8 +7,8 @@ extension AuditEvent {
     }
 
     /// One or more failed logins. Without an account, only the operator of the machine sees the record.
-    init(failedLogins message: String, _ source: FailedLogins.Source) {
-        self.init(system: message)
+    init(failedLogins detail: String, _ source: FailedLogins.Source) {
+        self.init(system: AuditVerb.Opening.loginFailed.message(detail))
         actionType = .authentication
         actorType = source.actorType
         actorID = source.actor

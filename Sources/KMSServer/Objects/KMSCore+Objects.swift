@@ -84,9 +84,9 @@ extension KMSCore {
     /// Changes an object's attributes: read, check (which is `body`'s), change and record in one transaction, so that
     /// of two changes at the same time none is lost.
     ///
-    /// - Parameter verb: as in `App "web" activated "key"`.
+    /// - Parameter reason: as in `App "web" revoked (REASON) "key"`.
     package func modify(
-        _ kid: String, _ verb: String, _ context: KMSContext, _ principal: Principal,
+        _ kid: String, _ verb: AuditVerb, reason: String? = nil, _ context: KMSContext, _ principal: Principal,
         _ body: @escaping @Sendable (inout Sobject, Database) throws -> Void
     ) async throws -> Sobject {
         let object = try await change(by: principal, context) { db in
@@ -98,7 +98,7 @@ extension KMSCore {
             try body(&record.object, db)
             try KeyStore.update(record, in: db)
             let changes = try AuditSnapshot(record.object.settled).changes(since: snapshot)
-            let message = "\(principal.name) \(verb) \(record.object.quotedLabel)\(changes)"
+            let message = verb.message(by: principal, detail: reason) + " \(record.object.quotedLabel)\(changes)"
             return (record.object, AuditEvent(.administrative, message, by: principal, context).about(record.object))
         }
         keys.forget(kid)

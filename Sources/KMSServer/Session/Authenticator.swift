@@ -156,8 +156,8 @@ package struct Authenticator: Sendable {
             metadata: [
                 "type": "\(claim.actorType)", "id": "\(source.actor ?? "-")", "client": "\(source.address ?? "-")",
             ])
-        let message = isWrongCode ? "Login failed (correct password, wrong code)" : "Login failed"
-        var event = AuditEvent(failedLogins: message, source)
+        let detail = isWrongCode ? " (correct password, wrong code)" : ""
+        var event = AuditEvent(failedLogins: detail, source)
         event.started = context.started
         try await audit.record(event)
         work.count { $0.records += 1 }

@@ -27,7 +27,7 @@ extension KMSCore {
                 metadata: ["count": "\(count)", "id": "\(source.actor ?? "-")", "client": "\(source.address ?? "-")"])
             let times = count == 1 ? "" : " \(count) times"
             try? await audit.record(
-                AuditEvent(failedLogins: "Login failed\(times) (correct password, no code)", source))
+                AuditEvent(failedLogins: "\(times) (correct password, no code)", source))
         }
     }
 
@@ -42,7 +42,7 @@ extension KMSCore {
                 ])
             // If the disk is full, the log line is all that remains.
             try? await audit.record(
-                AuditEvent(failedLogins: "Login failed \(count) more \(count == 1 ? "time" : "times")", source))
+                AuditEvent(failedLogins: " \(count) more \(count == 1 ? "time" : "times")", source))
         }
     }
 }

@@ -33,8 +33,8 @@ package enum AuditKind: String, Sendable {
         let isByApp: Bool = message.starts(with: "App \"".utf8)
         guard isByApp || message.starts(with: "User \"".utf8) else {
             // Only a client that knows the password can cause such a failure.
-            if message.starts(with: "Login failed".utf8) { return end(of: "(correct password", in: message) == nil }
-            return message.starts(with: "Audit records ".utf8) || message.starts(with: "The archive of ".utf8)
+            if AuditVerb.Opening.loginFailed.begins(message) { return end(of: "(correct password", in: message) == nil }
+            return AuditVerb.Opening.archived.begins(message) || AuditVerb.Opening.archiveDeleted.begins(message)
         }
         guard let (verb, subject) = AuditVerb.parse(message) else { return false }
         return verb.kind(subject: subject, isByApp: isByApp, hasObject: hasObject) == .routine

@@ -35,6 +35,28 @@ package enum AuditVerb: String, CaseIterable, Sendable {
     /// What an app does with its approval requests. The votes are management records.
     case requestedApproval = "requested the approval of"
     case withdrewRequest = "withdrew the approval request for"
+    case askedForApproval = "asked for the approval of"
+    case deletedRequest = "deleted the approval request for"
+    case needsApprovals = "needs further approvals for"
+    case readAgain = "read again"
+    case gotStatus = "got status"
+    case approved, denied, started, received
+
+    case scheduledDeletion = "scheduled the deletion of"
+    case cancelledDeletion = "cancelled the deletion of"
+    case deletedPrivateKey = "deleted the private key of"
+    case updated, activated, revoked, destroyed, deleted, replaced
+    case ranPlugin = "ran plugin"
+
+    /// The first words of the routine messages that have no actor.
+    package enum Opening: String, Sendable {
+        case loginFailed = "Login failed"
+        case archived = "Audit records "
+        case archiveDeleted = "The archive of "
+
+        package func message(_ rest: String) -> String { rawValue + rest }
+        func begins(_ message: some Sequence<UInt8>) -> Bool { message.starts(with: rawValue.utf8) }
+    }
 
     private static let patterns: [(verb: AuditVerb, words: [UInt8])] = allCases.map {
         ($0, Array(" \($0.rawValue)".utf8))
@@ -80,7 +102,10 @@ package enum AuditVerb: String, CaseIterable, Sendable {
             .beganEncryption, .beganDecryption, .finishedEncryption, .finishedDecryption, .derivedFrom, .agreedWith,
             .unwrappedWith, .wrappedWith, .requestedApproval, .withdrewRequest:
             .routine
-        case .signedCertificate, .persisted, .copied, .rotated: .management
+        case .signedCertificate, .persisted, .copied, .rotated, .askedForApproval, .deletedRequest, .needsApprovals,
+            .readAgain, .gotStatus, .approved, .denied, .started, .received, .scheduledDeletion, .cancelledDeletion,
+            .deletedPrivateKey, .updated, .activated, .revoked, .destroyed, .deleted, .replaced, .ranPlugin:
+            .management
         case .generated, .imported, .derived, .agreed, .unwrapped, .exported: hasObject ? .management : .routine
         case .wrapped: subject.starts(with: "a transient key ".utf8) ? .routine : .management
         case .loggedIn: isByApp ? .routine : .management

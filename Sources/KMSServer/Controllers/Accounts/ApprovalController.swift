@@ -37,10 +37,10 @@ struct ApprovalController {
                 })
         }
         routes.on(.post, path + "/:id/approve") { _, context, principal in
-            try await decide("approved", context, principal) { review, db in try review.approve(as: principal, in: db) }
+            try await decide(.approved, context, principal) { review, db in try review.approve(as: principal, in: db) }
         }
         routes.on(.post, path + "/:id/deny") { _, context, principal in
-            try await decide("denied", context, principal) { review, _ in review.deny(as: principal) }
+            try await decide(.denied, context, principal) { review, _ in review.deny(as: principal) }
         }
         routes.on(.post, path + "/:id/result") { request, context, principal in
             try await ApprovalRunner(core: core, inner: inner)
@@ -82,7 +82,7 @@ struct ApprovalController {
             try ApprovalStore.insert(record, sealedBody: sealed, in: db)
             let review = try ApprovalReview(record, in: db)
             let verb =
-                principal.isUserOrAdministrative ? "asked for the approval of" : AuditVerb.requestedApproval.rawValue
+                principal.isUserOrAdministrative ? AuditVerb.askedForApproval : .requestedApproval
             let event = desk.event(verb, record, context, principal)
             return (try desk.answer(review, to: principal, in: db), event)
         }
@@ -140,7 +140,7 @@ struct ApprovalController {
     // MARK: Deciding
 
     private func decide(
-        _ verb: String, _ context: KMSContext, _ principal: Principal,
+        _ verb: AuditVerb, _ context: KMSContext, _ principal: Principal,
         _ body: @escaping @Sendable (inout ApprovalReview, Database) throws -> Void
     ) async throws -> Response {
         let id = id(context)
@@ -173,7 +173,7 @@ struct ApprovalController {
             try ApprovalStore.delete(id, in: db)
             let verb =
                 principal.isUserOrAdministrative
-                ? "deleted the approval request for" : AuditVerb.withdrewRequest.rawValue
+                ? AuditVerb.deletedRequest : .withdrewRequest
             return ((), desk.event(verb, review.record, context, principal))
         }
         return .noContent

@@ -120,7 +120,7 @@ struct PluginController {
         guard let native = NativePlugins.plugin(of: plugin.source) else { throw NativePlugins.refusal }
         let call = PluginCall(core: core, plugin: plugin, principal: principal, context: context)
         let outcome = try await native.run(input, call)
-        let message = "\(principal.name) ran plugin \(plugin.name.quoted): \(outcome.summary)"
+        let message = AuditVerb.ranPlugin.message(by: principal, "\(plugin.name.quoted): \(outcome.summary)")
         let groups = Set(plugin.groups + outcome.groups).sorted()
         try await core.change { db in
             try PluginStore.setLastRun(plugin.pluginID, .now, in: db)

@@ -29,7 +29,7 @@ struct DeletionController {
         guard ScheduledDeletion.delays.contains(delay) else {
             throw KMSError.badRequest("Field \"delay_seconds\" must be between 1 second and 365 days")
         }
-        return try await core.modify(context.kid, "scheduled the deletion of", context, principal) { object, _ in
+        return try await core.modify(context.kid, .scheduledDeletion, context, principal) { object, _ in
             try Policy.check(principal, may: .delete, object)
             if let pending = object.scheduledDeletion { throw KMSError.pending(pending) }
             object.scheduledDeletion = ScheduledDeletion(after: delay, wasEnabled: object.enabled)
@@ -38,7 +38,7 @@ struct DeletionController {
     }
 
     private func cancel(_ context: KMSContext, _ principal: Principal) async throws -> Sobject {
-        try await core.modify(context.kid, "cancelled the deletion of", context, principal) { object, _ in
+        try await core.modify(context.kid, .cancelledDeletion, context, principal) { object, _ in
             try Policy.check(principal, may: .delete, object)
             guard let pending = object.scheduledDeletion else {
                 throw KMSError.conflict("The object is not scheduled for deletion")

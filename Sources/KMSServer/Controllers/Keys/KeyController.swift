@@ -74,7 +74,7 @@ struct KeyController {
         let maker = ObjectMaker(core: core)
         let change = KeyChange(body, group: wanted == nil ? nil : try await maker.group(wanted, principal))
         return try .json(
-            try await core.modify(context.kid, "updated", context, principal) { object, _ in
+            try await core.modify(context.kid, .updated, context, principal) { object, _ in
                 for action in change.actions(on: object) { try Policy.check(principal, may: action, object) }
                 if let group = change.group, group != object.groupID { try Policy.checkCreate(principal, in: group) }
                 try change.apply(to: &object)
@@ -89,7 +89,7 @@ struct KeyController {
             }
             try Policy.check(principal, may: .delete, object)
             let changed = try KeyStore.delete(kid, in: db)
-            let message = "\(principal.name) deleted \(object.quotedLabel)"
+            let message = AuditVerb.deleted.message(by: principal, object.quotedLabel)
             return (changed, AuditEvent(.administrative, message, by: principal, context).about(object))
         }
         for id in stale { core.keys.forget(id) }

@@ -39,7 +39,7 @@ struct LifeCycleController {
     // MARK: States
 
     private func activate(_ context: KMSContext, _ principal: Principal) async throws -> Response {
-        _ = try await core.modify(context.kid, "activated", context, principal) { object, _ in
+        _ = try await core.modify(context.kid, .activated, context, principal) { object, _ in
             try Policy.check(principal, may: .activate, object)
             guard object.state == .preActive else {
                 throw KMSError.badRequest("Only an object in state PreActive can be activated")
@@ -54,8 +54,8 @@ struct LifeCycleController {
         _ request: RevocationRequest, _ context: KMSContext, _ principal: Principal
     ) async throws -> Response {
         try request.check()
-        let verb = "revoked (\(request.code.rawValue))"
-        _ = try await core.modify(context.kid, verb, context, principal) { object, _ in
+        let reason = request.code.rawValue
+        _ = try await core.modify(context.kid, .revoked, reason: reason, context, principal) { object, _ in
             try Policy.check(principal, may: .revoke, object)
             guard object.state != .destroyed else { throw KMSError.noMaterial }
             // A compromise is for ever: what is superseded later is still compromised.
@@ -69,7 +69,7 @@ struct LifeCycleController {
 
     private func destroy(_ context: KMSContext, _ principal: Principal) async throws -> Response {
         let kid = context.kid
-        _ = try await core.modify(kid, "destroyed", context, principal) { object, db in
+        _ = try await core.modify(kid, .destroyed, context, principal) { object, db in
             try Policy.check(principal, may: .destroy, object)
             guard object.state != .destroyed else { throw KMSError.noMaterial }
             object.state = .destroyed
@@ -84,7 +84,7 @@ struct LifeCycleController {
     /// The public half stays and can do what a public key can.
     private func deletePrivate(_ context: KMSContext, _ principal: Principal) async throws -> Response {
         let kid = context.kid
-        _ = try await core.modify(kid, "deleted the private key of", context, principal) { object, db in
+        _ = try await core.modify(kid, .deletedPrivateKey, context, principal) { object, db in
             try Policy.check(principal, may: .deletePrivate, object)
             guard object.objType.isAsymmetric, !object.publicOnly, object.state != .destroyed else {
                 throw KMSError.badRequest("The object has no private key")

@@ -37,7 +37,7 @@ struct ReplacementController {
             // In this order: the name must be free before it is taken.
             try KeyStore.update(replaced, in: db)
             try KeyStore.update(replacement, in: db)
-            let message = "\(principal.name) replaced \(name), now \(newName.quoted), by \(temporary)"
+            let message = AuditVerb.replaced.message(by: principal, "\(name), now \(newName.quoted), by \(temporary)")
             return ((), AuditEvent(.administrative, message, by: principal, context).about(replacement.object))
         }
         core.keys.forget(old)

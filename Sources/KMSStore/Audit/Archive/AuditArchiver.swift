@@ -53,7 +53,8 @@ package struct AuditArchiver {
             try copy.run(archive: path)
         }
         let event = AuditEvent(
-            system: "Audit records \(begin.sequence + 1) to \(end.sequence) were moved to an archive")
+            system: AuditVerb.Opening.archived.message(
+                "\(begin.sequence + 1) to \(end.sequence) were moved to an archive"))
         try database.write { db in
             var link = try link(in: db)
             link.archived = end
@@ -171,8 +172,9 @@ package struct AuditArchiver {
                 link.deleted = border
                 try AuditStore.setLink(chain.sealed(link), in: db)
                 let event = AuditEvent(
-                    system: "The archive of the audit records \(oldest.first) to \(border.sequence) was deleted, "
-                        + "because of \(setting)")
+                    system: AuditVerb.Opening.archiveDeleted.message(
+                        "the audit records \(oldest.first) to \(border.sequence) was deleted, "
+                            + "because of \(setting)"))
                 try chain.append([event], in: db)
             }
             guard unlink(oldest.path) == 0 || errno == ENOENT else {
