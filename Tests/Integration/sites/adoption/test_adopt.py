@@ -233,8 +233,11 @@ def test_killed_at_any_step(web, pebble, call, size):
 def test_a_site_that_cannot_resume_sessions(web, directives):
     warning = "cannot resume TLS sessions"
     site = web.add_site(more=directives)
+    other = web.add_site("other.test", more=directives)
     web.start(workers=2)
-    assert warning in web("adopt", web.enroll(), "--dry-run")
+    assert web("adopt", web.enroll(), "--dry-run").count(warning) == 1
+    other.unlink()
+    web.nginx.reload()
     web.adopt(web.file)
     report = output_of(web.doctor())
     assert warning in report

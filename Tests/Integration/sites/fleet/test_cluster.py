@@ -334,7 +334,7 @@ def test_one_server_renews_and_then_hands_over(group, admin):
     assert rotated.public_key() != adopted.public_key()
     group.set_up_renewer("--sync-wait=0s")
     with web.traffic():
-        group.join(web)
+        assert "an imported key" not in group.join(web)
         assert web.served() == rotated
         group.renew()
         assert group.sync() != rotated
