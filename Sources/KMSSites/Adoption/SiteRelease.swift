@@ -92,6 +92,10 @@ package final class SiteRelease: SiteChange {
         "give the site a new key file, as with `certbot --nginx -d NAME --cert-name NEW`, and repeat this command"
     }
 
+    private static var unknownKeyRemedy: String {
+        "kmsctl knows of no key file to return to. Before you remove the packages, \(newKeyRemedy)."
+    }
+
     /// A joined site, or one that was set up by hand, has no key file to return to.
     private func remainingNeed(among all: [Site]) -> CommandFailure? {
         let files = self.files
@@ -104,7 +108,7 @@ package final class SiteRelease: SiteChange {
         guard !dependent.isEmpty else { return nil }
         return CommandFailure(
             .refused, "NGINX still needs the KMS for \(Output.firstFew(dependent.map(\.title)))",
-            remedy: "kmsctl knows of no key file to return to. Before you remove the packages, \(Self.newKeyRemedy).")
+            remedy: Self.unknownKeyRemedy)
     }
 
     private func restore(_ directives: [NginxDirective]) throws {
@@ -117,9 +121,7 @@ package final class SiteRelease: SiteChange {
                 guard purpose == .undo, let edit else {
                     throw CommandFailure(
                         .refused, "\(directive.file) still uses \(directive.value), so nothing was changed",
-                        remedy:
-                            "Remove that server block first. If it belongs to another site, see \"Remove a site\" in nginx.md."
-                    )
+                        remedy: remedy(forUseIn: directive))
                 }
                 try checkSource(of: edit)
             }
@@ -131,6 +133,12 @@ package final class SiteRelease: SiteChange {
         }) {
             servers.insert(server)
         }
+    }
+
+    private func remedy(forUseIn directive: NginxDirective) -> String {
+        // A site has no originals if it was adopted again after the loss of sites.json.
+        if purpose == .undo, directive.name.hasPrefix("ssl_certificate") { return Self.unknownKeyRemedy }
+        return "Remove that server block first. If it belongs to another site, see \"Remove a site\" in nginx.md."
     }
 
     /// Refuses to return to a revoked certificate, and returns a warning for each key that has been replaced.

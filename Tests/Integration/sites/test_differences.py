@@ -85,7 +85,7 @@ def test_lost_files_are_written_again_without_an_order(renewed, pebble):
     (web.root / "kms/sites.json").rename(web.folder / "sites.json")
     assert_all_report(web, "unrecorded", 2)
     web.adopt("--site", HOST, *web.renewal(pebble))
-    assert "still uses" in web.adopt("--undo", code=1)
+    assert "a new key file" in web.adopt("--undo", code=1)
     (web.folder / "sites.json").rename(web.root / "kms/sites.json")
     assert web.snapshot() == before
     assert "Omit --domain" in web("sync", "--site", HOST, "--domain", "b.test", "--dry-run", code=6)
