@@ -103,7 +103,8 @@ OFFLINE_COMMANDS |= {"renewer run"}
 FOR_EVERY_BACKEND = {name for name in COMMANDS if name.startswith(("key", "cert", "agent", "doctor", "site"))}
 FOR_EVERY_BACKEND |= {"renewer setup", "renewer remove"}
 FOR_EVERY_BACKEND -= {"key revoke", "key restore", "key copy"}
-NEED_A_LOGIN = {"logout", "password"}
+FOR_ALL_SLOTS = {"status"}
+NEED_A_LOGIN = {"logout", "password", "status"}
 BACKENDS = {"fortanix": {}, "openbao": {}, "aws": {"region": "eu-central-1"}}
 BACKENDS["azure"] = {"managed_identity": False}
 BACKENDS["google"] = {"key_ring": "projects/p/locations/l/keyRings/r", "metadata_server": False}
@@ -283,6 +284,8 @@ def test_a_credential_reaches_only_its_own_kms(world, command, backend, size):
         none, login, in_variable, in_file = credentials
         pairs = size(short=zip(endpoints, [login, none, in_file, in_variable] * 2, strict=True), whole=pairs)
     for (options, variables, server), (key_options, key_variables) in pairs:
+        if command in FOR_ALL_SLOTS and "--slot" in options:
+            continue
         output = world.run(command, slots, *options, *key_options, url=url[server], **variables, **key_variables)
         case = f"{options} {variables} {key_options} {list(key_variables)}\n{output}"
         for trace, owner in owners.items():
@@ -327,13 +330,15 @@ def test_every_connection_setting_holds(world, command, backend):
     key, folder, servers = NAMED[backend], world.folder, world.servers
     written(folder / "named", key.text.encode())
     tested = set()
+    selection = () if command in FOR_ALL_SLOTS else ("--slot", "A")
+    destinations = [world.slot(backend, "B", api_key=new_credential(backend).text)] if command == "key copy" else []
 
-    def reached(server="A", options=("--slot", "A"), variables=None, **settings) -> set[str]:
+    def reached(server="A", options=selection, variables=None, **settings) -> set[str]:
         """The servers that got a credential."""
         slot = world.slot(backend, server, api_key=key.text) | {"label": "A"} | settings
         tested.update(slot)
         login = server if command in NEED_A_LOGIN else None
-        world.run(command, [slot], *options, url=servers[server].url, login=login, **(variables or {}))
+        world.run(command, [slot, *destinations], *options, url=servers[server].url, login=login, **(variables or {}))
         traces = (key.trace, PASSWORD.trace, servers[server].token)
         return set().union(*map(world.reached_by, traces))
 
@@ -352,7 +357,7 @@ def test_every_connection_setting_holds(world, command, backend):
 
     # An address and a CA on the command line replace only these two settings.
     explicit = ("--endpoint", servers["A"].url, "--ca-file", folder / "ca.pem", "--api-key-file", folder / "named")
-    for options in (("--slot", "A"), explicit):
+    for options in (selection, explicit):
         assert reached(options=options, pinned_public_keys=[world.pin]) == {"A"}
         assert reached(options=options, pinned_public_keys=[base64.b64encode(bytes(32)).decode()]) == set()
         client = str(folder / "client.pem")
