@@ -4,8 +4,8 @@ package import KMSSupport
 
 /// A KMS that stores the reports of one group's machines, without reading them.
 package protocol ReportStore: Sendable {
-    /// The web server whose role has logged in; nil if kmsctl has not named that role.
-    var ownServer: RoleHolder? { get }
+    /// The web server whose role or policy this login has; nil if kmsctl has named neither.
+    func ownServer(deadline: Deadline) -> RoleHolder?
 
     /// The size limit of one report.
     var maxReportBytes: Int { get }

@@ -25,7 +25,8 @@ extension OtherKMS {
     }
 
     package func send(_ report: ServerReport) throws {
-        guard let store = backend.reportStore, let holder = report.role == .server ? store.ownServer : renewerHolder
+        guard let store = backend.reportStore,
+            let holder = report.role == .server ? store.ownServer(deadline: deadline) : renewerHolder
         else { return }
         let now = Timestamp.now.seconds
         let text = try StoredReport(report, at: now).text(maxBytes: store.maxReportBytes)

@@ -15,9 +15,26 @@ extension OpenBaoTransit: ReportStore {
 
     private var folder: String { OpenBaoAccess.reportFolder(ofGroup: settings.mount) }
 
-    package var ownServer: RoleHolder? {
-        settings.authMount.flatMap { OpenBaoAccess(authMount: $0, group: settings.mount) }
-            .flatMap { $0.holder.kind == .server ? $0.holder : nil }
+    package func ownServer(deadline: Deadline) -> RoleHolder? {
+        if let holder = settings.authMount.flatMap(server(named:)) { return holder }
+        // A pod has a server's policy, but another auth method.
+        return ownPolicies(deadline).compactMap(server(named:)).first
+    }
+
+    /// A server's auth mount and its signing policy have the same name.
+    private func server(named name: String) -> RoleHolder? {
+        guard let access = OpenBaoAccess(authMount: name, group: settings.mount), access.holder.kind == .server else {
+            return nil
+        }
+        return access.holder
+    }
+
+    /// A server's policy allows this lookup. Other policies need not.
+    private func ownPolicies(_ deadline: Deadline) -> [String] {
+        struct Token: Decodable { let policies: [String]? }
+        let answer: OpenBaoAnswer<Token>? = try? session.get(
+            path.whole("auth/token/lookup-self"), doing: "look up the token", deadline: deadline)
+        return answer?.data.policies ?? []
     }
 
     /// Raft stores at most 1 MiB in an entry, and escaping adds to the text.

@@ -65,6 +65,12 @@ final class SlotView {
         return try listing.get() != nil
     }
 
+    /// Whether the KMS has answered in this run, and can serve a fleet. A cloud cannot, because it stores no chains.
+    var takesReports: Bool {
+        guard (try? isListed()) != nil, let kms = try? kms() else { return false }
+        return kms.certificateName(ofKey: "") != nil
+    }
+
     private func list() throws -> Listing? {
         let isPaged = try kms().hasPagedInventory
         guard try isPaged || (followsGroup && kms().listsAllKeys && kms().certificateName(ofKey: "") != nil) else {

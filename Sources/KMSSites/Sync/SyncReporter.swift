@@ -20,7 +20,7 @@ struct SyncReporter {
         let known = Dictionary(statuses.map { ($0.site.certificateFile, $0) }) { first, _ in first }
         let managed = observer.inventory.sites.filter { $0.isManaged && $0.key != nil }
         // The sites have failed already if the KMS is unreachable.
-        for slot in observer.groupSlots where (try? slot.isListed()) == true {
+        for slot in observer.groupSlots where slot.takesReports {
             let own = managed.filter { observer.slot(of: $0) === slot }
                 .map { known[$0.certificateFile] ?? observer.status(of: $0, .quick) }
             var report = report(own.map(row), renewers: (try? slot.renewers()) ?? [:])

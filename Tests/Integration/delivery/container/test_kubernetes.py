@@ -96,6 +96,10 @@ def test_the_first_site_gets_its_certificate(host, api, bao, pebble):
     assert run_job(host, api, pebble).strip().endswith("nothing was changed.") and pebble.issued() == 1
 
 
+def test_the_pods_report(host, bao):
+    host.wait_for(bao.login + "kmsctl site list --group web | grep '1 current'")
+
+
 def test_a_new_pod_waits_for_the_kms_and_serves(host, api, bao, pebble):
     host.shell(f"podman rm --force --time 0 web; rm -r {api.folder}/web/run")
     bao.stop()
