@@ -23,7 +23,9 @@ struct SyncReporter {
         for slot in observer.groupSlots where slot.takesReports {
             let own = managed.filter { observer.slot(of: $0) === slot }
                 .map { known[$0.certificateFile] ?? observer.status(of: $0, .quick) }
-            var report = report(own.map(row), renewers: (try? slot.renewers()) ?? [:])
+            // Without challenges, the run has not read the renewer's record, and the policy may deny that.
+            let renewers = challenges.isEmpty ? nil : try? slot.renewers()
+            var report = report(own.map(row), renewers: renewers ?? [:])
             if slot.access != nil { report.second_kms = secondKMSs(of: slot, serving: own) }
             do {
                 try slot.kms().send(report)
