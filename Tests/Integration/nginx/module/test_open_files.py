@@ -77,6 +77,7 @@ def test_the_log_names_the_limit(limited, nginx, distant, contexts, free):
 
 
 def test_restarts_of_the_kms_and_failed_requests_leak_nothing(nginx, distant, contexts, kms):
+    nginx.configure_kms(retry_timeout_millis=5000)
     nginx.serve(nginx.site())
     assert visit(nginx.port, contexts[0]).error is None
     before = count_during_signatures(nginx, distant, contexts, 8)

@@ -39,6 +39,8 @@ def new_key(kms, authority, name: str):
 def test_start_and_recovery(nginx, kms, contexts, outage):
     """The workers cannot read the API key, and the master never logs in."""
     sites = nginx.site(), nginx.file_site()
+    # A paused handshake uses the whole deadline, which must end before NGINX's own timeout.
+    nginx.configure_kms(retry_timeout_millis=3000)
     shutil.chown(nginx.directory / "api-key", "root")
     (nginx.directory / "api-key").chmod(0o600)
     outage()
