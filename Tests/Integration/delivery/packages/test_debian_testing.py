@@ -25,6 +25,8 @@ def test_the_package_brings_the_provider_and_pauses(debs, tmp_path):
         put_packages(server, debs("testing"))
         server.shell(f"{REPOSITORY}apt-get install --yes --no-install-recommends libnginx-mod-kms-pause kmsctl kmsd")
         assert b"nginx-abi-" in machine("dpkg", "--status", "libnginx-mod-kms-pause").stdout
+        # The machine boots without the units that the root's packages have enabled.
+        machine.systemctl("enable", "nginx")
         follow_tutorial(server)
 
         (tmp_path / "www.crt").write_text(machine.read("/etc/nginx/www.crt"))

@@ -123,7 +123,7 @@ OTHERS = """
     log.system_socket
     audit.archive_days audit.archive_megabytes audit.database_megabytes audit.flush audit.keep_days
     audit.management_days console.enabled
-    console.idle_seconds console.listen data listen metrics.listen metrics.public tls.certificate tls.names
+    console.idle_seconds console.listen data listen metrics.listen metrics.public standby tls.certificate tls.names
     --chain-file --csr --hosts-file --metrics-file --nginx-ca-file --output MODULE_PATH OPENSSL_CONF KMSCTL_OPTIONS_FILE
     ACME_DNS_STORAGE_PATH EXEC_PATH BAO_TOKEN_PATH
 """.split()
