@@ -62,7 +62,7 @@ extension OtherKMS: KeyManager {
 
     package func plans(for change: KeyChange, keys names: [String], allVersions: Bool) throws -> [KeyChangePlan] {
         let keyName = { (text: String) in self.backend.administration?.keyName(ofVersion: text) ?? text }
-        if case .revoke = change, allVersions, certificateName(ofKey: "") != nil {
+        if case .revoke = change, allVersions, storesChains {
             return try names.map { name in
                 let signing = try chainsByVersion(name).versions.filter { $0.keyOps.contains(.sign) }
                 return KeyChangePlan(targets: signing.map { KeyTarget(id: $0.keyID.text, name: $0.keyID.text) })

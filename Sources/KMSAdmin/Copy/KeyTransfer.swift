@@ -353,7 +353,7 @@ package final class KeyTransfer {
     /// Stores a certificate with its keys.
     private func attach(_ item: CopySelection.Item) throws -> Outcome {
         let kms = destination.kms
-        guard kms.certificateName(ofKey: "") != nil else {
+        guard kms.storesChains else {
             return Outcome(.skipped, "kmsctl stores no certificates in the destination")
         }
         let chain = selection.chains[item.object.kid]

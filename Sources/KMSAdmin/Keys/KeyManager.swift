@@ -165,6 +165,8 @@ package protocol KeyManager: AnyObject, RenewerDirectory, ServerDirectory {
 }
 
 extension KeyManager {
+    package var storesChains: Bool { certificateName(ofKey: "") != nil }
+
     package func rotateWithoutExport(key name: String) throws -> Sobject { try rotate(key: name) }
 
     package func hasGenerated(_ key: Sobject) -> Bool { key.origin == .fortanixHSM }

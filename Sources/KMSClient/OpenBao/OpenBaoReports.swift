@@ -33,7 +33,7 @@ extension OpenBaoTransit: ReportStore {
     private func ownPolicies(_ deadline: Deadline) -> [String] {
         struct Token: Decodable { let policies: [String]? }
         let answer: OpenBaoAnswer<Token>? = try? session.get(
-            path.whole("auth/token/lookup-self"), doing: "look up the token", deadline: deadline)
+            path.ownToken("lookup"), doing: "look up the token", deadline: deadline)
         return answer?.data.policies ?? []
     }
 

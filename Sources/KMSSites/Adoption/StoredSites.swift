@@ -34,7 +34,7 @@ final class StoredSites {
     init(_ access: ServerAccess, objects: [Sobject]) throws {
         self.access = access
         let kms = try access.signing.get()
-        storesChains = kms.certificateName(ofKey: "") != nil
+        storesChains = kms.storesChains
         // A policy can forbid the listing, but that of a server file does not.
         let hasServerPolicy: Bool = access.file != nil || access.hasImportCredential
         let canList: Bool = kms.hasPagedInventory || hasServerPolicy || !objects.isEmpty

@@ -68,12 +68,12 @@ final class SlotView {
     /// Whether the KMS has answered in this run, and can serve a fleet. A cloud cannot, because it stores no chains.
     var takesReports: Bool {
         guard (try? isListed()) != nil, let kms = try? kms() else { return false }
-        return kms.certificateName(ofKey: "") != nil
+        return kms.storesChains
     }
 
     private func list() throws -> Listing? {
         let isPaged = try kms().hasPagedInventory
-        guard try isPaged || (followsGroup && kms().listsAllKeys && kms().certificateName(ofKey: "") != nil) else {
+        guard try isPaged || (followsGroup && kms().listsAllKeys && kms().storesChains) else {
             return nil
         }
         var listing = Listing()
