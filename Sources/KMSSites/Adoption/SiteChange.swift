@@ -44,11 +44,32 @@ package struct SiteReport: Encodable {
         return SiteReport(sites: entries, notes: notes.filter { !shown.notes.contains($0) })
     }
 
-    /// The sentences that the plan has for each of several sites.
-    private var sharedDetails: [String] {
-        let planned = sites.filter { $0.state == .planned }
-        guard planned.count > 1, let first = planned.first else { return [] }
-        return first.details.filter { sentence in planned.allSatisfy { $0.details.contains(sentence) } }
+    private var planned: [Entry] { sites.filter { $0.state == .planned } }
+
+    /// The sentences that the plan has for several sites, each with those sites.
+    private var sharedDetails: [String: [String]] {
+        var owners: [String: [String]] = [:]
+        for entry in planned {
+            for sentence in entry.details.unique { owners[sentence, default: []].append(entry.site) }
+        }
+        // The first sentence is the site's action. It stays with the site unless all have the same.
+        let count = planned.count
+        for action in planned.compactMap(\.details.first) where owners[action]?.count != count { owners[action] = nil }
+        return owners.filter { $0.value.count > 1 }
+    }
+
+    /// One section for each set of sites, in the plan's order.
+    private func sections(for shared: [String: [String]]) -> [String] {
+        let count = planned.count
+        let sentences = planned.flatMap(\.details).unique
+        let byOwners = Dictionary(grouping: sentences) { shared[$0] }
+        var lines: [String] = []
+        for owners in sentences.compactMap({ shared[$0] }).unique {
+            let subject = owners.count == count ? "each site that changes" : owners.joined(separator: ", ")
+            lines.append("For \(subject):")
+            lines += byOwners[owners, default: []].map { "  \($0)" }
+        }
+        return lines
     }
 
     package var text: String {
@@ -56,9 +77,9 @@ package struct SiteReport: Encodable {
         var lines: [String] = []
         for entry in sites {
             lines.append(entry.state == .planned ? "\(entry.site):" : "\(entry.site): \(entry.state.rawValue)")
-            lines += entry.details.filter { entry.state != .planned || !shared.contains($0) }.map { "  \($0)" }
+            lines += entry.details.filter { entry.state != .planned || shared[$0] == nil }.map { "  \($0)" }
         }
-        if !shared.isEmpty { lines += ["For each site that changes:"] + shared.map { "  \($0)" } }
+        lines += sections(for: shared)
         if !lines.isEmpty, !notes.isEmpty { lines.append("") }
         return (lines + notes).map { Output.printable($0) }.joined(separator: "\n")
     }

@@ -236,6 +236,11 @@ def test_a_site_that_cannot_resume_sessions(web, directives):
     other = web.add_site("other.test", more=directives)
     web.start(workers=2)
     assert web("adopt", web.enroll(), "--dry-run").count(warning) == 1
+    resuming = web.add_site("resuming.test")
+    web.nginx.reload()
+    own, shared = web("adopt", web.file, "--dry-run").split(f"For {', '.join(sorted([HOST, other.name]))}:\n")
+    assert own.count("Import the key") == 3 and warning not in own and shared.count(warning) == 1
+    resuming.unlink()
     other.unlink()
     web.nginx.reload()
     web.adopt(web.file)
