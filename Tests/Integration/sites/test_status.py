@@ -81,13 +81,24 @@ def test_a_lost_library(web, name):
     assert web("sync") == "" and levels(web)["restart"] == "ok"
 
 
-def test_a_second_kms_that_is_down(web):
-    adopt(web)
+def set_endpoints(web, nodes):
     lines = [
         line for line in web.settings.read_text().splitlines() if not line.startswith(("api_endpoint", "endpoints"))
     ]
-    nodes = [web.kms.url, f"https://127.0.0.1:{free_port()}"]
     web.settings.write_text("\n".join([f"endpoints = {json.dumps(nodes)}", *lines]))
+
+
+def test_a_first_endpoint_that_is_down(web):
+    adopt(web)
+    set_endpoints(web, [f"https://127.0.0.1:{free_port()}", web.kms.url])
+    found = levels(web)
+    assert (found["serving"], found["failover"]) == ("ok", "failure")
+
+
+def test_a_second_kms_that_is_down(web):
+    adopt(web)
+    nodes = [web.kms.url, f"https://127.0.0.1:{free_port()}"]
+    set_endpoints(web, nodes)
     (answer,) = (row for row in json.loads(status(web, "--json").stdout)["answers"] if row["question"] == "failover")
     assert [(row["level"], row["subjects"]) for row in answer["findings"]] == [
         ("failure", nodes[1:]),
