@@ -144,7 +144,9 @@ def test_paused_handshakes_leave_connections_for_other_sites(nginx, distant, con
     assert visit(nginx.port, contexts[0]).error is None
     distant.hang()
     clients = [client().send() for _ in range(40)]
-    assert error_of(clients[-1].handshake) == INTERNAL_ERROR
+    # A new connection may be for another site, so the newest paused handshake makes room for it.
+    assert error_of(clients[-2].handshake) == INTERNAL_ERROR
+    assert "refusing handshakes" in nginx.error_log()
     assert visit(nginx.file_port, contexts[0]).error is None
     assert "[alert]" not in nginx.error_log()
 
