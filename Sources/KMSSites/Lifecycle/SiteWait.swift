@@ -111,13 +111,15 @@ package struct SiteWait {
         // After a rollback, a key that has had a certificate is not due.
         options.isForced = try (isForced || chain.notes.isRestored == true) && !isDone(fleet.chain(of: site))
         defer { try? RenewerRun.reportRecords(of: renewer) }
-        _ = try Renewal(renewer.job(forKey: site.key, fleet.chain(of: site)), options).run()
-        chain = try fleet.chain(of: site)
-        guard isDone(chain) else {
+        let renewal = try Renewal(renewer.job(forKey: site.key, fleet.chain(of: site)), options)
+        _ = try renewal.run()
+        try fleet.kms().forgetResponses()
+        // The renewer has its own session. The administrator's can be at a standby that lacks the new chain.
+        guard let stored = renewal.current, isDone(stored) else {
             throw CommandFailure(
                 .temporary, "another command has changed \(site.title) meanwhile", remedy: "Run this command again.")
         }
-        return chain
+        return stored
     }
 
     private func forChallenges(of chain: CertificateChain, _ renewer: Renewer) throws -> String? {

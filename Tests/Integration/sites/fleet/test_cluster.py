@@ -425,3 +425,17 @@ def test_a_failed_move_leaves_the_old_master(binaries, nginx_module, backend, ad
             assert "as before" in web.adopt(web.file, "--move", code=3)
         assert (web.snapshot(), web.nginx.master()) == (before, master) and web.uses_kms()
         assert web.status()["state"] in ("ok", "unscheduled"), output_of(web.doctor())
+
+
+def test_the_administrator_uses_another_node_than_the_renewer(group, admin, cluster):
+    """The renewer's session stores the chain at the leader, and the administrator's standby gets it later."""
+    web = group.add_certbot_server()
+    admin.node = cluster.leader()
+    group.set_up_renewer()
+    group.balance()
+    group.join(web)
+    admin.node = cluster.follower()
+    for _ in range(3):
+        old = web.served()
+        group.admin("site", "rotate", HOST, group.state)
+        assert group.sync().public_key() != old.public_key()
