@@ -114,7 +114,7 @@ struct TransitRenewer: RenewerEntry {
 }
 
 extension OtherKMS {
-    private var canHoldRenewer: Bool { certificateName(ofKey: RenewerRecord.transitKey) != nil }
+    private var canHoldRenewer: Bool { storesChains }
 
     package func renewerEntry(ofGroup name: String) throws -> (any RenewerEntry)? {
         guard canHoldRenewer else { throw Self.lackOfCertificates }

@@ -18,7 +18,7 @@ package struct ChainStore {
 
     package func read(_ key: String, _ kms: any KeyManager) throws -> CertificateChain? {
         if chainFile != nil { return try readFile() }
-        guard kms.certificateName(ofKey: key) != nil else {
+        guard kms.storesChains else {
             throw CommandFailure(.input, "kmsctl stores no certificates in this KMS", remedy: "Specify --chain-file.")
         }
         return try kms.chain(ofKey: key)

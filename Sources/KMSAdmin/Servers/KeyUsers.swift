@@ -42,7 +42,7 @@ extension FleetTable.Serving {
 extension KeyManager {
     /// What follows the rotation of a site's key; nil if the key is no site.
     package func stepsAfterRotation(ofKey name: String) -> String? {
-        let record: SiteRecord? = certificateName(ofKey: name) == nil ? nil : (try? chain(ofKey: name))?.notes.site
+        let record: SiteRecord? = storesChains ? (try? chain(ofKey: name))?.notes.site : nil
         let servings: [FleetTable.Serving] = (try? servings(ofKey: name)) ?? []
         guard record != nil || !servings.isEmpty else { return nil }
         let key: String = name.shellWord

@@ -27,7 +27,7 @@ extension Diagnosis {
         guard let (keys, requests) = prepared else { return }
         let kms: any KeyManager = keys.kms
         defer { kms.close() }
-        if kms.certificateName(ofKey: name) == nil {
+        if !kms.storesChains {
             Output.note("the cloud may bill up to three new key versions for a month, and keeps their names taken")
         }
         var created: [Sobject] = []

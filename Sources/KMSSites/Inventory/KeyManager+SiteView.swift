@@ -20,7 +20,7 @@ extension KeyManager {
         if let site = local?.first(where: { $0.isManaged && $0.key == name }) {
             return (site.certificateFile, site.keyFile)
         }
-        guard certificateName(ofKey: name) != nil, (try? chain(ofKey: name))?.notes.site != nil else { return nil }
+        guard storesChains, (try? chain(ofKey: name))?.notes.site != nil else { return nil }
         let file = "/etc/nginx/kms/\(name).pem"
         return (file, file)
     }

@@ -138,7 +138,7 @@ struct CertificateCommand: ParsableCommand {
                 throw CommandFailure(.refused, "\(path) exists", cause: .refusal(.nameTaken), remedy: "Use --replace.")
             }
             let isChanged: Bool = try subject.withKMS(.write) { kms in
-                guard path != nil || kms.certificateName(ofKey: subject.key) != nil else {
+                guard path != nil || kms.storesChains else {
                     throw CommandFailure(
                         .refused, "kmsctl stores no certificates in this KMS",
                         remedy: "Replace the file in ssl_certificate, and reload NGINX.")

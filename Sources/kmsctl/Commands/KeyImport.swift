@@ -75,7 +75,7 @@ struct KeyImport: ParsableCommand {
         defer { client.close() }
         material = object.request(material, name: name)
         if let old = try existing.key(material, group: object.group, publicKey: key.publicKeyInfo, in: client) {
-            if certificate != nil, client.certificateName(ofKey: name) != nil {
+            if certificate != nil, client.storesChains {
                 Output.note("the key exists, so its certificate was not imported; see `kmsctl cert import`")
             }
             let view: KeyView = client.view(old)

@@ -326,7 +326,7 @@ struct CertificateSubject {
         }
         do {
             return try connect(access).closing { kms in
-                if case .key = place, store.chainFile == nil, kms.certificateName(ofKey: key) != nil {
+                if case .key = place, store.chainFile == nil, kms.storesChains {
                     Self.warnIfNotServed(try? kms.chain(ofKey: key), key: key, kms)
                 }
                 return try body(kms)
