@@ -19,7 +19,7 @@ from services.data_center import KMS_ADDRESS, DataCenter, network
 
 pytestmark = [pytest.mark.soak, pytest.mark.timeout(5400)]
 
-LAST_RELEASE = "6632af3b"
+LAST_RELEASE = "e00f0182"
 WWW, SHOP = "www.example.com", "shop.example.com"
 DATA = "/var/lib/kmsd/data"
 LOGIN = f"kmsctl login --user admin@localhost --endpoint https://kms.example.com:8443 --ca-file {DATA}/ca.pem"

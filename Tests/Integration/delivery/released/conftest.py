@@ -30,6 +30,8 @@ def old(binaries, release, facts, tmp_path):
         database.execute("PRAGMA journal_mode = WAL")
     for name, text in facts["files"].items():
         (kms.data / name).write_text(text)
+    for name, digits in facts.get("binary_files", {}).items():
+        (kms.data / name).write_bytes(bytes.fromhex(digits))
     kms.password_file.write_text(facts["password"])
     for file in (kms.password_file, *kms.data.iterdir()):
         file.chmod(0o600)

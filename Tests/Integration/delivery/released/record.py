@@ -18,6 +18,7 @@ from pathlib import Path
 
 from recorded_fleet import record_fleet
 from recorded_host import record_host
+from recorded_reports import record_reports
 
 from certificates import Authority
 from interface import interface
@@ -86,10 +87,13 @@ def record(clone: Path, build: Path, nginx_module: Path, folder: Path):
             record_backup(kms, folder)
         # The reserve is 8 MiB of zeros, which kmsd writes again.
         files = [file for file in kms.data.iterdir() if ".sqlite" not in file.name and file.name != "reserve"]
-        facts["files"] = {file.name: file.read_text() for file in files}
+        facts["files"] = {file.name: file.read_text() for file in files if file.suffix != ".mac"}
+        facts["binary_files"] = {file.name: file.read_bytes().hex() for file in files if file.suffix == ".mac"}
         with closing(sqlite3.connect(kms.data / "kmsd.sqlite")) as database:
             (folder / "kmsd.sql").write_text("\n".join(database.iterdump()) + "\n")
         record_archives(binaries.kmsd, kms.data, folder)
+        reports = record_reports(binaries, nginx_module, Path(place))
+    (folder / "cluster-reports.json").write_text(json.dumps(reports, indent=1) + "\n")
     (folder / "web-server.json").write_text(json.dumps(web_server, indent=1) + "\n")
     (folder / "fleet.json").write_text(json.dumps(fleet, indent=1) + "\n")
     (folder / "facts.json").write_text(json.dumps(facts, indent=1, sort_keys=True) + "\n")

@@ -31,9 +31,11 @@ def web(sample, upgraded, nginx_module, pebble, tmp_path):
         yield web
 
 
-def test_the_timers_change_nothing_and_the_revocation_is_known(web, pebble, sample):
+def test_the_timers_change_nothing_and_the_revocation_is_known(web, pebble, sample, release):
     before = web.snapshot()
-    assert web("sync") == "" and "--imported-keys replace" in as_renewer(web, "renewer", "run")
+    assert web("sync") == ""
+    # Only the first renewer had no rule for imported keys.
+    assert ("--imported-keys replace" in as_renewer(web, "renewer", "run")) == (release == RELEASES[0])
     # The only order is the test of the renewal.
     assert as_renewer(web, "renewer", "run") == "" and pebble.issued() == 1
     assert web.snapshot() == before and web.reloads() == 0
