@@ -1,6 +1,7 @@
 # make demo     pkcs11-tool and NGINX use a key in a KMS, all in the folder .demo (CHECK=1: verify and exit)
 # make test     lint, build and the quick tests, as continuous integration runs them (TEST=Suite or TEST=path.py: only that)
 # make test-all also the slow tests, in shards (SHARD=nginx: only that one; RESUME=1: those that have not passed); needs root
+# make packaging-tests  installs, upgrades and removes the packages, and tests images and stacks; needs root
 # make soak     the long tests, or one of them (TEST=fuzz)
 # make bench    NGINX with a key in the KMS beside a key file and SoftHSM; kmsd and the module beside their alternatives
 # make growth   what commands and queries cost with up to 100,000 keys and a million audit records
@@ -24,6 +25,8 @@ SHELL := /bin/bash
 
 PREFIX ?= /usr/local
 SWIFT ?= swift
+# SwiftPM's build system: native or swiftbuild.
+export BUILD_SYSTEM ?= native
 PYTHON ?= python3
 CONTAINERS ?= $(shell command -v podman || echo docker)
 INSTALL ?= install
@@ -36,7 +39,8 @@ GROWTH_RECORDS ?= 1000000
 # Tests wait about half of their time.
 TEST_PROCESSES ?= $(shell echo $$((2 * $$(nproc) + 1)))
 PARALLEL = --numprocesses=$(TEST_PROCESSES) --dist=loadfile
-CONDA_PROGRAMS := actionlint-1.7.12 vault-2.0.1 openssl-3.0.2 openssl-3.0.13 openssl-3.5.9 openssl-4.0.1
+CONDA_PROGRAMS := actionlint-1.7.12 vault-2.0.1 openssl-3.0.2 openssl-3.0.13 openssl-3.2.1 openssl-3.5.9 openssl-4.0.1 \
+	libcurl-7.76.1 libcurl-7.81.0 libcurl-8.4.0 libcurl-8.12.1
 SHARDS = $(shell sed -n 's/^\[\[\(.*\)\]\]$$/\1/p' Tests/Integration/shards.toml | uniq)
 CHOSEN_SHARDS = $(or $(SHARD),unit $(SHARDS))
 UNKNOWN_SHARDS = $(filter-out unit $(SHARDS),$(SHARD))
@@ -57,14 +61,14 @@ LIBRARIES ?= $(patsubst %/,%,$(dir $(or $(shell PATH=/usr/bin:$$PATH openssl inf
 IMAGES := pkcs11-conf/container
 AWS := pkcs11-conf/aws
 
-.PHONY: help swift packages test-packages test-all-packages lint-packages products nginx-module provider build lint format man pictures venv venv-all \
+.PHONY: help swift packages test-packages test-all-packages lint-packages products nginx-module provider build lint lint-swift format man pictures venv venv-all \
 	client conda-programs privileges unit-tests integration-tests roots whole-tests dsm-tests test test-all sanitizer-build \
 	demo image-files image stacks install clean debian13 debian-testing tsan-build asan-build soak bench \
 	bench-packages bench-programs bench-shortcuts growth arm64 reproducible shards-check python quick-products quick-build
 
 help:
 	@sed -n 's/^# \(make .*\)/\1/p' Makefile
-	@echo 'Also: build quick-products lint format man pictures venv venv-all conda-programs clean unit-tests integration-tests packaging-tests'
+	@echo 'Also: build quick-products lint format man pictures venv venv-all conda-programs clean unit-tests integration-tests'
 	@echo 'Shards: unit $(SHARDS)'
 
 swift:
@@ -101,7 +105,7 @@ products: swift packages nginx-module
 client: swift
 	@.ci/packages client
 	@echo '== Building module, provider and kmsctl (the first time takes some minutes)'
-	@nice -n 19 $(NGINX_MODULE) & KMS_PKCS11_CLIENT_ONLY=1 .ci/build release && wait $$!
+	@nice -n 19 $(NGINX_MODULE) & for product in kms_pkcs11 kms_openssl kmsctl; do .ci/build release --product $$product; done; wait $$!
 
 # In .build/nginx/VERSION. Exit code 69: this system has no headers of NGINX, and the other products do not need them.
 NGINX_MODULE = Sources/NginxModule/build .build/nginx >/dev/null || [ $$? -eq 69 ]
@@ -137,11 +141,14 @@ quick-build: swift packages
 
 # Swift's formatter for all Swift files; ruff, mypy and shellcheck for what is not in .ci/lint-exempt; the types of the
 # console's modules.
-lint: lint-packages venv
+lint: lint-packages venv lint-swift
 	@echo '== Checking the sources'
-	$(SWIFT) format lint --strict --recursive $(SWIFT_FILES)
 	.ci/lint check
 	tsc --project Sources/CConsole/Files/jsconfig.json
+
+lint-swift:
+	@if [ -z "$$(.ci/require-swift)" ]; then $(SWIFT) format lint --strict --recursive $(SWIFT_FILES); \
+	else echo 'The format of the Swift files is not checked, because each version of Swift formats differently.'; fi
 
 format: venv
 	$(SWIFT) format --in-place --recursive $(SWIFT_FILES)
@@ -185,6 +192,7 @@ conda-programs: $(CONDA_PROGRAMS:%=.build-conda/%/installed)
 	@echo '== Installing $* for the slow tests (.build-conda)'
 	@command -v $(MICROMAMBA) >/dev/null || { echo 'micromamba is missing. Install it, or set MICROMAMBA.' >&2; exit 1; }
 	$(MICROMAMBA) create --yes --quiet --prefix "$$PWD/$(@D)" --override-channels --channel conda-forge $(subst -,=,$*)
+	$(if $(filter libcurl,$(CONDA_NAME)),Tests/Integration/support/platforms/extract-libcurl $(@D))
 	@ln -sfn $(lastword $(filter $(CONDA_NAME)-%,$(CONDA_PROGRAMS))) .build-conda/$(CONDA_NAME)
 	@ln -sfn $* .build-conda/$(basename $*)
 	@touch $@
@@ -212,10 +220,10 @@ privileges:
 	@unshare --mount --net --pid --fork true || { echo 'The slow tests need namespaces and mounts. Run them as root,' \
 		'on a machine or in a privileged container. `make test` needs neither.' >&2; exit 1; }
 
-# Tests/quick.toml lists the quick tier. TEST replaces that list.
 unit-tests: quick-build
-	@.ci/unit-tests $(QUICK) --filter $(if $(TEST),'$(TEST)',"$$($(PYTHON) -B Tests/Integration/support/quick_list.py)")
+	@.ci/unit-tests quick $(if $(TEST),--filter '$(TEST)')
 
+# Tests/quick.toml lists the quick tier. TEST replaces that list.
 integration-tests: test-packages quick-products nginx-module venv
 	@mkdir -p .build-test
 	@.ci/confined env KMS_PKCS11_BUILD=$(QUICK) .venv/bin/pytest --junitxml=.build-test/$@.xml $(if $(TEST),'$(TEST)',$(PARALLEL) --no-loadscope-reorder --quick)
@@ -228,7 +236,7 @@ shards-check: venv
 	@.venv/bin/python Tests/Integration/support/shards.py
 
 shard-unit: build
-	@.ci/unit-tests $(BUILT)
+	@.ci/unit-tests release
 
 shard-module: sanitizer-build
 debian13 debian-testing: %: shard-%
@@ -287,14 +295,11 @@ sanitizer-build: tsan-build asan-build
 
 tsan-build: packages
 	@echo '== Building a threaded host with the thread sanitizer'
-	KMS_PKCS11_SANITIZE=thread .ci/build --sanitize=thread --scratch-path .build-tsan --product cryptoki-threads
+	.ci/build tsan --product cryptoki-threads
 
 asan-build: packages
 	@echo '== Building the bad-input host and the fuzzer with the address sanitizer'
-	KMS_PKCS11_SANITIZE=address .ci/build --sanitize=address --scratch-path .build-asan \
-		--product cryptoki-badinput
-	KMS_PKCS11_SANITIZE=address .ci/build --sanitize=address --scratch-path .build-asan --product cryptoki-threads
-	KMS_PKCS11_SANITIZE=address .ci/build --sanitize=address --scratch-path .build-asan --product cryptoki-fuzz
+	for host in badinput threads fuzz; do .ci/build asan --product cryptoki-$$host; done
 
 soak:
 	@.ci/soak $(TEST)
@@ -325,7 +330,7 @@ bench: bench-packages products venv .venv-bench/installed bench-programs
 bench growth: export PYTHONPATH := Tests/Integration/support
 
 bench-shortcuts: packages
-	@KMS_PKCS11_BENCH=1 .ci/build release --product shortcuts >&2
+	@.ci/build release --product shortcuts >&2
 	@$(BUILT)/shortcuts
 
 # The tables are written to Benchmarks/GROWTH.md. GROWTH_KEYS and GROWTH_RECORDS are the most that there are.

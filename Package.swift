@@ -2,236 +2,94 @@
 import Foundation
 import PackageDescription
 
-let strict: [SwiftSetting] = [
-    .enableUpcomingFeature("ExistentialAny"),
-    // Swift 6.3 caches incomplete and complete type metadata in the same variable. If two threads use a generic type for
-    // the first time concurrently, one can get a wrong layout and crash. With this option, only complete metadata is
-    // cached. A manifest cannot give it to dependencies, so `.ci/build` does.
-    .unsafeFlags(["-Xfrontend", "-disable-concrete-type-metadata-mangled-name-accessors"]),
-]
-
-/// TOMLKit imports all of Foundation. Without this feature, one call of a String method could link Foundation and ICU.
-let withoutFoundation: [SwiftSetting] = strict + [.enableUpcomingFeature("MemberImportVisibility")]
-
-/// Tests run once: to optimise them takes longer than to run them, most of all in a release build.
-let unoptimised: [SwiftSetting] = strict + [.unsafeFlags(["-Onone"])]
-
-/// While SwiftPM resolves versions for another package, it runs this manifest without the other files.
-let hardeningFile: String? = try? String(
-    contentsOfFile: Context.packageDirectory + "/Sources/NginxModule/hardening.flags", encoding: .utf8)
-let hardening: [String] = (hardeningFile ?? "").split(separator: "\n").filter { $0.hasPrefix("-") }.map(String.init)
-
-/// `_FORTIFY_SOURCE` needs an optimized build. `.ci/build` gives the same options to the C code of dependencies.
-let hardenedC: [CSetting] = [
-    .unsafeFlags(["-Wall"] + hardening.filter { !$0.hasPrefix("-Wl,") }, .when(configuration: .release))
-]
-
-/// The linker's maps tell what each binary contains. The SBOM is made from them.
-let linkMaps: [String] = Context.environment["KMS_PKCS11_LINK_MAPS"].map { ["-Xlinker", "-Map=\($0)"] } ?? []
-
-/// Static where the system has the archive, so that servers need no further package. `.ci/build` finds out.
-let qrCodeLibrary: String = Context.environment["KMS_PKCS11_QRCODEGEN"] ?? ":libqrcodegen.a"
-
-/// `bfd`: the default linker does not understand the script.
-let hardenedLink: [String] =
-    ["-use-ld=bfd", "-Xlinker", "--script=\(Context.packageDirectory)/Include/relro.ld"] + linkMaps
-    + hardening.filter { $0.hasPrefix("-Wl,") }.flatMap { ["-Xclang-linker", $0] }
-
-/// The shell of the module carries every link flag, so that tests, server and command line tool link normally.
-///
-/// `-static-stdlib`: SwiftPM ignores `--static-swift-stdlib` for dynamic products (swift-package-manager#8198); drop the
-/// flag when that is fixed. Linkers other than `bfd` leave some of Swift's metadata symbols global in spite of the
-/// version script. `-Bsymbolic`: a host that exports C_* functions of its own must not intercept ours.
-/// `nodelete`: the Swift runtime cannot be unloaded. `defs`: a missing archive fails the link instead of dlopen.
-let moduleLinkerSettings: [LinkerSetting] = [
-    .unsafeFlags(hardenedLink),
-    .unsafeFlags([
-        "-static-stdlib",
-        "-Xlinker", "--version-script=\(Context.packageDirectory)/Include/exports.map",
-        "-Xlinker", "-Bsymbolic",
-        "-Xlinker", "--gc-sections",
-        "-Xlinker", "-z", "-Xlinker", "defs",
-        "-Xlinker", "-z", "-Xlinker", "nodelete",
-    ]),
-    .linkedLibrary("_FoundationCShims"),
-    .linkedLibrary("_FoundationCollections"),
-    .linkedLibrary("swiftSynchronization"),
-]
-
-/// kmsd and kmsctl run on machines without Swift, as the module does. The archives behind Foundation are not found
-/// automatically in a static link. A debug build is never installed, so it can use a faster linker.
-let programLinkerSettings: [LinkerSetting] = [
-    .unsafeFlags(hardenedLink, .when(configuration: .release)),
-    .unsafeFlags(["-static-stdlib"]),
-    .linkedLibrary("CoreFoundation"),
-    .linkedLibrary("_FoundationICU"),
-    .linkedLibrary("_FoundationCShims"),
-    .linkedLibrary("_FoundationCollections"),
-    .linkedLibrary("swiftSynchronization"),
-]
-
-/// OpenSSL's provider and engine are C alone: no start files of Swift, and nothing of its static library is taken. What
-/// the host gets is only what OpenSSL looks for. `nodelete`: NGINX frees an engine at once, and the provider stays.
-let providerLinkerSettings: [LinkerSetting] = [
-    .linkedLibrary("crypto"),
-    .unsafeFlags(hardenedLink),
-    .unsafeFlags([
-        "-nostartfiles", "-static-stdlib",
-        "-Xlinker", "--version-script=\(Context.packageDirectory)/Sources/OpenSSLProvider/exports.map",
-        "-Xlinker", "-Bsymbolic",
-        "-Xlinker", "--gc-sections",
-        "-Xlinker", "-z", "-Xlinker", "defs",
-        "-Xlinker", "-z", "-Xlinker", "nodelete",
-    ]),
-]
-
-/// The C host programs of Tests/Integration, linked with Cryptoki itself instead of the .so, for the sanitizer that
-/// KMS_PKCS11_SANITIZE names.
-let sanitizer = Context.environment["KMS_PKCS11_SANITIZE"]
-let hostSettings: [CSetting] = [.headerSearchPath("../../../../Include"), .define("STATIC_MODULE")]
-let hostPrograms: [Target] = [
-    .target(
-        name: "HostSupport", dependencies: ["COpenSSL"], path: "Tests/Integration/support/c",
-        sources: ["calls.c", "children.c", "host.c", "report.c", "return_values.c", "signature.c"],
-        publicHeadersPath: ".", cSettings: hostSettings),
-    .executableTarget(
-        name: "cryptoki-threads", dependencies: ["Cryptoki", "HostSupport"], path: "Tests/Integration/module/threads",
-        sources: ["errands.c", "threads.c", "worker.c"], cSettings: hostSettings),
-    .executableTarget(
-        name: "cryptoki-badinput", dependencies: ["Cryptoki", "HostSupport"], path: "Tests/Integration/module/badinput",
-        sources: [
-            "attributes.c", "badinput.c", "check.c", "ciphers.c", "find.c", "initialise.c", "interfaces.c", "objects.c",
-            "sessions.c", "sign.c", "sign_init.c", "slots.c", "sweep.c",
-        ], cSettings: hostSettings),
-]
-
-/// libFuzzer brings `main`.
-let fuzzer = Target.executableTarget(
-    name: "cryptoki-fuzz", dependencies: ["Cryptoki", "HostSupport"], path: "Tests/Integration/module/fuzz",
-    sources: ["buffers.c", "call.c", "fuzz.c", "material.c", "mechanisms.c", "objects.c", "source.c", "templates.c"],
-    cSettings: hostSettings + [.unsafeFlags(["-fsanitize=undefined", "-fno-sanitize-recover=undefined"])],
-    linkerSettings: [.unsafeFlags(["-sanitize=address,fuzzer"])])
-
-let clientPackages: [Package.Dependency] = [
-    .package(url: "https://github.com/apple/swift-argument-parser", exact: "1.8.2"),
-    .package(url: "https://github.com/LebJe/TOMLKit", exact: "0.6.0"),
-]
-
-let serverPackages: [Package.Dependency] = [
-    .package(url: "https://github.com/apple/swift-configuration", exact: "1.4.0", traits: []),
-    .package(url: "https://github.com/apple/swift-http-types", exact: "1.8.0", traits: []),
-    .package(url: "https://github.com/apple/swift-log", exact: "1.16.2"),
-    .package(url: "https://github.com/apple/swift-nio", exact: "2.101.2"),
-    .package(url: "https://github.com/apple/swift-nio-extras", exact: "1.35.2"),
-    // It contains the BoringSSL behind kmsd's TLS.
-    .package(url: "https://github.com/apple/swift-nio-ssl", exact: "2.37.6"),
-    .package(url: "https://github.com/groue/GRDB.swift", exact: "7.10.0"),
-    .package(url: "https://github.com/hummingbird-project/hummingbird", exact: "2.28.1"),
-    .package(url: "https://github.com/swift-server/swift-service-lifecycle", exact: "2.13.0"),
-]
-
-/// The packages that those of the server need, each with one of its products. A commit determines their versions too.
-let indirectPackages: [(repository: String, version: Version, product: String)] = [
-    ("apple/swift-algorithms", "1.2.1", "Algorithms"),
-    ("apple/swift-asn1", "1.7.4", "SwiftASN1"),
-    ("apple/swift-async-algorithms", "1.1.4", "AsyncAlgorithms"),
-    ("apple/swift-atomics", "1.3.0", "Atomics"),
-    ("apple/swift-certificates", "1.21.1", "X509"),
-    ("apple/swift-collections", "1.6.0", "DequeModule"),
-    ("apple/swift-crypto", "4.5.2", "Crypto"),
-    ("apple/swift-distributed-tracing", "1.7.3", "Tracing"),
-    ("apple/swift-http-structured-headers", "1.7.0", "RawStructuredFieldValues"),
-    ("apple/swift-metrics", "2.13.0", "Metrics"),
-    ("apple/swift-nio-http2", "1.46.0", "NIOHPACK"),
-    ("apple/swift-nio-transport-services", "1.28.0", "NIOTransportServices"),
-    ("apple/swift-numerics", "1.1.1", "RealModule"),
-    ("apple/swift-service-context", "1.5.1", "ServiceContextModule"),
-    ("apple/swift-system", "1.8.1", "SystemPackage"),
-    ("swift-server/async-http-client", "1.37.0", "AsyncHTTPClient"),
-]
-
 let package = Package(
     name: "kms-pkcs11",
     products: [
         .library(name: "kms_pkcs11", type: .dynamic, targets: ["PKCS11Module"]),
-        .library(name: "kms_openssl", type: .dynamic, targets: ["OpenSSLProvider"]),
-        // No target depends on CVersion, so a new commit only relinks the programs.
-        .executable(name: "kmsd", targets: ["kmsd", "CVersion"]),
-        .executable(name: "kmsctl", targets: ["kmsctl", "CVersion"]),
+        .library(name: "kms_openssl", type: .dynamic, targets: ["ProviderLibrary"]),
+        .executable(name: "kmsd", targets: ["kmsd"]),
+        .executable(name: "kmsctl", targets: ["kmsctl"]),
+        // The module's code for linking into a program, as the sanitizers' hosts in Tests/Integration do.
+        .library(name: "Cryptoki", targets: ["Cryptoki"]),
     ],
-    dependencies: clientPackages + serverPackages,
-    // `make` refuses an import that does not follow from these dependencies. docs/architecture.md draws them.
+    dependencies: [
+        .package(url: "https://github.com/apple/swift-argument-parser", exact: "1.8.2"),
+        .package(url: "https://github.com/LebJe/TOMLKit", exact: "0.6.0"),
+        .package(url: "https://github.com/apple/swift-configuration", exact: "1.4.0", traits: []),
+        .package(url: "https://github.com/apple/swift-http-types", exact: "1.8.0", traits: []),
+        .package(url: "https://github.com/apple/swift-log", exact: "1.16.2"),
+        .package(url: "https://github.com/apple/swift-nio", exact: "2.101.2"),
+        .package(url: "https://github.com/apple/swift-nio-extras", exact: "1.35.2"),
+        // It contains the BoringSSL behind kmsd's TLS.
+        .package(url: "https://github.com/apple/swift-nio-ssl", exact: "2.37.6"),
+        .package(url: "https://github.com/groue/GRDB.swift", exact: "7.10.0"),
+        .package(url: "https://github.com/hummingbird-project/hummingbird", exact: "2.28.1"),
+        .package(url: "https://github.com/swift-server/swift-service-lifecycle", exact: "2.13.0"),
+    ] + IndirectPackages.dependencies,
+    // docs/architecture.md draws the targets.
     targets: [
-        // C: system libraries and the places where Swift cannot say what must be said.
+        // C: system libraries, and what Swift cannot express.
         .systemLibrary(name: "CPKCS11", path: "Include"),
-        .systemLibrary(name: "CCurl", providers: [.apt(["libcurl4-openssl-dev"])]),
-        .systemLibrary(name: "CLibSSL", pkgConfig: "openssl", providers: [.apt(["libssl-dev"])]),
-        .systemLibrary(name: "COpenSSL", pkgConfig: "openssl", providers: [.apt(["libssl-dev"])]),
-        .systemLibrary(name: "CQRCode", providers: [.apt(["libqrcodegen-dev"])]),
-        .systemLibrary(name: "CStorage", providers: [.apt(["libsqlite3-dev", "zlib1g-dev"])]),
-        .target(name: "CConsole", exclude: ["Files"]),
-        .target(name: "CForkSupport"),
-        .target(name: "CProcess"),
-        .target(name: "CRuntimeReset"),
-        .target(name: "CSystemSymbols"),
-        .target(name: "CTaskScheduler", dependencies: ["CForkSupport"]),
-        .target(name: "CTransport", dependencies: ["CCurl", "COpenSSL"]),
-        .target(name: "CVersion", publicHeadersPath: "."),
+        .headers("CCurl", apt: ["libcurl4-openssl-dev"]),
+        .headers("CLibSSL", apt: ["libssl-dev"], pkgConfig: "openssl"),
+        .headers("COpenSSL", apt: ["libssl-dev"], pkgConfig: "openssl"),
+        .headers("CQRCode", apt: ["libqrcodegen-dev"]),
+        .headers("CStorage", apt: ["libsqlite3-dev", "zlib1g-dev"]),
+        .support("CForkSupport"),
+        .support("CProcess"),
+        .support("CRuntimeReset"),
+        .support("CSystemSymbols"),
+        .support("CTaskScheduler", dependencies: ["CForkSupport"]),
+        .support("CTransport", dependencies: ["CCurl", "COpenSSL"]),
+        .support("CVersion"),
 
-        // What module, server and tool share.
+        // What the module, kmsd and kmsctl share.
         .target(
             name: "KMSSupport", dependencies: ["CForkSupport", "CSystemSymbols", "CTaskScheduler"],
-            swiftSettings: strict),
-        .target(name: "KMSModel", swiftSettings: strict),
-        .target(name: "FortanixAPI", dependencies: ["KMSModel"], swiftSettings: strict),
-        .target(name: "KMSConfiguration", dependencies: ["KMSSupport", "TOMLKit"], swiftSettings: strict),
-        .target(name: "OpenSSLCrypto", dependencies: ["COpenSSL", "KMSModel", "KMSSupport"], swiftSettings: strict),
-        .target(name: "KMSChains", dependencies: ["FortanixAPI", "OpenSSLCrypto"], swiftSettings: strict),
-        .target(name: "KMSFleet", dependencies: ["KMSChains"], swiftSettings: strict),
+            swiftSettings: Compile.swift),
+        .target(name: "KMSModel", swiftSettings: Compile.swift),
+        .target(name: "FortanixAPI", dependencies: ["KMSModel"], swiftSettings: Compile.swift),
+        .target(name: "KMSConfiguration", dependencies: ["KMSSupport", "TOMLKit"], swiftSettings: Compile.swift),
+        .target(
+            name: "OpenSSLCrypto", dependencies: ["COpenSSL", "KMSModel", "KMSSupport"], swiftSettings: Compile.swift),
+        .target(name: "KMSChains", dependencies: Layer.base, swiftSettings: Compile.swift),
+        .target(name: "KMSFleet", dependencies: Layer.base + ["KMSChains"], swiftSettings: Compile.swift),
 
-        // The module, from the network up.
+        // kms_pkcs11.so, from the network up.
         .target(
             name: "KMSTransport",
             dependencies: ["CCurl", "CForkSupport", "COpenSSL", "CTaskScheduler", "CTransport", "KMSSupport"],
-            swiftSettings: strict),
-        .target(name: "KMSBackend", dependencies: ["KMSModel", "KMSTransport"], swiftSettings: strict),
+            swiftSettings: Compile.swift),
         .target(
-            name: "KMSClient",
-            dependencies: [
-                "FortanixAPI", "KMSBackend", "KMSConfiguration", "KMSModel", "KMSSupport", "KMSTransport",
-                "OpenSSLCrypto",
-            ],
-            swiftSettings: withoutFoundation),
+            name: "KMSBackend", dependencies: ["KMSModel", "KMSSupport", "KMSTransport"], swiftSettings: Compile.swift),
+        .target(name: "KMSClient", dependencies: Layer.backend, swiftSettings: Compile.withoutFoundation),
+        .target(name: "Cryptoki", dependencies: Layer.client + ["CPKCS11"], swiftSettings: Compile.swift),
         .target(
-            name: "Cryptoki",
-            dependencies: [
-                "CPKCS11", "KMSClient", "KMSModel", "KMSSupport", "KMSTransport", "OpenSSLCrypto",
-            ],
-            swiftSettings: strict),
-        .target(
-            name: "PKCS11Module", dependencies: ["Cryptoki", "CRuntimeReset"], swiftSettings: strict,
-            linkerSettings: moduleLinkerSettings),
+            name: "PKCS11Module", dependencies: ["Cryptoki", "CRuntimeReset"], swiftSettings: Compile.swift,
+            linkerSettings: Link.module),
 
-        // OpenSSL's provider and engine, which load the module.
-        .target(name: "OpenSSLProvider", exclude: ["exports.map"], linkerSettings: providerLinkerSettings),
+        // kms_openssl.so: OpenSSL's provider and engine, which load the module.
+        .target(name: "OpenSSLProvider", exclude: ["exports.map"], cSettings: Compile.c),
+        .target(name: "ProviderLibrary", dependencies: ["OpenSSLProvider"], linkerSettings: Link.provider),
 
-        // The embedded KMS and the command line tool.
+        // kmsd.
+        .target(name: "CConsole", exclude: ["Files"], cSettings: Compile.c),
         .target(
             name: "KMSStore",
-            dependencies: [
-                "CStorage", "FortanixAPI", "KMSModel", "KMSSupport", "OpenSSLCrypto",
+            dependencies: Layer.base + [
+                "CStorage",
                 .product(name: "GRDB", package: "GRDB.swift"),
                 .product(name: "GRDBSQLite", package: "GRDB.swift"),
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "NIOPosix", package: "swift-nio"),
             ],
-            swiftSettings: strict),
-        .target(name: "KMSMaintenance", dependencies: ["KMSStore"], swiftSettings: strict),
+            swiftSettings: Compile.swift),
+        .target(name: "KMSMaintenance", dependencies: Layer.store, swiftSettings: Compile.swift),
         .target(
             name: "KMSServer",
-            dependencies: [
-                "CConsole", "CQRCode", "KMSConfiguration", "KMSFleet", "KMSStore",
+            dependencies: Layer.store + [
+                "CConsole", "CQRCode", "KMSChains", "KMSConfiguration", "KMSFleet",
                 .product(name: "Configuration", package: "swift-configuration"),
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "HummingbirdCore", package: "hummingbird"),
@@ -244,109 +102,177 @@ let package = Package(
                 .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
                 .product(name: "UnixSignals", package: "swift-service-lifecycle"),
             ],
-            swiftSettings: strict, linkerSettings: [.linkedLibrary(qrCodeLibrary)]),
+            // The library is static, so that servers need no further package.
+            swiftSettings: Compile.swift, linkerSettings: [.linkedLibrary(":libqrcodegen.a")]),
         .executableTarget(
-            name: "kmsd",
-            dependencies: [
-                "CProcess", "KMSMaintenance", "KMSServer",
-                .product(name: "ArgumentParser", package: "swift-argument-parser"),
-            ],
-            swiftSettings: strict, linkerSettings: programLinkerSettings),
-        .target(
-            name: "CommandSupport",
-            dependencies: [
-                "CProcess", "KMSChains",
-                .product(name: "ArgumentParser", package: "swift-argument-parser"),
-            ],
-            swiftSettings: strict),
-        .target(
-            name: "KMSAdmin", dependencies: ["CLibSSL", "CommandSupport", "KMSClient", "KMSFleet"],
-            swiftSettings: withoutFoundation
-        ),
-        .target(name: "KMSAgents", dependencies: ["KMSAdmin"], swiftSettings: withoutFoundation),
-        .target(name: "KMSNginx", dependencies: ["KMSAdmin"], swiftSettings: withoutFoundation),
-        .target(name: "KMSSites", dependencies: ["KMSNginx"], swiftSettings: withoutFoundation),
-        .target(name: "KMSDoctor", dependencies: ["KMSSites"], swiftSettings: withoutFoundation),
-        .executableTarget(
-            name: "kmsctl", dependencies: ["KMSAgents", "KMSDoctor"], swiftSettings: withoutFoundation,
-            linkerSettings: programLinkerSettings),
+            name: "kmsd", dependencies: Layer.server + ["CProcess", "CVersion", Layer.argumentParser],
+            swiftSettings: Compile.swift, linkerSettings: Link.program),
 
-        // Tests. Those with real programs are in Tests/Integration and run by `make test`.
-        .testTarget(name: "TestSupport", dependencies: ["KMSAdmin"], swiftSettings: unoptimised),
-        .testTarget(name: "CryptokiTests", dependencies: ["Cryptoki", "TestSupport"], swiftSettings: unoptimised),
-        .testTarget(name: "KMSAdminTests", dependencies: ["KMSAdmin", "TestSupport"], swiftSettings: unoptimised),
-        .testTarget(name: "KMSSitesTests", dependencies: ["KMSSites", "TestSupport"], swiftSettings: unoptimised),
-        .testTarget(name: "KMSChainsTests", dependencies: ["KMSChains", "TestSupport"], swiftSettings: unoptimised),
-        .testTarget(name: "KMSClientTests", dependencies: ["KMSClient", "TestSupport"], swiftSettings: unoptimised),
-        // It loads the library at run time, so it does not depend on the module's targets.
-        .testTarget(name: "LibraryTests", dependencies: ["CPKCS11"], swiftSettings: unoptimised),
-        .testTarget(name: "KMSSupportTests", dependencies: ["KMSSupport"], swiftSettings: unoptimised),
+        // kmsctl.
+        .target(
+            name: "CommandSupport", dependencies: Layer.base + ["CProcess", "KMSChains", Layer.argumentParser],
+            swiftSettings: Compile.swift),
+        .target(name: "KMSAdmin", dependencies: Layer.commands + ["CLibSSL"], swiftSettings: Compile.withoutFoundation),
+        .target(name: "KMSAgents", dependencies: Layer.admin, swiftSettings: Compile.withoutFoundation),
+        .target(name: "KMSNginx", dependencies: Layer.admin, swiftSettings: Compile.withoutFoundation),
+        .target(name: "KMSSites", dependencies: Layer.admin + ["KMSNginx"], swiftSettings: Compile.withoutFoundation),
+        .target(name: "KMSDoctor", dependencies: Layer.sites, swiftSettings: Compile.withoutFoundation),
+        .executableTarget(
+            name: "kmsctl", dependencies: Layer.sites + ["CVersion", "KMSAgents", "KMSDoctor"],
+            swiftSettings: Compile.withoutFoundation, linkerSettings: Link.program),
+
+        // Unit tests. The tests with real programs are in Tests/Integration.
+        .target(
+            name: "TestSupport", dependencies: Layer.admin, path: "Tests/TestSupport", swiftSettings: Compile.tests),
         .testTarget(
-            name: "KMSServerTests",
-            dependencies: ["KMSMaintenance", "KMSServer", .product(name: "NIOEmbedded", package: "swift-nio")],
-            swiftSettings: unoptimised),
+            name: "CryptokiTests", dependencies: Layer.testSupport + ["Cryptoki"], swiftSettings: Compile.tests),
+        .testTarget(name: "KMSAdminTests", dependencies: Layer.testSupport, swiftSettings: Compile.tests),
+        .testTarget(name: "KMSChainsTests", dependencies: Layer.testSupport, swiftSettings: Compile.tests),
+        .testTarget(name: "KMSClientTests", dependencies: Layer.testSupport, swiftSettings: Compile.tests),
         .testTarget(
-            name: "OpenSSLCryptoTests", dependencies: ["OpenSSLCrypto", "TestSupport"], swiftSettings: unoptimised),
+            name: "KMSServerTests", dependencies: Layer.server + [.product(name: "NIOEmbedded", package: "swift-nio")],
+            swiftSettings: Compile.tests),
+        .testTarget(name: "KMSSitesTests", dependencies: Layer.sites + ["TestSupport"], swiftSettings: Compile.tests),
+        .testTarget(name: "KMSSupportTests", dependencies: ["KMSSupport"], swiftSettings: Compile.tests),
+        // These tests load the module at run time.
+        .testTarget(name: "LibraryTests", dependencies: ["CPKCS11"], swiftSettings: Compile.tests),
+        .testTarget(name: "OpenSSLCryptoTests", dependencies: Layer.testSupport, swiftSettings: Compile.tests),
+
+        // `make bench-shortcuts`.
+        .executableTarget(
+            name: "shortcuts", dependencies: Layer.store, path: "Benchmarks/shortcuts", linkerSettings: Link.program),
     ]
 )
 
-for target in package.targets where target.type == .regular && target.swiftSettings == nil {
-    target.cSettings = hardenedC
+/// Each layer includes the layers below it, because SwiftPM recompiles a target only if a direct dependency changes.
+enum Layer {
+    static let base: [Target.Dependency] = ["FortanixAPI", "KMSModel", "KMSSupport", "OpenSSLCrypto"]
+    static let backend: [Target.Dependency] = base + ["KMSBackend", "KMSConfiguration", "KMSTransport"]
+    static let client: [Target.Dependency] = backend + ["KMSClient"]
+    static let commands: [Target.Dependency] = client + ["CommandSupport", "KMSChains", "KMSFleet"]
+    static let admin: [Target.Dependency] = commands + ["KMSAdmin"]
+    static let sites: [Target.Dependency] = admin + ["KMSNginx", "KMSSites"]
+    static let testSupport: [Target.Dependency] = admin + ["TestSupport"]
+    static let store: [Target.Dependency] = base + ["KMSStore"]
+    static let server: [Target.Dependency] =
+        store + ["KMSChains", "KMSConfiguration", "KMSFleet", "KMSMaintenance", "KMSServer"] + IndirectPackages.uses
+    static let argumentParser: Target.Dependency = .product(name: "ArgumentParser", package: "swift-argument-parser")
 }
 
-// SwiftPM recompiles a target only when a direct dependency changes, but targets also import indirect ones.
-var swiftTargetsBelow: [String: Set<String>] = [:]
-for target in package.targets where target.swiftSettings != nil {
-    var direct: Set<String> = []
-    for case .byNameItem(let name, _) in target.dependencies where swiftTargetsBelow[name] != nil {
-        direct.insert(name)
-    }
-    let all = direct.reduce(direct) { $0.union(swiftTargetsBelow[$1] ?? []) }
-    swiftTargetsBelow[target.name] = all
-    target.dependencies += all.subtracting(direct).sorted().map { .byName(name: $0) }
-}
-
-// SwiftPM warns of a package that no target uses. A dependency for another platform counts, and builds nothing.
-for (repository, version, product) in indirectPackages {
-    let name: String = String(repository.drop { $0 != "/" }.dropFirst())
-    package.dependencies.append(.package(url: "https://github.com/\(repository).git", exact: version))
-    package.targets.first { $0.name == "kmsd" }?.dependencies.append(
-        .product(name: product, package: name, condition: .when(platforms: [.windows])))
-}
-
-// `make client` neither fetches nor builds anything of kmsd.
-if Context.environment["KMS_PKCS11_CLIENT_ONLY"] != nil {
-    let server: Set<String> = ["CConsole", "CQRCode", "CStorage", "KMSStore", "KMSMaintenance", "KMSServer", "kmsd"]
-    package.targets.removeAll { $0.isTest || server.contains($0.name) }
-    package.products.removeAll { server.contains($0.name) }
-    package.dependencies = clientPackages
-}
-
-// An ordinary build has no use for them.
-if sanitizer != nil && sanitizer != "unit" { package.targets += hostPrograms }
-
-// Sanitizers of the unit tests: their runtime belongs to the program, and libraries are linked without undefined symbols.
-if sanitizer == "unit" {
-    package.targets.removeAll { ["PKCS11Module", "OpenSSLProvider", "LibraryTests"].contains($0.name) }
-    package.products.removeAll { ["kms_pkcs11", "kms_openssl"].contains($0.name) }
-}
-
-// The fuzzer wants to know which branches of the module its inputs reach.
-if sanitizer == "address" {
-    package.targets.append(fuzzer)
-    let module = [
-        "KMSSupport", "KMSModel", "FortanixAPI", "KMSConfiguration", "OpenSSLCrypto", "KMSTransport", "KMSBackend",
-        "KMSClient", "Cryptoki",
+/// The packages that kmsd's packages need. They are listed so that a commit determines their versions too.
+enum IndirectPackages {
+    static let all: [(owner: String, name: String, version: Version, product: String)] = [
+        ("apple", "swift-algorithms", "1.2.1", "Algorithms"),
+        ("apple", "swift-asn1", "1.7.4", "SwiftASN1"),
+        ("apple", "swift-async-algorithms", "1.1.4", "AsyncAlgorithms"),
+        ("apple", "swift-atomics", "1.3.0", "Atomics"),
+        ("apple", "swift-certificates", "1.21.1", "X509"),
+        ("apple", "swift-collections", "1.6.0", "DequeModule"),
+        ("apple", "swift-crypto", "4.5.2", "Crypto"),
+        ("apple", "swift-distributed-tracing", "1.7.3", "Tracing"),
+        ("apple", "swift-http-structured-headers", "1.7.0", "RawStructuredFieldValues"),
+        ("apple", "swift-metrics", "2.13.0", "Metrics"),
+        ("apple", "swift-nio-http2", "1.46.0", "NIOHPACK"),
+        ("apple", "swift-nio-transport-services", "1.28.0", "NIOTransportServices"),
+        ("apple", "swift-numerics", "1.1.1", "RealModule"),
+        ("apple", "swift-service-context", "1.5.1", "ServiceContextModule"),
+        ("apple", "swift-system", "1.8.1", "SystemPackage"),
+        ("swift-server", "async-http-client", "1.37.0", "AsyncHTTPClient"),
     ]
-    for target in package.targets where module.contains(target.name) {
-        target.swiftSettings = strict + [.unsafeFlags(["-sanitize=address,fuzzer"])]
+
+    @MainActor static let dependencies: [Package.Dependency] = all.map {
+        .package(url: "https://github.com/\($0.owner)/\($0.name).git", exact: $0.version)
+    }
+
+    /// SwiftPM warns of a package that no target uses. A use on another platform prevents that, and builds nothing.
+    static let uses: [Target.Dependency] = all.map {
+        .product(name: $0.product, package: $0.name, condition: .when(platforms: [.windows]))
     }
 }
 
-// `make bench-shortcuts`.
-if Context.environment["KMS_PKCS11_BENCH"] != nil {
-    package.targets.append(
-        .executableTarget(
-            name: "shortcuts", dependencies: ["KMSStore"], path: "Benchmarks/shortcuts",
-            linkerSettings: programLinkerSettings))
+enum Hardening {
+    /// The file is missing while SwiftPM resolves versions for another package.
+    private static let file: String? = try? String(
+        contentsOfFile: Context.packageDirectory + "/Sources/NginxModule/hardening.flags", encoding: .utf8)
+    private static let lines: [String] = file?.components(separatedBy: "\n") ?? []
+
+    static let compiler: [String] = lines.filter { $0.hasPrefix("-") && !$0.hasPrefix("-Wl,") }
+
+    /// Only `bfd` understands the script.
+    static let linker: [String] =
+        ["-use-ld=bfd", "-Xlinker", "--script=\(Context.packageDirectory)/Include/relro.ld"]
+        + lines.filter { $0.hasPrefix("-Wl,") }.flatMap { ["-Xclang-linker", $0] }
+}
+
+enum Compile {
+    static let swift: [SwiftSetting] = [
+        .enableUpcomingFeature("ExistentialAny"),
+        // Swift 6.3 caches incomplete and complete type metadata in the same variable. If two threads use a generic type
+        // for the first time concurrently, one can get a wrong layout and crash. With this option, only complete metadata
+        // is cached. A manifest cannot give options to dependencies, so `.ci/swiftpm` does.
+        .unsafeFlags(["-Xfrontend", "-disable-concrete-type-metadata-mangled-name-accessors"]),
+    ]
+
+    /// TOMLKit imports all of Foundation. Without this feature, one call of a String method could link Foundation and ICU.
+    static let withoutFoundation: [SwiftSetting] = swift + [.enableUpcomingFeature("MemberImportVisibility")]
+
+    /// Optimizing the tests would take longer than running them.
+    static let tests: [SwiftSetting] = swift + [.unsafeFlags(["-Onone"])]
+
+    /// `_FORTIFY_SOURCE` needs an optimized build.
+    static let c: [CSetting] = [.unsafeFlags(["-Wall"] + Hardening.compiler, .when(configuration: .release))]
+}
+
+/// Every product runs on machines without Swift.
+enum Link {
+    static let module: [LinkerSetting] = library(exports: "Include/exports.map") + foundationEssentials
+
+    /// The provider is C alone, so it takes nothing from Swift's start files and archives.
+    static let provider: [LinkerSetting] =
+        library(exports: "Sources/OpenSSLProvider/exports.map") + [
+            .linkedLibrary("crypto"), .unsafeFlags(["-nostartfiles"]),
+        ]
+
+    /// A debug build is never installed, so it can use the faster default linker.
+    static let program: [LinkerSetting] =
+        [
+            .unsafeFlags(["-static-stdlib"]), .unsafeFlags(Hardening.linker, .when(configuration: .release)), map,
+            .linkedLibrary("CoreFoundation"), .linkedLibrary("_FoundationICU"),
+        ] + foundationEssentials
+
+    /// A static link does not find the archives behind Foundation by itself (swift-build#1764).
+    private static let foundationEssentials: [LinkerSetting] = [
+        .linkedLibrary("_FoundationCShims"), .linkedLibrary("_FoundationCollections"),
+        .linkedLibrary("swiftSynchronization"),
+    ]
+
+    /// The linker writes BINARY.map, from which `.ci/sbom` learns what the binary contains.
+    private static let map: LinkerSetting = .unsafeFlags(["-Xlinker", "-Map=%.map"], .when(configuration: .release))
+
+    private static func library(exports: String) -> [LinkerSetting] {
+        let flags = [
+            // SwiftPM ignores `--static-swift-stdlib` for dynamic products (swift-package-manager#8198).
+            "-static-stdlib",
+            // Linkers other than `bfd` leave some of Swift's metadata symbols global in spite of this script.
+            "-Xlinker", "--version-script=\(Context.packageDirectory)/\(exports)",
+            // A host that exports C_* functions of its own must not intercept ours.
+            "-Xlinker", "-Bsymbolic",
+            "-Xlinker", "--gc-sections",
+            // A missing archive fails the link instead of dlopen.
+            "-Xlinker", "-z", "-Xlinker", "defs",
+            // Swift's runtime cannot be unloaded, and the provider must outlive the engine, which NGINX frees immediately.
+            "-Xlinker", "-z", "-Xlinker", "nodelete",
+        ]
+        return [.unsafeFlags(Hardening.linker + flags), map]
+    }
+}
+
+extension Target {
+    static func headers(_ name: String, apt: [String], pkgConfig: String? = nil) -> Target {
+        .systemLibrary(name: name, path: "Sources/System/\(name)", pkgConfig: pkgConfig, providers: [.apt(apt)])
+    }
+
+    static func support(_ name: String, dependencies: [Dependency] = []) -> Target {
+        .target(name: name, dependencies: dependencies, path: "Sources/System/\(name)", cSettings: Compile.c)
+    }
 }

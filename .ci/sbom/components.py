@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-import json
 import os
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
+from swift_packages import ROOT, SwiftPackage, dependencies, target_folders
+
 HERE: Path = Path(__file__).resolve().parent
-ROOT: Path = HERE.parents[1]
 UNKNOWN: str = "NOASSERTION"
 SWIFT_LICENSE: str = "Apache-2.0 WITH Swift-exception"
 # The licenses of these start files and helpers ask for no notice in a program that links them.
@@ -34,15 +34,13 @@ def found(pattern: str, file: Path) -> str:
     return ".".join(re.findall(pattern, text, re.DOTALL)) or UNKNOWN
 
 
-def package(folder: Path) -> Component:
-    state = json.loads((folder.parents[1] / "workspace-state.json").read_text("utf-8"))
-    entry = next(one for one in state["object"]["dependencies"] if one["subpath"] == folder.name)
+def package(source: SwiftPackage) -> Component:
+    folder = source.folder
     notice = "\n".join(file.read_text("utf-8") for file in [*folder.glob("LICENSE*"), *folder.glob("NOTICE*")])
     phrases = {"Runtime Library Exception": SWIFT_LICENSE, "Apache License": "Apache-2.0", "free of charge": "MIT"}
     license = next((name for phrase, name in phrases.items() if phrase in notice), UNKNOWN)
-    version = entry["state"]["checkoutState"].get("version", UNKNOWN)
-    url = entry["packageRef"]["location"].removesuffix(".git")
-    return Component(folder.name, version, license, url, notice, f"pkg:swift/{url.removeprefix('https://')}@{version}")
+    purl = f"pkg:swift/{source.url.removeprefix('https://')}@{source.version}"
+    return Component(folder.name, source.version, license, source.url, notice, purl)
 
 
 def vendored(target: Path) -> Iterator[Component]:
@@ -60,7 +58,7 @@ def vendored(target: Path) -> Iterator[Component]:
         yield Component("BoringSSL", version, "Apache-2.0", "https://github.com/google/boringssl", notice)
 
 
-def library(path: Path, checkouts: Path) -> Component:
+def library(path: Path) -> Component:
     """An archive or an object file from outside the build."""
     if path.name == "lib_FoundationICU.a":
         version = found(r'#define U_ICU_VERSION "(.*?)"', path.parents[1] / "_foundation_unicode/uvernum.h")
@@ -68,7 +66,7 @@ def library(path: Path, checkouts: Path) -> Component:
         return Component("ICU", version, "Unicode-3.0", "https://github.com/unicode-org/icu", notice)
     if re.fullmatch(SWIFT_RUNTIME, path.name):
         # Not every toolchain has the text, but this package of the Swift project has the same license.
-        notice = package(checkouts / "swift-argument-parser").notice
+        notice = package(dependencies()["swift-argument-parser"]).notice
         url = "https://github.com/swiftlang/swift"
         return Component("Swift runtime and Foundation", os.environ["SWIFT_VERSION"], SWIFT_LICENSE, url, notice)
     if path.name == "libqrcodegen.a":
@@ -79,23 +77,32 @@ def library(path: Path, checkouts: Path) -> Component:
     return Component(path.name, UNKNOWN, UNKNOWN)
 
 
+def target_components(name: str) -> set[Component]:
+    if name in target_folders(ROOT):
+        return set()
+    for source in dependencies().values():
+        if folder := target_folders(source.folder).get(name):
+            return {package(source), *vendored(folder)}
+    return {Component(name, UNKNOWN, UNKNOWN)}
+
+
+def target_of(object_file: Path) -> str | None:
+    """Each build system names an object file, or a folder above it, after the target."""
+    folders = [ROOT, *(source.folder for source in dependencies().values())]
+    names = (part.partition(".")[0] for part in object_file.parts)
+    return next((name for name in names if any(name in target_folders(folder) for folder in folders)), None)
+
+
 def linked(link_map: Path) -> list[Component]:
     text = link_map.read_text("utf-8", "replace")
     # The map loads every archive, but lists members only of those that the binary uses.
     inputs = re.findall(r"\nLOAD (.+\.o)(?=\n)", text) + re.findall(r"\n(/.+?\.a)\(", text)
-    checkouts = link_map.parents[1] / "checkouts"
-    components, targets = set(), set()
-    for path in map(Path, set(inputs)):
-        if target := re.search(r"/release/(?:Modules/)?(\w+)\.", str(path)):
-            targets.add(target[1])
+    build = (ROOT / ".build").resolve()
+    components = set()
+    targets = set()
+    for path in {Path(name).resolve() for name in inputs}:
+        if path.is_relative_to(build):
+            targets.add(target_of(path.relative_to(build)) or path.name)
         elif not re.fullmatch(C_RUNTIME, path.name):
-            components.add(library(path.resolve(), checkouts))
-    for name in targets - set(os.listdir(ROOT / "Sources")):
-        # Only a Swift target has a list of its sources.
-        first = found(r"\A[^\n]*/checkouts/([^/]+)/", checkouts.parent / f"release/{name}.build/sources")
-        folders = list(checkouts.glob(f"*/Sources/{name}")) if first == UNKNOWN else [checkouts / first]
-        for folder in folders:
-            components |= {package(checkouts / folder.relative_to(checkouts).parts[0]), *vendored(folder)}
-        if not folders:
-            components.add(Component(name, UNKNOWN, UNKNOWN))
-    return sorted(components)
+            components.add(library(path))
+    return sorted(components.union(*map(target_components, targets)))

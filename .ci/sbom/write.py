@@ -11,7 +11,8 @@ import subprocess
 import sys
 from pathlib import Path
 
-from components import ROOT, UNKNOWN, Component, linked
+from components import UNKNOWN, Component, linked
+from swift_packages import ROOT
 
 
 def entry(component: Component) -> dict[str, object]:

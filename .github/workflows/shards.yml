@@ -10,7 +10,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        shard: [kmsctl, backends, module, clients, sites, fleet, debian13, debian-testing, old-openssl, dsm, nginx, delivery, console, kmsd]
+        shard: [unit, kmsctl, backends, module, clients, sites, fleet, debian13, debian-testing, old-openssl, platforms, dsm, nginx, delivery, console, kmsd]
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     container:
@@ -23,3 +23,15 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: mamba-org/setup-micromamba@v2
       - run: make test-all SHARD=${{ matrix.shard }}
+  packaging:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 300
+    container:
+      image: swift:6.3.1-bookworm
+      options: --init --privileged --sysctl net.ipv6.conf.all.disable_ipv6=0
+    steps:
+      - run: apt-get update && apt-get install --yes --no-install-recommends make
+      - uses: actions/checkout@v4
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: mamba-org/setup-micromamba@v2
+      - run: make packaging-tests

@@ -11,6 +11,7 @@ jobs:
       fail-fast: false
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
+        system: [native, swiftbuild]
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 90
     container:
@@ -20,4 +21,4 @@ jobs:
       - run: apt-get update && apt-get install --yes --no-install-recommends make
       - uses: actions/checkout@v4
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: make test
+      - run: make test BUILD_SYSTEM=${{ matrix.system }}

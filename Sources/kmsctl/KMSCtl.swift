@@ -1,5 +1,6 @@
 import ArgumentParser
 import CProcess
+import CVersion
 import CommandSupport
 import Glibc
 import KMSSites

@@ -1,5 +1,6 @@
 import ArgumentParser
 import CProcess
+import CVersion
 import Glibc
 import KMSServer
 import KMSStore

@@ -12,8 +12,8 @@ PRODUCTS = ("libkms_pkcs11.so", "libkms_openssl.so", "kmsctl", "kmsd")
 TOOLCHAIN = {"Dispatch", "Foundation", "FoundationEssentials", "Glibc", "Synchronization", "Testing"}
 
 
-def swift(*arguments, cwd, **variables):
-    return run("swift", *arguments, cwd=cwd, env=os.environ | variables, timeout=3600).stdout
+def swift(*arguments, cwd):
+    return run("swift", *arguments, cwd=cwd, env=dict(os.environ), timeout=3600).stdout
 
 
 def install(root, built, tree, target="install"):
@@ -84,7 +84,7 @@ def test_the_manifest_fixes_the_version_of_every_package(root):
     loose = [
         pin["identity"]
         for pin in pins
-        if not re.search(rf'/{re.escape(pin["identity"])}", (exact: )?"{pin["state"]["version"]}"', manifest)
+        if not re.search(rf'[/"]{re.escape(pin["identity"])}", (exact: )?"{pin["state"]["version"]}"', manifest)
     ]
     assert len(pins) > 20 and loose == []
 
@@ -103,19 +103,15 @@ def test_without_swift_make_names_both_ways(root, target):
     assert result.returncode != 0 and "swift.org" in output_of(result) and "make container-release" in output_of(result)
 
 
-@pytest.mark.slow
-def test_the_client_needs_no_package_of_kmsd(root, tmp_path):
-    dump = swift("package", "--scratch-path", tmp_path, "dump-package", cwd=root, KMS_PKCS11_CLIENT_ONLY="1")
-    packages = {one["sourceControl"][0]["identity"] for one in json.loads(dump)["dependencies"]}
-    assert packages == {"swift-argument-parser", "tomlkit"}
-
-
 @pytest.mark.soak
 @pytest.mark.timeout(0)
-def test_swift_build_and_swift_test(clone, tmp_path):
-    swift("build", cwd=clone)
-    assert "is not a release build" in output_of(install(clone, ".build/debug", tmp_path / "tree"))
-    assert re.search(rb"Test run with \d{3,} tests.* passed", swift("test", cwd=clone))
+@pytest.mark.parametrize("system", ["native", "swiftbuild"])
+def test_swift_build_and_swift_test(clone, tmp_path, system):
+    choice = ("--build-system", system)
+    swift("build", *choice, cwd=clone)
+    products = swift("build", *choice, "--show-bin-path", cwd=clone).decode().strip()
+    assert "is not a release build" in output_of(install(clone, products, tmp_path / "tree"))
+    assert re.search(rb"Test run with \d{3,} tests.* passed", swift("test", *choice, cwd=clone))
 
 
 @pytest.mark.soak

@@ -45,9 +45,13 @@ def test_nothing_is_missing(about, binaries, root):
             assert "Copyright" in notices.split(f"==> {name} <==")[1].split("\n==> ")[0]
     symbols = run("nm", "--defined-only", binary).stdout.decode()
     assert {name for name, symbol in SYMBOLS.items() if symbol in symbols} <= entries.keys()
-    link_map = (binary.parents[2] / f"linked/{binary.name}.map").read_text()
+    link_map = binary.with_name(f"{binary.name}.map").read_text()
+    # The native build system has a folder for each target, and Swift Build has one object file.
     targets = set(re.findall(r"\nLOAD .*/(\w+)\.build/.*\.c\w*\.o", link_map))
-    assert targets and all((root / "Sources" / name).exists() or re.fullmatch(REVIEWED, name) for name in targets)
+    merged = [file.stem for file in binary.parent.glob("*.o") if f"LOAD {file}" in link_map]
+    targets |= {name for name in merged if not binary.with_name(f"{name}.swiftmodule").exists()}
+    own = {folder.name for pattern in ("Sources/*", "Sources/System/*") for folder in root.glob(pattern)}
+    assert targets and all(re.fullmatch(REVIEWED, name) for name in targets - own)
 
 
 def test_an_unknown_library_is_noticed(root, tmp_path):

@@ -40,6 +40,25 @@ def test_the_cause_and_one_container_command(refusal, target, program, script, c
     assert cause in text and len(re.findall(r"docker run .*install -y make .* demo CHECK=1", text)) == 1
 
 
+def test_an_untested_swift_gets_one_line_and_no_format_check(root, tmp_path):
+    swift = tmp_path / "swift"
+    swift.write_text('#!/bin/sh\n[ "$1" = --version ] && echo "Swift version $VERSION"\n')
+    swift.chmod(0o755)
+
+    def make(target, version):
+        return run("make", target, f"SWIFT={swift}", cwd=root, env=clean_environment(VERSION=version), check=False)
+
+    assert output_of(make("swift", "6.3.2")) == "" and make("lint-swift", "6.3.2").returncode == 2
+    assert output_of(make("swift", "6.4")) == "Swift 6.4 is untested. If the build fails, use Swift 6.3.\n"
+    lint = make("lint-swift", "6.4")
+    assert lint.returncode == 0 and "is not checked" in output_of(lint)
+
+
+def test_an_unknown_build_system(root):
+    result = run("make", "demo", "BUILD_SYSTEM=swift-build", cwd=root, env=clean_environment(), check=False)
+    assert result.returncode == 2 and "native or swiftbuild" in output_of(result)
+
+
 def test_old_python(refusal):
     assert "this is Python 3.10" in refusal("test", "python3", '[ "$1" = --version ] && echo Python 3.10')
 

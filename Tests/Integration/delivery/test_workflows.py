@@ -20,8 +20,9 @@ def test_they_call_existing_targets_and_every_shard():
     text = "".join(file.read_text() for file in WORKFLOWS)
     described = output_of(run("make", "help", cwd=ROOT, env=clean_environment()))
     targets = re.findall(r"run: make (\S+)", text)
-    assert len(targets) == len(WORKFLOWS) and all(f"make {target} " in described for target in targets)
-    assert re.search(r"shard: \[(.*)\]", text)[1].split(", ") == re.search(r"Shards: unit (.*)", described)[1].split()
+    assert set(targets) == {"container-release", "packaging-tests", "test", "test-all"}
+    assert all(f"make {target} " in described for target in targets)
+    assert re.search(r"shard: \[(.*)\]", text)[1].split(", ") == re.search(r"Shards: (.*)", described)[1].split()
 
 
 def test_they_use_the_swift_of_the_release():

@@ -25,7 +25,7 @@ def imports(target):
 
 
 def test_the_page_names_every_folder():
-    folders = {folder.name for folder in SOURCES.iterdir()}
+    folders = {folder.name for folder in (*SOURCES.iterdir(), *SOURCES.glob("System/*"))}
     assert {name for name in folders if f"`{name}`" not in PAGE} == set()
     assert {name for name in folders if swift_files(name)} == set(DEPENDENCIES)
 

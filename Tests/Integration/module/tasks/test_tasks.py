@@ -1,4 +1,4 @@
-"""The thread that does many calls at once (Sources/CTaskScheduler/task_thread.c), under the sanitizers."""
+"""The thread that does many calls at once (Sources/System/CTaskScheduler/task_thread.c), under the sanitizers."""
 
 from pathlib import Path
 
@@ -6,7 +6,7 @@ import pytest
 
 from processes import clean_environment, output_of, run
 
-SOURCES = [Path(__file__).resolve().parents[4] / "Sources" / name for name in ("CTaskScheduler", "CForkSupport")]
+SOURCES = [Path(__file__).resolve().parents[4] / "Sources/System" / name for name in ("CTaskScheduler", "CForkSupport")]
 
 
 # The thread sanitizer cannot follow a child of a process that changes stacks.

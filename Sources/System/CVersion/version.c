@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "../CProcess/include/version_suffix.h"
+#include "version_suffix.h"
 
 /* `make` generates this header. A plain `swift build` does not find it. */
 #if __has_include("kms_commit.h")

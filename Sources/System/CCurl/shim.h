@@ -9,6 +9,11 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+/* Options that the headers of libcurl 7.76 lack. The libcurl that is loaded at run time can be newer than the headers. */
+static const CURLoption CCURLOPT_CAINFO_BLOB = (CURLoption)(CURLOPTTYPE_BLOB + 309);
+static const CURLoption CCURLOPT_PROXY_CAINFO_BLOB = (CURLoption)(CURLOPTTYPE_BLOB + 310);
+static const CURLoption CCURLOPT_CA_CACHE_TIMEOUT = (CURLoption)(CURLOPTTYPE_LONG + 321);
+
 /* Swift cannot call variadic C functions: one wrapper per argument type. */
 
 static inline CURLcode CCurl_setopt_long(CURL *handle, CURLoption option, long value) {
