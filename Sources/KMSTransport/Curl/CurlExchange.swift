@@ -87,10 +87,12 @@ struct CurlExchange {
     /// libcurl does not copy the body: it stays where it is while `body` runs.
     private func withBody(of request: HTTPRequest, _ body: () -> CURLcode) -> CURLcode {
         guard request.method != .get else { return body() }
-        // An array without elements may have no address, which libcurl would take for "read it from standard input".
-        let bytes = request.body ?? []
-        let count = bytes.count
-        return (bytes.isEmpty ? [0] : bytes).withUnsafeBytes { buffer in
+        let count = request.body?.count ?? 0
+        // Before 7.80, libcurl ignores the size when it signs for AWS, and reads up to a zero byte.
+        return withUnsafeTemporaryAllocation(byteCount: count + 1, alignment: 1) { buffer in
+            request.body?.withUnsafeBytes { buffer.copyMemory(from: $0) }
+            buffer[count] = 0
+            defer { Secret.wipe(buffer) }
             defer { _ = CCurl_setopt_pointer(handle.easy, CURLOPT_POSTFIELDS, nil) }
             if handle.bodySize != count {
                 let size = CCurl_setopt_offset(handle.easy, CURLOPT_POSTFIELDSIZE_LARGE, curl_off_t(count))

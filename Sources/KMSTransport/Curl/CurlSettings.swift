@@ -106,13 +106,13 @@ final class CurlSettings: Sendable {
         // From 8.21 on, null means the default file, which may be missing and takes long to read; one certificate does not.
         // Before 7.77 there was no such option.
         if let certificate = trust.example {
-            for option in [CURLOPT_CAINFO_BLOB, CURLOPT_PROXY_CAINFO_BLOB] {
+            for option in [CCURLOPT_CAINFO_BLOB, CCURLOPT_PROXY_CAINFO_BLOB] {
                 let code = certificate.withBytes { CCurl_setopt_blob(handle.easy, option, $0.baseAddress, $0.count) }
                 if code != CURLE_UNKNOWN_OPTION { try handle.check(code, option) }
             }
         }
         // Nothing to cache; from 7.87 on.
-        _ = CCurl_setopt_long(handle.easy, CURLOPT_CA_CACHE_TIMEOUT, 0)
+        _ = CCurl_setopt_long(handle.easy, CCURLOPT_CA_CACHE_TIMEOUT, 0)
         try handle.check(
             CCurl_setopt_trust(handle.easy, UnsafeMutableRawPointer(trust.pointer)), CURLOPT_SSL_CTX_FUNCTION)
         if !options.tls.pins.isEmpty {

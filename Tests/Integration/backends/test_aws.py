@@ -11,6 +11,7 @@ from debian_roots import program_of
 from kms import toml
 from module_host import PRIVATE, ModuleHost
 from pages import FOLDER, blocks
+from platforms.libraries import OLD_LIBCURLS, with_libcurl
 from processes import PATIENCE, clean_environment, output_of, run, wait_until
 from services.aws_kms import ACCESS_KEY, AWSKMS, NO_METADATA, Metadata, refusal
 from services.tls_front import ConnectProxy
@@ -66,6 +67,16 @@ def test_a_newer_libcurl_signs_the_requests(aws, binaries, tmp_path, system):
     environment = clean_environment(KMS_PKCS11_CONF=str(file), HOME=str(tmp_path), **NO_METADATA)
     tool = [*program_of(system, "/usr/bin/pkcs11-tool"), "--module", binaries.module]
     assert b"www-key" in run(*tool, "--pin", PIN, "--list-objects", env=environment).stdout
+
+
+@pytest.mark.parametrize("version", OLD_LIBCURLS)
+def test_an_old_libcurl_signs_exactly_the_body(program, tmp_path, version):
+    """With these settings, no zero byte follows an allocation by chance."""
+    dirty_memory = {"GLIBC_TUNABLES": "glibc.malloc.perturb=85:glibc.malloc.tcache_count=0"}
+    host = program(**KEYS, **with_libcurl(version), **dirty_memory, LD_DEBUG="libs")
+    host.login()
+    assert all(signs(host) for _ in range(20))
+    assert re.search(rf"calling init: .*libcurl-{version}", (tmp_path / "log").read_text())
 
 
 def test_a_profile(program, tmp_path):

@@ -7,6 +7,7 @@ import pytest
 from certificates import make_rsa_key, public_half
 from kms import toml
 from clients.pkcs11_tool import PKCS11Tool
+from platforms.libraries import OLD_LIBCURLS, with_libcurl
 from processes import clean_environment, output_of, run
 from services.tls_front import TLSFront
 
@@ -27,9 +28,9 @@ def stand_in(tmp_path_factory):
 
 
 @pytest.fixture
-def old_libcurl(stand_in) -> dict[str, str]:
+def old_libcurl() -> dict[str, str]:
     """The environment of a host whose libcurl is the oldest that the module works with."""
-    return {"LD_AUDIT": str(stand_in("old_libcurl"))}
+    return with_libcurl(OLD_LIBCURLS[0])
 
 
 class Identity:
