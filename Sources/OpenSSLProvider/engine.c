@@ -11,14 +11,13 @@
 #ifndef OPENSSL_NO_ENGINE
 #include <dlfcn.h>
 #include <openssl/engine.h>
-#include <openssl/provider.h>
 #include <openssl/store.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "activation.h"
 #include "host_version.h"
 #include "key_generation.h"
-#include "kms_openssl.h"
 #include "Token/module.h"
 #include "References/store.h"
 
@@ -37,41 +36,6 @@
 #pragma weak ENGINE_set_load_privkey_function
 #pragma weak ENGINE_set_load_pubkey_function
 #pragma weak ENGINE_set_name
-
-/* MARK: The provider */
-
-static const char provider_name[] = "kms-engine";
-
-static int ignore(OSSL_PROVIDER *provider, void *argument) {
-    (void)provider, (void)argument;
-    return 1;
-}
-
-/*
- * Loading a provider by hand switches off the one that OpenSSL loads by itself, unless that is there already; looking
- * at all of them loads it. It must also be the first, because the first provider with keys for curves does the key
- * exchange. The NGINX module and the sample openssl.cnf load our provider as `kms`.
- */
-static int activate_provider(void) {
-    if (OSSL_PROVIDER_available(NULL, provider_name) || OSSL_PROVIDER_available(NULL, "kms")) return 1;
-    OSSL_PROVIDER_do_all(NULL, ignore, NULL);
-    return OSSL_PROVIDER_add_builtin(NULL, provider_name, OSSL_provider_init) &&
-        OSSL_PROVIDER_load(NULL, provider_name) != NULL;
-}
-
-static const char fips_advice[] =
-    "OpenSSL is in FIPS mode (fips=yes), which excludes keys in the KMS; to allow them, load the provider in"
-    " openssl.cnf with assume_fips=yes";
-
-static int is_excluded_by_fips(void) {
-    if (!EVP_default_properties_is_fips_enabled(NULL)) return 0;
-    ERR_set_mark();
-    OSSL_STORE_LOADER *store = OSSL_STORE_LOADER_fetch(NULL, "kms", NULL);
-    ERR_pop_to_mark();
-    int is_excluded = store == NULL;
-    OSSL_STORE_LOADER_free(store);
-    return is_excluded;
-}
 
 /* MARK: Commands of openssl.cnf */
 
@@ -164,8 +128,8 @@ static EVP_PKEY *generate_key(ENGINE *engine, const char *key_id, UI_METHOD *met
 }
 
 /*
- * In OpenSSL 3.0.12, 3.0.13 and 3.1.4, ENGINE_load_private_key converts a key into a legacy key, which fails or crashes
- * for a key in a KMS (openssl#22945). Distributions backport the fix, so this tries it with a throwaway key.
+ * In some releases, ENGINE_load_private_key converts a key into a legacy key, which fails or crashes for a key in a KMS
+ * (openssl#22945). Distributions backport the fix, so this tries it with a throwaway key.
  */
 static int converts_keys(void) {
     static _Atomic int is_safe;
@@ -185,8 +149,33 @@ static int converts_keys(void) {
     return converts;
 }
 
+/* Whether this is one of the releases that convert keys. In each of them, an EVP_PKEY begins with its legacy type. */
+static int has_known_key_layout(void) {
+    static const char *const releases[] = {"3.0.12", "3.0.13", "3.1.4", "3.1.5", "3.2.0", "3.2.1"};
+    for (size_t index = 0; index < sizeof releases / sizeof *releases; index++) {
+        if (strcmp(OpenSSL_version(OPENSSL_VERSION_STRING), releases[index]) == 0) return 1;
+    }
+    return 0;
+}
+
+/*
+ * OpenSSL converts only keys with a legacy type, so this removes the type from the opaque structure.
+ *
+ * The public API cannot do that: EVP_PKEY_set_type frees the key, and the type follows from the key manager's names, which
+ * TLS needs. A legacy key with our own RSA_METHOD would get PSS as a raw RSA operation, which needs DECRYPT in the KMS.
+ */
+static int prevent_conversion(EVP_PKEY *key) {
+    int *type = (int *)key;
+    if (!has_known_key_layout() || *type != EVP_PKEY_get_id(key)) return 0;
+    if (*type == EVP_PKEY_RSA || *type == EVP_PKEY_EC) *type = EVP_PKEY_KEYMGMT;
+    return 1;
+}
+
 static EVP_PKEY *load_private_key(ENGINE *engine, const char *key_id, UI_METHOD *method, void *data) {
     if (!converts_keys()) return load_key(engine, key_id, method, data);
+    EVP_PKEY *key = load_key(engine, key_id, method, data);
+    if (key == NULL || prevent_conversion(key)) return key;
+    EVP_PKEY_free(key);
     ERR_raise_data(
         ERR_LIB_ENGINE, ENGINE_R_NOT_LOADED,
         "OpenSSL %s cannot load a KMS key through an engine; use a key reference file (`kmsctl key reference"
@@ -216,20 +205,9 @@ static int bind(ENGINE *engine, const char *id) {
         (is_libp11 ? take_libp11_id(engine) : ENGINE_set_id(engine, id != NULL ? id : default_id));
 }
 
-/* The major version of the OpenSSL that has this address. If the program hides it, ours is assumed. */
-static unsigned long major_version_at(const void *address) {
-    Dl_info place;
-    void *library = dladdr(address, &place) != 0 ? dlopen(place.dli_fname, RTLD_LAZY | RTLD_NOLOAD) : NULL;
-    unsigned long (*number)(void) =
-        (unsigned long (*)(void))dlsym(library != NULL ? library : RTLD_DEFAULT, "OpenSSL_version_num");
-    unsigned long major = number != NULL ? number() >> 28 : OPENSSL_VERSION_MAJOR;
-    if (library != NULL) dlclose(library);
-    return major;
-}
-
 /* OpenSSL calls this first. Version 1.1 has the same `interface` number as version 3, but other structures. */
 unsigned long v_check(unsigned long interface) {
-    int is_same = host_version_check(NULL, major_version_at(__builtin_return_address(0)));
+    int is_same = host_version_check(NULL, host_version_at(__builtin_return_address(0)));
     return is_same && interface >= OSSL_DYNAMIC_OLDEST ? OSSL_DYNAMIC_VERSION : 0;
 }
 

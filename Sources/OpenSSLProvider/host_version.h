@@ -13,6 +13,9 @@
  */
 int host_version_check(const struct provider *provider, unsigned long major);
 
+/* The major version of the OpenSSL at this address, or for NULL the program's. If the program hides it, ours is assumed. */
+unsigned long host_version_at(const void *address);
+
 /* Whether the program's OpenSSL is older than 3.0.PATCH. */
 int host_version_precedes_3_0(unsigned patch);
 

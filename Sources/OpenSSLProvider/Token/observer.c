@@ -28,14 +28,30 @@ static int is_denied(const struct kms_observed_key *key) {
 
 const struct kms_key_observation key_observation = {observe, module_is_loaded, get_settings, is_denied};
 
-/* NULL without an observer, or if the module is too old. Keys then load as in any other program. */
-static const struct kms_loading *observed_module(void) {
-    const struct kms_loading *loading = current.observer != NULL ? module_loading() : NULL;
+/* NULL if the module is too old. */
+static const struct kms_loading *refreshable_module(void) {
+    const struct kms_loading *loading = module_loading();
     return loading != NULL && loading->version.major == 1 && loading->version.minor >= 1 ? loading : NULL;
+}
+
+/* NULL without an observer. Keys then load as in any other program. */
+static const struct kms_loading *observed_module(void) { return current.observer != NULL ? refreshable_module() : NULL; }
+
+/* The slots whose last search had no observer, by position. No slot has the ID 0. */
+static _Atomic CK_SLOT_ID unobserved_slots[MAX_SLOTS];
+
+void observer_refresh_unobserved(void) {
+    const struct kms_loading *loading = refreshable_module();
+    if (loading == NULL) return;
+    for (CK_ULONG position = 0; position < MAX_SLOTS; position++) {
+        CK_SLOT_ID slot = unobserved_slots[position];
+        if (slot != 0) loading->refresh(slot);
+    }
 }
 
 CK_RV observer_refresh(CK_SLOT_ID slot, CK_ULONG position) {
     const struct kms_loading *loading = observed_module();
+    unobserved_slots[position] = loading == NULL ? slot : 0;
     if (loading == NULL) return CKR_OK;
     if (!current.is_refreshed[position]) current.refresh_results[position] = loading->refresh(slot);
     current.is_refreshed[position] = 1;

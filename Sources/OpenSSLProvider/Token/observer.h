@@ -10,6 +10,9 @@ extern const struct kms_key_observation key_observation;
 /* Refreshes a slot once for each observer, and repeats the result. `position` is its index in the slot list. */
 CK_RV observer_refresh(CK_SLOT_ID slot, CK_ULONG position);
 
+/* Refreshes the slots that were searched without an observer. After a failure, a slot logs it and keeps its credential. */
+void observer_refresh_unobserved(void);
+
 /* Reports a lookup in `slots` to the observer, if there is one. Returns the status that the load has then. */
 struct token_status observer_report(
     const struct provider *provider, const struct key_name *name, const CK_SLOT_ID *slots, CK_ULONG count,
