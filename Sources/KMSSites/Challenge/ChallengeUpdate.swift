@@ -78,9 +78,9 @@ struct ChallengeUpdate {
         }
         for renewer in partlyRead {
             let others = Set(renewers.map(\.thumbprint)).subtracting([renewer.thumbprint])
-            names[renewer.thumbprint, default: []].formUnion(challenge.names(exceptOf: others))
+            names[renewer.thumbprint, default: []].formUnion(challenge.names.all(exceptOf: others))
         }
-        try challenge.setNames(names)
+        try challenge.names.set(names)
         try updateConfiguration(renewers, blocks: challenge.canEdit ? blocks : [])
         return result
     }

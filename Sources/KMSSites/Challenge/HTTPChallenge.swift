@@ -27,12 +27,12 @@ struct HTTPChallenge {
     /// The path and the content of the snippet.
     let file: String
     let installed: ChallengeSnippet
+    let names: ChallengeNames
     /// A container's configuration is part of its image or manifest.
     let canEdit: Bool = !ContainerStart.isInContainer
 
     var directories: [String] { ["", "/.well-known", "/.well-known/acme-challenge"].map { webroot + $0 } }
     var directive: String { "include \(NginxDirective.quoted(file));" }
-    var namesRoot: String { nginx.configuration.pidFile + ".kms-names" }
     var isIncludedAnywhere: Bool { nginx.configuration.directives.contains(where: isInclude) }
     var isSnippetMissing: Bool { !Path.isTaken(file) && isIncludedAnywhere }
 
@@ -40,7 +40,7 @@ struct HTTPChallenge {
     func snippet(withWebroot: Bool, renewers: [RenewerRecord]?) -> ChallengeSnippet {
         var snippet = ChallengeSnippet()
         snippet.webroot = withWebroot ? webroot : nil
-        let directories = renewers?.map { "\(namesRoot)/\($0.thumbprint)" }.unique.sorted()
+        let directories = renewers?.map { names.directory(of: $0.thumbprint) }.unique.sorted()
         snippet.nameDirectories = directories ?? installed.nameDirectories
         let hasCaptures = nginx.configuration.arguments(of: "server_name").joined().contains {
             $0.hasPrefix("~") && $0.contains("(")
@@ -61,6 +61,7 @@ struct HTTPChallenge {
         let name = NginxConfiguration.challengeFileName
         file = canEdit ? nginx.file(name) : "\(ContainerStart.directory)/\(name)".realPath
         installed = ChallengeSnippet(file: file)
+        names = ChallengeNames(nginx, snippet: installed)
         let current = installed.webroot
         // Earlier releases had it in kmsctl's directory, which hardening guides close to the workers.
         let isOutdated = current.map(nginx.owns) ?? true
@@ -188,7 +189,7 @@ struct HTTPChallenge {
                 "a server block on port \(port) lacks `\(directive)`, so it does not answer the CA's challenges",
                 remedy: canEdit ? sync : "Add it as the block's first line.")
         }
-        guard !installed.nameDirectories.contains("\(namesRoot)/\(renewer.thumbprint)") else { return nil }
+        guard !names.isInSnippet(renewer.thumbprint) else { return nil }
         return CommandFailure(.input, "NGINX does not answer the challenges of the renewer's account", remedy: sync)
     }
 }

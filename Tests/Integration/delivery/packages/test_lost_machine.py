@@ -105,8 +105,6 @@ def test_a_lost_machine(center):
     center.reboot(center.kms)
     assert "returned to a replaced key" in web.shell("! kmsctl nginx sync") and center.serial(web, WWW) == old
     center.reboot(web)
-    # The timer's first sync restores the challenges, a second after the boot.
-    web.shell(f"timeout 50 sh -c 'until ls /run/nginx.pid.kms-names/*/{WWW}; do sleep 0.2; done'")
     for machine in (web, center.kms):
         newer = machine.shell("! kmsctl status")
         assert f"{WWW}: it has returned" in newer and f"{SHOP}: the KMS does not show" in newer
