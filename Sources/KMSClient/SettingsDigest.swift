@@ -5,7 +5,7 @@ package import OpenSSLCrypto
 
 /// The SHA-256 digest of the configuration file. A program reads that file once, so a change needs a restart.
 package struct SettingsDigest: Sendable {
-    private var path: String?
+    package private(set) var path: String?
     /// All zero if there is no file.
     package private(set) var bytes = [UInt8](repeating: 0, count: 32)
 

@@ -94,8 +94,10 @@ package struct OwnProvider {
     /// Whether the provider is in one of the places where the NGINX module searches for it.
     package static var isInstalled: Bool { installedPath != nil }
 
+    package static var packagedPath: String { "/usr/lib/kms-pkcs11/kms_openssl.so" }
+
     package static var installedPath: String? {
-        ["\(Folder.provider.path ?? "")/kms.so", "/usr/lib/kms-pkcs11/kms_openssl.so"].first { access($0, R_OK) == 0 }
+        ["\(Folder.provider.path ?? "")/kms.so", packagedPath].first { access($0, R_OK) == 0 }
     }
 
     /// In the openssl.cnf that holds here.

@@ -38,8 +38,9 @@ enum NginxKey: CaseIterable {
             let engines = nginx.values(of: "ssl_engine") + (openSSL?.loaded("engines").map(\.name) ?? [])
             // The NGINX module leaves key references to pkcs11-provider if that is active.
             let isLoadedByModule = hasModule && !hasOtherProvider && OwnProvider.isInstalled
+            let isLoadedByNginx = isLoadedByModule || !nginx.kmsProviders.isEmpty
             hasOwnProvider =
-                isLoadedByModule || openSSL.flatMap(OwnProvider.init) != nil || engines.contains(where: isOwn)
+                isLoadedByNginx || openSSL.flatMap(OwnProvider.init) != nil || engines.contains(where: isOwn)
         }
 
         /// Whether FIPS mode keeps OpenSSL from using the kms-pkcs11 provider.

@@ -59,9 +59,10 @@ extension Diagnosis {
         }
     }
 
-    /// Credentials are reread when a key is loaded. The NGINX module makes each reload load the keys.
+    /// Credentials are reread when a key is loaded. With one of our `load_module` lines, each reload rereads them.
     private mutating func nginxKeyCache(_ setup: NginxSetup) {
         let directive = "ssl_object_cache_inheritable"
+        guard setup.configuration.kmsProviders.isEmpty else { return }
         guard setup.program?.inheritsKeys == true, setup.keys.contains(where: { $0.kind.isOwnFile }),
             setup.configuration.values(of: directive).first?.lowercased() != "off"
         else { return }
@@ -89,8 +90,7 @@ extension Diagnosis {
         guard !setup.hasModule else { return pass(.nginx, subject: path, "\(path) loads \(module)") }
         warn(
             .nginx, slot: nil, subject: path, "\(path) does not load \(module), so each signature blocks a worker",
-            remedy:
-                "Install libnginx-mod-kms-pause, and keep `include /etc/nginx/modules-enabled/*.conf;` in nginx.conf.")
+            remedy: NginxProgram.moduleRemedy)
     }
 
     /// - Parameter loaded: the result of `nginxStart`.
@@ -98,7 +98,7 @@ extension Diagnosis {
         let names = Self.list(values)
         let start = loaded?.isSuperset(of: values) == true ? ", and NGINX starts without the KMS" : ""
         let load =
-            (hasModule ? "Install kms-openssl" : "Install the NGINX module, which loads the provider")
+            (hasModule ? "Install kms-openssl" : "Begin nginx.conf with `load_module \(OwnProvider.packagedPath);`")
             + ", or run doctor with the OPENSSL_CONF of NGINX."
         let verb = hasModule ? "can pause" : "can pause with the module"
         let create = "`kmsctl key reference NAME --output FILE`"

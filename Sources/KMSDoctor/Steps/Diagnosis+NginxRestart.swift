@@ -13,9 +13,9 @@ extension Diagnosis {
             warn(
                 .nginx, slot: nil, subject: setup.path,
                 "NGINX still runs libraries that have been replaced: \(Output.firstFew(libraries))",
-                remedy: "Restart NGINX. `service nginx upgrade` does that without downtime.")
+                remedy: "Restart NGINX with `\(NginxProgram.restartCommand)`.")
         }
-        guard setup.hasModule, LoadedState(setup.configuration)?.hasOtherSettings(than: digest) == true else { return }
+        guard LoadedState(setup.configuration)?.hasOtherSettings(than: digest) == true else { return }
         warn(
             .nginx, slot: nil, subject: settingsFile,
             "the running NGINX does not use the current settings of \(settingsFile)",

@@ -52,7 +52,7 @@ extension Diagnosis {
             return CommandFailure(
                 .input,
                 "\(program.path) is built without OpenSSL engines, so it rejects ssl_engine and engine: keys",
-                remedy: "Remove them, and use key references. The NGINX module loads the provider.")
+                remedy: "Remove them, and use key references, as \"Without engines\" in pkcs11.md says.")
         }
         guard setup.loaders.isExcludedByFIPS, setup.keys.contains(where: { $0.kind.isOwnFile || $0.kind == .ownName })
         else { return nil }

@@ -29,7 +29,10 @@ package final class LoadedState {
         self.configuration = configuration
         self.process = process
         let path = configuration.pidFile + ".kms"
-        if let bytes = try? GivenFile(path: path, limit: 64 << 20).bytes {
+        // The file outlives the NGINX module.
+        if configuration.kmsModules.isEmpty, NginxProgram()?.hasStaticModule != true {
+            digests = nil
+        } else if let bytes = try? GivenFile(path: path, limit: 64 << 20).bytes {
             digests = stride(from: 0, to: bytes.count, by: Self.digestSize).map { bytes[$0...].prefix(Self.digestSize) }
         } else {
             let hasNoReference = !PrivateFile.exists(path) && !configuration.kmsModules.isEmpty
@@ -39,7 +42,12 @@ package final class LoadedState {
 
     /// Whether NGINX read other settings at its start than the file has now.
     package func hasOtherSettings(than settings: SettingsDigest) -> Bool {
-        guard let loaded = digests?.first, let context = try? ToolContext.get() else { return false }
+        guard let digests else {
+            // Without the NGINX module, a change is visible only until the next reload.
+            guard let file = settings.path, hasChanged(file) else { return false }
+            return process.libraries.contains { $0.hasSuffix("kms_pkcs11.so") }
+        }
+        guard let loaded = digests.first, let context = try? ToolContext.get() else { return false }
         return !loaded.elementsEqual(settings.current(in: context).bytes)
     }
 

@@ -50,6 +50,12 @@ package struct NginxProcess {
     /// The paths of the libraries that it has loaded.
     package var libraries: [String] { mappedLibraries.map { $0.replacing(Self.deletedSuffix, with: "") } }
 
+    /// The third field of its SELinux context, USER:ROLE:TYPE:LEVEL.
+    var seLinuxType: Substring? {
+        let context = String(decoding: read(String(pid), "attr/current").prefix { $0 != 0 }, as: UTF8.self)
+        return context.split(separator: ":").dropFirst(2).first
+    }
+
     private static var deletedSuffix: String { " (deleted)" }
 
     private var mappedLibraries: [String] {

@@ -22,6 +22,8 @@ package struct NginxProgram: Sendable {
     package let path: String
     package let hasStaticModule: Bool
     package let supportsEngines: Bool
+    /// Whether it has a shared OpenSSL that can load a provider.
+    package let supportsProviders: Bool
     /// The words of `nginx -V`.
     private let build: [String]
 
@@ -39,11 +41,14 @@ package struct NginxProgram: Sendable {
         else { return nil }
         self.path = path
         build = result.output.shellWords ?? result.output.split(whereSeparator: \.isWhitespace).map(String.init)
-        // `nginx -V` shows neither fact, so the binary's symbol names decide. A wrapper script can precede it in PATH.
+        // `nginx -V` shows none of these facts, so the binary's symbol names decide. A wrapper script can precede it in PATH.
         let binary = programs.lazy.compactMap { try? GivenFile(path: $0, limit: 256 << 20).bytes }
             .first { $0.starts(with: "\u{7F}ELF".utf8) }
         hasStaticModule = binary.map { Self.hasString(startingWith: Self.moduleName + "\0", in: $0) } ?? false
         supportsEngines = binary.map { Self.hasString(startingWith: "ENGINE_by_id", in: $0) } ?? true
+        let libraries = ["libcrypto.so.3\0", "libcrypto.so.4\0"]
+        supportsProviders =
+            binary.map { file in libraries.contains { Self.hasString(startingWith: $0, in: file) } } ?? true
     }
 
     /// Splitting the binary into its strings would take a sixth of the CPU time of `kmsctl status`.
@@ -58,14 +63,17 @@ package struct NginxProgram: Sendable {
     package var configurationPath: String { Self.path(option("--conf-path") ?? "conf/nginx.conf", in: prefix) }
 
     /// Where its dynamic modules belong.
-    package var moduleDirectory: String { Self.path(option("--modules-path") ?? "modules", in: prefix) }
+    private var moduleDirectory: String { Self.path(option("--modules-path") ?? "modules", in: prefix) }
 
-    /// The absolute path of the NGINX module's file, if that is in a usual place.
+    /// The absolute path of the NGINX module's file, if one for this NGINX is in a usual place.
     package var installedModule: String? {
-        // The manual's build from source writes to the first directory, and the package installs to the second.
-        let ours = ["/usr/local/lib/nginx/" + (versionText ?? ""), "/usr/lib/nginx/modules"]
+        // The manual's build from source writes to the first two directories, and the package installs to the third.
+        let ours = ["/usr/local/lib/nginx", "/usr/local/lib/nginx/" + (versionText ?? ""), "/usr/lib/nginx/modules"]
         let folders = [moduleDirectory, Self.path("modules", in: prefix)] + ours
-        return folders.map { Self.path(Self.moduleName + ".so", in: $0) }.first { access($0, R_OK) == 0 }
+        return folders.map { Self.path(Self.moduleName + ".so", in: $0) }.first { file in
+            guard access(file, R_OK) == 0, case .passed = test(loading: file) else { return false }
+            return true
+        }
     }
 
     var prefix: String { option("--prefix") ?? Self.defaultPrefix }
@@ -87,7 +95,7 @@ package struct NginxProgram: Sendable {
     package var inheritsKeys: Bool { version?.lexicographicallyPrecedes([1, 27, 4]) == false }
 
     /// The version, or nil for a fork with its own numbering.
-    private var versionText: String? {
+    var versionText: String? {
         build.first { $0.hasPrefix("nginx/") || $0.hasPrefix("openresty/") }?.fileName
     }
 
@@ -97,21 +105,19 @@ package struct NginxProgram: Sendable {
     ///
     /// A test of `site` itself would bind its ports, and create its logs, PID file and cache directories.
     ///
-    /// - Parameter module: the NGINX module's file, if `site` is about to load it.
+    /// - Parameter libraries: the files that `site` is about to load.
     package func test(
-        _ pairs: [(key: String, certificate: String)], of site: NginxConfiguration, loading module: String? = nil
+        _ pairs: [(key: String, certificate: String)], of site: NginxConfiguration, loading libraries: [String] = []
     ) -> KeyTest {
         guard build.contains("--with-http_ssl_module"), !build.contains("--without-http") else {
             return .notRun(reason: "\(path) has no HTTPS support")
         }
-        return test { configuration(pairs, site, module: module, in: $0) }
+        return test { configuration(pairs, site, libraries: libraries, in: $0) }
     }
 
-    /// Whether its OpenSSL finds an engine. That need not be the system's OpenSSL.
-    package func loads(engine: String) -> Bool {
-        let result = test { "ssl_engine \(engine); pid \($0)/pid; error_log stderr; events {}" }
-        if case .passed = result { return true }
-        return false
+    /// Runs `nginx -t` on a temporary configuration that only loads this library.
+    package func test(loading library: String) -> KeyTest {
+        test { "load_module \(NginxDirective.quoted(library)); pid \($0)/pid; error_log stderr; events {}" }
     }
 
     /// - Parameter text: returns a configuration that writes only to the given directory.
@@ -133,7 +139,8 @@ package struct NginxProgram: Sendable {
     }
 
     private func configuration(
-        _ pairs: [(key: String, certificate: String)], _ site: NginxConfiguration, module: String?, in folder: String
+        _ pairs: [(key: String, certificate: String)], _ site: NginxConfiguration, libraries: [String],
+        in folder: String
     ) -> String {
         func line(_ name: String, _ arguments: some Sequence<String>) -> String {
             name + arguments.map { " " + NginxDirective.quoted($0) }.joined() + ";"
@@ -143,7 +150,7 @@ package struct NginxProgram: Sendable {
             let path = site.resolve(value)
             return path.hasPrefix("/") ? path : "\(Path.resolved(".") ?? ".")/\(path)"
         }
-        let modules = module.map { [$0] } ?? site.kmsModules
+        let modules = site.kmsModules + site.kmsProviders + libraries
         var lines = modules.map { line("load_module", [site.resolveInPrefix($0)]) }
         lines += site.arguments(of: "ssl_engine").map { line("ssl_engine", $0) }
         // NGINX gives the temporary directories of third-party modules to this user, even in a test.
@@ -168,5 +175,10 @@ extension NginxConfiguration {
     /// The `load_module` paths of the NGINX module.
     package var kmsModules: [String] {
         values(of: "load_module").filter { $0.hasSuffix(NginxProgram.moduleName + ".so") }
+    }
+
+    /// The `load_module` paths of the provider.
+    package var kmsProviders: [String] {
+        values(of: "load_module").filter { $0.hasSuffix("kms_openssl.so") || $0.fileName == "kms.so" }
     }
 }

@@ -30,9 +30,7 @@ package final class Adoption: SiteChange {
     private let changesChainURL: Bool
     private var hasBegun: Bool = false
     private var siteFailure: CommandFailure?
-    /// The NGINX module, if nginx.conf must load it.
-    private var module: String?
-    private var engine: EngineFile?
+    private var loader: LoaderSetup?
     /// The sites that this server has renewed by itself, and gives to the renewer.
     private var handedOver: [Site] = []
     /// The keys whose chains the KMS has refused, with the cause.
@@ -66,6 +64,7 @@ package final class Adoption: SiteChange {
         plan = try AdoptionPlan(nginx, list, stored, slot: access.slot.label, options: options, rules: rules)
         repair = try SiteRepair(nginx, access, importer, options, besides: plan.items, stored)
         plan.leave(repair.hosts)
+        try checkSELinux()
         var files = newFiles
         try eachItem("looking up keys") { item in
             let keyName: String
@@ -126,8 +125,8 @@ package final class Adoption: SiteChange {
         report.notes.append(settings?.description ?? "The KMS is \(access.endpoint).")
         let identity = access.file.map { "This server is \"\($0.name)\". " } ?? ""
         report.notes.append(identity + "Full handshakes will need the KMS.")
-        if let module { report.notes.append("\(nginx.path) gets the line `load_module \(module);`.") }
-        if let engine { report.notes.append(engine.note) }
+        if let loader { report.notes += loader.notes }
+        if loader?.hasModule == false { report.notes.append(BlockingCost.warning) }
         let withRSAKeyExchange = SiteHandshakes.acceptingRSAKeyExchange(nginx, blocks: blocks)
         let endangered = plan.items.filter { $0.members.contains { withRSAKeyExchange.contains($0.use.server) } }
         if !endangered.isEmpty {
@@ -164,7 +163,7 @@ package final class Adoption: SiteChange {
             item.key = key
             _ = try files.add(&item, reference: reference, rules: rules)
         }
-        if let module { files.load(module: module) }
+        files.addLine(of: loader)
         var verified: Set<Int> = []
         do {
             if !plan.items.isEmpty { try Transaction.run(nginx) { verified = try install(files, in: $0) } }
@@ -178,6 +177,7 @@ package final class Adoption: SiteChange {
         if hasEdits, repaired.failure != nil { repaired = try repair.syncSites(coversGroup: true) }
         siteFailure = repaired.failure ?? siteFailure
         summarize(verified: verified, others: repaired.entries)
+        report.notes += blockingCost
         defer { report.notes += nextStep }
         // The next attempt may need the permission.
         guard failure == nil, let note = try access.revokeImport() else { return }
@@ -225,6 +225,17 @@ package final class Adoption: SiteChange {
             last.failure.code, "cannot adopt \(last.site): \(last.failure.message)", remedy: last.failure.remedy)
     }
 
+    /// kmsctl itself may connect, so only the switched sites would show this failure.
+    private func checkSELinux() throws {
+        guard options.checksSELinux, SELinux.blocks(nginx.configuration) else { return }
+        guard !isEmpty, try !repair.provesConnection() else { return }
+        throw CommandFailure(
+            .input, "SELinux does not let NGINX connect to the KMS, so nothing was changed",
+            remedy:
+                "Run `\(SELinux.command)`, and repeat this command. If your own rule allows the connection, add --no-selinux-check."
+        )
+    }
+
     /// Finds what would fail later, before any key is imported.
     private func checkReady() throws {
         let configuration = nginx.configuration
@@ -233,8 +244,7 @@ package final class Adoption: SiteChange {
                 .input, "NGINX is not running, so no handshake can verify the change",
                 remedy: "Start it. kmsctl finds it by \(configuration.pidFile).")
         }
-        module = try nginx.missingModule()
-        engine = EngineFile.missing(in: nginx)
+        loader = try LoaderSetup(nginx)
         guard !nginx.directory.contains(where: "$*?[".contains) else {
             throw CommandFailure(
                 .input, "NGINX would read \(nginx.directory) as a variable or a pattern",
@@ -252,7 +262,7 @@ package final class Adoption: SiteChange {
         var handshakes = SiteHandshakes(nginx, blocks: blocks)
         let enablesTimer = options.usesTimer && SyncTimer.isAvailable(for: nginx)
         for index in plan.items.indices { plan.items[index].site.usesTimer = enablesTimer }
-        list.addedModule = module ?? list.addedModule
+        loader?.record(in: &list)
         let names = Set(plan.items.map(\.site.name))
         let groupNames = Set(byRenewer.map(\.site.name))
         handedOver = list.sites.filter { $0.renewal != nil && groupNames.contains($0.name) }.map { Site($0, nginx) }
@@ -265,9 +275,13 @@ package final class Adoption: SiteChange {
         try Progress.each(files.contents.sorted { $0.key < $1.key }, "writing key references") {
             try transaction.write($0.value, to: $0.key)
         }
-        if case .failed(let output)? = nginx.program?.test(files.pairs, of: nginx.configuration, loading: module) {
+        if case .failed(let output)? = nginx.program?.test(
+            files.pairs, of: nginx.configuration, loading: loader?.libraries ?? [])
+        {
             throw CommandFailure(
-                .input, "NGINX cannot load the key references: \(output)", remedy: "Check that kms-nginx is installed.")
+                .input, "NGINX cannot load the key references: \(output)",
+                remedy: OwnProvider.isInstalled
+                    ? "Fix this error, and repeat the command." : Distribution.current.providerRemedy)
         }
         if let snippet = files.snippet { try files.challenge.write(snippet, in: transaction) }
         for item in plan.items {
@@ -277,9 +291,14 @@ package final class Adoption: SiteChange {
             if !SyncTimer.isEnabled() { transaction.onFailure { try? SyncTimer.disable() } }
             try SyncTimer.enable()
         }
-        try engine?.write(in: transaction)
+        try loader?.writeFile(in: transaction)
         try files.editor.apply(in: transaction)
-        try transaction.testAndReload(nginx)
+        // Without the NGINX module, a reload would hide that NGINX still has the settings of an earlier adoption.
+        if !nginx.hasModule, try ModuleSettings.isOutdated(in: nginx) {
+            try nginx.reread().restartWithNewSettings(in: transaction)
+        } else {
+            try transaction.testAndReload(nginx)
+        }
         try ModuleSettings.checkLoaded(by: nginx)
         try handshakes.verify(nginx)
         try testRenewals()
@@ -395,6 +414,15 @@ package final class Adoption: SiteChange {
             let cron = "Run `\(SyncTimer.command(for: nginx))` every five minutes. It"
             report.notes.append("\(site.usesTimer == true ? SyncTimer.name : cron) \(job).")
         }
+    }
+
+    /// The cost is reported for new sites, and for a server that has just got its provider.
+    private var blockingCost: [String] {
+        if let site = plan.items.first?.site {
+            return loader?.hasModule == false ? BlockingCost.notes(forKey: site.key, access.signing) : []
+        }
+        guard repair.startsBlocking, let key = repair.firstKey else { return [] }
+        return BlockingCost.notes(forKey: key, access.signing)
     }
 
     private var nextStep: [String] {

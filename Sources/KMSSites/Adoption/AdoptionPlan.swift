@@ -16,6 +16,7 @@ package struct AdoptionOptions {
     package var exceptions: [String] = []
     package var acceptsLoss: Bool = false
     package var acceptsNoRenewal: Bool = false
+    package var checksSELinux: Bool = true
     package var email: String?
     package var acmeServer: String?
     package var httpPort: UInt16 = 80

@@ -261,12 +261,16 @@ struct ModuleSettings {
         _ = try Self.load()
     }
 
+    static func isOutdated(in nginx: LocalNginx) throws -> Bool {
+        try LoadedState(nginx.configuration)?.hasOtherSettings(than: load().digest) == true
+    }
+
     /// Fails if NGINX started with other settings. A handshake would then prove nothing about this KMS.
     static func checkLoaded(by nginx: LocalNginx) throws {
-        guard try LoadedState(nginx.configuration)?.hasOtherSettings(than: load().digest) == true else { return }
+        guard try isOutdated(in: nginx) else { return }
         throw CommandFailure(
             .input, "the running NGINX has other KMS settings than \(path), and a reload does not read them",
-            remedy: "Restart NGINX, and run this command again. `service nginx upgrade` restarts it without downtime.")
+            remedy: "Restart NGINX with `\(NginxProgram.restartCommand)`, and run this command again.")
     }
 }
 

@@ -84,10 +84,7 @@ struct SiteFiles {
     }
 
     /// NGINX takes `load_module` only before its blocks.
-    mutating func load(module path: String) {
-        guard let first = nginx.configuration.directives.first else { return }
-        editor.insert("load_module \(NginxDirective.quoted(path));", before: first)
-    }
+    mutating func addLine(of loader: LoaderSetup?) { loader?.addLine(with: &editor) }
 
     /// Points the blocks of a site that has only a key reference at one file with reference and chain.
     ///

@@ -61,7 +61,7 @@ package final class SiteRelease: SiteChange {
         removeModuleLine()
         if purpose == .undo, names.isEmpty {
             failure = remainingNeed(among: all)
-            let hasLeftovers = list.connection != nil || EngineFile.installed(in: nginx) != nil
+            let hasLeftovers = list.connection != nil || ProviderFile.installed(in: nginx) != nil
             leavesGroup = failure == nil && !hasOthers && hasLeftovers
         }
         // A site that has a new key file does not return to its originals.
@@ -257,7 +257,7 @@ package final class SiteRelease: SiteChange {
                 try transaction.move(file + OtherACMEClient.disabledSuffix, to: file)
             }
         }
-        try challenge.removeNames(answersRenewer ? sites.flatMap(\.hosts) : nil)
+        try challenge.names.remove(answersRenewer ? sites.flatMap(\.hosts) : nil)
         let keysWithChain = self.keysWithChain
         let kept = purpose == .undo ? try keepChains() : []
         let remaining = try deleteFiles()
@@ -315,8 +315,8 @@ package final class SiteRelease: SiteChange {
             try Transaction.run(current) { try rest.save(nginx, in: $0) }
             return all
         }
-        if !hasOtherKeysInKMS, let engine = EngineFile.installed(in: current) {
-            _ = try PrivateFile.remove(engine.path)
+        if !hasOtherKeysInKMS, let file = ProviderFile.installed(in: current) {
+            _ = try PrivateFile.remove(file.path)
         }
         if purpose == .undo, let connection = rest.connection { try disconnect(connection, current) }
         unlink(SiteList.path(nginx))

@@ -22,9 +22,8 @@ final class SiteRepair {
     let settings: ModuleSettings?
     /// Whether a server file connects this machine to a group that has sites or a renewer.
     let joins: Bool
-    /// The NGINX module, if nginx.conf must load it.
-    private let module: String?
-    private let engine: EngineFile?
+    /// Nil if no key reference needs one, or if the new sites install it.
+    private let loader: LoaderSetup?
     private let lacksSnippet: Bool
     private let hasNewSites: Bool
     /// The names of the sites that needed a repair.
@@ -33,7 +32,13 @@ final class SiteRepair {
     private var nginx: LocalNginx { host.nginx }
     var hasSites: Bool { !statuses.isEmpty }
     var hasChanges: Bool { !notes.isEmpty || statuses.contains { !repairs(of: $0).isEmpty } }
-    var rewritesConfiguration: Bool { statuses.contains { $0.steps.contains(.follow) } }
+    var rewritesConfiguration: Bool { loader?.library != nil || statuses.contains { $0.steps.contains(.follow) } }
+    var firstKey: String? { statuses.lazy.compactMap(\.site.key).first }
+    /// Whether it adds the provider to an NGINX that lacks the NGINX module.
+    var startsBlocking: Bool {
+        guard let loader, !loader.hasModule else { return false }
+        return !loader.libraries.isEmpty
+    }
     /// The server names that its report covers.
     var hosts: Set<String> {
         Set(statuses.flatMap { $0.site.hosts + ($0.observation.installed?.names.map(\.text) ?? []) })
@@ -79,10 +84,19 @@ final class SiteRepair {
             options.usesTimer && (usesSync || (joins && sites.isEmpty && items.isEmpty))
             && !Timers().isRunning(SyncTimer.name) && SyncTimer.isAvailable(for: nginx)
         let hasReferences = sites.contains(where: \.isManaged)
-        module = try hasReferences ? nginx.missingModule() : nil
-        engine = items.isEmpty && (hasReferences || joins) ? EngineFile.missing(in: nginx) : nil
+        if items.isEmpty {
+            loader = try hasReferences || joins ? LoaderSetup(nginx) : nil
+        } else {
+            loader = try hasReferences && !nginx.hasModule ? LoaderSetup(nginx) : nil
+        }
         lostKeys = statuses.compactMap(Self.lostKey)
         try refuseForeignFile(access.file)
+    }
+
+    /// Whether the KMS signs a handshake of the running NGINX.
+    func provesConnection() throws -> Bool {
+        let observer = try Observer(host)
+        return statuses.prefix(3).contains { observer.status(of: $0.site, .full).observation.hasSigned }
     }
 
     /// The original file of a key that the KMS no longer has.
@@ -141,10 +155,12 @@ final class SiteRepair {
     // MARK: The plan
 
     var notes: [String] {
-        let moduleLine = module.map { "\(nginx.path) gets the line `load_module \($0);`." }
         let snippet = lacksSnippet ? "\(nginx.file(NginxConfiguration.challengeFileName)) is written." : nil
         let timer = needsTimer ? "\(SyncTimer.name) is enabled." : nil
-        return [settings?.description, settings?.identity, moduleLine, engine?.note, snippet, timer].compactMap(\.self)
+        var notes = [settings?.description, settings?.identity].compactMap(\.self)
+        if let loader { notes += loader.notes }
+        if startsBlocking { notes.append(BlockingCost.warning) }
+        return notes + [snippet, timer].compactMap(\.self)
     }
 
     var entries: [SiteReport.Entry] {
@@ -268,18 +284,18 @@ final class SiteRepair {
                     files: [site.keyFile.fileName], isPending: false))
         }
         if let settings { list.connection = settings.record(after: list.connection) }
-        list.addedModule = module ?? list.addedModule
+        loader?.record(in: &list)
         var files = SiteFiles(nginx, list)
-        if let module { files.load(module: module) }
+        files.addLine(of: loader)
         try Transaction.run(nginx) { transaction in
             if !list.sites.isEmpty || joins || list.chainURL != nil,
-                settings != nil || module != nil || !unrecorded.isEmpty
+                settings != nil || loader?.libraries.isEmpty == false || !unrecorded.isEmpty
             {
                 try transaction.makeDirectory(nginx.directory)
                 try list.save(nginx, in: transaction)
             }
             try settings?.install(in: transaction)
-            try engine?.write(in: transaction)
+            try loader?.writeFile(in: transaction)
             try files.editor.apply(in: transaction)
             if needsTimer { try SyncTimer.enable() }
         }

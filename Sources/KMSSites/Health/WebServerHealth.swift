@@ -48,16 +48,15 @@ package struct WebServerHealth {
         return found + machineFindings() + lostModule
     }
 
-    /// The engine keeps the sites up, so nothing else shows the loss.
+    /// The provider keeps the sites up, so nothing else shows the loss.
     private var lostModule: [Finding] {
         let nginx = observer.host.nginx
-        guard EngineFile.installed(in: nginx) != nil, nginx.configuration.kmsModules.isEmpty,
-            nginx.program?.hasStaticModule != true
+        guard !nginx.hasModule, !observer.inventory.isAdoptedWithoutModule, ProviderFile.installed(in: nginx) != nil
         else { return [] }
         return [
             Finding(
                 .serving, .warning, "NGINX does not load the NGINX module, so each signature blocks a worker",
-                remedy: "Run `apt install kms-nginx`, and keep the module's link in modules-enabled.")
+                remedy: NginxProgram.moduleRemedy)
         ]
     }
 
@@ -126,7 +125,7 @@ package struct WebServerHealth {
         var found = [Finding(.restart, .ok, "NGINX passes its test")]
         // A cluster manager may start NGINX.
         if nginx.isDefault { found += Finding.autostart(of: "nginx", .warning) }
-        if observer.inventory.hasServerFile, EngineFile.missing(in: nginx) != nil {
+        if observer.inventory.hasServerFile, nginx.hasModule, (try? LoaderSetup(nginx))?.file != nil {
             found.append(
                 Finding(
                     .restart, .warning, "NGINX would not start if an upgrade removed the NGINX module",

@@ -17,6 +17,7 @@ package struct Inventory {
     let connection: SiteList.Connection?
     /// Whether an adoption has connected this machine, so that it belongs to a group even without a site.
     var hasServerFile: Bool { connection != nil }
+    let isAdoptedWithoutModule: Bool
     /// Each `ssl_certificate_key` line, with the names of the blocks that use it.
     private(set) var keyLines: [SiteList.Edit.Line: (directive: NginxDirective, names: [String])] = [:]
     private var files: Set<String> = []
@@ -27,6 +28,7 @@ package struct Inventory {
     init(_ nginx: LocalNginx, _ list: SiteList) throws {
         self.nginx = nginx
         connection = list.connection
+        isAdoptedWithoutModule = list.isWithoutModule == true
         uses = CertificateUses(nginx.configuration)
         for block in uses.sites.map({ nginx.configuration.blocks[$0.block] }) {
             for directive in nginx.configuration.directives("ssl_certificate_key", in: block) {

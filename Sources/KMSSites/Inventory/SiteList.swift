@@ -87,6 +87,8 @@ struct SiteList: Codable {
     var connection: Connection?
     /// The path in the `load_module` line that an adoption has added.
     var addedModule: String?
+    /// Whether NGINX was adopted without the NGINX module. Its absence is then no loss.
+    var isWithoutModule: Bool?
     /// The folder in which another server publishes its chain files, for the sites that have no entry yet.
     private(set) var chainURL: String?
 

@@ -314,7 +314,7 @@ package final class Lego: ACMEClient {
     private func installedVersion() throws -> Int {
         let (text, failure) = try capture("--version")
         if let failure, !failure.hasStarted {
-            throw CommandFailure(.issuance, "lego \(failure.reason)", remedy: "Install it: `apt install lego`.")
+            throw CommandFailure(.issuance, "lego \(failure.reason)", remedy: Distribution.current.legoRemedy)
         }
         let name = text.split(whereSeparator: \.isWhitespace).drop { $0 != "version" }.dropFirst().first ?? ""
         guard name.contains("."), let major = Int(name.trimmingPrefix("v").prefix { $0 != "." }), major > 0 else {

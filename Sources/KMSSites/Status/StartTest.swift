@@ -41,29 +41,42 @@ struct StartTest {
             let marker = line.firstRange(of: "[emerg] ")
         else { return nil }
         let error = String(line[marker.upperBound...].drop(while: "0123456789#: ".contains))
-        if error.contains(NginxProgram.moduleName) || error.contains("ENGINE_by_id(\"kms\")") {
-            let remedy = "Run `apt install kms-nginx`, or build the module for this NGINX as install.md says."
-            return CommandFailure(.input, error, remedy: remedy)
+        if error.contains(NginxProgram.moduleName) { return CommandFailure(.input, error, remedy: moduleRemedy) }
+        if error.contains("kms_openssl.so") || error.contains("ENGINE_by_id(\"kms\")") {
+            return CommandFailure(.input, error, remedy: Distribution.current.providerRemedy)
         }
-        if error.contains("\"ssl_engine\" directive is duplicate"), let engine = EngineFile.installed(in: nginx) {
-            return CommandFailure(.input, error, remedy: "Run `rm \(engine.path.shellWord)`.")
+        if error.contains("\"ssl_engine\" directive is"), let file = ProviderFile.installed(in: nginx),
+            nginx.configuration.kmsProviders.isEmpty
+        {
+            return CommandFailure(.input, error, remedy: "Run `rm \(file.path.shellWord)`, and then \(adopt).")
         }
         if HTTPChallenge(nginx).isSnippetMissing {
             return CommandFailure(.input, error, remedy: "Run `\(SyncTimer.command(for: nginx))`.")
         }
-        if error.contains("cannot load certificate key"), let problem = lackOfModule { return problem }
+        if error.contains("cannot load certificate key"), let problem = lackOfLoader { return problem }
         // NGINX quotes a key's URI with its PIN, and an inline key.
         guard !["pin-value", "data:"].contains(where: { error.contains($0) }) else { return nil }
         return CommandFailure(.input, error, remedy: Self.remedy)
     }
 
-    private var lackOfModule: CommandFailure? {
+    private var adopt: String { "`kmsctl nginx adopt\(nginx.option)`" }
+
+    /// The remedy for an NGINX module that is missing, or was built for another NGINX.
+    private var moduleRemedy: String {
+        let without = " To go on without the module, delete its `load_module` line, and run \(adopt)."
+        // The package's line has a relative path.
+        guard let program = nginx.program, let module = nginx.configuration.kmsModules.first, module.hasPrefix("/")
+        else { return NginxProgram.moduleRemedy + without }
+        return program.rebuildRemedy(for: module) + without
+    }
+
+    private var lackOfLoader: CommandFailure? {
         guard inventory.sites.contains(where: \.isManaged) else { return nil }
         do {
-            guard let module = try nginx.missingModule() else { return nil }
+            guard !nginx.hasModule, let library = try LoaderSetup(nginx).libraries.first else { return nil }
             return CommandFailure(
-                .input, "\(nginx.path) lacks the line `load_module \(module);`",
-                remedy: "Run `kmsctl nginx adopt\(nginx.option)`. If a template writes that file, add the line there.")
+                .input, "\(nginx.path) lacks the line `\(LoaderSetup.line(loading: library))`",
+                remedy: "Run \(adopt). If a template writes that file, add the line there.")
         } catch {
             return CommandFailure(error)
         }

@@ -38,8 +38,8 @@ extension AppCommand {
 
                       kmsctl app reset-key NAME --keep-old 1h --output NAME.api-key
 
-                    Then move that file to /etc/kms-pkcs11/api-key on the web server, and reload NGINX. Without the \
-                    NGINX module, NGINX 1.27.4 and later read it only with `ssl_object_cache_inheritable off;`.
+                    Then move that file to /etc/kms-pkcs11/api-key on the web server, and reload NGINX. Without our \
+                    `load_module` line, NGINX 1.27.4 and later read it only with `ssl_object_cache_inheritable off;`.
                     """)
         }
 

@@ -11,7 +11,7 @@ extension KeyCommand {
                 discussion: """
                     Use a key reference with applications that expect the path of a private key, such as NGINX, \
                     Apache, HAProxy and PostgreSQL. They use the key in the KMS if OpenSSL loads the kms-pkcs11 \
-                    provider or pkcs11-provider. In NGINX, the NGINX module loads the provider, so you only set \
+                    provider or pkcs11-provider. In NGINX, a `load_module` line loads the provider, so you only set \
                     ssl_certificate_key. The file contains the key's pkcs11: URI and public key, and no secret. For \
                     example:
 

@@ -49,6 +49,8 @@ struct NginxAdopt: ParsableCommand {
     var chainUrl: String?
     @Flag(help: "Do not enable the systemd timer. Run `kmsctl nginx sync` from cron instead.")
     var noTimer: Bool = false
+    @Flag(help: "Continue although httpd_can_network_connect is off, because your own SELinux rule lets NGINX connect.")
+    var noSelinuxCheck: Bool = false
     @OptionGroup var directory: StateOption
     @Flag(help: "Return to the key files and to the former ACME client.")
     var undo: Bool = false
@@ -106,6 +108,7 @@ struct NginxAdopt: ParsableCommand {
         settings.exceptions = except
         settings.acceptsLoss = acceptLoss
         settings.acceptsNoRenewal = noRenewal
+        settings.checksSELinux = !noSelinuxCheck
         settings.legoOptions = legoOptions
         settings.stateDirectory = directory.state ?? settings.stateDirectory
         settings.usesTimer = !noTimer

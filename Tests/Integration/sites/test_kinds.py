@@ -255,7 +255,7 @@ def test_the_next_restart(server):
     assert server("kmsctl nginx sync; kmsctl status --quiet") == "" and server.served() == old
     assert "each signature blocks a worker" in server("kmsctl status")
     server("rm /etc/nginx/modules-enabled/90-kms-engine.conf")
-    assert "apt install kms-nginx" in server("kmsctl nginx sync", code=2)
+    assert "kms_openssl.so;`" in server("kmsctl nginx sync", code=2)
     server(f"install -D /usr/local/lib/ngx_kms_pause_module.so {module}")
     for command in ("nginx sync", "status"):
         output = server(f"kmsctl {command}", code=2)

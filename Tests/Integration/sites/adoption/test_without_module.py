@@ -1,0 +1,71 @@
+"""Adoption of an NGINX that lacks the NGINX module. The shard `platforms` has other systems, and updates."""
+
+import re
+
+import pytest
+from fleet import backends
+
+pytestmark = backends("fortanix")
+
+
+@pytest.fixture
+def web(web, backend):
+    web.nginx.module = None
+    web.add_site()
+    return web
+
+
+@pytest.mark.parametrize("main", ["", "include modules-enabled/*.conf;"], ids=["line", "file"])
+def test_adoption_and_undo(web, main):
+    (web.root / "modules-enabled").mkdir()
+    web.start(main=main)
+    before = web.snapshot()
+    assert "each signature blocks a worker" in web("adopt", web.enroll(), "--dry-run")
+    with web.traffic():
+        milliseconds, rate = re.search(r"takes (\d+) ms, .* at most (\d+) full", web.adopt(web.file)).groups()
+    assert int(rate) == max(1, 1000 // int(milliseconds)) and web.uses_kms()
+    assert ("load_module" in web.nginx.configuration.read_text()) == (main == "")
+    assert web("sync") == "" and "unchanged" in web.adopt(web.file) and web.doctor().returncode == 0
+    with web.traffic():
+        web.adopt("--undo")
+    assert web.snapshot() == before
+
+
+def test_a_missing_provider_is_refused_before_any_change(web):
+    web.start()
+    (web.folder / "kms.so").write_text("")
+    before = web.snapshot()
+    assert "cannot load the provider" in web.adopt(web.enroll(), code=2)
+    assert web.snapshot() == before and web.keys() == []
+
+
+@pytest.mark.slow
+def test_a_second_adoption_restarts_nginx_for_its_settings(web):
+    web.start()
+    web.adopt(web.enroll())
+    web.adopt("--undo")
+    master = web.nginx.master()
+    with web.traffic():
+        web.adopt(web.enroll())
+    assert web.nginx.master() != master and web.uses_kms()
+
+
+@pytest.mark.slow
+def test_a_template_removes_the_line(web):
+    web.start()
+    template = web.nginx.configuration.read_text()
+    web.adopt(web.enroll())
+    web.nginx.configuration.write_text(template)
+    assert "lacks the line `load_module" in web("sync", code=2)
+    web.adopt()
+    web.nginx.replace_binary()
+    assert web("sync") == "" and web.uses_kms()
+
+
+@pytest.mark.slow
+def test_a_block_in_modules_enabled(web):
+    """NGINX would reject a `load_module` line in a later file."""
+    (web.root / "modules-enabled").mkdir()
+    (web.root / "modules-enabled/60-tcp.conf").write_text("load_module modules/ngx_stream_module.so; stream {}")
+    web.start(main="include modules-enabled/*.conf;")
+    assert "nginx.conf gets the line" in web.adopt(web.enroll()) and web.uses_kms()
