@@ -64,17 +64,23 @@ def _port_to_openssl4(tree: Path):
     file.write_text(text.replace("serial->data", "ASN1_STRING_get0_data(serial)"))
 
 
-def build_nginx(*options: str, suite: str = "trixie", static_module: Path | None = None) -> Path:
-    """Returns a program named `nginx`: put its folder first in PATH. `options` are added to those of `configure`."""
+def build_nginx(
+    *options: str, suite: str = "trixie", static_module: Path | None = None, needs: tuple[str, ...] = ()
+) -> Path:
+    """Returns a program named `nginx`: put its folder first in PATH. `options` are added to those of `configure`.
+
+    `needs` names modules of UNUSED_MODULES that it gets after all.
+    """
+    usual = [option for option in OPTIONS if option not in (f"--without-http_{name}_module" for name in needs)]
     source = nginx_source(suite)
     module_files = sorted(static_module.iterdir()) if static_module else []
-    inputs = [platform.freedesktop_os_release(), OPTIONS, options, [file.read_bytes() for file in module_files]]
+    inputs = [platform.freedesktop_os_release(), usual, options, [file.read_bytes() for file in module_files]]
     prefix = CACHE / f"{suite}-{hashlib.sha256(repr(inputs).encode()).hexdigest()[:16]}"
 
     def build(work: Path) -> Path:
         tree = shutil.copytree(source, work / "source")
         _port_to_openssl4(tree)
-        configure = ["sh", "configure", f"--prefix={prefix}", *OPTIONS, *options]
+        configure = ["sh", "configure", f"--prefix={prefix}", *usual, *options]
         if static_module:
             shutil.copytree(static_module, tree / "added")
             configure.append("--add-module=added")
