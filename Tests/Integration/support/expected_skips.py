@@ -5,6 +5,8 @@ from collections.abc import Generator
 import pytest
 
 EXPECTED = pytest.StashKey[set[str]]()
+# The reason of the marker `root`. The summary names these tests.
+NEEDS_ROOT = "only root can run this test"
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -21,6 +23,8 @@ def _fail_unless_expected(report: pytest.TestReport | pytest.CollectReport, conf
     if not report.skipped:
         return
     reason = report.longrepr[2].removeprefix("Skipped: ") if isinstance(report.longrepr, tuple) else "xfail"
+    if reason == NEEDS_ROOT:
+        return
     if f"{config.rootpath / report.nodeid.partition('[')[0]}: {reason}" not in config.stash[EXPECTED]:
         report.outcome = "failed"
         report.longrepr = f"Skipped: {reason}\nThis skip is not listed in {config.getini('expected_skips')}."

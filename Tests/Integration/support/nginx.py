@@ -6,7 +6,7 @@ import subprocess
 from contextlib import suppress
 from pathlib import Path
 
-from processes import as_root, free_port, is_alive, is_listening, run, wait_until
+from processes import free_port, is_alive, is_listening, run, wait_until
 from samples import render
 
 GLOBALS = "daemon on; master_process on;"
@@ -14,7 +14,7 @@ GLOBALS = "daemon on; master_process on;"
 
 class Nginx:
     def __init__(self, directory: Path, environment: dict[str, str], wrapper: list[str] | None = None):
-        """`wrapper` is a command, run as root, that runs the command given to it."""
+        """`wrapper` is a command that runs the command given to it."""
         directory.mkdir()
         self.directory = directory
         self.environment = environment
@@ -24,7 +24,6 @@ class Nginx:
         # Behind `listen ADDRESS ssl`.
         self.listen_options = ""
         self._pid_file = directory / "nginx.pid"
-        self._as_root = as_root()
         self._wrapper = wrapper or []
 
     def configure(self, rsa: tuple[str, Path] | None = None, ec: tuple[str, Path] | None = None):
@@ -71,7 +70,7 @@ class Nginx:
         out, err = self.directory / "command.out", self.directory / "command.err"
         with open(out, "wb") as stdout, open(err, "wb") as stderr:
             result = subprocess.run(
-                [*self._as_root, *self._wrapper, "env", "-i", *assignments, program,
+                [*self._wrapper, "env", "-i", *assignments, program,
                  "-c", str(self.configuration), "-g", GLOBALS, *arguments],
                 stdin=subprocess.DEVNULL, stdout=stdout, stderr=stderr, timeout=60,
             )  # fmt: skip
@@ -99,7 +98,7 @@ class Nginx:
         """
         before = set(self.workers())
         if by_signal:
-            run(*self._as_root, "kill", "-HUP", self.master())
+            run("kill", "-HUP", self.master())
         else:
             self.command("-s", "reload")
         wait_until(lambda: len(set(self.workers()) - before) == self.worker_count, f"reload\n{self.error_log()}")
@@ -108,12 +107,12 @@ class Nginx:
     def replace_binary(self):
         """What an upgrade of the package does: a new master and its workers beside the old ones, which then finish."""
         old = self.master()
-        run(*self._as_root, "kill", "-USR2", old)
+        run("kill", "-USR2", old)
         wait_until(
             lambda: self.master() not in (None, old) and len(self.workers()) == self.worker_count,
             f"the new binary's start\n{self.error_log()[-3000:]}",
         )
-        run(*self._as_root, "kill", "-QUIT", old)
+        run("kill", "-QUIT", old)
         wait_until(lambda: not is_alive(old), f"the old master's end\n{self.error_log()[-3000:]}")
 
     def _wait_for_old_workers(self):
@@ -133,12 +132,12 @@ class Nginx:
         pid = self.master()
         if pid is None:
             return
-        run(*self._as_root, "kill", "-QUIT", pid, check=False)
+        run("kill", "-QUIT", pid, check=False)
         try:
             # The master removes its pid file before the module logs out.
             wait_until(lambda: not is_alive(pid), f"NGINX's stop\n{self.error_log()}")
         except AssertionError:
-            run(*self._as_root, "sh", "-c", f"pkill -KILL -P {pid}; kill -KILL {pid}", check=False)
+            run("sh", "-c", f"pkill -KILL -P {pid}; kill -KILL {pid}", check=False)
             raise
 
     def master(self) -> int | None:

@@ -146,7 +146,7 @@ def is_alive(pid: int) -> bool:
 
 def open_files(pid: int) -> list[str]:
     """What the descriptors of a process are, of another user's too; `socket:[…]` and the like without their numbers."""
-    command = [*as_root(), "find", f"/proc/{pid}/fd", "-type", "l", "-printf", r"%l\n"]
+    command = ["find", f"/proc/{pid}/fd", "-type", "l", "-printf", r"%l\n"]
     # find fails when a descriptor is closed while it looks.
     listing = next(
         (result for _ in range(20) if (result := run(*command, check=False)).returncode == 0), None

@@ -1,4 +1,4 @@
-"""Reads Tests/quick.toml. As a program, it prints the unit tests as a filter for Swift Testing."""
+"""Reads Tests/quick.toml."""
 
 import tomllib
 from functools import cache
@@ -8,7 +8,3 @@ from pathlib import Path
 @cache
 def quick_list(clone: Path) -> dict[str, list[str]]:
     return tomllib.loads((clone / "Tests/quick.toml").read_text())
-
-
-if __name__ == "__main__":
-    print(f"^({'|'.join(quick_list(Path.cwd())['unit'])})[./]")

@@ -1,6 +1,7 @@
 """The files of pkcs11-conf that the documentation tells people to use, with the test's own places put in."""
 
 import json
+import os
 import re
 from pathlib import Path
 
@@ -9,13 +10,22 @@ from processes import run
 SAMPLES = Path(__file__).resolve().parents[3] / "pkcs11-conf"
 
 
+def for_this_user(configuration: str, directory: Path) -> str:
+    """Without root, NGINX can neither change its workers' user nor write to /var/lib/nginx."""
+    if os.geteuid() == 0:
+        return configuration
+    kinds = ("client_body", "fastcgi", "proxy", "scgi", "uwsgi")
+    paths = "".join(f' {kind}_temp_path "{directory}";' for kind in kinds if f"{kind}_temp_path" not in configuration)
+    return re.sub(r"\buser [\w -]+;", "", configuration).replace("http {", "http {" + paths)
+
+
 def render(sample: str, target: Path, replacements: dict[str, str], mode: int = 0o600) -> Path:
     """Writes `target` from a sample. What is to be replaced must be there: a sample that changes fails loudly."""
     text = (SAMPLES / sample).read_text()
     for old, new in replacements.items():
         assert old in text, f"pkcs11-conf/{sample} has no {old!r}"
         text = text.replace(old, new)
-    target.write_text(text)
+    target.write_text(for_this_user(text, target.parent) if sample.startswith("nginx/") else text)
     target.chmod(mode)
     return target
 

@@ -70,11 +70,6 @@ def test_every_file_is_in_a_shard(root):
 def test_the_quick_list_names_existing_tests(root):
     listed = quick_list(root)
     assert [place for place in listed["integration"] if not exists(root, place)] == []
-    suites = set()
-    for file in root.glob("Tests/*Tests/**/*.swift"):
-        target = file.relative_to(root).parts[1]
-        suites |= {target, *(f"{target}.{name}" for name in re.findall(r"(?:struct|class) (\w+)", file.read_text()))}
-    assert set(listed["unit"]) - suites == set()
 
 
 @pytest.mark.slow

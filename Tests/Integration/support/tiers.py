@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from expected_skips import NEEDS_ROOT
 from quick_list import quick_list
 from shards import TESTS, is_within, position
 from short_tables import surplus
@@ -22,6 +23,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "slow: never runs in `make test`, even if Tests/quick.toml lists its file")
+    config.addinivalue_line("markers", "root: `make test` leaves it out, and names it, unless root runs the tests")
 
 
 def listed(config: pytest.Config) -> list[str]:
@@ -51,7 +53,15 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     items[:] = [item for item in items if item not in left_out]
 
 
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    if item.get_closest_marker("root") and os.geteuid() != 0:
+        pytest.skip(NEEDS_ROOT)
+
+
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> None:
+    skipped = terminalreporter.stats.get("skipped", [])
+    for name in sorted({report.nodeid.partition("[")[0] for report in skipped if NEEDS_ROOT in str(report.longrepr)}):
+        terminalreporter.line(f"Left out without root: {name}")
     if not config.getoption("quick"):
         return
     seconds = Counter()

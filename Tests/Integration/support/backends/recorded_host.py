@@ -11,6 +11,7 @@ from managed import pem
 
 from certificates import HOST
 from clients.tls_client import both_versions
+from samples import for_this_user
 from services.pebble import Pebble
 from tls_material import DAY, NOW, make_ca, make_key, written
 
@@ -80,7 +81,7 @@ def restore_host(sample: dict, web: Host, pebble: Pebble) -> dict[Path, str]:
     places = re.compile("|".join(rf"(?<=[:_ ]){old}\b" if old.isdigit() else re.escape(old) for old in moves))
 
     def moved(text: str) -> str:
-        return places.sub(lambda found: moves[found[0]], text)
+        return for_this_user(places.sub(lambda found: moves[found[0]], text), web.root)
 
     for name, file in sample["files"].items():
         path = web.folder / moved(name)

@@ -4,6 +4,7 @@ import os
 from pathlib import Path
 
 from nginx import Nginx
+from samples import for_this_user
 
 # The body that `tls_client.visit` expects.
 PAGE = "The private key of this page is in the KMS."
@@ -40,7 +41,7 @@ class CustomNginx(Nginx):
             pid {self._pid_file};
             error_log {self.directory}/error.log info;
             worker_processes {workers};
-            {text}
+            {for_this_user(text, self.directory)}
             events {{ {events} }}
         """)
         return self
