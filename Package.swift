@@ -246,8 +246,11 @@ enum Link {
         .linkedLibrary("swiftSynchronization"),
     ]
 
-    /// The linker writes BINARY.map, from which `.ci/sbom` learns what the binary contains.
-    private static let map: LinkerSetting = .unsafeFlags(["-Xlinker", "-Map=%.map"], .when(configuration: .release))
+    /// In a release build of `make`, the linker writes maps to this folder. They tell the SBOM what each binary contains.
+    private static var map: LinkerSetting {
+        guard let folder = Context.environment["KMS_PKCS11_LINK_MAPS"] else { return .unsafeFlags([]) }
+        return .unsafeFlags(["-Xlinker", "-Map=\(folder)"])
+    }
 
     private static func library(exports: String) -> [LinkerSetting] {
         let flags = [

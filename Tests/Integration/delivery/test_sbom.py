@@ -45,7 +45,7 @@ def test_nothing_is_missing(about, binaries, root):
             assert "Copyright" in notices.split(f"==> {name} <==")[1].split("\n==> ")[0]
     symbols = run("nm", "--defined-only", binary).stdout.decode()
     assert {name for name, symbol in SYMBOLS.items() if symbol in symbols} <= entries.keys()
-    link_map = binary.with_name(f"{binary.name}.map").read_text()
+    link_map = (root / f".build/linked/{binary.name}.map").read_text()
     # The native build system has a folder for each target, and Swift Build has one object file.
     targets = set(re.findall(r"\nLOAD .*/(\w+)\.build/.*\.c\w*\.o", link_map))
     merged = [file.stem for file in binary.parent.glob("*.o") if f"LOAD {file}" in link_map]
