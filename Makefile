@@ -40,7 +40,7 @@ GROWTH_RECORDS ?= 1000000
 TEST_PROCESSES ?= $(shell echo $$((2 * $$(nproc) + 1)))
 PARALLEL = --numprocesses=$(TEST_PROCESSES) --dist=loadfile
 CONDA_PROGRAMS := actionlint-1.7.12 vault-2.0.1 openssl-3.0.2 openssl-3.0.13 openssl-3.2.1 openssl-3.5.9 openssl-4.0.1 \
-	libcurl-7.76.1 libcurl-7.81.0 libcurl-8.4.0 libcurl-8.12.1
+	libcurl-7.76.1 libcurl-7.81.0 libcurl-8.4.0 libcurl-8.12.1 nginx-1.29.2 nginx-1.30.0
 SHARDS = $(shell sed -n 's/^\[\[\(.*\)\]\]$$/\1/p' Tests/Integration/shards.toml | uniq)
 CHOSEN_SHARDS = $(or $(SHARD),unit $(SHARDS))
 UNKNOWN_SHARDS = $(filter-out unit $(SHARDS),$(SHARD))

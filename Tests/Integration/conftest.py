@@ -45,8 +45,10 @@ def nginx_version() -> str:
 
 
 @pytest.fixture(scope="session")
-def nginx_module() -> Path:
+def nginx_module(pytestconfig, binaries) -> Path:
     """The NGINX module that `make nginx-module` built for the installed NGINX."""
+    if pytestconfig.getoption("without_nginx_module"):
+        return binaries.module.with_name("libkms_openssl.so")
     path = ROOT / ".build/nginx" / nginx_version() / "ngx_kms_pause_module.so"
     assert path.exists(), f"{path} is missing: run `make nginx-module` first."
     return path

@@ -32,13 +32,13 @@ def install_nginx(reader, version: str):
 
 
 def test_updates(reader):
-    install_nginx(reader, "1.26")
+    install_nginx(reader, "1.22")
     versioned = re.search(r"(?m)^/usr/local/lib/nginx/1.*so$", reader.shell(BUILD))[0]
     assert "blocks a worker" not in reader.adopt_site()
     line = code_block("install.md", "load_module").strip()
     assert line in reader.machine.read("/etc/nginx/nginx.conf")
 
-    install_nginx(reader, "1.30")
+    install_nginx(reader, "1.26")
     remedy = re.search("`(NGINX_SRC=.*?)`", reader.shell("! kmsctl status"))[1]
     assert remedy.replace("SOURCE", "/path/to/nginx-source") == BUILD.strip()
     reader.shell(BUILD + CHECK)
@@ -49,7 +49,7 @@ def test_updates(reader):
     reader.shell(BUILD + CHECK)
 
     # The other remedy needs no compiler. Adopt must not take the module for the wrong version again.
-    install_nginx(reader, "1.26")
+    install_nginx(reader, "1.22")
     assert "delete its `load_module` line" in reader.shell("! kmsctl status")
     output = reader.shell("sed -i /load_module/d /etc/nginx/nginx.conf; kmsctl nginx adopt --yes")
     assert "blocks a worker" in output

@@ -14,16 +14,16 @@ from processes import run
 from services.custom_nginx import PAGE
 from tls_material import written
 
-# A system's own NGINX is the first version, or lies between the two. Ubuntu 24.04 has libcurl 8.5, whose only build at
+# A system's own NGINX is one of the two versions, or between them. Ubuntu 24.04 has libcurl 8.5, whose only build at
 # conda-forge needs a newer OpenSSL.
 SYSTEMS = [
     # name, IDs, layout, OpenSSL, libcurl, NGINX, and NGINX after the update
     System("Ubuntu 22.04", "ubuntu debian", UBUNTU, "3.0.2", "7.81.0", "1.18", "1.22"),
     System("Ubuntu 24.04", "ubuntu debian", UBUNTU, "3.0.13", "8.4.0", "1.22", "1.26"),
     System("RHEL 9", "rhel fedora", RED_HAT, "3.5.9", "7.76.1", "1.18", "1.22"),
-    System("RHEL 10", "rhel centos fedora", RED_HAT, "3.5.9", "8.12.1", "1.26", "1.30", has_engines=False),
-    System("Amazon Linux 2023", "amzn fedora", RED_HAT, "3.2.1", "8.12.1", "1.26", "1.30"),
-    System("nginx.org", "debian", NGINX_ORG, None, None, "1.26", "1.30"),
+    System("RHEL 10", "rhel centos fedora", RED_HAT, "3.5.9", "8.12.1", "1.22", "1.26", has_engines=False),
+    System("Amazon Linux 2023", "amzn fedora", RED_HAT, "3.2.1", "8.12.1", "1.26", "1.29.2"),
+    System("nginx.org", "debian", NGINX_ORG, "3.5.9", "8.12.1", "1.29.2", "1.30.0"),
 ]
 MODULE_PAGE = FOLDER / "pkcs11.md"
 LOGIN = "kmsctl login --user admin@localhost --endpoint https://localhost:8443 --ca-file"
@@ -110,11 +110,12 @@ def test_the_permanent_setup(web, tmp_path):
 
     # The same server then adopts a site that renews by itself.
     add_site_with_key_file(web)
-    web("sed -i '/listen/a server_name localhost;' /etc/nginx/conf.d/www.conf; kmsctl server add web1 --group web")
+    web("sed -i '/listen/a server_name localhost;' /etc/nginx/conf.d/www.conf")
+    web("kmsctl server add web1 --group web --reuse-app")
     web(f"kmsctl nginx adopt web1.kms --yes --site {HOST} --acme-email admin@example.com --acme-server {web.directory}")
     adopted = signed_serial(web)
-    web.install_nginx(web.system.next_nginx)
-    web(f"{web.system.layout.upgrade}; kmsctl site renew {HOST}; systemctl restart nginx")
+    web.update_nginx()
+    web(f"kmsctl site renew {HOST}; systemctl restart nginx")
     assert signed_serial(web) != adopted and signed_serial(web, "localhost", own_ca) == serial
 
 
@@ -133,13 +134,12 @@ def test_adoption_renewal_update_restart_and_undo(web):
         assert "Build from source" in output and "apt " not in output
         assert "unchanged" in web("kmsctl nginx adopt web1.kms --yes")
         web(renew)
-        web.install_nginx(web.system.next_nginx)
-        web(web.system.layout.upgrade)
+        web.update_nginx()
     renewed = signed_serial(web)
     assert renewed != original
     assert "NGINX module" not in web("systemctl start kmsd-backup; kmsctl status")
 
-    # NGINX 1.30 keeps the keys of unchanged files through a reload.
+    # Since 1.27.4, NGINX keeps the keys of unchanged files through a reload.
     web("kmsctl app reset-key web1 --output /etc/kms-pkcs11/api-key; systemctl reload nginx")
     web("timeout 60 sh -c 'until kmsctl nginx check; do sleep 0.2; done'")
 

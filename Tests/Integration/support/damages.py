@@ -44,7 +44,7 @@ def files(machine: Operator) -> dict[str, list[str]]:
 def of_packages(machine: Operator, before: set[str]) -> Iterator[Damage]:
     for name in sorted(packages(machine) - before):
         if "kms" in name or name == "lego":
-            undo = f"apt-get install {'kms-nginx' if machine.name != 'kms' else name}"
+            undo = f"apt-get install {'kms-nginx libnginx-mod-kms-pause' if machine.name != 'kms' else name}"
             yield Damage(f"package {name}", machine, f"apt-get remove {name}", undo)
 
 

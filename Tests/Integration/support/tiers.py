@@ -19,6 +19,7 @@ from short_tables import surplus
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--quick", action="store_true", help="run only the tier of `make test`")
     parser.addoption("--short-tables", action="store_true", help="keep each value of a table, not each combination")
+    parser.addoption("--without-nginx-module", action="store_true", help="NGINX loads only the provider instead")
 
 
 def pytest_configure(config: pytest.Config) -> None:

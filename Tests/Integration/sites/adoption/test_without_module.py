@@ -6,6 +6,8 @@ import pytest
 from fleet import backends
 
 pytestmark = backends("fortanix")
+# A binary upgrade keeps only the variables that nginx.conf names.
+VARIABLES = "env KMS_PKCS11_CONF; env KMS_PKCS11_MODULE;"
 
 
 @pytest.fixture
@@ -41,7 +43,7 @@ def test_a_missing_provider_is_refused_before_any_change(web):
 
 @pytest.mark.slow
 def test_a_second_adoption_restarts_nginx_for_its_settings(web):
-    web.start()
+    web.start(main=VARIABLES)
     web.adopt(web.enroll())
     web.adopt("--undo")
     master = web.nginx.master()
@@ -52,7 +54,7 @@ def test_a_second_adoption_restarts_nginx_for_its_settings(web):
 
 @pytest.mark.slow
 def test_a_template_removes_the_line(web):
-    web.start()
+    web.start(main=VARIABLES)
     template = web.nginx.configuration.read_text()
     web.adopt(web.enroll())
     web.nginx.configuration.write_text(template)

@@ -8,7 +8,6 @@ PIDFile=/run/nginx.pid
 ExecStartPre=/usr/sbin/nginx -t
 ExecStart=/usr/sbin/nginx
 ExecReload=/usr/sbin/nginx -s reload
-PrivateTmp=true
 [Install]
 WantedBy=multi-user.target
 """
@@ -20,6 +19,7 @@ timeout 60 sh -c 'until [ -s /run/nginx.pid.oldbin ] && [ -s /run/nginx.pid ]; d
 kill -QUIT $old
 timeout 60 sh -c 'while [ -e /run/nginx.pid.oldbin ]; do sleep 0.1; done'
 """
+INIT_INFO = "### BEGIN INIT INFO\n# Provides: nginx\n# Default-Start: 2 3 4 5\n### END INIT INFO\n"
 RED_HAT_OPENSSL = """openssl_conf = openssl_init
 config_diagnostics = 1
 [openssl_init]
@@ -113,7 +113,7 @@ NGINX_ORG = Layout(
     libraries="/usr/lib/$HOSTTYPE-linux-gnu",
     files={
         "/etc/nginx/nginx.conf": "\n" + nginx_conf("pid /var/run/nginx.pid;"),
-        "/etc/init.d/nginx": UPGRADE,
+        "/etc/init.d/nginx": UPGRADE + INIT_INFO,
         "/usr/lib/systemd/system/nginx.service": UNIT,
     },
     setup="useradd --system nginx; ln -s /usr/lib/nginx/modules /etc/nginx/modules",

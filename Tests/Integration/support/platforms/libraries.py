@@ -1,4 +1,4 @@
-"""Other releases of OpenSSL and libcurl, which `make conda-programs` installs."""
+"""Other releases of OpenSSL, libcurl and NGINX, which `make conda-programs` installs."""
 
 from pathlib import Path
 

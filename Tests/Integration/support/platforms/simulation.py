@@ -13,8 +13,8 @@ from services.data_center import network
 from services.nginx_source import build_nginx
 from services.pebble import Pebble
 
-# The Debian release that has the source of each NGINX.
-NGINX_SOURCES = {"1.18": "bullseye", "1.22": "bookworm", "1.26": "trixie", "1.30": "testing"}
+# The Debian release that has the source of each NGINX. Newer versions are conda-forge's builds.
+NGINX_SOURCES = {"1.18": "bullseye", "1.22": "bookworm", "1.26": "trixie"}
 NGINX_PACKAGE = "Package: nginx\nVersion: {}\nArchitecture: all\nMaintainer: tests\nDescription: NGINX\n"
 
 
@@ -24,9 +24,8 @@ class System:
     # ID, and then ID_LIKE, of /etc/os-release.
     ids: str
     layout: Layout
-    # None is Debian's.
-    openssl: str | None
-    libcurl: str | None
+    openssl: str
+    libcurl: str
     nginx: str
     next_nginx: str
     has_engines: bool = True
@@ -77,15 +76,28 @@ class Simulation(ExitStack):
         (pcre,) = Path("/usr/lib").glob("*/libpcre.so.3")
         self.machine.write(str(pcre), pcre.read_bytes())
 
-    def install_nginx(self, version: str):
-        """Like nginx.org's, this package provides no ABI of Debian's NGINX."""
+    def _nginx_program(self, version: str) -> Path:
+        if version not in NGINX_SOURCES:
+            prefix = prefix_of("nginx", version)
+            # That build has the usual paths, but below its own prefix.
+            self(f"mkdir -p {prefix.parent} /var/tmp/nginx; ln -s / {prefix}")
+            return prefix / "sbin/nginx"
         options = self.system.layout.configure_options
         if not self.system.has_engines:
             options.append("--with-cc-opt=-DOPENSSL_NO_ENGINE")
-        program = build_nginx(*options, suite=NGINX_SOURCES[version], needs=("access", "gzip"))
+        return build_nginx(*options, suite=NGINX_SOURCES[version], needs=("access", "gzip"))
+
+    def install_nginx(self, version: str):
+        """Like nginx.org's, this package provides no ABI of Debian's NGINX."""
+        program = self._nginx_program(version)
         self.machine.write("/tmp/nginx/usr/sbin/nginx", program.read_bytes(), "755")
         self.machine.write("/tmp/nginx/DEBIAN/control", NGINX_PACKAGE.format(f"1:{version}"))
-        assert f"nginx/{version}" in self("dpkg-deb -Znone --build /tmp/nginx; dpkg --install /tmp/nginx.deb; nginx -v")
+        self("dpkg-deb -Znone --build /tmp/nginx; dpkg --install /tmp/nginx.deb")
+
+    def update_nginx(self):
+        self.install_nginx(self.system.next_nginx)
+        running = self(f"{self.system.layout.upgrade}; /proc/$(cat /run/nginx.pid)/exe -v")
+        assert f"nginx/{self.system.next_nginx}" in running
 
     def _install_packages(self):
         put_packages(self.server, self.packages)
@@ -102,20 +114,17 @@ class Simulation(ExitStack):
 
     def _install_libraries(self):
         system = self.system
-        files = []
-        if system.libcurl:
-            files += (prefix_of("libcurl", system.libcurl) / "alone").iterdir()
-        if system.openssl:
-            prefix = prefix_of("openssl", system.openssl)
-            files += [prefix / "lib/libssl.so.3", prefix / "lib/libcrypto.so.3"]
-            self.machine.write("/usr/bin/openssl", (prefix / "bin/openssl").read_bytes(), "755")
-            # These paths are compiled into that OpenSSL.
-            self(f"mkdir -p {prefix}; ln -s {system.layout.openssl_folder} {prefix}/ssl")
-            self(f"ln -s {system.layout.libraries} {prefix}/lib")
+        prefix = prefix_of("openssl", system.openssl)
+        files = [prefix / "lib/libssl.so.3", prefix / "lib/libcrypto.so.3"]
+        files += (prefix_of("libcurl", system.libcurl) / "alone").iterdir()
+        self.machine.write("/usr/bin/openssl", (prefix / "bin/openssl").read_bytes(), "755")
+        # These paths are compiled into that OpenSSL.
+        self(f"mkdir -p {prefix}; ln -s {system.layout.openssl_folder} {prefix}/ssl")
+        self(f"ln -s {system.layout.libraries} {prefix}/lib")
         for file in files:
             self.machine.write(f"/tmp/{file.name}", file.read_bytes())
             self(f"cd /usr/lib/$HOSTTYPE-linux-gnu; rm -f {file.name}*; mv /tmp/{file.name} .")
-        assert f"Library: OpenSSL {system.openssl or '3.0'}" in self("ldconfig; openssl version")
+        assert f"Library: OpenSSL {system.openssl}" in self("ldconfig; openssl version")
 
     def reboot(self):
         """NGINX starts with an empty /run, and before the KMS and any sync."""
