@@ -13,6 +13,7 @@ extension KeyManager {
         let found = try? (self as? AdminClient)?.servings(ofVersion: key.id) ?? servings(ofKey: key.name)
         guard let users = found?.map(\.title).unique, !users.isEmpty else { return nil }
         return "these servers still use \"\(key.name)\", and their handshakes will fail: \(Output.firstFew(users))"
+            + ". Without the NGINX module, a missing key also keeps NGINX from starting"
     }
 }
 

@@ -28,6 +28,8 @@ extension Diagnosis {
         let keys = setup.keys.filter { !unloadable.contains(nginx.resolve($0.value)) }
         let loaded = nginxStart(setup, keys: keys)
         for kind in NginxKey.allCases {
+            // Such an NGINX cannot start, so advice about faster engines would mislead.
+            if kind == .otherLoader, loaded == nil, setup.program?.supportsEngines == false { continue }
             let values = keys.filter { $0.kind == kind }.map(\.value)
             if !values.isEmpty { nginxKeys(kind, values, loaded: loaded, hasModule: setup.hasModule) }
         }

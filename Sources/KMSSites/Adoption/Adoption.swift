@@ -295,6 +295,8 @@ package final class Adoption: SiteChange {
         try files.editor.apply(in: transaction)
         // Without the NGINX module, a reload would hide that NGINX still has the settings of an earlier adoption.
         if !nginx.hasModule, try ModuleSettings.isOutdated(in: nginx) {
+            Output.note(
+                "NGINX still has earlier KMS settings. If this binary upgrade fails, restart NGINX, and adopt again")
             try nginx.reread().restartWithNewSettings(in: transaction)
         } else {
             try transaction.testAndReload(nginx)

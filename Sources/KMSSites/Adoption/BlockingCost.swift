@@ -11,7 +11,8 @@ enum BlockingCost {
         "Without the optional NGINX module, each signature blocks a worker, and a deleted key keeps NGINX from starting."
     }
 
-    /// Measures three signatures. The sites work already, so a failure is only reported.
+    /// Takes the fastest of three signatures, because other work only slows them.
+    /// The sites work already, so a failure is only reported.
     static func notes(forKey name: String, _ session: SharedSession) -> [String] {
         let advice = "  To remove this limit: " + NginxProgram.moduleRemedy
         do {
@@ -22,10 +23,10 @@ enum BlockingCost {
                 try kms.testSignature(with: key)
                 return Deadline.now - start
             }
-            let median = max(1, nanoseconds.sorted()[1] / 1_000_000)
-            let rate = max(1, 1_000 / median)
+            let milliseconds = max(1, nanoseconds.sorted()[0] / 1_000_000)
+            let rate = max(1, 1_000 / milliseconds)
             return [
-                "A signature takes \(median) ms, so each worker completes at most \(rate) full handshakes a second.",
+                "A signature takes \(milliseconds) ms now, so each worker completes at most \(rate) full handshakes a second.",
                 advice,
             ]
         } catch {

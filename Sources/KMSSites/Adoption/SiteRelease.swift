@@ -233,7 +233,10 @@ package final class SiteRelease: SiteChange {
     private func removeModuleLine() {
         let configuration = nginx.configuration
         guard let module = rest.addedModule, rest.sites.isEmpty, !hasOtherKeysInKMS else { return }
-        for directive in configuration.directives where directive.words == ["load_module", module] {
+        // That file can have the same line, and is deleted as a whole.
+        let ownFile = ProviderFile.installed(in: nginx)?.path
+        for directive in configuration.directives
+        where directive.words == ["load_module", module] && directive.file != ownFile {
             editor.remove(directive)
         }
     }

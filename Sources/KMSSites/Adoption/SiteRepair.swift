@@ -225,6 +225,9 @@ final class SiteRepair {
         }
         try storeChains()
         try install(slot: slot)
+        if hasSites, hasChanges, !nginx.isRunning {
+            Output.note("the repair is saved, but only a running NGINX can verify it")
+        }
         guard hasSites || (joins && !hasNewSites) else { return ([], nil) }
         if settings != nil, (try? ModuleSettings.checkLoaded(by: nginx)) == nil { restart() }
         try ModuleSettings.checkLoaded(by: nginx)

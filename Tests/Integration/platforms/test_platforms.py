@@ -7,7 +7,7 @@ import pytest
 
 from certificates import HOST
 from packages import build_packages
-from pages import FOLDER, code_block, examples
+from pages import FOLDER, code_block, examples, inline_code
 from platforms.layouts import NGINX_ORG, RED_HAT, UBUNTU
 from platforms.simulation import Simulation, System
 from processes import run
@@ -86,11 +86,13 @@ def signed_serial(web, name: str = HOST, ca: Path | None = None) -> str:
 def test_the_permanent_setup(web, tmp_path):
     # What the page's first part leaves behind. Its tools are the system's, so they are not tested here.
     web(f"""
-        kmsd init --data kms
+        {inline_code(MODULE_PAGE.name, "ln -s /usr/bin")}
+        {inline_code(MODULE_PAGE.name, "ln -s /usr/lib")}
+        ./kmsd init --data kms
         kmsd serve --data kms 2>kmsd.log &
         timeout 60 sh -c 'until grep -q started kmsd.log; do sleep 0.1; done'
         {LOGIN} kms/ca.pem
-        {code_block(MODULE_PAGE.name, "key generate").replace("./kmsctl", "kmsctl")}
+        {code_block(MODULE_PAGE.name, "key generate")}
         openssl req -x509 -provider default -provider kms -key kms:www -subj /CN=localhost -out www.crt
         kill $!; wait
     """)
@@ -102,7 +104,7 @@ def test_the_permanent_setup(web, tmp_path):
     assert has_engines == web.system.has_engines
     if not has_engines:
         engine_step = next(index for index, step in enumerate(steps) if "engine_id" in step.text)
-        steps[engine_step:] = examples(MODULE_PAGE, "Without engines")
+        steps[engine_step:] = examples(MODULE_PAGE, "Without engines") * 2
     doctor = web.server.do(steps)
     assert "Build from source" in doctor and "apt " not in doctor
     own_ca = written(tmp_path / "www.crt", web.machine.read("/etc/nginx/www.crt").encode())
@@ -130,7 +132,7 @@ def test_adoption_renewal_update_restart_and_undo(web):
 
     with web.traffic():
         output = web(f"kmsctl nginx adopt web1.kms --yes --site {HOST} {ca}")
-        assert re.search(r"takes \d+ ms, .* at most \d+ full handshakes", output)
+        assert re.search(r"takes \d+ ms now, .* at most \d+ full handshakes", output)
         assert "Build from source" in output and "apt " not in output
         assert "unchanged" in web("kmsctl nginx adopt web1.kms --yes")
         web(renew)

@@ -24,7 +24,7 @@ def test_adoption_and_undo(web, main):
     before = web.snapshot()
     assert "each signature blocks a worker" in web("adopt", web.enroll(), "--dry-run")
     with web.traffic():
-        milliseconds, rate = re.search(r"takes (\d+) ms, .* at most (\d+) full", web.adopt(web.file)).groups()
+        milliseconds, rate = re.search(r"takes (\d+) ms now, .* at most (\d+) full", web.adopt(web.file)).groups()
     assert int(rate) == max(1, 1000 // int(milliseconds)) and web.uses_kms()
     assert ("load_module" in web.nginx.configuration.read_text()) == (main == "")
     assert web("sync") == "" and "unchanged" in web.adopt(web.file) and web.doctor().returncode == 0
@@ -71,3 +71,20 @@ def test_a_block_in_modules_enabled(web):
     (web.root / "modules-enabled/60-tcp.conf").write_text("load_module modules/ngx_stream_module.so; stream {}")
     web.start(main="include modules-enabled/*.conf;")
     assert "nginx.conf gets the line" in web.adopt(web.enroll()) and web.uses_kms()
+
+
+@pytest.mark.slow
+def test_undo_after_nginx_conf_was_replaced_twice(web):
+    include = "include modules-enabled/*.conf;"
+    (web.root / "modules-enabled").mkdir()
+    web.start(main=include)
+    before = web.snapshot()
+    packaged = web.nginx.configuration.read_text()
+    web.adopt(web.enroll())
+    web.nginx.configuration.write_text(packaged.replace(include, ""))
+    web.nginx.stop()
+    assert "the repair is saved" in web.adopt(code=3)
+    web.nginx.start()
+    web.nginx.configuration.write_text(packaged)
+    web.adopt("--undo")
+    assert web.snapshot() == before
