@@ -66,12 +66,12 @@ package struct NginxProgram: Sendable {
     private var moduleDirectory: String { Self.path(option("--modules-path") ?? "modules", in: prefix) }
 
     /// The absolute path of the NGINX module's file, if one for this NGINX is in a usual place.
-    package var installedModule: String? {
+    package func installedModule(for site: NginxConfiguration) -> String? {
         // The manual's build from source writes to the first two directories, and the package installs to the third.
         let ours = ["/usr/local/lib/nginx", "/usr/local/lib/nginx/" + (versionText ?? ""), "/usr/lib/nginx/modules"]
         let folders = [moduleDirectory, Self.path("modules", in: prefix)] + ours
         return folders.map { Self.path(Self.moduleName + ".so", in: $0) }.first { file in
-            guard access(file, R_OK) == 0, case .passed = test(loading: file) else { return false }
+            guard access(file, R_OK) == 0, case .passed = test(loading: file, for: site) else { return false }
             return true
         }
     }
@@ -116,8 +116,14 @@ package struct NginxProgram: Sendable {
     }
 
     /// Runs `nginx -t` on a temporary configuration that only loads this library.
-    package func test(loading library: String) -> KeyTest {
-        test { "load_module \(NginxDirective.quoted(library)); pid \($0)/pid; error_log stderr; events {}" }
+    package func test(loading library: String, for site: NginxConfiguration) -> KeyTest {
+        // The user that NGINX was built with need not exist.
+        let lines = [line("load_module", [library])] + site.mainArguments(of: "user").map { line("user", $0) }
+        return test { lines.joined() + line("pid", [$0 + "/pid"]) + "error_log stderr; events {}" }
+    }
+
+    private func line(_ name: String, _ arguments: some Sequence<String>) -> String {
+        name + arguments.map { " " + NginxDirective.quoted($0) }.joined() + ";"
     }
 
     /// - Parameter text: returns a configuration that writes only to the given directory.
@@ -142,9 +148,6 @@ package struct NginxProgram: Sendable {
         _ pairs: [(key: String, certificate: String)], _ site: NginxConfiguration, libraries: [String],
         in folder: String
     ) -> String {
-        func line(_ name: String, _ arguments: some Sequence<String>) -> String {
-            name + arguments.map { " " + NginxDirective.quoted($0) }.joined() + ";"
-        }
         func absolute(_ value: String) -> String {
             guard KeySource(withoutFile: value) == nil else { return value }
             let path = site.resolve(value)

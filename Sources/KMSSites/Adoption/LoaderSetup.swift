@@ -21,18 +21,18 @@ struct LoaderSetup {
         self.nginx = nginx
         hasModule = nginx.hasModule
         guard let program = nginx.program, !program.hasStaticModule, !Self.loadsProvider(nginx) else { return }
-        if !hasModule, let module = program.installedModule {
+        if !hasModule, let module = program.installedModule(for: nginx.configuration) {
             library = module
             hasModule = true
         }
         let place = ProviderFile.available(in: nginx)
         guard hasModule else {
-            let provider = try Self.provider(for: program)
+            let provider = try testedProvider(for: program)
             if let place { file = (place, provider) } else { library = provider }
             return
         }
         // The file keeps the sites up if an upgrade removes the module's package. The sites do not need it now.
-        if let place, !Self.hasOtherProvider, let provider = try? Self.provider(for: program) {
+        if let place, !Self.hasOtherProvider, let provider = try? testedProvider(for: program) {
             file = (place, provider)
         }
     }
@@ -51,7 +51,7 @@ struct LoaderSetup {
     }
 
     /// Returns the provider's path, after NGINX has loaded it in a test.
-    private static func provider(for program: NginxProgram) throws -> String {
+    private func testedProvider(for program: NginxProgram) throws -> String {
         guard program.supportsProviders else {
             throw CommandFailure(
                 .input,
@@ -65,7 +65,7 @@ struct LoaderSetup {
                 .input, "the OpenSSL provider, which reads key references, is not installed",
                 remedy: Distribution.current.providerRemedy)
         }
-        if case .failed(let output) = program.test(loading: path) {
+        if case .failed(let output) = program.test(loading: path, for: nginx.configuration) {
             throw CommandFailure(
                 .input, "NGINX cannot load the provider: \(output)",
                 remedy: "The provider must be as new as kmsctl. " + Distribution.current.providerRemedy)

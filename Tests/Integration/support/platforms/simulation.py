@@ -76,21 +76,23 @@ class Simulation(ExitStack):
         (pcre,) = Path("/usr/lib").glob("*/libpcre.so.3")
         self.machine.write(str(pcre), pcre.read_bytes())
 
-    def _nginx_program(self, version: str) -> Path:
+    def _nginx_program(self, version: str) -> bytes:
         if version not in NGINX_SOURCES:
             prefix = prefix_of("nginx", version)
             # That build has the usual paths, but below its own prefix.
             self(f"mkdir -p {prefix.parent} /var/tmp/nginx; ln -s / {prefix}")
-            return prefix / "sbin/nginx"
+            # conda pads the prefix with zeros, but NGINX uses the compiled length. Slashes fill that length instead.
+            padded = f"{prefix}/".encode().ljust(256, b"\0")
+            return (prefix / "sbin/nginx").read_bytes().replace(padded, b"/" * 256)
         options = self.system.layout.configure_options
         if not self.system.has_engines:
             options.append("--with-cc-opt=-DOPENSSL_NO_ENGINE")
-        return build_nginx(*options, suite=NGINX_SOURCES[version], needs=("access", "gzip"))
+        return build_nginx(*options, suite=NGINX_SOURCES[version], needs=("access", "gzip")).read_bytes()
 
     def install_nginx(self, version: str):
         """Like nginx.org's, this package provides no ABI of Debian's NGINX."""
         program = self._nginx_program(version)
-        self.machine.write("/tmp/nginx/usr/sbin/nginx", program.read_bytes(), "755")
+        self.machine.write("/tmp/nginx/usr/sbin/nginx", program, "755")
         self.machine.write("/tmp/nginx/DEBIAN/control", NGINX_PACKAGE.format(f"1:{version}"))
         self("dpkg-deb -Znone --build /tmp/nginx; dpkg --install /tmp/nginx.deb")
 
