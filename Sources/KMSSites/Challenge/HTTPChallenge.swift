@@ -101,8 +101,10 @@ struct HTTPChallenge {
             var status = stat()
             return stat(directory, &status) == 0 && status.st_mode & S_IXOTH != 0
         }
-        let hasRootWorkers = nginx.configuration.values(of: "user") == ["root"] && PrivateFile.exists(parent)
-        let isUsable = (isPublic || hasRootWorkers) && !path.contains("$")
+        // Only root's NGINX gives its workers another user.
+        let hasOwnWorkers = geteuid() != 0 || nginx.configuration.values(of: "user") == ["root"]
+        let isReadable = isPublic || (hasOwnWorkers && PrivateFile.exists(parent))
+        let isUsable = isReadable && !path.contains("$")
         return isUsable ? path : RenewalState.defaultDirectory + "-webroot"
     }
 
