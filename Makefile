@@ -220,10 +220,10 @@ privileges:
 	@unshare --mount --net --pid --fork true || { echo 'The slow tests need namespaces and mounts. Run them as root,' \
 		'on a machine or in a privileged container. `make test` needs neither.' >&2; exit 1; }
 
-unit-tests: quick-build
-	@.ci/unit-tests quick $(if $(TEST),--filter '$(TEST)')
-
 # Tests/quick.toml lists the quick tier. TEST replaces that list.
+unit-tests: quick-build
+	@.ci/unit-tests quick $(if $(TEST),--filter '$(TEST)',--skip "$$($(PYTHON) -B Tests/Integration/support/quick_list.py)")
+
 integration-tests: test-packages quick-products nginx-module venv
 	@mkdir -p .build-test
 	@.ci/confined env KMS_PKCS11_BUILD=$(QUICK) .venv/bin/pytest --junitxml=.build-test/$@.xml $(if $(TEST),'$(TEST)',$(PARALLEL) --no-loadscope-reorder --quick)

@@ -125,6 +125,7 @@ def test_stop_is_graceful_and_start_works_again(nginx, kms, authority):
     assert "exited on signal" not in nginx.error_log()
 
 
+@pytest.mark.root
 def test_workers_need_no_file(binaries, kms, authority, tmp_path):
     """Configuration, CA file and PIN file are readable by root only; the workers are www-data and sign all the same."""
     ca_file, pin_file = tmp_path / "kms-ca.pem", tmp_path / "api-key"

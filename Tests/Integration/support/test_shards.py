@@ -70,6 +70,9 @@ def test_every_file_is_in_a_shard(root):
 def test_the_quick_list_names_existing_tests(root):
     listed = quick_list(root)
     assert [place for place in listed["integration"] if not exists(root, place)] == []
+    swift = "".join(file.read_text() for file in root.glob("Tests/*Tests/**/*.swift"))
+    names = {name for place in listed["slow_unit"] for name in place.split("/")}
+    assert names - set(re.findall(r"(?:struct|class|func) (\w+)", swift)) == set()
 
 
 @pytest.mark.slow

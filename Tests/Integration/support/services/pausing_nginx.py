@@ -12,6 +12,9 @@ from kms import KMS, P256_KEY, Binaries, write_configuration
 from processes import NEVER, clean_environment, free_port, run, wait_until
 from services.custom_nginx import CustomNginx, http, server
 
+# The workers' default user.
+WORKER = "nobody" if os.geteuid() == 0 else os.geteuid()
+
 
 class PausingNginx(CustomNginx):
     """The workers run as `nobody`, who must be able to enter the parent of `directory`."""
@@ -29,7 +32,7 @@ class PausingNginx(CustomNginx):
         self.provider = directory / "kms.so"
         shutil.copy(binaries.module.with_name("libkms_openssl.so"), self.provider)
         shutil.copy(kms.ca_file, directory / "kms-ca.pem")
-        shutil.chown(shutil.copy(kms.api_key_file, directory / "api-key"), "nobody")
+        shutil.chown(shutil.copy(kms.api_key_file, directory / "api-key"), WORKER)
         self.configure_kms()
 
     def configure_kms(self, **values):
@@ -44,7 +47,7 @@ class PausingNginx(CustomNginx):
         path = write_configuration(
             self.directory / "kms-pkcs11.conf", self.directory / "kms-ca.pem", **defaults | values
         )
-        shutil.chown(path, "nobody")
+        shutil.chown(path, WORKER)
 
     def kms_key(self, name: str = P256_KEY) -> tuple[Path, Path]:
         """The key reference and the certificate of a key in the KMS."""
