@@ -70,8 +70,14 @@ def test_a_newer_libcurl_signs_the_requests(aws, binaries, tmp_path, system):
 
 
 @pytest.mark.parametrize("version", OLD_LIBCURLS)
-def test_an_old_libcurl_signs_exactly_the_body(program, tmp_path, version):
-    """With these settings, no zero byte follows an allocation by chance."""
+def test_an_old_libcurl_signs_exactly_the_body(aws, program, tmp_path, monkeypatch, version):
+    """These versions cannot sign X-Amz-Target. Whether AWS KMS insists on that is unknown, so both cases are tested."""
+    with pytest.raises(ck.Refused):
+        program(**KEYS, **with_libcurl(version)).login()
+    assert "x-amz-target" in aws.problems.pop() and "install libcurl 7.86" in (tmp_path / "log").read_text()
+
+    monkeypatch.setattr("services.aws_kms.UNSIGNED_HEADERS", {"x-amz-target"})
+    # With these settings, no zero byte follows an allocation by chance.
     dirty_memory = {"GLIBC_TUNABLES": "glibc.malloc.perturb=85:glibc.malloc.tcache_count=0"}
     host = program(**KEYS, **with_libcurl(version), **dirty_memory, LD_DEBUG="libs")
     host.login()

@@ -31,6 +31,8 @@ REGION = "eu-central-1"
 ACCESS_KEY = ("test", "test")
 # No program that a test starts may look for a role of this machine.
 NO_METADATA = {"AWS_EC2_METADATA_DISABLED": "true"}
+# Headers that need no signature. AWS documents none, so only a test of libcurl before 7.86 sets this.
+UNSIGNED_HEADERS: set[str] = set()
 OTHER_SIGNATURE = "the signature differs from botocore's"
 
 
@@ -48,7 +50,7 @@ def signature_problem(
     if scheme != "AWS4-HMAC-SHA256" or scope[1:] != [region, service, "aws4_request"]:
         return f"{scheme} for {scope}"
     needed = {"host", "content-type"} | {name.lower() for name in request.headers if name.lower().startswith("x-amz-")}
-    if missing := needed - set(signed):
+    if missing := needed - set(signed) - UNSIGNED_HEADERS:
         return f"not signed: {missing}"
     repeated = [name for name in signed if len(request.headers.get_all(name, [])) != 1]
     if repeated:
