@@ -79,9 +79,12 @@ def test_an_old_libcurl_signs_exactly_the_body(aws, program, tmp_path, monkeypat
     monkeypatch.setattr("services.aws_kms.UNSIGNED_HEADERS", {"x-amz-target"})
     # With these settings, no zero byte follows an allocation by chance.
     dirty_memory = {"GLIBC_TUNABLES": "glibc.malloc.perturb=85:glibc.malloc.tcache_count=0"}
-    host = program(**KEYS, **with_libcurl(version), **dirty_memory, LD_DEBUG="libs")
-    host.login()
-    assert all(signs(host) for _ in range(20))
+    # These versions sign the host without its port, so the URL needs the default port, as at AWS.
+    with ConnectProxy(address=("127.0.0.1", aws.port)) as proxy:
+        settings = {"api_endpoint": "https://localhost", "proxy": proxy.url}
+        host = program(settings, **KEYS, **with_libcurl(version), **dirty_memory, LD_DEBUG="libs")
+        host.login()
+        assert all(signs(host) for _ in range(20))
     assert re.search(rf"calling init: .*libcurl-{version}", (tmp_path / "log").read_text())
 
 
