@@ -36,6 +36,7 @@ SITE = f"""server {{
     location / {{ return 200 "{PAGE}"; }}
 }}
 """
+MARKERS = "/var/lib/kms-challenges-nginx"
 FILES = "find /etc/nginx /etc/ssl/*.cnf /etc/pki /var/lib/kms-challenges* -type f | sort | xargs md5sum || :"
 
 pytestmark = pytest.mark.timeout(1200)
@@ -144,6 +145,15 @@ def test_adoption_renewal_update_restart_and_undo(web):
     # Since 1.27.4, NGINX keeps the keys of unchanged files through a reload.
     web("kmsctl app reset-key web1 --output /etc/kms-pkcs11/api-key; systemctl reload nginx")
     web("timeout 60 sh -c 'until kmsctl nginx check; do sleep 0.2; done'")
+
+    # Version 0.3.0 kept the challenges' markers beside the PID file. They work there until a sync moves them.
+    old = re.search(r"pid (\S+);", web.machine.read("/etc/nginx/nginx.conf"))[1] + ".kms-names"
+    web(f"""
+        systemctl stop 'kms-nginx-sync.*'
+        mv {MARKERS} {old}; sed -i 's|{MARKERS}|{old}|' /etc/nginx/kms/acme-challenge.inc; systemctl restart nginx
+    """)
+    assert "challenges" not in web("kmsctl nginx status || :")
+    web(f"kmsctl nginx sync; kmsctl nginx sync; test ! -e {old}")
 
     web.reboot()
     web(f"{LOGIN} /var/lib/kmsd/data/ca.pem")
