@@ -27,8 +27,9 @@ struct NginxSetup {
         isRequested = path != nil
         isStrict = path != nil || Self.usesModuleSettings(options)
         let values = nginx.keys
-        program = values.isEmpty && nginx.values(of: "ssl_engine").isEmpty ? nil : NginxProgram()
-        hasModule = program?.hasStaticModule == true || !nginx.kmsModules.isEmpty
+        let program = values.isEmpty && nginx.values(of: "ssl_engine").isEmpty ? nil : NginxProgram()
+        self.program = program
+        hasModule = nginx.hasKMSModule(in: program)
         let loaders = NginxKey.Loaders(nginx, hasModule: hasModule)
         keys = values.compactMap { value in NginxKey(value, in: nginx, loaders: loaders).map { (value, $0) } }
         (configuration, self.loaders) = (nginx, loaders)

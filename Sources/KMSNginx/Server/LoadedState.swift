@@ -30,7 +30,7 @@ package final class LoadedState {
         self.process = process
         let path = configuration.pidFile + ".kms"
         // The file outlives the NGINX module.
-        if configuration.kmsModules.isEmpty, NginxProgram()?.hasStaticModule != true {
+        if !configuration.hasKMSModule(in: NginxProgram()) {
             digests = nil
         } else if let bytes = try? GivenFile(path: path, limit: 64 << 20).bytes {
             digests = stride(from: 0, to: bytes.count, by: Self.digestSize).map { bytes[$0...].prefix(Self.digestSize) }

@@ -84,8 +84,7 @@ package struct LocalNginx {
         path.realPath == (program?.configurationPath ?? NginxConfiguration.defaultPath).realPath
     }
 
-    /// Whether NGINX has the NGINX module, built in or by `load_module`.
-    package var hasModule: Bool { program?.hasStaticModule == true || !configuration.kmsModules.isEmpty }
+    package var hasModule: Bool { configuration.hasKMSModule(in: program) }
 
     package var isRunning: Bool { control.isRunning(configuration) }
 

@@ -175,6 +175,11 @@ package struct NginxProgram: Sendable {
 }
 
 extension NginxConfiguration {
+    /// Whether NGINX has the NGINX module, by `load_module` or built in.
+    package func hasKMSModule(in program: @autoclosure () -> NginxProgram?) -> Bool {
+        !kmsModules.isEmpty || program()?.hasStaticModule == true
+    }
+
     /// The `load_module` paths of the NGINX module.
     package var kmsModules: [String] {
         values(of: "load_module").filter { $0.hasSuffix(NginxProgram.moduleName + ".so") }

@@ -293,14 +293,7 @@ package final class Adoption: SiteChange {
         }
         try loader?.writeFile(in: transaction)
         try files.editor.apply(in: transaction)
-        // Without the NGINX module, a reload would hide that NGINX still has the settings of an earlier adoption.
-        if !nginx.hasModule, try ModuleSettings.isOutdated(in: nginx) {
-            Output.note(
-                "NGINX still has earlier KMS settings. If this binary upgrade fails, restart NGINX, and adopt again")
-            try nginx.reread().restartWithNewSettings(in: transaction)
-        } else {
-            try transaction.testAndReload(nginx)
-        }
+        if try !nginx.restartIfOutdated(in: transaction) { try transaction.testAndReload(nginx) }
         try ModuleSettings.checkLoaded(by: nginx)
         try handshakes.verify(nginx)
         try testRenewals()

@@ -12,6 +12,21 @@ extension LocalNginx {
         if isRunning { try BinaryUpgrade.run(self, in: transaction, verify: verifyHandshakes) }
     }
 
+    /// Restarts an NGINX that has other settings than the module's file. A reload would not read them.
+    ///
+    /// - Returns: whether a restart was needed.
+    func restartIfOutdated(in transaction: Transaction) throws -> Bool {
+        guard try ModuleSettings.isOutdated(in: self) else { return false }
+        do {
+            try reread().restartWithNewSettings(in: transaction)
+        } catch {
+            Output.note("NGINX could not be restarted. \(CommandFailure(error).sentence)")
+            throw ModuleSettings.lackOfRestart
+        }
+        Output.note("NGINX has restarted with the new settings, without downtime")
+        return true
+    }
+
     private func verifyHandshakes() throws {
         try ModuleSettings.checkLoaded(by: self)
         let observer = try Observer(SiteHost(self, nil))

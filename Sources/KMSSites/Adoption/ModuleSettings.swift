@@ -267,8 +267,11 @@ struct ModuleSettings {
 
     /// Fails if NGINX started with other settings. A handshake would then prove nothing about this KMS.
     static func checkLoaded(by nginx: LocalNginx) throws {
-        guard try isOutdated(in: nginx) else { return }
-        throw CommandFailure(
+        if try isOutdated(in: nginx) { throw lackOfRestart }
+    }
+
+    static var lackOfRestart: CommandFailure {
+        CommandFailure(
             .input, "the running NGINX has other KMS settings than \(path), and a reload does not read them",
             remedy: "Restart NGINX with `\(NginxProgram.restartCommand)`, and run this command again.")
     }

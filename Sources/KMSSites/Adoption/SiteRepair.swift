@@ -83,14 +83,23 @@ final class SiteRepair {
         needsTimer =
             options.usesTimer && (usesSync || (joins && sites.isEmpty && items.isEmpty))
             && !Timers().isRunning(SyncTimer.name) && SyncTimer.isAvailable(for: nginx)
-        let hasReferences = sites.contains(where: \.isManaged)
-        if items.isEmpty {
-            loader = try hasReferences || joins ? LoaderSetup(nginx) : nil
+        if sites.contains(where: \.isManaged) {
+            loader = try items.isEmpty || !nginx.hasModule ? LoaderSetup(nginx) : nil
         } else {
-            loader = try hasReferences && !nginx.hasModule ? LoaderSetup(nginx) : nil
+            loader = joins && items.isEmpty ? Self.loader(forFutureSitesOf: nginx) : nil
         }
         lostKeys = statuses.compactMap(Self.lostKey)
         try refuseForeignFile(access.file)
+    }
+
+    /// A server can join before it has the provider.
+    private static func loader(forFutureSitesOf nginx: LocalNginx) -> LoaderSetup? {
+        do {
+            return try LoaderSetup(nginx)
+        } catch {
+            Output.note("warning: \(CommandFailure(error).sentence) Then repeat this command, before you add a site")
+            return nil
+        }
     }
 
     /// Whether the KMS signs a handshake of the running NGINX.
@@ -229,7 +238,7 @@ final class SiteRepair {
             Output.note("the repair is saved, but only a running NGINX can verify it")
         }
         guard hasSites || (joins && !hasNewSites) else { return ([], nil) }
-        if settings != nil, (try? ModuleSettings.checkLoaded(by: nginx)) == nil { restart() }
+        if settings != nil { try Transaction.run(nginx) { _ = try nginx.restartIfOutdated(in: $0) } }
         try ModuleSettings.checkLoaded(by: nginx)
         // NGINX reads a new credential, and looks for an imported key, when it loads the keys.
         let lacksFiles = lacksSnippet || statuses.contains { $0.observation.defect != nil }
@@ -241,15 +250,6 @@ final class SiteRepair {
             try Transaction(nginx.server).testAndReload(nginx)
         }
         return try syncSites(coversGroup: coversGroup)
-    }
-
-    private func restart() {
-        do {
-            try Transaction.run(nginx, nginx.restartWithNewSettings)
-            Output.note("NGINX has restarted with the new settings, without downtime")
-        } catch {
-            Output.note("NGINX could not be restarted. \(CommandFailure(error).sentence)")
-        }
     }
 
     func syncSites(coversGroup: Bool) throws -> Result {
