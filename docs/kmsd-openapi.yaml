@@ -2822,6 +2822,8 @@ components:
               names: { type: array, items: { type: string } }
               serial: { type: string, description: Of the stored chain; absent for a placeholder }
               not_after: { type: integer, description: Of the stored chain }
+              is_chain_outdated: { type: boolean, description: 'A web server has replaced the stored chain, or may have' }
+              served_public_key: { type: string, description: "With an outdated chain, the SHA-256 of the served certificate's public key" }
               served_not_after: { type: integer, description: The earliest expiry that a server reports }
               effective_not_after: { type: integer, description: '`served_not_after` if the stored chain is outdated or missing, otherwise `not_after`' }
               renewal: { type: string, enum: [renewer, server, manual] }

@@ -47,8 +47,10 @@ package struct CommandFailure: Error {
         case ended(String)
         /// Several polls confirm that the object is gone, so an agent removes its entry.
         case withdrawn
-        /// The CA could not validate a name.
-        case failedChallenge
+        /// The CA could not validate these names. The list is empty if the ACME client has named none.
+        case failedChallenge([String])
+        /// The CA issues no certificate for these names, or their challenges could not be set up.
+        case refusedNames([String])
         /// The CA's chain would serve fewer clients than the current one.
         case downgrade
         /// Doctor reports the step as skipped.

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import FortanixAPI
 import FoundationEssentials
 import OpenSSLCrypto
 
@@ -17,6 +18,8 @@ package struct ChainNotes: Codable, Equatable {
     /// The fingerprint of an older key version's chain that is current instead of this one.
     package var replacedBy: String?
     package var site: SiteRecord?
+    /// Whether another ACME client goes on renewing the web server's own file. Later chains do not inherit this.
+    package var isSnapshot: Bool?
     /// The JSON that describes a group's renewer, in a KMS that has no other place for it.
     package var renewer: String?
     /// When a site's chain was stored, in seconds since 1970, in a KMS that does not record that.
@@ -27,6 +30,10 @@ package struct ChainNotes: Codable, Equatable {
 
 extension CertificateChain {
     private static var maxHistory: Int { 3 }
+
+    package var standing: ChainStanding {
+        ChainStanding(renewal: notes.site?.renewal.rawValue, isSnapshot: notes.isSnapshot, replacedBy: notes.replacedBy)
+    }
 
     /// The name of its key in the KMS, if its notes have that.
     package var keyName: String? { keyName(of: self) }

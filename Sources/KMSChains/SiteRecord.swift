@@ -2,7 +2,7 @@
 import OpenSSLCrypto
 
 /// What makes a stored chain a site: who renews it, and at which CA. Each later chain inherits it.
-package struct SiteRecord: Codable, Equatable, Sendable {
+package struct SiteRecord: Equatable, Sendable {
     package enum Renewal: String, Codable, Sendable {
         /// The group's renewer stores each certificate.
         case renewer
@@ -36,10 +36,7 @@ package struct SiteRecord: Codable, Equatable, Sendable {
     package var adoptedBy: String?
     /// The CA's directory, and what to ask it for.
     package var acmeServer: String?
-    package var preferredChain: String?
-    package var profile: String?
-    /// A profile that is omitted if lego or the CA lacks it.
-    package var preferredProfile: String?
+    package var preferences: OrderPreferences = OrderPreferences()
     /// Whether the server that adopted it had a fallback KMS.
     package var hasFallback: Bool?
     /// The names of its next certificate, if they differ from the chain's.
@@ -52,6 +49,36 @@ package struct SiteRecord: Codable, Equatable, Sendable {
 
     /// Whether the web servers answer the CA's HTTP challenges for it.
     package var usesHTTPChallenge: Bool { renewal == .renewer && needsDNS != true }
+}
+
+extension SiteRecord: Codable {
+    private enum CodingKeys: CodingKey {
+        case renewal, adoptedBy, acmeServer, hasFallback, wantedNames, needsDNS, compromise
+    }
+
+    package init(from decoder: any Decoder) throws {
+        let members = try decoder.container(keyedBy: CodingKeys.self)
+        renewal = try members.decode(Renewal.self, forKey: .renewal)
+        adoptedBy = try members.decodeIfPresent(String.self, forKey: .adoptedBy)
+        acmeServer = try members.decodeIfPresent(String.self, forKey: .acmeServer)
+        hasFallback = try members.decodeIfPresent(Bool.self, forKey: .hasFallback)
+        wantedNames = try members.decodeIfPresent([String].self, forKey: .wantedNames)
+        needsDNS = try members.decodeIfPresent(Bool.self, forKey: .needsDNS)
+        compromise = try members.decodeIfPresent(Compromise.self, forKey: .compromise)
+        preferences = try OrderPreferences(from: decoder)
+    }
+
+    package func encode(to encoder: any Encoder) throws {
+        var members = encoder.container(keyedBy: CodingKeys.self)
+        try members.encode(renewal, forKey: .renewal)
+        try members.encodeIfPresent(adoptedBy, forKey: .adoptedBy)
+        try members.encodeIfPresent(acmeServer, forKey: .acmeServer)
+        try members.encodeIfPresent(hasFallback, forKey: .hasFallback)
+        try members.encodeIfPresent(wantedNames, forKey: .wantedNames)
+        try members.encodeIfPresent(needsDNS, forKey: .needsDNS)
+        try members.encodeIfPresent(compromise, forKey: .compromise)
+        try preferences.encode(to: encoder)
+    }
 }
 
 extension CertificateChain {

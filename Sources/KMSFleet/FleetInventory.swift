@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import FortanixAPI
 import KMSChains
 
 /// What one account of the KMS has, as far as it concerns the table of who serves what.
@@ -11,6 +12,7 @@ package struct FleetInventory: Sendable {
         package let isPlaceholder: Bool
         package let renewal: SiteRecord.Renewal?
         package let adoptedBy: String?
+        package let standing: ChainStanding
         package let storedAt: Int64
 
         package init(_ chain: CertificateChain, storedAt: Int64) {
@@ -20,6 +22,7 @@ package struct FleetInventory: Sendable {
             isPlaceholder = chain.isPlaceholder
             renewal = chain.notes.site?.renewal
             adoptedBy = chain.notes.site?.adoptedBy
+            standing = chain.standing
             self.storedAt = storedAt
         }
     }

@@ -8,8 +8,8 @@ package struct FleetJudgement: Sendable {
     private static var maxSitesNamed: Int { 10 }
 
     package private(set) var table: FleetTable = FleetTable()
-    /// The validity of the certificate in use, for the keys whose servers have replaced the stored chain.
-    package private(set) var servedValidity: [String: ClosedRange<Int64>] = [:]
+    /// The validity of each key's current certificate, if one is known.
+    package private(set) var currentValidity: [String: ClosedRange<Int64>] = [:]
 
     package init(_ view: FleetView) {
         var tallies: [SiteTally] = view.inventory.keys.map(SiteTally.init)
@@ -35,7 +35,7 @@ package struct FleetJudgement: Sendable {
         for tally in tallies where tally.isSite && view.isVisible(tally.key.groupID) {
             let group: String = tally.key.groupID
             let renewer: SiteTally.RenewerState = renewerStates[group] ?? .missing
-            servedValidity[tally.key.name] = tally.supersedingValidity
+            currentValidity[tally.key.name] = tally.certificate.validity
             table.sites.append(tally.row(group: view.inventory.groups[group], renewer: renewer, at: view.clock.now))
         }
         table.sites.sort { $0.key < $1.key }

@@ -32,6 +32,10 @@ package struct FleetTable: Codable, Sendable {
         /// The stored chain; nil if there is none, or only a placeholder.
         package var serial: String?
         package var not_after: Int64?
+        /// Whether a web server has replaced the stored chain, or may have.
+        package var is_chain_outdated: Bool?
+        /// With an outdated chain, the SHA-256 of the served certificate's public key.
+        package var served_public_key: String?
         /// The earliest expiry among the certificates that servers report.
         package var served_not_after: Int64?
         /// When the site expires unless it is renewed: `served_not_after` if the stored chain is outdated or missing,

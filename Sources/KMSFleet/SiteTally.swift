@@ -21,33 +21,26 @@ struct SiteTally {
     let key: FleetInventory.Key
     var renewalFailure: String?
     var isProven: Bool = false
-    /// What the server that adopted it reports.
-    private var isSelfRenewed: Bool?
-    private var renewal: SiteRecord.Renewal? { key.chain?.renewal?.corrected(isSelfRenewed: isSelfRenewed) }
+    private(set) var certificate: CurrentCertificate
+    private var renewal: SiteRecord.Renewal? { certificate.renewal }
     private var counts: FleetTable.Counts = FleetTable.Counts()
     private var behind: [String] = []
     private var latest: (server: Int, standing: FleetTable.Serving.Standing)?
     private var reportedName: String?
-    /// The served certificate that expires first.
-    private var firstToExpire: ClosedRange<Int64>?
-    private var allHaveOwnCertificate: Bool = true
     /// Whether a server that has not adopted the site depends on the stored chain.
     private var hasFollower: Bool = false
 
-    init(_ key: FleetInventory.Key) { self.key = key }
+    init(_ key: FleetInventory.Key) {
+        self.key = key
+        certificate = CurrentCertificate(stored: key.chain)
+    }
 
     /// A server's entries must be added in succession. With several for one key, it has the worst standing.
     mutating func add(_ shared: SharedSite, _ standing: FleetTable.Serving.Standing, of server: Server) {
         if reportedName == nil { reportedName = shared.site.name }
-        if server.name == key.chain?.adoptedBy { isSelfRenewed = shared.site.isSelfRenewed }
-        if shared.site.hasOwnCertificate != true {
-            allHaveOwnCertificate = false
-            if let adopter = key.chain?.adoptedBy, adopter != server.name { hasFollower = true }
-        }
-        if let expiry = shared.site.notAfter, expiry < firstToExpire?.upperBound ?? .max,
-            key.chain?.isPlaceholder(shared.site) != true
-        {
-            firstToExpire = min(shared.site.notBefore ?? 0, expiry)...expiry
+        certificate.add(shared.site, ofServer: server.name)
+        if shared.site.hasOwnCertificate != true, let adopter = key.chain?.adoptedBy, adopter != server.name {
+            hasFollower = true
         }
         let previous: FleetTable.Serving.Standing? = latest?.server == server.number ? latest?.standing : nil
         if let previous {
@@ -66,23 +59,7 @@ struct SiteTally {
         return reportedName != nil || renewalFailure != nil
     }
 
-    /// The validity of what the servers serve, if the stored chain says nothing about the site's expiry.
-    var supersedingValidity: ClosedRange<Int64>? {
-        guard let chain = key.chain, !chain.isPlaceholder, let served = firstToExpire else { return nil }
-        switch renewal {
-        case .renewer: return nil
-        case .server: return served
-        case .manual, nil: return allHaveOwnCertificate && served.upperBound > chain.validity.upperBound ? served : nil
-        }
-    }
-
-    /// The validity of the certificate that must be renewed in time.
-    private var validity: ClosedRange<Int64>? {
-        guard let chain = key.chain else { return firstToExpire }
-        return chain.isPlaceholder ? nil : supersedingValidity ?? chain.validity
-    }
-
-    private func isOverdue(at now: Int64) -> Bool { validity?.isOverdue(at: now) == true }
+    private func isOverdue(at now: Int64) -> Bool { certificate.validity?.isOverdue(at: now) == true }
 
     func isOverdueAtRenewer(at now: Int64) -> Bool { key.chain?.renewal == .renewer && isOverdue(at: now) }
 
@@ -95,8 +72,12 @@ struct SiteTally {
             row.serial = chain.serial
             row.not_after = chain.validity.upperBound
         }
-        row.served_not_after = firstToExpire?.upperBound
-        row.effective_not_after = validity?.upperBound
+        if certificate.isStoredChainOutdated {
+            row.is_chain_outdated = true
+            row.served_public_key = certificate.firstToExpire?.publicKey
+        }
+        row.served_not_after = certificate.firstToExpire?.validity.upperBound
+        row.effective_not_after = certificate.validity?.upperBound
         row.renewal = renewal?.rawValue
         if renewal == .renewer, !isProven { row.is_unproven = true }
         row.servers = counts
@@ -122,7 +103,7 @@ struct SiteTally {
     private func certificateProblem(at now: Int64) -> Problem? {
         if case .damaged = key.stored { return (.damagedChain, "the stored chain cannot be read") }
         if key.chain?.isPlaceholder == true { return (.placeholder, "it is waiting for its first certificate") }
-        guard let expiry = validity?.upperBound, isOverdue(at: now) else { return nil }
+        guard let expiry = certificate.validity?.upperBound, isOverdue(at: now) else { return nil }
         let time: String = Timestamp(seconds: expiry).rfc3339
         if expiry < now { return (.expiry, "the certificate expired on \(time)") }
         let isAutomatic: Bool = renewal == .renewer || renewal == .server

@@ -56,6 +56,12 @@ package struct Site {
         if case .configuration(let source) = origin { source.isInKMS != false } else { true }
     }
 
+    /// Whether its line names a key in a KMS without a key reference.
+    var hasEngineKey: Bool {
+        guard case .configuration(let source) = origin else { return false }
+        return source.isInKMS == true && source.reference == nil
+    }
+
     package var hasCombinedFile: Bool { certificateFile == keyFile }
 
     package var isRenewedBySync: Bool { renewal != nil }
@@ -88,6 +94,9 @@ package struct Site {
         guard let adopted = entry?.certificate, !isRenewedBySync else { return false }
         return (try? CertificateChain(file: certificateFile))?.fingerprint == adopted
     }
+
+    /// Whether its certificate came from elsewhere than the KMS.
+    var hasOwnCertificate: Bool { store?.chainFile != nil || (servesOriginal && !needsStoredChain) }
 
     var renewal: SiteRenewal? {
         if case .sync(let settings) = renewedBy { settings } else { nil }
@@ -133,7 +142,7 @@ package struct Site {
             } else if followsStore {
                 "It follows its stored chain. Run `kmsctl cert renew` on the machine that renews it, or `kmsctl cert import`."
             } else {
-                "`kmsctl nginx adopt --acme-email` adds renewal. For another CA, use `kmsctl cert request`."
+                "To let the renewer renew it, run `kmsctl site add \(title.shellWord) --challenge http` there, or else see self-renewal.md. For another CA, use `kmsctl cert request`."
             }
         return CommandFailure(.input, "sync does not renew \(title)", remedy: remedy)
     }

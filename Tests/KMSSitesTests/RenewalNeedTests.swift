@@ -9,8 +9,10 @@ struct RenewalNeedTests {
     @Test func eachFactTakesPrecedenceOverTheEarlierOnes() {
         let steps: [((inout RenewalNeed.Facts) -> Void, RenewalNeed)] = [
             ({ $0.renewalTime = 101 }, .nothing),
+            ({ $0.hasFailedCheck = true }, .askCA),
             ({ $0.hasStaleAdvice = true }, .askCA),
             ({ $0.renewalTime = 100 }, .order(.due)),
+            ({ $0.hasOtherCA = true }, .order(.newCA)),
             ({ $0.lacksNames = true }, .order(.newNames)),
             ({ $0.hasUncertifiedKey = true }, .order(.newKey)),
             ({ $0.isRevoked = true }, .order(.revoked)),

@@ -47,7 +47,7 @@ final class RenewalTests: ACMEClient {
             clockOffset: timeSource == "CA" ? -skew : nil, window: fault == .alwaysSuggestsRenewal ? 0...1 : suggested)
     }
 
-    func order(_ request: String, for names: [AlternativeName], in directory: String) throws {
+    func order(_ request: String, for names: [AlternativeName], in directory: String) throws -> Validation {
         orders.append(clock.time.seconds)
         guard fault != .refusesOrders else { throw CommandFailure(.issuance, "refused") }
         let certificate = try #require(kms.versions.last).certificate(
@@ -55,6 +55,7 @@ final class RenewalTests: ACMEClient {
             by: fault == .untrusted ? nil : ca)
         try PrivateFile.makeFolder(of: directory + "/certificates/.")
         try Data(certificate.pem()).write(to: URL(filePath: directory + "/certificates/issued.crt"))
+        return .complete
     }
 
     @discardableResult

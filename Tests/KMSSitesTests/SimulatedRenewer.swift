@@ -76,7 +76,7 @@ final class SimulatedRenewer: ACMEClient {
 
     func advice(on chain: CertificateChain?) -> RenewalAdvice { RenewalAdvice() }
 
-    func order(_ request: String, for names: [AlternativeName], in directory: String) throws {
+    func order(_ request: String, for names: [AlternativeName], in directory: String) throws -> Validation {
         let key = try Self.publicKey(in: request)
         let succeeds = isCAUp && provider != "broken"
         web.clock.advance(seconds: 1)
@@ -92,6 +92,7 @@ final class SimulatedRenewer: ACMEClient {
         let certificate = try draft.signed(by: web.ca.key, .sha256, issuer: web.ca.certificate, in: context)
         try PrivateFile.makeFolder(of: directory + "/certificates/.")
         try Data(certificate.pem()).write(to: URL(filePath: directory + "/certificates/issued.crt"))
+        return .complete
     }
 
     /// The SubjectPublicKeyInfo of a P-256 key has 91 bytes, and always the same start.

@@ -206,7 +206,7 @@ extension SimulatedServer: ACMEClient {
         return advice
     }
 
-    func order(_ request: String, for names: [AlternativeName], in directory: String) throws {
+    func order(_ request: String, for names: [AlternativeName], in directory: String) throws -> Validation {
         onCall()
         defer { onCall() }
         guard isCAUp else { throw CommandFailure(.issuance, "the CA is down") }
@@ -214,5 +214,6 @@ extension SimulatedServer: ACMEClient {
         orders += 1
         try PrivateFile.makeFolder(of: directory + "/certificates/.")
         try Data(issue().pem()).write(to: URL(filePath: directory + "/certificates/issued.crt"))
+        return .complete
     }
 }

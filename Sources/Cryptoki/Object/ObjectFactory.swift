@@ -1,4 +1,5 @@
 internal import CPKCS11
+internal import KMSClient
 internal import KMSModel
 internal import KMSSupport
 internal import OpenSSLCrypto
@@ -10,6 +11,7 @@ package enum ObjectFactory {
         do throws(CryptoError) {
             switch source.description.type.category {
             case .keyPair: return try KeyPairObjects.make(source)
+            case .certificate where source.description.isOutdatedCertificate: return []
             case .certificate: return try CertificateObjects.make(source)
             case .secretKey: return try SecretKeyObjects.make(source)
             case .opaque: return try DataObjects.make(source)

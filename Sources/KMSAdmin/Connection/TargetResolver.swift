@@ -181,7 +181,8 @@ package struct TargetResolver {
         }
         if isDiagnosis { return try diagnosedAddress() }
         if let address = options.endpointVariable { return try Self.url(address).text }
-        guard named == nil, slots[0].endpoints.isEmpty else { return nil }
+        guard named == nil else { return nil }
+        guard slots[0].endpoints.isEmpty else { return try loginAtOtherAddress.map { try Self.url($0.endpoint).text } }
         guard UserSession.isAccessible, let last = try session.get() else {
             if let variablesFailure { throw variablesFailure }
             throw CommandFailure(
@@ -193,6 +194,18 @@ package struct TargetResolver {
                     + (purpose.acceptsAdministrator ? " For OpenBao or Vault, set BAO_ADDR or VAULT_ADDR." : ""))
         }
         return try Self.url(last.endpoint).text
+    }
+
+    /// The last login, if the command has no credential for the module's endpoints. One KMS can have several names.
+    private var loginAtOtherAddress: UserSession? {
+        guard let login = try? session.get(), !slots[0].endpoints.contains(login.endpoint), options.apiKeyFile == nil,
+            variable("FORTANIX_API_KEY") == nil
+        else { return nil }
+        switch purpose {
+        case .administration, .session: return login
+        case .keys, .fleet, .servers: return slots[0].hasFortanixAPI ? login : nil
+        case .login, .apiKey, .diagnosis, .module: return nil
+        }
     }
 
     /// An administrator's shell exports KMSCTL_ENDPOINT, which must not keep doctor from testing what programs use.

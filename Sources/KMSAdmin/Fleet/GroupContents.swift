@@ -51,24 +51,21 @@ package struct GroupContents {
     /// The ID of that renewer's group.
     package var onlyRenewersGroup: String? { renewers.count == 1 ? renewers.keys.first ?? nil : nil }
 
-    /// The sites with this key, or else with this name in their certificate.
+    /// The sites with this key, or else with this server name.
     package func sites(named name: String) -> [StoredSite] {
         let byKey = sites.filter { $0.key == name }
-        return byKey.isEmpty ? sites.filter { $0.hasName(name.lowercased()) } : byKey
+        return byKey.isEmpty ? sites.filter { $0.isCalled(name.lowercased()) } : byKey
+    }
+}
+
+extension StoredSite {
+    /// A site keeps its first name after a wildcard has replaced that name in the certificate.
+    package func isCalled(_ name: String) -> Bool {
+        hasName(name) || (key == HostName.keyName(for: name) && hasName("*" + name.drop { $0 != "." }))
     }
 }
 
 extension KeyManager {
-    /// The site with the renewal that its server reports, if that has changed since the record was stored.
-    package func corrected(_ site: StoredSite) -> StoredSite {
-        guard let record = site.record, record.renewal != .renewer, let adopter = record.adoptedBy,
-            let report = try? servings(ofKey: site.key)?.first(where: { $0.server == adopter })
-        else { return site }
-        var chain = site.chain
-        chain.notes.site?.renewal = record.renewal.corrected(isSelfRenewed: report.site.isSelfRenewed)
-        return StoredSite(key: site.key, groupID: site.groupID, chain: chain, storedAt: site.storedAt)
-    }
-
     /// The renewers by the ID of their group, which is nil if the KMS has no groups.
     ///
     /// - Parameter objects: the inventory, which only a KMS with a paged one needs.

@@ -31,6 +31,8 @@ package struct KeyView: Encodable {
     package var not_after: String?
     /// When the last of a key's active certificates expires. Only `key list` sets it.
     package var certificate_not_after: String?
+    /// Whether the key may have a later certificate than this one.
+    var outdated: Bool?
     /// The last use, or "never"; nil if the KMS does not track it.
     package var last_used: String?
     package var group_id: String?
@@ -84,6 +86,7 @@ package struct KeyView: Encodable {
         let facts = key.objType == .certificate ? key.value.flatMap { CertificateFacts(der: Array($0)) } : nil
         subject = facts?.subject
         not_after = facts.map { Timestamp(seconds: $0.validity.upperBound).rfc3339 }
+        if key.chainStanding != .current { outdated = true }
         last_used = key.lastusedAt?.asLastUse
         group_id = key.groupID
         self.group = group
@@ -122,7 +125,10 @@ package struct KeyView: Encodable {
 
     package var sizeName: String? { elliptic_curve ?? parameter_set ?? key_size.map { "\($0)" } }
 
-    package var stateName: String? { enabled ? state : deletion_date == nil ? "disabled" : "pending-deletion" }
+    package var stateName: String? {
+        guard enabled else { return deletion_date == nil ? "disabled" : "pending-deletion" }
+        return outdated == true ? "outdated" : state
+    }
 
     private var exportName: String? {
         if key_ops.contains(KeyOperation.export.rawValue) { return "yes" }

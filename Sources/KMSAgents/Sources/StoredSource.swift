@@ -54,6 +54,9 @@ package final class StoredSource: EntrySource {
             throw CommandFailure(
                 .data, "\"\(names.key)\" is not a private key", remedy: "Specify the host's private key.")
         }
+        if others.first?.1.chainStanding == .snapshot {
+            throw CommandFailure.outdatedChain(ofKey: names.key, server: nil)
+        }
         var chain = try others.flatMap { try client.certificates($1, $0, rules.context) }
         if chain.count == 1,
             let stored = try? CertificateChain(value: others[0].1.value, metadata: others[0].1.customMetadata)

@@ -26,6 +26,7 @@ extension KeyDescription {
         // Key material, should a KMS list it, is not kept.
         if sobject.objType == .certificate || sobject.objType == .opaque { value = certificate.map { Array($0) } }
         attributes = FortanixMetadata.decode(sobject.customMetadata)
+        chainNotes = sobject.customMetadata?[ChainMetadata.notes]
         startSeconds = sobject.activationDate?.seconds
         endSeconds = sobject.deactivationDate?.seconds
         hasFinalState = state == .deactivated || state == .compromised

@@ -42,12 +42,12 @@ package final class LoadedState {
 
     /// Whether NGINX read other settings at its start than the file has now.
     package func hasOtherSettings(than settings: SettingsDigest) -> Bool {
-        guard let digests else {
-            // Without the NGINX module, a change is visible only until the next reload.
+        guard let loaded = digests?.first else {
+            // Without the NGINX module, or with only an engine's keys, a change is visible only until the next reload.
             guard let file = settings.path, hasChanged(file) else { return false }
             return process.libraries.contains { $0.hasSuffix("kms_pkcs11.so") }
         }
-        guard let loaded = digests.first, let context = try? ToolContext.get() else { return false }
+        guard let context = try? ToolContext.get() else { return false }
         return !loaded.elementsEqual(settings.current(in: context).bytes)
     }
 

@@ -77,10 +77,9 @@ struct FleetWatch: Sendable {
                 found.deletedApps.subtract(contents.inventory.apps.map(\.id))
                 for key in contents.inventory.keys {
                     guard case .readable(let chain) = key.stored, let row = contents.chains[key.name] else { continue }
-                    let served: ClosedRange<Int64>? = judgement.servedValidity[key.name]
-                    found.summary.servedStarts[row.kid] = served?.lowerBound
-                    let expiry: Int64? = chain.isPlaceholder ? nil : (served ?? chain.validity).upperBound
-                    let end: Int64? = [expiry, row.deactivation].compactMap(\.self).min()
+                    let current = judgement.currentValidity[key.name]
+                    if current != chain.validity { found.summary.servedStarts[row.kid] = current?.lowerBound }
+                    let end = [current?.upperBound, row.deactivation].compactMap(\.self).min()
                     if end != row.ends { found.newEnds.append((row, end)) }
                 }
             }

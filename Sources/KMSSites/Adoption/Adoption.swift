@@ -36,9 +36,6 @@ package final class Adoption: SiteChange {
     /// The keys whose chains the KMS has refused, with the cause.
     private var unstored: [(key: String, failure: CommandFailure)] = []
 
-    /// CAs limit the number of orders.
-    private static var maxTestOrders: Int { 10 }
-
     private var settings: ModuleSettings? { repair.settings == nil ? access.settings : nil }
     private var renewed: [SiteList.Entry] { plan.items.map(\.site).filter { $0.renewal != nil } }
     private var blocks: Set<Int> { Set(plan.items.flatMap(\.members).map(\.use.server)) }
@@ -63,7 +60,7 @@ package final class Adoption: SiteChange {
         }
         plan = try AdoptionPlan(nginx, list, stored, slot: access.slot.label, options: options, rules: rules)
         repair = try SiteRepair(nginx, access, importer, options, besides: plan.items, stored)
-        plan.leave(repair.hosts)
+        plan.leave(repair.hosts, keyFiles: repair.keyFiles)
         try checkSELinux()
         var files = newFiles
         try eachItem("looking up keys") { item in
@@ -125,6 +122,8 @@ package final class Adoption: SiteChange {
         report.notes.append(settings?.description ?? "The KMS is \(access.endpoint).")
         let identity = access.file.map { "This server is \"\($0.name)\". " } ?? ""
         report.notes.append(identity + "Full handshakes will need the KMS.")
+        // The handover to a renewer deletes these files.
+        report.notes += FileUsers.warnings(about: byRenewer.map { nginx.file($0.site.chainFile) }, nginx)
         if let loader { report.notes += loader.notes }
         if loader?.hasModule == false { report.notes.append(BlockingCost.warning) }
         let withRSAKeyExchange = SiteHandshakes.acceptingRSAKeyExchange(nginx, blocks: blocks)
@@ -261,7 +260,10 @@ package final class Adoption: SiteChange {
     private func install(_ files: SiteFiles, in transaction: Transaction) throws -> Set<Int> {
         var handshakes = SiteHandshakes(nginx, blocks: blocks)
         let enablesTimer = options.usesTimer && SyncTimer.isAvailable(for: nginx)
-        for index in plan.items.indices { plan.items[index].site.usesTimer = enablesTimer }
+        for index in plan.items.indices {
+            plan.items[index].site.usesTimer = enablesTimer
+            if let name = access.file?.name { plan.items[index].site.record?.adoptedBy = name }
+        }
         loader?.record(in: &list)
         let names = Set(plan.items.map(\.site.name))
         let groupNames = Set(byRenewer.map(\.site.name))
@@ -296,7 +298,7 @@ package final class Adoption: SiteChange {
         if try !nginx.restartIfOutdated(in: transaction) { try transaction.testAndReload(nginx) }
         try ModuleSettings.checkLoaded(by: nginx)
         try handshakes.verify(nginx)
-        try testRenewals()
+        try TestOrders.ofThisServer(plan.items, nginx, connect: access.signing.get)
         try storeChains()
         for file in (renewed + followers.map(\.site)).flatMap(\.disabledFiles) {
             try transaction.move(file, to: file + OtherACMEClient.disabledSuffix)
@@ -312,49 +314,14 @@ package final class Adoption: SiteChange {
     private func storeChains() throws {
         try Progress.each(plan.items.filter(\.hasOneCertificate), "storing chains") { item in
             guard let record = item.renewal.record, let key = item.key else { return }
+            var chain = Replacement(of: nil, by: item.chain, rules: rules).chain
+            if item.renewal.staysWithOtherClient { chain.notes.isSnapshot = true }
             do {
-                try stored.add(Replacement(of: nil, by: item.chain, rules: rules).chain, record: record, to: key)
+                try stored.add(chain, record: record, to: key)
             } catch let failure as CommandFailure where !item.renewal.isByRenewer {
                 unstored.append((item.site.key, failure))
             }
         }
-    }
-
-    private func testRenewals() throws {
-        guard !renewed.isEmpty else { return }
-        let jobs = try LocalJobs(SiteHost(nginx.reread(), nil))
-        // Each CA comes first once, so that all are tested.
-        var servers: Set<String?> = []
-        let byNovelty = Dictionary(grouping: renewed) { servers.insert($0.renewal?.server).inserted }
-        let sites = ((byNovelty[true] ?? []) + (byNovelty[false] ?? [])).prefix(Self.maxTestOrders)
-        var failures: [(name: String, failure: CommandFailure)] = []
-        try Progress.each(Array(sites), "testing renewals") { site in
-            do {
-                let problem = try jobs.job(for: Site(site, nginx), connect: access.signing.get).test().downgrade
-                // Let's Encrypt's test runs at its staging CA.
-                if let problem, site.renewal?.server != LegoOptions.letsEncrypt {
-                    throw CommandFailure(
-                        .issuance, problem.message, remedy: "Specify the site's own CA with --acme-server.")
-                }
-            } catch var failure as CommandFailure where !failure.endsRun {
-                let item = plan.items.first { $0.site.name == site.name }
-                let name = item?.members[0].use.title ?? site.name
-                failure.message = "the test renewal of \(name) failed: \(failure.message)"
-                failures.append((name, failure))
-            }
-        }
-        guard var last = failures.last?.failure else { return }
-        for (_, failure) in failures.dropLast() { Output.note(failure.message) }
-        if renewed.contains(where: { $0.renewal?.httpPort != nil }), last.code == .issuance {
-            last.remedy = [last.remedy, "Servers behind a load balancer need `kmsctl renewer setup`: see nginx.md."]
-                .compactMap(\.self).joined(separator: " ")
-        }
-        if failures.count < plan.items.count {
-            let exceptions = failures.map { "--except " + $0.name.shellWord }.joined(separator: " ")
-            last.remedy = [last.remedy, "To adopt the other sites, add: \(exceptions)"].compactMap(\.self).joined(
-                separator: " ")
-        }
-        throw last
     }
 
     private var untouched: [SiteReport.Entry] {
@@ -383,13 +350,13 @@ package final class Adoption: SiteChange {
         report.sites += others + untouched
         if !renewed.isEmpty {
             report.notes.append(
-                "A test renewal succeeded for \(min(renewed.count, Self.maxTestOrders)) of \(renewed.count) certificates."
+                "A test renewal succeeded for \(min(renewed.count, TestOrders.maxCount)) of \(renewed.count) certificates."
             )
         }
         if let renewer = stored.renewer, !byRenewer.isEmpty {
             report.notes.append(
                 "The renewer on \(renewer.host) renews \(byRenewer.count) of \(plan.items.count) certificates."
-                    + " Its next runs test that, and `kmsctl status` there shows the result.")
+                    + " " + TestOrders.atRenewer(renewer, keys: byRenewer.map(\.site.key), access.options))
         }
         if followers.count > byRenewer.count {
             report.notes.append(
@@ -402,7 +369,16 @@ package final class Adoption: SiteChange {
             if let remedy = failure.remedy { report.notes.append("  " + remedy) }
         }
         if renewed.count + followers.count < plan.items.count {
-            report.notes.append("To replace a certificate that kmsctl does not renew, overwrite its original file.")
+            let step =
+                stored.storesChains
+                ? "run `kmsctl cert import --site NAME --file FILE` as the administrator"
+                : "overwrite its original file"
+            report.notes.append("To replace a certificate that kmsctl does not renew, \(step).")
+            let unrenewed = plan.items.first { $0.site.hadEngineKey && !$0.site.isRenewedByGroup }
+            if let key = unrenewed?.site.key, stored.renewer != nil {
+                report.notes.append(
+                    "To let the renewer take over, run `kmsctl site add NAME --key \(key.shellWord) --challenge http`.")
+            }
         }
         if let site = plan.items.first?.site {
             let job = renewed.isEmpty ? "deploys new certificates" : "renews and deploys the certificates"

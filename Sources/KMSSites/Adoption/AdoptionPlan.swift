@@ -16,6 +16,8 @@ package struct AdoptionOptions {
     package var exceptions: [String] = []
     package var acceptsLoss: Bool = false
     package var acceptsNoRenewal: Bool = false
+    /// Released scripts repeat an adoption, so an engine's line changes only on request.
+    package var takesEngineKeys: Bool = false
     package var checksSELinux: Bool = true
     package var email: String?
     package var acmeServer: String?
@@ -59,6 +61,8 @@ struct AdoptionPlan {
     var skipped: [(site: String, failure: CommandFailure)] = []
     /// The sites that need no change.
     private(set) var finished: [String] = []
+    /// The sites that keep their engine's line. The key file is that of their `Site`.
+    private var engineSites: [(title: String, keyFile: String)] = []
     private var finishedRenewals: [SiteRenewal] = []
     /// The sites whose key file is missing.
     private var lostFiles: Set<String> = []
@@ -93,7 +97,7 @@ struct AdoptionPlan {
         takenNames = Set(known.keys).union(
             ((try? GivenFile.names(inFolder: nginx.directory)) ?? []).map { String($0.prefix { $0 != "." }) })
         for site in list.sites { index(site) }
-        let uses = KeySurvey(nginx).uses
+        let uses = KeySurvey(nginx, takesEngineKeys: options.takesEngineKeys).uses
         func named(_ names: [String]) throws -> [KeySurvey.Use] {
             try uses.selected(by: names, what: "TLS server block") { $0.names }
         }
@@ -101,10 +105,14 @@ struct AdoptionPlan {
         let chosen = try named(options.sites)
         for use in chosen where !exceptions.contains(use.directive) {
             if case .failure(let failure)? = use.pair { skipped.append((use.title, failure)) }
-            if PrivateFile.isMissingOrEmpty(nginx.configuration.resolve(use.directive.value)) {
+            if EngineKey(use.directive.value) == nil,
+                PrivateFile.isMissingOrEmpty(nginx.configuration.resolve(use.directive.value))
+            {
                 lostFiles.insert(use.title)
             }
-            if use.pair == nil { finished.append(use.title) }
+            if use.pair == nil {
+                engineSites.append((use.title, nginx.configuration.resolve(use.directive.value).realPath))
+            }
         }
         if options.sites.isEmpty { skipUpstreamKeys() }
         let sets = CertificateGroup.sets(of: uses)
@@ -146,7 +154,8 @@ struct AdoptionPlan {
     }
 
     /// Leaves these sites to the repair, which also reports them.
-    mutating func leave(_ hosts: Set<String>) {
+    mutating func leave(_ hosts: Set<String>, keyFiles: Set<String>) {
+        finished += engineSites.filter { !keyFiles.contains($0.keyFile) }.map(\.title)
         finished.removeAll(where: hosts.contains)
         skipped.removeAll { hosts.contains($0.site) && lostFiles.contains($0.site) }
     }
@@ -155,11 +164,10 @@ struct AdoptionPlan {
     var idleRenewalOption: CommandFailure? {
         guard stored.renewer == nil, let email = options.email, !finishedRenewals.contains(where: { $0.email == email })
         else { return nil }
-        return CommandFailure(
-            .input, "--acme-email has no effect, because no site gets that renewal",
-            remedy: finishedRenewals.isEmpty
-                ? "See the reasons above, if any. A site that follows a renewal machine needs no such option."
-                : "To change a site's renewal, name it with --site.")
+        var remedy = "See the reasons above, if any. A site that follows a renewal machine needs no such option."
+        if !finishedRenewals.isEmpty { remedy = "To change a site's renewal, name it with --site." }
+        if !engineSites.isEmpty { remedy = "A site with an engine URI also needs --engine-keys." }
+        return CommandFailure(.input, "--acme-email has no effect, because no site gets that renewal", remedy: remedy)
     }
 
     private mutating func skipUpstreamKeys() {
@@ -217,7 +225,7 @@ struct AdoptionPlan {
         let changesRenewer = old != nil && plan.isByRenewer && old?.isRenewedByGroup != true
         let keepsRenewal =
             plan.renewal == old?.renewal && plan.chainURL == old?.chainURL && plan.clients.isEmpty && !changesRenewer
-        if isComplete, !needsCertificateLine, !group.hasKeyFile, keepsRenewal {
+        if isComplete, !needsCertificateLine, !group.needsReference, keepsRenewal {
             if let renewal = plan.renewal { finishedRenewals.append(renewal) }
             if let obstacle = plan.obstacle { Output.note("\(group.title) gets no renewal. \(obstacle.sentence)") }
             return finished += group.members.map(\.use.title)
@@ -246,6 +254,7 @@ struct AdoptionPlan {
         site.hosts += group.members.flatMap { $0.use.serverNames.isEmpty ? [$0.use.title] : $0.use.serverNames }
         site.disabledFiles = (site.disabledFiles + plan.clients.map(\.file)).unique
         site.renewal = plan.renewal
+        if group.hasEngineKey { site.isFromEngine = true }
         site.isPending = true
         items[index].site = site
         items[index].members += group.members
@@ -266,6 +275,8 @@ struct AdoptionPlan {
     }
 
     private static func baseName(for member: CertificateGroup.Member) -> String {
+        // Sync finds the key of a lost file by the file's name.
+        if member.pair.key.isEngineKey, let label = member.pair.key.name { return HostName.keyName(for: label) }
         let host = member.use.serverNames.first { HostName.parse($0) != nil } ?? member.pair.chain.names.first?.text
         return HostName.keyName(for: host ?? "")
     }

@@ -18,6 +18,8 @@ struct CertificateGroup {
     var title: String { members[0].use.title }
     var serverNames: [String] { members.flatMap(\.use.serverNames) }
     var hasKeyFile: Bool { members.contains { $0.pair.key.content != nil } }
+    var hasEngineKey: Bool { members.contains(where: \.pair.key.isEngineKey) }
+    var needsReference: Bool { hasKeyFile || hasEngineKey }
 
     /// The groups in the configuration's order. Those that share a key line are in one set, and change together.
     static func sets(of uses: [KeySurvey.Use]) -> [[CertificateGroup]] {

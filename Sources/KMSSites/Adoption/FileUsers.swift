@@ -7,7 +7,7 @@ import KMSSupport
 /// The configuration files that appear to use a key or certificate file: NGINX's, and any under `/etc`.
 ///
 /// It knows no program's syntax, so it errs on the side of a use.
-struct FileUsers {
+package struct FileUsers {
     /// A word of a configuration file, with its context.
     private struct Mention {
         let file: String
@@ -33,13 +33,15 @@ struct FileUsers {
     /// Programs name these directories for many other reasons.
     private let commonDirectories: Set<String>
 
-    /// The first user of each file or directory, and of each end of a path.
-    private var usersByPath: [String: String] = [:]
-    private var usersBySuffix: [String: String] = [:]
-    private var seenPatterns: Set<String> = []
+    /// The users of each file or directory, and of each end of a path.
+    private var usersByPath: [String: Set<String>] = [:]
+    private var usersBySuffix: [String: Set<String>] = [:]
+    /// The users of each pattern, which is compared only once, and the patterns that match each file.
+    private var usersByPattern: [String: Set<String>] = [:]
+    private var patternsByPath: [String: [String]] = [:]
 
     /// - Parameters:
-    ///   - files: the files that `user(of:)` answers for.
+    ///   - files: the files that `users(of:)` answers for.
     ///   - edited: directives that are about to name another file.
     ///   - paths: files and directories that are not searched.
     init(
@@ -47,8 +49,8 @@ struct FileUsers {
         ignoring paths: [String] = []
     ) {
         let home: String = Path.parent(of: nginx.paths.first ?? NginxConfiguration.defaultPath).realPath
-        commonDirectories = Set(
-            ["/", "/etc", "/etc/ssl", "/etc/ssl/certs", "/etc/pki/tls/certs", home].map(\.realPath))
+        let general = ["/", "/etc", "/run", "/tmp", "/usr", "/var", "/var/lib", "/var/tmp"]
+        commonDirectories = Set((general + ["/etc/ssl", "/etc/ssl/certs", "/etc/pki/tls/certs", home]).map(\.realPath))
         guard !files.isEmpty else { return }
         for file in files { add(file) }
         readNginx(nginx, home: home, except: edited)
@@ -63,16 +65,16 @@ struct FileUsers {
         gaps = search.gaps
     }
 
-    /// A configuration file or symbolic link that appears to use the file.
-    func user(of path: String) -> String? {
-        for alias in (aliases[path.realPath] ?? []).sorted() {
-            if let user = usersByPath[alias] ?? usersByPath[Path.parent(of: alias)] { return user }
-            let parts: [Substring] = Self.lastWord(of: alias).split(separator: "/")
-            for start in parts.indices {
-                if let user = usersBySuffix[parts[start...].joined(separator: "/")] { return user }
-            }
+    /// The configuration files and symbolic links that appear to use the file.
+    func users(of path: String) -> [String] {
+        var found: [Set<String>?] = []
+        for alias in aliases[path.realPath] ?? [] {
+            let parts = Self.lastWord(of: alias).split(separator: "/")
+            found += [usersByPath[alias], usersByPath[Path.parent(of: alias)]]
+            found += parts.indices.map { usersBySuffix[parts[$0...].joined(separator: "/")] }
+            found += patternsByPath[alias, default: []].map { usersByPattern[$0] }
         }
-        return nil
+        return Set(found.compactMap(\.self).joined()).sorted()
     }
 
     // MARK: The files in question
@@ -174,8 +176,8 @@ struct FileUsers {
         let suffix: String = (known + [name]).joined(separator: "/")
         if Self.isPattern(suffix) {
             matchPattern("*/" + suffix, below: "/", flags: 0, mention)
-        } else if usersBySuffix[suffix] == nil {
-            usersBySuffix[suffix] = mention.file
+        } else {
+            usersBySuffix[suffix, default: []].insert(mention.file)
         }
     }
 
@@ -189,7 +191,7 @@ struct FileUsers {
             // A path that does not exist here may be one inside a chroot.
             guard !isGuess, names.contains(path.fileName), !Path.isTaken(path) else { return }
             let suffix: String = parts.suffix(2).joined(separator: "/")
-            usersBySuffix[suffix] = usersBySuffix[suffix] ?? mention.file
+            usersBySuffix[suffix, default: []].insert(mention.file)
             return
         }
         let start: String = ("/" + parts[..<wildcard].joined(separator: "/")).realPath
@@ -203,13 +205,16 @@ struct FileUsers {
     }
 
     private mutating func matchPattern(_ pattern: String, below directory: String, flags: CInt, _ mention: Mention) {
-        guard seenPatterns.insert("\(flags) \(pattern)").inserted else { return }
+        let name = "\(flags) \(pattern)"
+        let isNew = usersByPattern[name] == nil
+        usersByPattern[name, default: []].insert(mention.file)
+        guard isNew else { return }
         for alias in aliasesBelow[directory] ?? [] where fnmatch(pattern, alias, flags) == 0 {
-            note(alias, usedBy: mention.file)
+            patternsByPath[alias, default: []].append(name)
         }
     }
 
-    private mutating func note(_ path: String, usedBy user: String) { usersByPath[path] = usersByPath[path] ?? user }
+    private mutating func note(_ path: String, usedBy user: String) { usersByPath[path, default: []].insert(user) }
 
     private static func isPattern(_ word: String) -> Bool { word.utf8.contains(UInt8(ascii: "*")) }
 

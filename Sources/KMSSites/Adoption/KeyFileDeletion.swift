@@ -61,8 +61,14 @@ package final class KeyFileDeletion: SiteChange {
             : caveats + [
                 "Afterwards `adopt --undo` no longer works, and neither does any other program that reads these files."
             ]
-        let unrecorded = try Inventory(nginx).sites.filter { if case .unrecorded = $0.origin { true } else { false } }
-        let unknown = sites.filter { !$0.edits.contains { $0.digest != nil } }.map(\.name) + unrecorded.map(\.name)
+        let unrecorded = try Inventory(nginx).sites.filter { site in
+            if case .unrecorded = site.origin { return true }
+            // After the loss of sites.json, an adopted site looks like a joined one.
+            return sites.isEmpty && site.isManaged
+        }
+        let unknown =
+            sites.filter { !$0.hadEngineKey && !$0.edits.contains { $0.digest != nil } }.map(\.name)
+            + unrecorded.map(\.name)
         guard !unknown.isEmpty else { return }
         if isEmpty { report.notes = [] }
         report.notes.append(
@@ -90,9 +96,9 @@ package final class KeyFileDeletion: SiteChange {
             for file in files {
                 var item: Item = Item(file: file, key: site.key)
                 try checkContent(&item)
-                if let user = users.user(of: file.target) {
+                if case let found = users.users(of: file.target), !found.isEmpty {
                     item.add(
-                        "\(user) appears to use it.", remedy: "If it does not, add --allow-used.",
+                        "\(FileUsers.clause(found)) it.", remedy: "If that is no use, add --allow-used.",
                         isOverridden: overrides.used)
                 }
                 // Both times are whole seconds, so a key of the same second may be missing.
@@ -126,7 +132,7 @@ package final class KeyFileDeletion: SiteChange {
         let newest = try kms.signingKey(site.key)
         let file = nginx.file(site.keyFile)
         var key = newest
-        if users.user(of: file) != nil, case .reference(let uri, _) = try KeyFileKind(path: file),
+        if !users.users(of: file).isEmpty, case .reference(let uri, _) = try KeyFileKind(path: file),
             ReferenceURI(uri).publicKey != newest.pubKey.map(Array.init)
         {
             // After a rotation, the old version serves until the new one has a certificate.

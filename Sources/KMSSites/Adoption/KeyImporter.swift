@@ -101,7 +101,7 @@ final class KeyImporter {
         let names: [String] = try names(for: item.site)
         var free: String?
         var obstacle: CommandFailure?
-        if let name = item.members[0].pair.key.reference?.name, case .sameKey? = try? lookUp(name, for: item.chain) {
+        if let name = item.members[0].pair.key.name, case .sameKey? = try? lookUp(name, for: item.chain) {
             return []
         }
         for (index, name) in names.enumerated() where index < 2 || (free == nil && obstacle == nil) {
@@ -170,7 +170,8 @@ final class KeyImporter {
     private func planImport(of item: AdoptionPlan.Item, as names: [String]) throws {
         guard let (content, path) = Self.keyFile(of: item) else {
             throw CommandFailure(
-                .notFound, "slot \"\(access.slot.label)\" does not have its key", remedy: "Select its slot with --slot."
+                .notFound, "slot \"\(access.slot.label)\" does not have its key",
+                remedy: "Give this server the --group of that key, or select its slot with --slot."
             )
         }
         guard let name = names.first else {

@@ -14,7 +14,10 @@ struct KeySurvey {
     struct Key {
         let publicKey: [UInt8]
         var content: KeyFile?
-        var reference: ReferenceURI?
+        /// Its name in the KMS, if the line or the reference shows that.
+        var name: String?
+        /// Whether the line names the key only by a label, so that the public key is the certificate's.
+        var isEngineKey: Bool = false
     }
 
     struct Pair {
@@ -30,7 +33,7 @@ struct KeySurvey {
         let block: NginxConfiguration.Block
         let directive: NginxDirective
         let serverNames: [String]
-        /// Nil if the directive names a key in a KMS by its label.
+        /// Nil if the directive names a key in a KMS by its label, and is to stay.
         var pair: Result<Pair, CommandFailure>?
 
         var title: String { serverNames.first ?? (try? pair?.get().chain.names.first?.text) ?? directive.file }
@@ -44,10 +47,12 @@ struct KeySurvey {
     private(set) var uses: [Use] = []
     private let nginx: NginxConfiguration
     private let directory: String
+    private let takesEngineKeys: Bool
     private var keys: [[String]: Result<Key?, any Error>] = [:]
     private var chains: [String: Result<CertificateChain, any Error>] = [:]
 
-    init(_ local: LocalNginx) {
+    init(_ local: LocalNginx, takesEngineKeys: Bool = false) {
+        self.takesEngineKeys = takesEngineKeys
         (nginx, directory) = (local.configuration, local.directory)
         // A directive stays if any block that inherits it cannot be adopted.
         var failures: [NginxDirective: CommandFailure] = [:]
@@ -67,7 +72,8 @@ struct KeySurvey {
     }
 
     private mutating func pair(_ directive: NginxDirective, in block: NginxConfiguration.Block) throws -> Pair? {
-        if KeySource(withoutFile: directive.value)?.isInKMS == true { return nil }
+        let engineKey = EngineKey(directive.value)
+        if engineKey != nil, !takesEngineKeys { return nil }
         let certificates = nginx.directives("ssl_certificate", in: block)
         let values = certificates.map(\.value) + nginx.values(of: directive.name, in: block)
         guard !values.contains(where: { $0.contains("$") || $0.hasPrefix("data:") }) else {
@@ -75,10 +81,13 @@ struct KeySurvey {
                 .input, "a variable or inline data supplies its key or certificate",
                 remedy: "Name the files directly, or follow manual-setup.md.")
         }
+        if let engineKey { return try pair(ofEngineKey: directive, label: engineKey.label, in: block) }
         let files = ([directive.value] + nginx.values(of: "ssl_password_file", in: block)).map(nginx.resolve)
         let read = keys[files] ?? Result { try Self.key(in: files[0], passwordFile: files.dropFirst().first) }
         keys[files] = read
-        guard let key = try read.get() else { return nil }
+        guard let key = try read.get() else {
+            return takesEngineKeys ? try pair(ofEngineKey: directive, label: nil, in: block) : nil
+        }
         let isOwn = Path.parent(of: files[0].realPath) == directory
         guard !isOwn || key.content == nil else {
             throw CommandFailure(
@@ -99,13 +108,27 @@ struct KeySurvey {
                 ? "If the site has a new key, name that file in ssl_certificate_key." : "Correct ssl_certificate.")
     }
 
+    /// NGINX pairs the lines by their position. The adoption's handshake shows that the KMS has the certificate's key.
+    private func pair(ofEngineKey directive: NginxDirective, label: String?, in block: NginxConfiguration.Block) throws
+        -> Pair
+    {
+        let pairs = zip(nginx.directives(directive.name, in: block), nginx.directives("ssl_certificate", in: block))
+        guard let (_, certificate) = pairs.first(where: { key, _ in key == directive }) else {
+            throw CommandFailure(.input, "its key has no certificate", remedy: "Add ssl_certificate.")
+        }
+        try [directive.file, certificate.file].forEach(Self.checkReplaceable)
+        let chain = try CertificateChain(file: nginx.resolve(certificate.value))
+        let key = Key(publicKey: chain.publicKeyInfo, name: label, isEngineKey: true)
+        return Pair(key: key, chain: chain, certificate: certificate)
+    }
+
     static func key(in path: String, passwordFile: String?) throws -> Key? {
         let context = try ToolContext.get()
         switch try KeyFileKind(path: path) {
         case .hsmReference: return nil
         case .reference(let uri, _):
             return ReferenceURI(uri).publicKey.map {
-                Key(publicKey: PublicKey.normalized($0, in: context), reference: ReferenceURI(uri))
+                Key(publicKey: PublicKey.normalized($0, in: context), name: ReferenceURI(uri).name)
             }
         case .privateKey, .encrypted: break
         }

@@ -21,7 +21,7 @@ struct ModuleSettings {
         Target.absolute(
             Configuration.pathVariables.compactMap(Environment.value).first ?? Configuration.defaultPaths[0])
     }
-    private static var keyFile: String { Path.parent(of: path) + "/api-key" }
+    static var keyFile: String { Path.parent(of: path) + "/api-key" }
     private static var caFile: String { Path.parent(of: path) + "/ca.pem" }
     private static var marker: String { "# Added by `kmsctl nginx adopt`." }
     private static var keyLine: String { "api_key = \(ServerFile.quoted("file:" + keyFile))" }
@@ -128,8 +128,10 @@ struct ModuleSettings {
             try change.add(to: slot, of: configuration)
             return (slot, change)
         }
+        // On kmsd's machine, the administrator logs in with the name that other servers use.
+        let isLocalName = slot.endpoints.allSatisfy(Target.isLoopback) && !Target.isLoopback(file.endpoints[0])
         let difference =
-            slot.endpoints.contains(file.endpoints[0])
+            slot.endpoints.contains(file.endpoints[0]) || isLocalName
             ? loginFailure()?.message : "it lacks the endpoint \(file.endpoints[0])"
         guard let difference else { return (slot, nil) }
         throw CommandFailure(

@@ -119,7 +119,8 @@ struct SiteFiles {
     private mutating func point(_ directive: NginxDirective, to name: String, _ site: inout SiteList.Entry) throws
         -> String?
     {
-        let source = nginx.configuration.resolve(directive.value)
+        let engine = EngineKey(directive.value)?.title
+        let source = engine ?? nginx.configuration.resolve(directive.value)
         guard source != path(name), edited.insert(directive).inserted else { return nil }
         // If the directive names one of kmsctl's files, an undo still restores the operator's own.
         let first = earlier.edit(of: directive)
@@ -132,7 +133,7 @@ struct SiteFiles {
         }
         site.edits.append(edit)
         editor.setArgument(of: directive, to: NginxDirective.quoted(path(name)))
-        return "\(directive.file): \(directive.name) \(directive.value) -> \(path(name))"
+        return "\(directive.file): \(directive.name) \(engine ?? directive.value) -> \(path(name))"
     }
 
     private mutating func digest(ofKeyFile path: String) throws -> String? {

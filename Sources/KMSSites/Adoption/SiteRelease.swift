@@ -16,11 +16,16 @@ package final class SiteRelease: SiteChange {
         case undo
         /// The operator has deleted the site's `server` blocks.
         case removal
+        /// The administrator has deleted the site's keys too. The server stays in its group, even without a site.
+        case removalFromKMS
     }
 
     package private(set) var report: SiteReport = SiteReport()
     package var isEmpty: Bool { sites.isEmpty && !leavesGroup }
     package private(set) var failure: CommandFailure?
+
+    /// Whether another program appears to use a file that is deleted.
+    private(set) var hasOtherUsers: Bool = false
 
     private let nginx: LocalNginx
     private let purpose: Purpose
@@ -36,6 +41,7 @@ package final class SiteRelease: SiteChange {
     /// Whether a remaining site may be one of the group's renewer.
     private var answersRenewer: Bool = false
 
+    private var staysInGroup: Bool { purpose == .removalFromKMS }
     private var needsChallenge: Bool { answersRenewer || rest.sites.contains { $0.renewal != nil } }
     private var files: Set<String> { Set(sites.flatMap(\.files).map(nginx.file)) }
 
@@ -55,7 +61,7 @@ package final class SiteRelease: SiteChange {
         editor = ConfigurationEditor(contents)
         let all = try Inventory(nginx, list).sites
         let hasOthers = all.contains { $0.isManaged && !chosen.contains($0.entry?.name ?? "") }
-        answersRenewer = hasOthers && !challenge.installed.nameDirectories.isEmpty
+        answersRenewer = (hasOthers || staysInGroup) && !challenge.installed.nameDirectories.isEmpty
         try restore(directives)
         removeChallenges(among: directives)
         removeModuleLine()
@@ -80,12 +86,41 @@ package final class SiteRelease: SiteChange {
             isEmpty
             ? ["No site is adopted."]
             : editor.files.isEmpty ? [] : ["These files change: \(Output.firstFew(editor.files))."]
-        report.notes += warnings
+        report.notes += warnings + consequences
+        let users = FileUsers.warnings(about: files.sorted() + removedSettings, nginx)
+        hasOtherUsers = !users.isEmpty
+        report.notes += users
         if purpose == .undo, !isEmpty, rest.sites.isEmpty, rest.connection != nil {
             report.notes.append(
                 "Unless NGINX still uses the KMS, kmsctl also removes the API key, CA and settings that it installed."
                     + " To adopt again, repeat `kmsctl server add`.")
         }
+    }
+
+    /// What an undo ends beside the sites' own lines and files.
+    private var consequences: [String] {
+        guard purpose == .undo, !isEmpty else { return [] }
+        var notes: [String] = []
+        let unrenewed = sites.filter {
+            ($0.renewal != nil || $0.isRenewedByGroup || $0.hadEngineKey) && $0.disabledFiles.isEmpty
+        }
+        if !unrenewed.isEmpty {
+            let names = unrenewed.flatMap { $0.hosts.isEmpty ? [$0.name] : $0.hosts }
+            notes.append(
+                "Warning: this server gets no further certificates for \(Output.firstFew(names)).")
+        }
+        if rest.sites.isEmpty, !hasOtherKeysInKMS, let file = ProviderFile.installed(in: nginx) {
+            notes.append("Delete \(file.path).")
+        }
+        return notes
+    }
+
+    /// The files with the API key and the CA, if the undo deletes them.
+    private var removedSettings: [String] {
+        guard purpose == .undo, rest.sites.isEmpty, !hasOtherKeysInKMS, !sites.contains(where: \.hadEngineKey) else {
+            return []
+        }
+        return rest.connection?.createdFiles ?? []
     }
 
     private static var newKeyRemedy: String {
@@ -158,6 +193,11 @@ package final class SiteRelease: SiteChange {
                             ? "Copy the certificates from \(site.certificateFile) into it."
                             : "Put a new key and its certificate into the site's original files.")
                 }
+                guard hasSameKey || !entry.hadEngineKey else {
+                    throw CommandFailure(
+                        .input, "\(file) is for a key that a rotation has replaced, so nothing was changed",
+                        remedy: exportRemedy(for: entry, to: file))
+                }
                 let keys = entry.originalKeys
                 guard keys.isEmpty || keys.contains(nil) || keys.contains(old.publicKeyInfo) else {
                     throw CommandFailure(
@@ -185,7 +225,7 @@ package final class SiteRelease: SiteChange {
     }
 
     private func checkSource(of edit: SiteList.Edit) throws {
-        guard PrivateFile.exists(edit.source) else {
+        guard edit.hasSource else {
             throw CommandFailure(
                 .input, "\(edit.source) is gone, so nothing was changed",
                 remedy: edit.isOfKey || edit.digest != nil
@@ -198,12 +238,20 @@ package final class SiteRelease: SiteChange {
             old.der != current.der,
             old.expiry < Timestamp.now.seconds || !current.names.notCovered(by: old.names).isEmpty
         else { return }
+        var remedy = "Put a valid certificate for the old key there."
+        if let site = sites.first(where: { $0.hadEngineKey && $0.files.contains(edit.target) }) {
+            remedy = exportRemedy(for: site, to: edit.source)
+        } else if old.publicKeyInfo == current.publicKeyInfo {
+            remedy = "Copy the certificates from \(nginx.file(edit.target)) into it."
+        }
         throw CommandFailure(
             .input,
             "\(edit.source) \(old.expiry < Timestamp.now.seconds ? "has expired" : "lacks " + current.names.notCovered(by: old.names).text), so nothing was changed",
-            remedy: old.publicKeyInfo == current.publicKeyInfo
-                ? "Copy the certificates from \(nginx.file(edit.target)) into it."
-                : "Put a valid certificate for the old key there.")
+            remedy: remedy)
+    }
+
+    private func exportRemedy(for site: SiteList.Entry, to file: String) -> String {
+        "Run `kmsctl cert export --site \(site.name.shellWord)\(nginx.option) --output \(file.shellWord)`, and repeat this command."
     }
 
     private func removeChallenges(among directives: [NginxDirective]) {
@@ -232,7 +280,7 @@ package final class SiteRelease: SiteChange {
     /// The line stays while any key needs it.
     private func removeModuleLine() {
         let configuration = nginx.configuration
-        guard let module = rest.addedModule, rest.sites.isEmpty, !hasOtherKeysInKMS else { return }
+        guard let module = rest.addedModule, rest.sites.isEmpty, !staysInGroup, !hasOtherKeysInKMS else { return }
         // That file can have the same line, and is deleted as a whole.
         let ownFile = ProviderFile.installed(in: nginx)?.path
         for directive in configuration.directives
@@ -244,7 +292,13 @@ package final class SiteRelease: SiteChange {
     /// The keys whose stored chain is an object of its own.
     private var keysWithChain: Set<String> {
         let slots = ((try? ModuleSettings.load().slots) ?? []).filter(\.hasFortanixAPI).map(\.label)
-        return Set(sites.filter { $0.record != nil && $0.hasCombinedFile && slots.contains($0.slot) }.map(\.key))
+        let stored = sites.filter { $0.record != nil && $0.hasCombinedFile && slots.contains($0.slot) }
+        // After `sync --key`, the stored chain still belongs to the first key.
+        let unmoved = stored.filter { site in
+            let names = (try? CertificateChain(file: nginx.file(site.chainFile)))?.notes.keyNames ?? [:]
+            return names.values.allSatisfy { $0 == site.key }
+        }
+        return Set(unmoved.map(\.key))
     }
 
     package func apply() throws {
@@ -252,10 +306,16 @@ package final class SiteRelease: SiteChange {
         var handshakes = SiteHandshakes(nginx, blocks: servers)
         try Transaction.run(nginx) { transaction in
             try editor.apply(in: transaction)
-            try transaction.testAndReload(nginx)
+            do {
+                try transaction.testAndReload(nginx)
+            } catch var failure as CommandFailure where purpose == .undo && sites.contains(where: \.hadEngineKey) {
+                failure.remedy =
+                    "The engine must still be set up, and find the certificate's key. See \"Sites with an engine URI\" in adopt.md."
+                throw failure
+            }
             try handshakes.verify(nginx)
             // A client would fail for a key file that is deleted.
-            let restored = sites.filter { $0.edits.allSatisfy { PrivateFile.exists($0.source) } }
+            let restored = sites.filter { $0.edits.allSatisfy(\.hasSource) }
             for file in restored.flatMap(\.disabledFiles) where purpose == .undo {
                 try transaction.move(file + OtherACMEClient.disabledSuffix, to: file)
             }
@@ -273,21 +333,22 @@ package final class SiteRelease: SiteChange {
         if purpose == .undo, rest.connection != nil, !remaining.contains(where: \.isManaged) {
             report.notes.append("The KMS lists this server until the administrator runs `kmsctl server remove NAME`.")
         }
+        let returned = sites.filter { purpose == .undo && $0.hadEngineKey }
         // An outdated sites.json can lack a file that NGINX uses.
-        let others = Set(rest.sites.map(\.key) + remaining.compactMap(\.key))
+        let others = Set(rest.sites.map(\.key) + remaining.compactMap(\.key) + returned.map(\.key))
         for key in sites.map(\.key).unique where others.contains(key) {
             report.notes.append("NGINX still uses the key \"\(key)\". See `kmsctl nginx status`.")
         }
         let keys = sites.map(\.key).unique.filter { !others.contains($0) }
         let objects = keys.flatMap { keysWithChain.contains($0) ? [$0, AdminClient.certificateName(ofKey: $0)] : [$0] }
-        if !keys.isEmpty {
+        if !keys.isEmpty, purpose != .removalFromKMS {
             report.notes.append("The keys stay in the KMS. If no other server uses them, run as the administrator:")
             report.notes.append("  kmsctl key delete --all-versions " + objects.map(\.shellWord).joined(separator: " "))
         }
         let originals = sites.flatMap {
             $0.edits.map(\.source) + $0.disabledFiles.map { $0 + OtherACMEClient.disabledSuffix }
         }.unique.filter(PrivateFile.exists)
-        if purpose == .removal, !originals.isEmpty {
+        if purpose != .undo, !originals.isEmpty {
             report.notes.append("The site's own files stay: \(originals.joined(separator: ", ")).")
         }
     }
@@ -306,7 +367,9 @@ package final class SiteRelease: SiteChange {
         let all = try Inventory(current, rest).sites
         let remaining = all.filter(\.isManaged)
         let needsTimer = remaining.contains { ($0.hasCombinedFile && !$0.hasOwnTimer) || $0.entry?.usesTimer == true }
-        if !needsTimer, !needsChallenge, nginx.isDefault, SyncTimer.isEnabled() { try SyncTimer.disable() }
+        if !needsTimer, !needsChallenge, !staysInGroup, nginx.isDefault, SyncTimer.isEnabled() {
+            try SyncTimer.disable()
+        }
         var formerKeys = FormerKeys(current)
         try formerKeys.keep(forSites: remaining)
         var state = SyncState(current)
@@ -314,7 +377,7 @@ package final class SiteRelease: SiteChange {
         for site in sites where site.renewal != nil { try Site(site, nginx).renewalState.forget() }
         if !needsChallenge { for directory in challenge.directories.reversed() { rmdir(directory) } }
         let hasJoinedSites = remaining.contains { if case .joined = $0.origin { true } else { false } }
-        guard rest.sites.isEmpty, !hasJoinedSites else {
+        guard rest.sites.isEmpty, !staysInGroup, !hasJoinedSites else {
             try Transaction.run(current) { try rest.save(nginx, in: $0) }
             return all
         }

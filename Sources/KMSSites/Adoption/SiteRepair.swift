@@ -39,6 +39,7 @@ final class SiteRepair {
         guard let loader, !loader.hasModule else { return false }
         return !loader.libraries.isEmpty
     }
+    var keyFiles: Set<String> { Set(statuses.map(\.site.keyFile)) }
     /// The server names that its report covers.
     var hosts: Set<String> {
         Set(statuses.flatMap { $0.site.hosts + ($0.observation.installed?.names.map(\.text) ?? []) })
@@ -140,7 +141,9 @@ final class SiteRepair {
 
     /// A site with a chain file was renewed here, and needs --acme-email instead.
     private func lacksOnlyRecord(_ status: SiteStatus) -> Bool {
-        guard status.observation.lacksRecord(of: status.site) else { return false }
+        guard status.observation.lacksRecord(of: status.site), status.observation.record?.renewal != .server else {
+            return false
+        }
         let site = status.site
         let hasOwnName = site.keyFile == nginx.file(site.name + (site.hasCombinedFile ? ".pem" : ".key"))
         return hasOwnName && !(site.hasCombinedFile && PrivateFile.exists(nginx.file(site.name + ".crt")))
@@ -195,6 +198,10 @@ final class SiteRepair {
     }
 
     private static func entry(_ status: SiteStatus, failure: CommandFailure?, isRepaired: Bool) -> SiteReport.Entry {
+        if status.site.hasEngineKey, failure == nil {
+            let details = ["It keeps its engine URI or fake PEM file. " + EngineKey.hint]
+            return SiteReport.Entry(site: status.site.title, state: .unchanged, details: details)
+        }
         let proof =
             if status.state == .nginxStopped {
                 " NGINX is not running. Start it."
@@ -205,7 +212,7 @@ final class SiteRepair {
             if case .joined = status.site.origin {
                 "It follows the group's site."
             } else {
-                "It already uses a key reference or an engine."
+                "It already uses a key reference."
             }
         return SiteReport.Entry(
             site: status.site.title, state: failure != nil ? .failed : isRepaired ? .repaired : .unchanged,
@@ -253,7 +260,7 @@ final class SiteRepair {
     }
 
     func syncSites(coversGroup: Bool) throws -> Result {
-        let (outcomes, groupFailure) = try sync(files: Set(statuses.map(\.site.keyFile)), coversGroup: coversGroup)
+        let (outcomes, groupFailure) = try sync(files: keyFiles, coversGroup: coversGroup)
         let entries = outcomes.map {
             Self.entry(
                 $0.status, failure: Self.failure(of: $0),

@@ -14,7 +14,7 @@ final class StoredSites {
     let renewer: RenewerRecord?
     private let access: ServerAccess
     private let isListed: Bool
-    private let storesChains: Bool
+    let storesChains: Bool
     private var byKey: [String: StoredSite] = [:]
     private var byName: [AlternativeName: [StoredSite]] = [:]
     /// The name of each key by the public keys of its versions.

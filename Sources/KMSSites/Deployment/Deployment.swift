@@ -36,8 +36,8 @@ package final class Deployment {
     /// The name of the chain's key. A chain file can name another one than the site's.
     package private(set) var keyName: String
     package var allowsDowngrade: Bool = false
-    /// Whether an expired chain is better than none. NGINX cannot start without the file.
-    var fillsGapWithExpired: Bool = false
+    /// Whether any stored chain is better than none, even an expired or outdated one. NGINX cannot start without the file.
+    var fillsGap: Bool = false
 
     package init(
         key: String, store: ChainStore, output: String, server: WebServer, rules: CertificateRules,
@@ -191,6 +191,7 @@ package final class Deployment {
             return nil
         }
         if store.isRemote, let installed { try refuseOutdated(chain, installed: installed, kms) }
+        if store.chainFile == nil, !fillsGap { try refuseSnapshot(chain) }
         let found = try kms.key(for: chain, ofSite: name)
         let key: Sobject = found.key
         keyName = found.name
@@ -200,14 +201,14 @@ package final class Deployment {
                 .data, "the certificate's key \"\(key.name ?? name)\" is disabled or not active",
                 remedy: "Enable it, or obtain a certificate for an active key.")
         }
-        guard !chain.isPlaceholder || (installed == nil && fillsGapWithExpired) else {
+        guard !chain.isPlaceholder || (installed == nil && fillsGap) else {
             throw CommandFailure(
                 .data, "the key \"\(name)\" has only a placeholder certificate yet",
                 remedy: "Repeat `kmsctl site add`, which says what it waits for.")
         }
         let replacement = Replacement(of: installed, by: chain, rules: rules)
-        let fillsGap = fillsGapWithExpired && installed == nil && chain.expiry < rules.now
-        if !fillsGap, !chain.isPlaceholder, let flaw = replacement.flaw { throw CommandFailure(flaw) }
+        let acceptsExpired = fillsGap && installed == nil && chain.expiry < rules.now
+        if !acceptsExpired, !chain.isPlaceholder, let flaw = replacement.flaw { throw CommandFailure(flaw) }
         let content = Array(reference.utf8) + (try replacement.chain.pem())
         guard (try? GivenFile(path: file).bytes) != content else { return nil }
         if let installed, !allowsDowngrade, let problem = replacement.downgrade {
@@ -224,6 +225,13 @@ package final class Deployment {
         // The configuration test does not sign, so it would miss a lacking permission.
         try kms.testSignature(with: key)
         return content
+    }
+
+    /// The credential cannot read the servers' reports, but this machine can be the site's web server.
+    private func refuseSnapshot(_ chain: CertificateChain) throws {
+        guard chain.isReplaceableByServers else { return }
+        if chain.standing == .current, !Site.hasReplaced(chain, ofKey: name) { return }
+        throw CommandFailure.outdatedChain(ofKey: name, server: chain.notes.site?.adoptedBy)
     }
 
     /// A cache or an old copy must not bring back an earlier chain. After a rollback, the file lists the installed one.

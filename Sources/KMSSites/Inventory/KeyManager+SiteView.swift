@@ -15,13 +15,29 @@ extension KeyManager {
     }
 
     private func siteFiles(ofKey name: String) -> (certificate: String, key: String)? {
-        // Only root can read this machine's sites. Other users get what the KMS knows.
-        let local = try? LocalNginx.ifReadable().map { try Inventory($0).sites }
-        if let site = local?.first(where: { $0.isManaged && $0.key == name }) {
+        if let site = Site.onThisMachine(withKey: name).first {
             return (site.certificateFile, site.keyFile)
         }
         guard storesChains, (try? chain(ofKey: name))?.notes.site != nil else { return nil }
         let file = "/etc/nginx/kms/\(name).pem"
         return (file, file)
+    }
+}
+
+extension Site {
+    /// The managed sites of the default NGINX. Only root can read them, so other users find none.
+    static func onThisMachine(withKey name: String) -> [Site] {
+        let all = try? LocalNginx.ifReadable().map { try Inventory($0).sites }
+        return all?.filter { $0.isManaged && $0.key == name } ?? []
+    }
+
+    /// Whether this machine serves a later certificate of its own than the key's stored chain.
+    static func hasReplaced(_ stored: CertificateChain, ofKey name: String) -> Bool {
+        onThisMachine(withKey: name).contains { site in
+            guard site.hasOwnCertificate, let own = try? CertificateChain(file: site.certificateFile) else {
+                return false
+            }
+            return site.isRenewedBySync || own.isNewer(than: stored)
+        }
     }
 }

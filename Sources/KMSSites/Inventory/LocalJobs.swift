@@ -3,6 +3,8 @@ import CommandSupport
 import FoundationEssentials
 import KMSAdmin
 import KMSChains
+import KMSNginx
+import KMSSupport
 import OpenSSLCrypto
 
 /// The jobs of the sites that this machine's sync or a renewal unit renews.
@@ -18,17 +20,25 @@ package struct LocalJobs {
 
     package func job(for site: Site, connect: @escaping Connect) throws -> RenewalJob {
         // A move to another key begins with its chain, and `sites.json` follows after the deployment.
-        let storedKey = try? site.store?.readFile()?.keyName
+        let stored = try? site.store?.readFile()
         var job = RenewalJob(
-            key: storedKey ?? site.key ?? site.name, store: site.store ?? ChainStore(file: nil),
+            key: stored?.keyName ?? site.key ?? site.name, store: site.store ?? ChainStore(file: nil),
             acme: try settings(of: site, inherited: ProcessInfo.processInfo.environment), state: try site.renewalState,
             rules: host.rules, connect: connect)
         job.client = host.acmeClient
+        job.selector = site.name.shellWord + host.nginx.option
+        if site.isRenewedBySync { job.siteNames = stored?.names.map(\.text) }
         job.remedy = { failure, renewal in
-            guard failure.code == .issuance, failure.cause == nil else { return nil }
+            guard case .failedChallenge? = failure.cause else { return nil }
             return challengeGap(of: site, hosts: renewal.names.map(\.text))?.sentence
         }
         return job
+    }
+
+    /// Why the site's last run failed. This needs no KMS.
+    func lastFailure(of site: Site) throws -> CommandFailure? {
+        guard try site.renewalState.read().hasFailure else { return nil }
+        return try job(for: site) { throw CommandFailure(.unreachable, "the KMS is not asked") }.lastFailure()
     }
 
     func settings(of site: Site, inherited: [String: String]) throws -> ACMESettings {
@@ -48,8 +58,7 @@ package struct LocalJobs {
             server: renewal.server, email: renewal.email, words: challengeWords + renewal.legoOptions,
             variables: renewal.variables.merging(siteVariables.variables(of: site)) { _, own in own },
             inherited: inherited, unit: .sync, stateDirectory: site.stateDirectory)
-        settings.request(
-            chain: former?.preferredChain, profile: former?.profile, preferredProfile: former?.preferredProfile)
+        if let former { settings.request(former.preferences) }
         // lego's options can select another CA.
         if try settings.options.server == LegoOptions(["--server", renewal.server]).server {
             settings.options.importedAccount = former?.account

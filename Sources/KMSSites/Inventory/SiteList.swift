@@ -17,7 +17,7 @@ struct SiteList: Codable {
         let ordinal: Int
         /// The name of the file that the directive names now.
         let target: String
-        /// The argument as it was written, and the path that it meant.
+        /// The argument as it was written, and the path that it meant. For an engine URI, that is only its start.
         let original: String
         let source: String
         /// The SHA-256 of the source, if that has a private key.
@@ -33,6 +33,8 @@ struct SiteList: Codable {
 
         var line: Line { Line(file: file, directive: directive, ordinal: ordinal) }
         var isOfKey: Bool { directive == "ssl_certificate_key" }
+        /// Whether an undo has something to return to.
+        var hasSource: Bool { EngineKey(source) != nil || PrivateFile.exists(source) }
     }
 
     /// A certificate with its key reference in one file, or a key with a reference file of its own.
@@ -59,7 +61,10 @@ struct SiteList: Codable {
         var record: SiteRecord?
         /// Where another server publishes its chain.
         var chainURL: String?
+        /// Whether its original key line named a key in the KMS by a label.
+        var isFromEngine: Bool?
 
+        var hadEngineKey: Bool { isFromEngine == true }
         var isRenewedByGroup: Bool { record?.renewal == .renewer }
         /// Whether it has no other source of certificates than the stored chain.
         var needsStoredChain: Bool {

@@ -2,6 +2,7 @@
 import CommandSupport
 import FoundationEssentials
 import KMSAdmin
+import KMSChains
 
 /// How lego runs for one site: CA, account, challenge and environment.
 package struct ACMESettings {
@@ -66,10 +67,10 @@ package struct ACMESettings {
     }
 
     /// Adds what the site asks of its CA, unless the operator's options say otherwise.
-    mutating func request(chain: String?, profile: String?, preferredProfile: String?) {
-        options.setDefault("preferred-chain", chain)
-        options.setDefault("profile", profile)
-        options.preferredProfile = preferredProfile
+    mutating func request(_ preferences: OrderPreferences) {
+        options.setDefault("preferred-chain", preferences.preferredChain)
+        options.setDefault("profile", preferences.profile)
+        options.preferredProfile = preferences.preferredProfile
     }
 
     /// Everything that is configured and can make an order fail. It is the same in a shell and under the timer.

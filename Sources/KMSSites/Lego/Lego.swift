@@ -17,6 +17,7 @@ package final class Lego: ACMEClient {
     private struct Outcome {
         let log: LegoLog
         let failure: Subprocess.Failure?
+        let accountURL: String?
     }
 
     private let setup: ACMESettings
@@ -82,7 +83,7 @@ package final class Lego: ACMEClient {
     }
 
     /// Registers an account if there is none.
-    package func order(_ request: String, for names: [AlternativeName], in directory: String) throws {
+    package func order(_ request: String, for names: [AlternativeName], in directory: String) throws -> Validation {
         let directory = Target.absolute(directory)
         let file = directory + "/request.csr"
         try PrivateFile.write(Array(request.utf8), to: file)
@@ -106,12 +107,24 @@ package final class Lego: ACMEClient {
             profile = nil
             outcome = try run(in: directory, registers: true, arguments: arguments)
         }
-        guard outcome.failure != nil else { return }
+        guard outcome.failure != nil else { return outcome.log.validation }
         let hasAddress = names.contains { if case .address = $0 { true } else { false } }
         let failure = try failure(
-            of: outcome, result: "the stored certificate is unchanged",
-            hint: hasAddress && version < 5 ? " lego 4.9 cannot order IP addresses: use 4.35 or later." : "")
+            of: outcome, names: names.map(\.text), result: "the stored certificate is unchanged",
+            hint: hasAddress && version < 5 ? "lego 4.9 cannot order IP addresses: use 4.35 or later." : nil)
         throw Self.deferral(in: outcome.log) ?? failure
+    }
+
+    /// The URL of the account, which is registered if the CA does not know it.
+    ///
+    /// lego 4 has no command for that. So this starts an order, which ends at its missing CSR.
+    func accountURL(in directory: String) throws -> String {
+        let directory = Target.absolute(directory)
+        let outcome = try run(in: directory, registers: true) {
+            $0.run(version: version, own: ["--path", directory, "--csr", directory + "/missing.csr"])
+        }
+        if let url = outcome.accountURL { return url }
+        throw try failure(of: outcome, result: "the account at \(server) is unknown", hint: nil)
     }
 
     /// - Parameter reason: the reason code of RFC 5280.
@@ -131,7 +144,7 @@ package final class Lego: ACMEClient {
         if outcome.log.confirmsRevocation || outcome.log.problem?.type == "alreadyRevoked" { return }
         let failure = try failure(
             of: outcome, result: "the CA did not confirm the revocation",
-            hint: " Use the --state, --server and --email with which the certificate was ordered.")
+            hint: "Use the --state, --server and --email with which the certificate was ordered.")
         guard let deferral = Self.deferral(in: outcome.log) else { throw failure }
         throw CommandFailure(
             .issuance, "the CA did not confirm the revocation: \(deferral.reason)",
@@ -241,8 +254,8 @@ package final class Lego: ACMEClient {
         } catch {
             failure = error
         }
-        try sandbox?.collect()
-        return Outcome(log: log, failure: failure)
+        try sandbox?.collect(accountFile: LegoAccounts.accountFile(for: options))
+        return Outcome(log: log, failure: failure, accountURL: LegoAccounts.accountURL(for: options, in: directory))
     }
 
     private func noteSlowness() {
@@ -261,7 +274,9 @@ package final class Lego: ACMEClient {
     }
 
     /// Shows lego's messages, and returns their summary.
-    private func failure(of outcome: Outcome, result: String, hint: String) throws -> CommandFailure {
+    private func failure(of outcome: Outcome, names: [String] = [], result: String, hint: String?) throws
+        -> CommandFailure
+    {
         outcome.log.showWithheld()
         if outcome.log.lacksProvider {
             return CommandFailure(
@@ -270,22 +285,31 @@ package final class Lego: ACMEClient {
                     "Debian's build omits cloudflare, azure, acme-dns and others, although `lego dnshelp` lists them. Check the name, or install lego's own release in /usr/local/bin."
             )
         }
-        let remedy = "See lego's messages above." + hint
+        let failed = outcome.log.failedNames(among: names)
+        let subject = failed.isEmpty ? "" : " for " + Output.firstFew(failed)
         guard let problem = outcome.log.problem else {
             let reason = outcome.failure?.reason ?? "exited with status 0"
-            return CommandFailure(.issuance, "lego \(reason); \(result)", remedy: remedy + providerHint)
+            let remedy = ["Fix the error that lego prints.", hint, providerHint].compactMap(\.self)
+            return CommandFailure(
+                .issuance, "lego \(reason)\(subject); \(result)", cause: .refusedNames(failed),
+                remedy: remedy.joined(separator: " "))
         }
-        let message = "the CA reports \(problem.text); \(result)"
+        let detail = problem.detail.isEmpty ? "" : ": " + problem.detail
+        let message = "the CA reports \(problem.type)\(subject)\(detail); \(result)"
         if problem.isLostAccount, options.requiresImportedAccount {
             return CommandFailure(
                 .issuance, message, cause: .invalidRequest,
                 remedy: "If the CA has deactivated the account, run `kmsctl renewer setup` with --new-account.")
         }
-        if problem.isFailedChallenge, options.requiresImportedAccount {
-            return CommandFailure(.issuance, message, cause: .failedChallenge, remedy: remedy)
+        if problem.type == "caa" {
+            return CommandFailure(.issuance, message, remedy: Self.caaRemedy(forAccount: outcome.accountURL))
+        }
+        if problem.isFailedChallenge, !names.isEmpty {
+            return CommandFailure(.issuance, message, cause: .failedChallenge(failed), remedy: hint ?? challengeRemedy)
         }
         guard problem.isLostAccount, let folder = try accounts.folder(for: options) else {
-            return CommandFailure(.issuance, message, remedy: remedy)
+            return CommandFailure(
+                .issuance, message, cause: .refusedNames(failed), remedy: hint ?? "Fix the cause that the CA reports.")
         }
         return CommandFailure(
             .issuance, message, cause: .invalidRequest,
@@ -294,10 +318,23 @@ package final class Lego: ACMEClient {
         )
     }
 
-    private var providerHint: String {
-        guard options.provider != nil, let file = setup.variablesFile else { return "" }
+    private var challengeRemedy: String {
+        guard let provider = options.provider else {
+            return "Check that each name's DNS records lead to this server, and that no firewall blocks the CA."
+        }
+        return "Check that the DNS provider \(provider) serves the zone of each name."
+    }
+
+    private static func caaRemedy(forAccount url: String?) -> String {
+        "The name's CAA records must permit this CA"
+            + (url.map { ", and any accounturi must include \($0)." } ?? ".")
+            + " Let's Encrypt's test orders use a second account, so permit both. `kmsctl site caa NAME` prints the records."
+    }
+
+    private var providerHint: String? {
+        guard options.provider != nil, let file = setup.variablesFile else { return nil }
         let account = user == nil ? "" : " It runs as the user \(LegoUser.name)."
-        return " The DNS provider gets its variables from \(file), and not from the shell." + account
+        return "The DNS provider gets its variables from \(file), and not from the shell." + account
     }
 
     /// A renewer may have only its state directory to write to. Before the setup, its group has no folder there.

@@ -16,6 +16,11 @@ struct LegoAccounts {
             let uri: String?, accountURL: String?
         }
         let registration: Registration?
+
+        static func url(in bytes: [UInt8]) -> String? {
+            let registration = (try? JSONDecoder().decode(Self.self, from: Data(bytes)))?.registration
+            return registration?.uri ?? registration?.accountURL
+        }
     }
 
     private let root: String
@@ -34,6 +39,18 @@ struct LegoAccounts {
     }
 
     static func keys(in folder: String) -> [String] { paths(in: folder).filter { $0.hasSuffix(".key") } }
+
+    /// The URL of the account with which lego has just run in this directory; nil if the CA has not confirmed one.
+    static func accountURL(for options: LegoOptions, in directory: String) -> String? {
+        let file = try? GivenFile(path: "\(directory)/\(accountFile(for: options))")
+        guard let url = AccountFile.url(in: file?.bytes ?? []), url.hasPrefix("https://") else { return nil }
+        return url
+    }
+
+    /// The path below lego's directory.
+    static func accountFile(for options: LegoOptions) -> String {
+        "accounts/\(options.accountFolder ?? "")/account.json"
+    }
 
     /// The folder of lego's own account for these options.
     func folder(for options: LegoOptions) throws -> String? {
@@ -90,8 +107,7 @@ struct LegoAccounts {
         guard let file = try? GivenFile(path: folder + "/account.json") else { return false }
         if let recorded = try? GivenFile(path: folder + directoryFile) { return recorded.bytes != Array(server.utf8) }
         // An earlier release or lego itself has registered it. It stays in use unless its URL is clearly elsewhere.
-        let registration = (try? JSONDecoder().decode(AccountFile.self, from: Data(file.bytes)))?.registration
-        let account = (registration?.uri ?? registration?.accountURL ?? "").split(separator: "/").dropFirst(2)
+        let account = (AccountFile.url(in: file.bytes) ?? "").split(separator: "/").dropFirst(2)
         let directory = server.split(separator: "/").dropFirst(2)
         guard account.dropLast().last == "account", directory.last == "directory" else { return false }
         return zip(account.dropLast(2), directory.dropLast()).contains { $0 != $1 }

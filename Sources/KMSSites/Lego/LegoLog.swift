@@ -42,6 +42,9 @@ final class LegoLog {
     private(set) var refusedWait: Int64?
     private(set) var confirmsRevocation: Bool = false
     private(set) var lacksProvider: Bool = false
+    private(set) var validation: Validation = .complete
+    /// The names in lego's final list of errors; nil before that list.
+    private var listedNames: Set<Substring>?
 
     let path: String
     private let descriptor: CInt
@@ -87,6 +90,16 @@ final class LegoLog {
 
     func showWithheld() { for line in withheld { Output.write(line) } }
 
+    /// Those of the ordered names that have failed.
+    func failedNames(among names: [String]) -> [String] {
+        let listed = names.filter { listedNames?.contains($0[...]) == true }
+        if !listed.isEmpty, listed.count < names.count { return listed }
+        // A CA that refuses a whole order quotes the names at fault. lego then lists all names, or none.
+        let words = Set(problem?.detail.split(whereSeparator: "\"\\".contains) ?? [])
+        let quoted = names.filter { words.contains($0[...]) }
+        return quoted.isEmpty ? listed : quoted
+    }
+
     private func endLine() {
         let line = String(decoding: unfinishedLine, as: UTF8.self)
         unfinishedLine = []
@@ -100,6 +113,9 @@ final class LegoLog {
     private func notice(_ line: String) {
         // lego repeats a request with a bad nonce.
         if let found = Self.problem(in: line), found.type != "badNonce" { problem = found }
+        if line.contains("already valid; skipping") { validation = .reused }
+        if line.contains("one or more domains had a problem") { listedNames = [] }
+        listedNames?.formUnion(Self.bracketedNames(in: line))
         if line.contains("unrecognized DNS provider") { lacksProvider = true }
         if line.contains("Certificate was revoked.") || line.contains("The certificate has been revoked.") {
             confirmsRevocation = true
@@ -110,6 +126,11 @@ final class LegoLog {
         if line.contains("(status: 429)") { rateLimitedSeconds += seconds }
         // lego's own back-off for an outage stays below a minute.
         if rateLimitedSeconds > 5 || seconds > 60 { refusedWait = seconds }
+    }
+
+    /// Reads lego 4's `[NAME] ERROR`, and lego 5's `[NAME: ERROR]`.
+    private static func bracketedNames(in line: String) -> [Substring] {
+        line.split(separator: " ").filter { $0.hasPrefix("[") }.map { $0.dropFirst().dropLast() }
     }
 
     /// Reads `URN :: DETAIL`, and Go's syntax for a structure.

@@ -148,9 +148,12 @@ package struct LegoOptions {
     }
 
     /// A test must neither spend Let's Encrypt's rate limit nor hand its certificate to a hook.
+    ///
+    /// A test also gives up its validations, or the next one would pass without a challenge.
     package var forDryRun: LegoOptions {
         var copy = self
         copy.options.removeAll { ["run-hook", "deploy-hook"].contains($0.name) }
+        copy.setDefault("always-deactivate-authorizations", "true")
         if server == Self.letsEncrypt {
             copy.set(server: Self.letsEncryptStaging)
             if !requiresImportedAccount { copy.importedAccount = nil }

@@ -92,9 +92,9 @@ final class LegoSandbox {
         guard chown(copy, user.uid, user.gid) == 0 else { throw PrivateFile.failure(copy) }
     }
 
-    /// Copies the certificate, or lego 5's new account, back to lego's directory.
-    func collect() throws {
-        var pending = ["certificates", "registration"]
+    /// Copies the certificate and the account's registration back to lego's directory.
+    func collect(accountFile: String) throws {
+        var pending = ["certificates", "registration", accountFile]
         for _ in 0..<Self.maxEntries {
             guard let name = pending.popLast() else { return }
             let descriptor = open("\(directory)/\(name)", O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)

@@ -70,7 +70,7 @@ package final class FleetAccess {
         }
         if local?.contains(where: \.isRenewedBySync) == true {
             failure.remedy? +=
-                " It has no renewer, so see `kmsctl help site add` or `kmsctl help site rotate` for those tasks."
+                " This server renews by itself, so self-renewal.md has its steps."
         }
         return failure
     }
@@ -104,6 +104,13 @@ package final class FleetAccess {
     package func site(named name: String) throws -> StoredSite {
         if let site = try findSite(named: name) { return site }
         if let damaged = contents.damaged.first(where: { $0.key == name }) { throw damaged.failure }
+        guard try kms().storesChains else {
+            throw CommandFailure(
+                .notFound, "kmsctl stores no certificates in this KMS, so only the web server knows the site",
+                remedy:
+                    "For a new key, run `kmsctl key generate NEW --type ec`, and on the web server `kmsctl nginx sync --site \(name.shellWord) --key NEW`."
+            )
+        }
         throw CommandFailure(.notFound, "there is no site \"\(name)\"", remedy: "See `kmsctl site list`.")
     }
 

@@ -32,6 +32,7 @@ package struct SiteAddition {
         package let isChanged: Bool
         /// The CSR for a CA without ACME.
         package var request: String?
+        package var isServedHere: Bool = false
     }
 
     private let options: Options
@@ -75,7 +76,9 @@ package struct SiteAddition {
         } catch let failure as CommandFailure where failure.code == .issuance {
             throw try restoringCA(of: existing, after: failure)
         }
-        return Result(key: key, chain: chain, isChanged: isChanged || chain.der != site.chain.der)
+        return Result(
+            key: key, chain: chain, isChanged: isChanged || chain.der != site.chain.der,
+            isServedHere: fleet.syncThisMachine(for: site))
     }
 
     /// A CA that has failed its first order must not get the site's renewals.
@@ -109,7 +112,7 @@ package struct SiteAddition {
     /// The site of --key, or else the one with the first name.
     private func existingSite(in group: String?) throws -> StoredSite? {
         var found = fleet.contents.sites.filter { site in
-            (group == nil || site.groupID == group) && (options.key.map { $0 == site.key } ?? site.hasName(first))
+            (group == nil || site.groupID == group) && (options.key.map { $0 == site.key } ?? site.isCalled(first))
         }
         if found.count > 1, let type = options.material?.objType {
             let same = try found.filter { try fleet.kms().key($0.key).objType == type }
@@ -137,10 +140,10 @@ package struct SiteAddition {
                 remedy: "Omit that name. To add names to that site, list \(site.title) first, and omit --key.")
         }
         if let damaged = fleet.contents.damaged.first(where: { $0.key == key }) { throw damaged.failure }
-        // A placeholder's names can be corrected.
+        // A placeholder's names can be corrected, and a certificate without names belongs to no site.
         let isOtherSite: Bool =
             own.map { site in
-                !site.chain.isPlaceholder && !options.names.contains { site.hasName($0.text) }
+                !site.chain.issuedNames.isEmpty && !options.names.contains { site.isCalled($0.text) }
             } ?? false
         guard isNew || isOtherSite, let own else { return }
         throw CommandFailure(
@@ -181,8 +184,8 @@ package struct SiteAddition {
         }
         if let profile = options.profile {
             record.renewal = .renewer
-            record.profile = profile.isEmpty ? nil : profile
-            record.preferredProfile = nil
+            record.preferences.profile = profile.isEmpty ? nil : profile
+            record.preferences.preferredProfile = nil
         }
         if options.source == .csr { record.renewal = .manual }
         if options.source == .http || options.source == .dns || options.acmeServer != nil { record.renewal = .renewer }
@@ -214,7 +217,7 @@ package struct SiteAddition {
             .input, "the group has no renewer, so nothing would order the certificate",
             remedy:
                 "Run `kmsctl renewer setup --group GROUP --acme-email ADDRESS` first. For a CA without ACME, add --csr FILE."
-                + " On a single server, you can instead give the site a key file, and adopt it."
+                + " A server that renews by itself has other steps: see self-renewal.md."
         )
     }
 
@@ -225,7 +228,8 @@ package struct SiteAddition {
     /// The command's names replace those that an earlier one wanted, so that a mistyped name can be withdrawn.
     private func update(_ site: StoredSite, to new: SiteRecord) throws -> Bool {
         let key: Sobject = try fleet.kms().signingKey(site.key)
-        if site.chain.isPlaceholder, Set(site.chain.names) != Set(options.names) {
+        if options.source == .csr, options.key == nil { try fleet.kms().checkOrigin(of: key, stored: site.chain) }
+        if site.chain.isPlaceholder, Set(site.chain.names) != Set(options.names.withoutOverlap) {
             try storePlaceholder(for: key, name: site.key, new)
             return true
         }
@@ -236,11 +240,12 @@ package struct SiteAddition {
         }
         if new.renewal == .manual, site.record?.renewal == .renewer {
             Output.note("the renewer no longer renews \(site.title). To undo that, use --challenge instead of --csr")
+            FileUsers.warn(aboutSitesOf: [site.key])
         }
         return try fleet.updateRecord(of: site) { record, chain in
             record = new
             let missing: [AlternativeName] = missingNames(of: chain)
-            record.wantedNames = missing.isEmpty ? nil : (chain.names + missing).map(\.text)
+            record.wantedNames = missing.isEmpty ? nil : (chain.names + missing).withoutOverlap.map(\.text)
         }
     }
 
@@ -259,12 +264,11 @@ package struct SiteAddition {
             )
         }
         if let old = try kms.existing(name) {
-            // A server file can import a key under any name.
-            guard old.groupID == group, old.origin != .external || options.key != nil else {
+            guard old.groupID == group else {
                 throw CommandFailure(
-                    .refused, "the key \"\(name)\" exists, and was imported or is in another group",
-                    remedy: "Choose another name with --key. To use an imported key, name it with --key.")
+                    .refused, "the key \"\(name)\" exists in another group", remedy: "Choose another name with --key.")
             }
+            if options.key == nil { try kms.checkOrigin(of: old, stored: nil) }
         } else {
             var request = options.material ?? SobjectRequest()
             if options.material == nil {
@@ -282,10 +286,19 @@ package struct SiteAddition {
 
     private func storePlaceholder(for key: Sobject, name: String, _ record: SiteRecord) throws {
         var chain: CertificateChain = try .placeholder(
-            for: key.publicKeyInfo ?? [], names: options.names, rules: CertificateRules())
+            for: key.publicKeyInfo ?? [], names: options.names.withoutOverlap, rules: CertificateRules())
         chain.notes.site = record
         chain.notes.site?.wantedNames = nil
         try ChainStore(file: nil).write(chain, name: name, key: key, fleet.kms())
+    }
+}
+
+extension [AlternativeName] {
+    /// The names that none of the wildcards covers. Let's Encrypt refuses an order with both.
+    fileprivate var withoutOverlap: [AlternativeName] {
+        let wildcards = filter { $0.text.hasPrefix("*") }
+        let needed = Set(wildcards + notCovered(by: wildcards))
+        return filter(needed.contains)
     }
 }
 

@@ -48,11 +48,12 @@ package final class SiteRotation {
 
     /// Returns the CSR if the site has a CA without ACME.
     package func rotate() throws -> String? {
-        // A key without a certificate is that of an interrupted run.
+        // A generated key without a certificate is that of an interrupted run.
         let key: Sobject = try fleet.kms().key(site.key)
         let isCertified: Bool = try fleet.kms().chains(ofKey: site.key).contains { $0.isFor(key) }
         let isCompromised: Bool = try site.record?.compromise?.publicKey == key.publicKeyDigest()
-        let new: Sobject = isCertified || isCompromised || !key.canSign ? try newKey() : key
+        let isFresh = try key.canSign && !isCertified && !isCompromised && fleet.kms().hasGenerated(key)
+        let new = isFresh ? key : try newKey()
         guard !isManual else { return try fleet.signingRequest(for: site) }
         try certify(new)
         do {
@@ -107,6 +108,7 @@ package final class SiteRotation {
             }
         }
         if !resumes || site.record?.compromise?.publicKey == digest { key = try newKey() }
+        if try !chain.isFor(key) && !fleet.kms().hasGenerated(key) { key = try newKey() }
         if isManual, !chain.isFor(key) { return try fleet.signingRequest(for: site) }
         if !isManual { try certify(key) }
         let plans: [KeyChangePlan] = try fleet.kms().plans(
@@ -133,8 +135,8 @@ package final class SiteRotation {
 
     /// The old key stops signing, so a server that still has it would fail every handshake.
     private func waitForServers() throws {
+        fleet.syncThisMachine(for: site)
         guard try fleet.kms().servings(ofKey: site.key) != nil else { return try waitForNextSync() }
-        try SiteWait.syncThisMachine(ofSite: site, fleet)
         var unconfirmed: [String] = []
         let late: String? = try wait.until {
             let kms: any KeyManager = try fleet.kms()

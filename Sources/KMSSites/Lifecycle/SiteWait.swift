@@ -27,24 +27,6 @@ package struct SiteWait {
         "that takes up to 5 minutes, or 20 if a host is gone, and `kmsctl nginx sync` there does it now"
     }
 
-    /// Saves the wait for this machine's timer, if it is one of the site's web servers.
-    static func syncThisMachine(ofSite site: StoredSite, _ fleet: FleetAccess) throws {
-        guard try GroupServers(ofGroup: site.groupID, fleet.kms()).includesThisMachine,
-            let nginx = try? LocalNginx.ifReadable(), (try? Inventory(nginx))?.hasServerFile == true
-        else { return }
-        var module = fleet.options
-        module.apiKeyFile = nil
-        do {
-            try nginx.whileLocked { nginx in
-                let observer = try Observer(SiteHost(nginx, module))
-                let own = observer.inventory.sites.filter { $0.isManaged && $0.key == site.key }
-                _ = try SiteSync(observer, options: .deployment).run(own)
-            }
-        } catch {
-            Output.note("this machine's sync has failed. \(CommandFailure(error).sentence)")
-        }
-    }
-
     /// Polls until `pending` returns nil, and prints each new text. Returns the last one if the time is over.
     func until(_ pending: () throws -> String?) throws -> String? {
         let deadline: Deadline = Deadline(milliseconds: Int(min(seconds, 7 * 86_400)) * 1_000)
@@ -78,6 +60,7 @@ package struct SiteWait {
     ) throws -> CertificateChain {
         var chain: CertificateChain = try fleet.chain(of: site)
         guard let renewer = fleet.localRenewer(of: site) else {
+            if !isDone(chain) { fleet.syncThisMachine(for: site) }
             let host: String = fleet.renewer(of: site)?.host ?? "the renewer's machine"
             if allowsDowngrade || isForced {
                 Output.note("warning: --force and --allow-downgrade apply to an order only on the renewer, \(host)")
@@ -101,7 +84,7 @@ package struct SiteWait {
         }
         guard !isDone(chain) || ordersIfDue else { return chain }
         if !isForced, chain.notes.site?.usesHTTPChallenge == true {
-            try Self.syncThisMachine(ofSite: site, fleet)
+            fleet.syncThisMachine(for: site)
             let late: String? = try forChallenges(of: chain, renewer)
             if let late { throw timeout(late, remedy: "To order without these servers, add --force.") }
         }

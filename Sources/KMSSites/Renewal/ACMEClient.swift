@@ -2,6 +2,14 @@
 import KMSChains
 import OpenSSLCrypto
 
+/// How the CA has validated the names of an order.
+package enum Validation: Sendable {
+    /// Each name has passed a challenge in this order.
+    case complete
+    /// The CA has reused an earlier validation, as Let's Encrypt does for weeks.
+    case reused
+}
+
 /// Orders certificates from one CA.
 package protocol ACMEClient {
     /// The URL of the CA's directory.
@@ -19,5 +27,5 @@ package protocol ACMEClient {
     /// Orders a certificate for a CSR, and saves it as `certificates/*.crt` in an empty directory.
     ///
     /// - Throws: `OrderDeferral` if the CA asks for a later attempt.
-    func order(_ request: String, for names: [AlternativeName], in directory: String) throws
+    func order(_ request: String, for names: [AlternativeName], in directory: String) throws -> Validation
 }

@@ -40,10 +40,11 @@ package final class Renewal {
         /// The CA that issued it.
         package let server: String
         /// Why a real run would not store it.
-        package let downgrade: ChainProblem?
+        package internal(set) var downgrade: ChainProblem?
+        let validation: Validation
     }
 
-    private let job: RenewalJob
+    private var job: RenewalJob
     private let keyName: String
     /// The key of the current certificate, if the site moves to another one.
     private let formerKeyName: String?
@@ -52,6 +53,11 @@ package final class Renewal {
     private let acme: any ACMEClient
     private var state: RenewalState { job.state }
     private var record: RenewalState.Record = RenewalState.Record()
+    private var step: RenewalResult.Step = .check
+    /// Nothing is known of a certificate that an earlier run has ordered.
+    private var validation: Validation = .reused
+    private var keys: KeyVersions = KeyVersions()
+    private var history: [CertificateChain] = []
     private var rules: CertificateRules
     private(set) var advice: RenewalAdvice = RenewalAdvice()
     package var onRotation: () -> Void = {}
@@ -73,14 +79,30 @@ package final class Renewal {
     }
 
     /// Returns whether a new certificate was stored.
-    package func run() throws -> Bool { try explained { try state.whileLocked(renewIfDue) } }
+    package func run() throws -> Bool {
+        let isLikeTimer = job.isLikeTimer(options)
+        return try state.whileLocked {
+            do {
+                return try explained(renewIfDue)
+            } catch let wait as ServersNotReady {
+                throw wait
+            } catch {
+                let failure = CommandFailure(error)
+                // Status asks the KMS itself, so an outage before any order needs no record.
+                let isOutage = failure.endsRun && step == .check
+                // If the record cannot be written, the first failure is still the one to report.
+                if isLikeTimer, !isOutage { try? job.changeResult(for: names) { $0.fail(failure, at: step) } }
+                throw failure
+            }
+        }
+    }
 
     private func renewIfDue() throws -> Bool {
         record = state.read()
-        let (key, isCertified) = try begin()
+        let key = try begin()
         if record.certificate != current?.fingerprint { adoptCurrent() }
         if let current { record.heldUntil = record.endOfHold(of: current, now: rules.now) }
-        let isDue = try need(isCertified: isCertified).isOrder
+        let isDue = try need().isOrder
         if isDue {
             var advised: [Int64] = []
             if let suggested = record.suggestedTime, suggested <= rules.now {
@@ -92,15 +114,20 @@ package final class Renewal {
             Output.note("warning: the next renewal will fail. \(failure.sentence)")
         }
         record.backoff = OrderBackoff()
-        record.lastFailure = nil
         record.waitingSince = nil
-        if job.siteNames != nil {
+        if isDue || record.hasFailure {
+            var result = try job.lastResult(in: record, for: names)
+            if isDue { result.passOrder(validation) } else { result.passCheck() }
+            record.lastResult = result
+        }
+        if job.recordsChecks {
             // The order can have rotated the key.
             let newest = try isDue ? current?.publicKeyDigest : key.publicKeyDigest()
             record.checked = RenewalState.Check(time: job.rules.now, publicKey: newest ?? "")
         }
         let hasOldKey = record.hasReplacedKey.take() == true || options.rotatesKey
         try state.write(record)
+        step = .check
         // Retirement uses this machine's clock.
         if hasOldKey, store.chainFile == nil, abs(rules.clockCorrection) < 86_400 { try retireOldKeys() }
         return isDue
@@ -109,7 +136,7 @@ package final class Renewal {
     /// Orders a certificate and judges it. It rotates, stores and records nothing. The caller holds the state's lock.
     func dryRun() throws -> TestResult {
         try explained {
-            let key = try begin().key
+            let key = try begin()
             if let failure = droppedNames { throw failure }
             try acme.checkReady()
             var request = try withKMS { try CSR(for: options.names, key: key, $0) }
@@ -119,8 +146,15 @@ package final class Renewal {
             } else {
                 try refuseCompromised(key)
             }
-            let chain = try state.withScratchDirectory { try order(request, in: $0) }
-            return TestResult(chain: chain, server: acme.server, downgrade: try checked(chain).downgrade)
+            var chain = try state.withScratchDirectory { try order(request, in: $0) }
+            // A test gives up its validations only after its order.
+            if validation == .reused { chain = try state.withScratchDirectory { try order(request, in: $0) } }
+            if validation == .reused {
+                Output.note(
+                    "warning: the CA issued a certificate for \(names.text) without challenges, so these are untested")
+            }
+            return TestResult(
+                chain: chain, server: acme.server, downgrade: try checked(chain).downgrade, validation: validation)
         }
     }
 
@@ -129,14 +163,17 @@ package final class Renewal {
             return try body()
         } catch var failure as CommandFailure {
             failure.remedy = job.remedy(failure, self) ?? failure.remedy
+            if let advice = job.dropAdvice(after: failure) {
+                failure.remedy = [failure.remedy, advice].compactMap(\.self).joined(separator: " ")
+            }
             throw failure
         }
     }
 
     /// Reads key, chain and names, and sets the clock by the CA's.
-    private func begin() throws -> (key: Sobject, isCertified: Bool) {
+    private func begin() throws -> Sobject {
         try store.checkWritable()
-        let result = try withKMS { kms -> (Sobject, Bool) in
+        let result = try withKMS { kms -> Sobject in
             guard !options.rotatesKey || store.chainFile == nil || kms.hasVersionIDs else {
                 throw CommandFailure(
                     .input, "--new-key with --chain-file needs Azure or Google", remedy: "Omit one of them.")
@@ -156,10 +193,13 @@ package final class Renewal {
             if options.names.isEmpty {
                 options.names = try (current ?? store.history(keyName, kms).first).map(nextNames) ?? []
             }
-            guard let current, !current.isFor(key) else { return (key, current != nil) }
-            // After a rollback, an older version serves until its certificate is due.
-            let wasCertified = try store.history(keyName, kms).contains { $0.isFor(key) }
-            return (key, try wasCertified && kms.version(ofKey: keyName, for: current)?.canSign == true)
+            keys.newest = key.publicKeyInfo
+            keys.canSign[keys.newest ?? []] = true
+            if let current, current.publicKeyInfo != keys.newest {
+                history = try store.history(keyName, kms)
+                keys.canSign[current.publicKeyInfo] = try kms.version(ofKey: keyName, for: current)?.canSign
+            }
+            return key
         }
         guard !options.names.isEmpty else {
             throw CommandFailure(
@@ -177,9 +217,10 @@ package final class Renewal {
     }
 
     /// A new name that the CA refuses must not let the certificate of the other names expire.
-    private func nextNames(after chain: CertificateChain) -> [AlternativeName] {
-        let isUrgent: Bool = !chain.isPlaceholder && record.renewalTime(of: chain, at: nil, now: rules.now) <= rules.now
-        return isUrgent && record.lastFailure != nil ? chain.names : chain.siteNames.map(AlternativeName.init(text:))
+    private func nextNames(after chain: CertificateChain) throws -> [AlternativeName] {
+        let isUrgent = !chain.isPlaceholder && record.renewalTime(of: chain, now: rules.now) <= rules.now
+        if isUrgent, try [.order, .test].contains(job.lastResult(in: record).failedStep) { return chain.names }
+        return chain.siteNames.map(AlternativeName.init(text:))
     }
 
     /// A certificate from elsewhere, such as an imported one, is taken for one of the configured CA.
@@ -187,18 +228,16 @@ package final class Renewal {
         (record.certificate, record.server, record.suggestedTime) = (current?.fingerprint, acme.server, nil)
         record.advisedOrders = []
         record.heldUntil = nil
+        record.checked = nil
     }
 
-    private func need(isCertified: Bool) throws -> RenewalNeed {
-        var facts = RenewalNeed.Facts(now: rules.now)
+    private func need() throws -> RenewalNeed {
+        var facts = RenewalNeed.Facts(
+            current, keys: keys, history: history, wanted: names, server: acme.server, state, record, now: rules.now)
         facts.isForced = options.isForced
-        guard let current, !current.isPlaceholder else { return .of(facts) }
-        facts.isRevoked = state.isRevoked(current)
-        facts.hasUncertifiedKey = !isCertified
-        facts.lacksNames = !Set(current.alternativeNames).isSuperset(of: options.names)
-        // The date is judged last, because a chain that is replaced anyway need not be valid.
-        facts.renewalTime = record.server == acme.server ? .max : .min
-        if !RenewalNeed.of(facts).isOrder { facts.renewalTime = try renewalTime(of: current) }
+        // The CA's advice is read last, because a chain that is replaced anyway need not be valid.
+        if case .order(let reason) = RenewalNeed.of(facts), reason != .due { return .order(reason) }
+        facts.renewalTime = try current.map(renewalTime)
         return .of(facts)
     }
 
@@ -206,7 +245,7 @@ package final class Renewal {
     private func renewalTime(of current: CertificateChain) throws -> Int64 {
         let certificate = try ServerCertificate(current.certificates, rules: rules)
         if let window = advice.window { record.suggestedTime = certificate.renewalTime(in: window) }
-        var due = record.renewalTime(of: current, at: acme.server, now: rules.now)
+        var due = record.renewalTime(of: current, now: rules.now)
         // A CA that wants every new certificate replaced gets at most five orders a day.
         let recent = record.advisedOrders.filter((rules.now - 86_400...rules.now + 3_600).contains)
         if recent.count == 2, due <= rules.now {
@@ -238,6 +277,7 @@ package final class Renewal {
         }
         var key = key
         let issued = try pending(for: key) ?? obtain(for: &key)
+        step = .order
         // The challenges can take longer than a session lasts, and an import can come between.
         try withKMS { kms in
             current = try store.read(keyName, kms)
@@ -249,10 +289,7 @@ package final class Renewal {
             current = chain
         }
         adoptCurrent()
-        if job.siteNames != nil {
-            record.proof = try job.proof(for: issued.names.map(\.text), recorded: nil)
-            record.proof?.isProven = true
-        }
+        job.siteNames? = issued.names.map(\.text)
         try state.remove(state.orderDirectory)
     }
 
@@ -286,6 +323,7 @@ package final class Renewal {
             }
             try waitForServers()
         }
+        step = .order
         if options.rotatesKey, current?.isFor(key) == true {
             key = try withKMS { try $0.rotate(key: keyName) }
             onRotation()
@@ -307,10 +345,6 @@ package final class Renewal {
             record.backoff.pause = pause
             try state.write(record)
             throw waiting(for: pause)
-        } catch let failure as CommandFailure where failure.code == .issuance {
-            record.lastFailure = failure.message
-            try state.write(record)
-            throw failure
         }
     }
 
@@ -343,7 +377,7 @@ package final class Renewal {
     }
 
     private func order(_ request: CSR, in directory: String) throws -> CertificateChain {
-        try acme.order(request.pem, for: options.names, in: directory)
+        validation = try acme.order(request.pem, for: options.names, in: directory)
         guard let chain = state.chains(in: directory).first(where: { $0.publicKeyInfo == request.publicKey }) else {
             throw Self.refusal("lego saved no certificate that matches the key")
         }

@@ -16,12 +16,18 @@ package struct RenewalAdvice {
     package var window: ClosedRange<Int64>?
     /// Why the CA's directory could not be read.
     package var outage: String?
+    /// The domain by which CAA records name the CA.
+    var caaIdentity: String?
 
     package init(clockOffset: Int64? = nil, window: ClosedRange<Int64>? = nil) {
         (self.clockOffset, self.window) = (clockOffset, window)
     }
 
-    private struct Directory: Decodable { let renewalInfo: String }
+    private struct Directory: Decodable {
+        struct Meta: Decodable { let caaIdentities: [String]? }
+        let renewalInfo: String?
+        let meta: Meta?
+    }
 
     private struct Information: Decodable {
         struct Window: Decodable { let start: String, end: String }
@@ -39,9 +45,9 @@ package struct RenewalAdvice {
             return
         }
         clockOffset = response.serverTime.map { Int64($0) - Timestamp.now.seconds }
-        guard let id = chain.flatMap(Self.identifier),
-            let base = try? JSONDecoder().decode(Directory.self, from: Data(response.body)).renewalInfo
-        else { return }
+        let directory = try? JSONDecoder().decode(Directory.self, from: Data(response.body))
+        caaIdentity = directory?.meta?.caaIdentities?.first
+        guard let id = chain.flatMap(Self.identifier), let base = directory?.renewalInfo else { return }
         window = try? Self.window(in: Self.get(base + (base.hasSuffix("/") ? "" : "/") + id, tls, proxy).body)
     }
 

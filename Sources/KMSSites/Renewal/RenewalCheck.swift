@@ -37,6 +37,7 @@ package final class RenewalCheck {
         results[setup] = result
         try result.get()
         if let gap = jobs.challengeGap(of: site, hosts: site.entry?.hosts ?? []) { throw gap }
+        if let failure = try jobs.lastFailure(of: site) { throw failure }
         return "lego runs and \(setup.server) responds, in the environment of \(isTimed ? timer : "this shell")"
     }
 

@@ -22,8 +22,12 @@ package struct RenewalJob {
     package var client: (ACMESettings) -> any ACMEClient = { $0.lego }
     /// The KMS's clock, which is asked if the CA's is unknown.
     package var kmsTime: () -> Int64?
-    /// The names that a test proves; nil if this job keeps no proof.
+    /// The names that the timer orders; nil if only a run finds them out.
     var siteNames: [String]?
+    /// The arguments with which a `site` command selects its site; nil for a key without a site.
+    var selector: String?
+    /// Whether each run notes its time, for a planner that reads no history.
+    var recordsChecks: Bool = false
     /// Without it, any key gets a certificate.
     var keyRule: ImportedKeyRule?
     var stolenKeyRemedy: String = "Replace it: see \"A stolen key\" in emergencies.md."
@@ -44,57 +48,92 @@ package struct RenewalJob {
         kmsTime = { (try? connect() as? AdminClient)?.target.serverTime() }
     }
 
-    /// Orders a certificate that is not stored, and records the result as the site's proof.
+    /// Orders a certificate that is not stored, and records the result.
     ///
-    /// - Parameter servers: see `RenewalProof.servers`.
+    /// - Parameter servers: see `RenewalResult.servers`.
     package func test(_ options: Renewal.Options = .init(), servers: String? = nil) throws -> Renewal.TestResult {
         var job = self
         job.acme.options = acme.options.forDryRun
+        let renewal = Renewal(job, options)
+        func record(_ change: (inout RenewalResult) -> Void) throws {
+            if isLikeTimer(options) { try changeResult(for: renewal.names, change) }
+        }
         return try state.whileLocked {
-            var proof = try options.names.isEmpty ? proof() : nil
-            proof?.lastTest = rules.now
-            proof?.backoff.count(at: rules.now)
-            if let servers { proof?.servers = servers }
-            try save(proof)
+            try record { result in
+                result.lastTest = rules.now
+                result.backoff.count(at: rules.now)
+                if let servers { result.servers = servers }
+            }
             var failure: CommandFailure
             do {
-                let result = try Renewal(job, options).dryRun()
+                var test = try renewal.dryRun()
                 // No client trusts a staging CA.
-                let problem = result.server == acme.options.server ? result.downgrade : nil
-                proof?.isProven = problem == nil
-                proof?.failure = problem.map { .init(message: $0.message, remedy: $0.remedy) }
-                try save(proof)
-                return result
+                if test.server != acme.options.server { test.downgrade = nil }
+                try record { result in
+                    guard let problem = test.downgrade else { return result.passTest(test.validation) }
+                    result.fail(CommandFailure(problem), at: .test)
+                }
+                return test
             } catch let deferral as OrderDeferral {
                 let end = rules.now + deferral.seconds
-                proof?.backoff.pause = OrderBackoff.Pause(reason: deferral.reason, end: end)
+                try record { $0.backoff.pause = OrderBackoff.Pause(reason: deferral.reason, end: end) }
                 failure = CommandFailure(.issuance, deferral.reason, cause: .invalidRequest)
                 failure.remedy = "Try again at \(Timestamp(seconds: end).rfc3339)."
-            } catch let error as CommandFailure where !error.endsRun {
-                failure = error
+            } catch {
+                failure = CommandFailure(error)
             }
-            proof?.isProven = false
-            proof?.failure = .init(message: failure.message, remedy: failure.remedy)
-            try save(proof)
+            if !failure.endsRun { try record { $0.fail(failure, at: .test) } }
             throw failure
         }
     }
 
-    /// What is known about orders with today's names and settings.
-    func proof() throws -> RenewalProof? { try siteNames.map { try proof(for: $0, recorded: state.read().proof) } }
+    /// Whether a run with these options shows how the timer's would end. A mistyped name or key does not.
+    func isLikeTimer(_ options: Renewal.Options) -> Bool {
+        guard options.newKey == nil else { return false }
+        guard let siteNames, !options.names.isEmpty else { return true }
+        return Set(siteNames) == Set(options.names.map(\.text))
+    }
 
-    func proof(for names: [String], recorded: RenewalProof?) throws -> RenewalProof {
+    /// What is known about orders with today's settings.
+    ///
+    /// - Parameter ordered: the names of a run, for a job that has no `siteNames`.
+    func lastResult(in record: RenewalState.Record, for ordered: [AlternativeName] = []) throws -> RenewalResult {
+        var names = siteNames ?? ordered.map(\.text)
+        if names.isEmpty { names = record.lastResult?.names ?? [] }
         let digest = try RenewalState.digest(acme.identity + names.sorted() + [keyRule?.choice.rawValue ?? ""])
-        if let recorded, recorded.settings == digest { return recorded }
-        return RenewalProof(settings: digest)
+        var result = RenewalResult(settings: digest, names: names)
+        if let recorded = record.lastResult, recorded.settings == digest { result = recorded }
+        if let message = record.releasedFailure { result.fail(CommandFailure(.issuance, message), at: .order) }
+        return result
     }
 
     /// The caller holds the state's lock.
-    func save(_ proof: RenewalProof?) throws {
-        guard let proof else { return }
+    func changeResult(for ordered: [AlternativeName] = [], _ change: (inout RenewalResult) -> Void) throws {
         var record = state.read()
-        record.proof = proof
+        var result = try lastResult(in: record, for: ordered)
+        change(&result)
+        record.lastResult = result
         try state.write(record)
+    }
+
+    /// Why the last run failed, with the command that tests again.
+    func lastFailure() throws -> CommandFailure? {
+        try lastResult(in: state.read()).problem(ofSite: selector ?? key.shellWord)
+    }
+
+    /// The advice for names that fail, while the site's other names could be renewed.
+    func dropAdvice(after failure: CommandFailure) -> String? {
+        switch failure.cause {
+        case .failedChallenge(let failed)?, .refusedNames(let failed)?:
+            guard let selector, let siteNames, !failed.isEmpty, Set(failed).isStrictSubset(of: siteNames) else {
+                return nil
+            }
+            let options = failed.map { " --drop " + $0.shellWord }.joined()
+            return
+                "If the site no longer needs \(Output.firstFew(failed)), run `kmsctl site renew \(selector)\(options)`."
+        default:
+            return nil
+        }
     }
 
     /// Tries the former accounts too, because some CAs let only the account that ordered a certificate revoke it.

@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
+import KMSAdmin
+import KMSChains
+import OpenSSLCrypto
 
 /// Whether a site gets a new certificate now. Sync, the renewer and every command decide it here.
 package enum RenewalNeed: Equatable, Sendable {
-    package enum Reason: Sendable { case forced, noCertificate, revoked, newKey, newNames, due }
+    package enum Reason: Sendable { case forced, noCertificate, revoked, newKey, newNames, newCA, due }
 
     package struct Facts: Sendable {
         /// In seconds since 1970.
@@ -15,6 +18,9 @@ package enum RenewalNeed: Equatable, Sendable {
         /// Whether the key's newest version has never had a certificate.
         package var hasUncertifiedKey: Bool = false
         package var lacksNames: Bool = false
+        package var hasOtherCA: Bool = false
+        /// Whether the last run failed before any order.
+        package var hasFailedCheck: Bool = false
         /// Whether the CA may have changed its renewal information since it was last asked.
         package var hasStaleAdvice: Bool = false
 
@@ -34,11 +40,45 @@ package enum RenewalNeed: Equatable, Sendable {
         if facts.isRevoked { return .order(.revoked) }
         if facts.hasUncertifiedKey { return .order(.newKey) }
         if facts.lacksNames { return .order(.newNames) }
+        if facts.hasOtherCA { return .order(.newCA) }
         if renewalTime <= facts.now { return .order(.due) }
-        return facts.hasStaleAdvice ? .askCA : .nothing
+        return facts.hasStaleAdvice || facts.hasFailedCheck ? .askCA : .nothing
     }
 
     var isOrder: Bool {
         if case .order = self { true } else { false }
     }
+}
+
+extension RenewalNeed.Facts {
+    /// - Parameters:
+    ///   - keys: nil if the KMS was not asked.
+    ///   - history: the key's other chains, as far as they were read.
+    ///   - wanted: names that the certificate must have.
+    ///   - server: the configured CA, if that is known.
+    init(
+        _ current: CertificateChain?, keys: KeyVersions?, history: [CertificateChain], wanted: [AlternativeName],
+        server: String?, _ state: RenewalState, _ record: RenewalState.Record, now: Int64
+    ) {
+        self.init(now: now)
+        keyCanSign = keys?.newestCanSign != false
+        hasFailedCheck = record.lastResult?.failedStep == .check
+        guard let current, !current.isPlaceholder else { return }
+        if let keys, keys.canSign[current.publicKeyInfo] != true { return }
+        renewalTime = record.renewalTime(of: current, now: now)
+        isRevoked = state.isRevoked(current)
+        lacksNames = !wanted.isEmpty && !Set(current.alternativeNames).isSuperset(of: wanted)
+        hasUncertifiedKey = keys?.lacksCertificate(among: [current] + history) == true
+        hasStaleAdvice = true
+        guard record.certificate == current.fingerprint else { return }
+        hasOtherCA = server != nil && server != record.server
+        guard let check = record.checked else { return }
+        // That run has read the whole history. After a rollback, an older version serves until it is due.
+        if hasUncertifiedKey { hasUncertifiedKey = (try? keys?.newest?.sha256) != check.publicKey }
+        let interval = min(6 * 3_600, max(0, current.expiry - current.validity.lowerBound) / 24)
+        hasStaleAdvice = !(now - interval...now).contains(check.time)
+    }
+
+    /// When the current certificate is to be replaced.
+    var nextOrder: Int64? { isRevoked || hasOtherCA ? now : renewalTime }
 }

@@ -27,22 +27,31 @@ package struct RenewalState {
         /// The times of the last two orders, if the CA had asked for them.
         var advisedOrders: [Int64] = []
         var backoff: OrderBackoff = OrderBackoff()
-        /// Why the last order failed.
-        var lastFailure: String?
         /// Since when an order has been waiting for web servers.
         var waitingSince: Int64?
         /// Until when a chain that a rollback has restored stays.
         var heldUntil: Int64?
         var checked: Check?
-        var proof: RenewalProof?
+        /// Read it by `RenewalJob.lastResult`, which knows whether it still applies.
+        var lastResult: RenewalResult? { didSet { releasedFailure = nil } }
+        /// Why the last order of a released version failed.
+        private(set) var releasedFailure: String?
         /// Whether a run has replaced an imported key, which is retired once the new one has a certificate.
         var hasReplacedKey: Bool?
 
-        /// When a chain is due, by the CA's last advice or else by its lifetime. With another CA, it is due immediately.
-        func renewalTime(of chain: CertificateChain, at configured: String?, now: Int64) -> Int64 {
+        private enum CodingKeys: String, CodingKey {
+            case certificate, server, suggestedTime, settings, lastOrder, advisedOrders, backoff, waitingSince
+            case heldUntil, checked, hasReplacedKey
+            case lastResult = "proof"
+            case releasedFailure = "lastFailure"
+        }
+
+        var hasFailure: Bool { lastResult?.failure != nil || releasedFailure != nil }
+
+        /// When a chain is due, by the CA's last advice or else by its lifetime.
+        func renewalTime(of chain: CertificateChain, now: Int64) -> Int64 {
             let hold = endOfHold(of: chain, now: now) ?? .min
             guard certificate == chain.fingerprint else { return max(chain.renewalTime, hold) }
-            if let configured, configured != server { return chain.validity.lowerBound }
             // No CA plans a renewal this early. It has revoked the certificate, or is about to.
             let early = chain.validity.lowerBound + (chain.expiry - chain.validity.lowerBound) * 2 / 5
             if let suggestedTime, suggestedTime < early { return suggestedTime }

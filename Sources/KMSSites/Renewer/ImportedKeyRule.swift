@@ -81,3 +81,24 @@ struct ImportedKeyRule {
         "kmsctl renewer setup --group \(group.shellWord) --site \(key.shellWord) --imported-keys"
     }
 }
+
+extension KeyManager {
+    /// The same rule for a CSR whose command has named only the site, and not the key.
+    ///
+    /// An adopted key keeps its site, because a bought certificate is usually renewed for the same key.
+    package func checkOrigin(of key: Sobject, stored chain: CertificateChain?) throws {
+        guard !hasGenerated(key) else { return }
+        let name = name(of: key)
+        guard let chain, chain.isFor(key), !chain.isPlaceholder else {
+            throw CommandFailure(
+                .refused, "the key \"\(name)\" was imported, and has no certificate for this site",
+                remedy:
+                    "If you have imported it yourself, name it: `site add` takes --key, and `cert request` the key's name. Otherwise delete it, or choose another name with --key."
+            )
+        }
+        guard try !CertificateRules().trusts(chain) else { return }
+        Output.note(
+            "warning: the key \"\(name)\" was imported, with a certificate that this machine does not trust. For a new key, run `kmsctl site rotate \(name.shellWord) --csr FILE`"
+        )
+    }
+}

@@ -102,14 +102,15 @@ package final class Renewer {
             in: folder, variables: siteVariables.variables(ofSite: key, hosts: chain.siteNames), inherited: inherited,
             server: server(of: record), challenge: usesHTTP ? ["--http", "--http.webroot", folder.webroot] : [])
         if usesHTTP { acme.options = acme.options.withoutDNS }
-        acme.request(
-            chain: record?.preferredChain, profile: record?.profile, preferredProfile: record?.preferredProfile)
+        if let record { acme.request(record.preferences) }
         acme.user = user
         var job = RenewalJob(
             key: key, store: ChainStore(file: nil), acme: acme, state: try state(ofKey: key), rules: rules,
             connect: session.get)
         job.client = acmeClient
         job.siteNames = chain.siteNames
+        job.selector = key.shellWord
+        job.recordsChecks = true
         job.keyRule = ImportedKeyRule(
             choice: settings.keyPolicy.choice(forKey: key), group: settings.group, hasFallback: hasFallback)
         job.stolenKeyRemedy = "Run `kmsctl site rotate \(key.shellWord) --compromised --again`."
@@ -120,7 +121,7 @@ package final class Renewer {
                 return ((try? servers()) ?? GroupServers()).challengeRemedy(
                     for: renewal.names.map(\.text), after: renewal.current, thumbprint: settings.account)
             case .downgrade?: return "\(usual) These are options of `kmsctl cert renew --site \(key.shellWord)`."
-            case _ where failure.code == .issuance && record?.profile != nil:
+            case _ where failure.code == .issuance && record?.preferences.profile != nil:
                 let name = chain.siteNames.first ?? key
                 return "\(usual) To order without its profile, run `kmsctl site add \(name.shellWord) --profile ''`."
             default: return nil

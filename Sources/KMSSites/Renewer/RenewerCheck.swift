@@ -24,7 +24,7 @@ package struct RenewerCheck {
         let plan = try RenewerPlan(renewer)
         try settings.checkCA(
             in: renewer.folder, inherited: renewer.inherited, optionsFile: SiteVariables.Unit.renewer.sharedFile)
-        provenKeys = Set(plan.tasks.filter { $0.proof?.isProven == true }.map(\.site.key))
+        provenKeys = Set(plan.tasks.filter { $0.result?.isProven == true }.map(\.site.key))
         summary =
             "the renewer of \(settings.group) logs in, lego runs, and \(settings.acmeServer) responds;"
             + " an order has succeeded for \(provenKeys.count) of \(plan.tasks.count) sites"

@@ -4,6 +4,7 @@ import FortanixAPI
 import KMSAdmin
 import KMSChains
 import KMSFleet
+import OpenSSLCrypto
 
 /// What each site of a renewer needs. One listing and the local state show that, so an idle site costs no request.
 struct RenewerPlan {
@@ -13,23 +14,19 @@ struct RenewerPlan {
         let job: Result<RenewalJob, any Error>
         let record: RenewalState.Record
         let need: RenewalNeed
-        let proof: RenewalProof?
+        let result: RenewalResult?
 
         /// Fails with what is known to stop the site's renewal, without asking the CA.
         func checkRecord(_ kms: any KeyManager) throws {
             _ = try job.get()
             if need == .blocked { _ = try kms.signingKey(site.key) }
-            if let cause = record.lastFailure {
-                throw CommandFailure(
-                    .issuance, cause, remedy: "Fix that, and run `kmsctl site renew \(site.key.shellWord)`.")
-            }
-            if let problem = proof?.problem(ofKey: site.key) { throw problem }
+            if let problem = result?.problem(ofSite: site.key.shellWord) { throw problem }
         }
 
         /// An order that has failed before may again take long, so it follows the others.
         fileprivate var rank: (urgency: Int, lastCheck: Int64, expiry: Int64) {
             switch need {
-            case .order, .blocked: (record.lastFailure == nil ? 0 : 1, 0, site.chain.expiry)
+            case .order, .blocked: (result?.failedStep == .order ? 1 : 0, 0, site.chain.expiry)
             case .askCA: (2, record.checked?.time ?? 0, site.chain.expiry)
             case .nothing: (3, 0, site.chain.expiry)
             }
@@ -66,21 +63,16 @@ struct RenewerPlan {
         let state = try renewer.state(ofKey: site.key)
         let record = state.read()
         let chain = site.chain
-        let now = renewer.rules.now
-        let check = record.certificate == chain.fingerprint ? record.checked : nil
-        var facts = RenewalNeed.Facts(now: now)
+        var keys = KeyVersions(newest: key?.publicKeyInfo)
+        // Only a run looks up an older version.
+        keys.canSign[chain.publicKeyInfo] = true
+        keys.canSign[keys.newest ?? []] = key?.canSign
+        var facts = RenewalNeed.Facts(
+            chain, keys: keys, history: [], wanted: site.record?.wantedNames?.map(AlternativeName.init(text:)) ?? [],
+            server: renewer.server(of: site.record), state, record, now: renewer.rules.now)
         facts.isForced = isForced
-        facts.keyCanSign = key?.canSign == true
-        facts.isRevoked = state.isRevoked(chain)
-        facts.lacksNames = site.record?.wantedNames != nil
-        if let key, !chain.isFor(key) { facts.hasUncertifiedKey = try key.publicKeyDigest() != check?.publicKey }
-        if !chain.isPlaceholder {
-            facts.renewalTime = record.renewalTime(of: chain, at: renewer.server(of: site.record), now: now)
-        }
-        let interval = min(6 * 3_600, max(0, chain.expiry - chain.validity.lowerBound) / 24)
-        facts.hasStaleAdvice = check.map { !(now - interval...now).contains($0.time) } ?? true
         let job = Result { try renewer.job(forKey: site.key, chain) }
-        let proof = try? job.get().proof(for: chain.siteNames, recorded: record.proof)
-        return Task(site: site, key: key, job: job, record: record, need: .of(facts), proof: proof)
+        let result = try? job.get().lastResult(in: record)
+        return Task(site: site, key: key, job: job, record: record, need: .of(facts), result: result)
     }
 }

@@ -86,7 +86,7 @@ package final class RenewerRun {
         run.list(plan)
         for task in plan.tasks {
             var outcome = Outcome(key: task.site.key, chain: task.site.chain, event: .unchanged)
-            outcome.isProven = task.proof?.isProven == true
+            outcome.isProven = task.result?.isProven == true
             do { try task.checkRecord(renewer.session.get()) } catch { outcome.event = .failed(CommandFailure(error)) }
             run.finish(outcome)
         }
@@ -111,7 +111,7 @@ package final class RenewerRun {
     private func work() throws {
         while interruption == nil, let task = queue.popFirst() {
             var outcome = Outcome(key: task.site.key, chain: task.site.chain, event: .unchanged)
-            outcome.isProven = task.proof?.isProven == true
+            outcome.isProven = task.result?.isProven == true
             results[outcome.key] = results[outcome.key] ?? outcome
             running.insert(outcome.key)
             defer { running.remove(outcome.key) }
@@ -123,7 +123,8 @@ package final class RenewerRun {
                 let failure = CommandFailure(error)
                 if failure.endsRun { throw failure }
                 outcome.event = .failed(failure)
-                outcome.earlierFailure = try renewer.state(ofKey: outcome.key).read().lastFailure
+                let last = try renewer.state(ofKey: outcome.key).read().lastResult
+                if last?.failedStep == .order { outcome.earlierFailure = last?.failure?.message }
             }
             finish(outcome)
         }
@@ -166,23 +167,22 @@ package final class RenewerRun {
             outcome.chain = renewal.current
             if isRenewed {
                 outcome.event = .renewed
-                outcome.isProven = true
+                outcome.isProven = try renewer.state(ofKey: outcome.key).read().lastResult?.isProven == true
                 return
             }
         }
-        var proof = task.proof
         if isTested {
             do {
                 _ = try job.test(servers: tests?.servers)
             } catch let failure as CommandFailure where !failure.endsRun {
-                // The proof has it, unless that could not be written.
-                if try job.proof()?.failure == nil { throw failure }
+                // The last result has the failure, unless that could not be written.
+                if try job.lastFailure() == nil { throw failure }
             }
-            proof = try job.proof()
             outcome.event = .tested
-            outcome.isProven = proof?.isProven == true
         }
-        if let failure = proof?.problem(ofKey: task.site.key) { throw failure }
+        let result = try isChecked || isTested ? job.lastResult(in: job.state.read()) : task.result
+        outcome.isProven = result?.isProven == true
+        if let failure = result?.problem(ofSite: task.site.key.shellWord) { throw failure }
     }
 
     /// Whether the site gets a `Renewal`, which also asks the CA for advice, or says what blocks it.

@@ -22,7 +22,7 @@ package struct FleetSurvey {
         var sent: [String: Result<CertificateChain, TLSProbe.Failure>] = [:]
 
         /// Whether the servers may be ahead of the stored chain.
-        var hasOwnCertificates: Bool { stored == nil || stored?.notes.site?.renewal == .server }
+        var hasOwnCertificates: Bool { stored?.standing != .current }
     }
 
     package private(set) var table: FleetTable = FleetTable()
@@ -81,12 +81,6 @@ package struct FleetSurvey {
         view = FleetView(inventory, reports: reports, visibleGroups: nil, clock: FleetClock(now: now))
         table = FleetJudgement(view).table
         table.servers.removeAll { $0.role == .renewer }
-        guard servers.isEmpty else { return }
-        // Only its server knows the current certificate of such a site.
-        for index in table.sites.indices where table.sites[index].renewal == SiteRecord.Renewal.server.rawValue {
-            table.sites[index].problem = nil
-            table.sites[index].effective_not_after = nil
-        }
     }
 
     /// What the servers serve, by the key of each site.

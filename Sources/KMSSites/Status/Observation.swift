@@ -34,19 +34,10 @@ package struct Observation {
         case unusable(CommandFailure)
     }
 
-    /// The versions of the site's key, each by its public key.
-    struct Keys {
-        var newest: [UInt8]?
-        /// A version that the KMS does not show has no entry.
-        var canSign: [[UInt8]: Bool] = [:]
-
-        var newestCanSign: Bool { newest.flatMap { canSign[$0] } == true }
-    }
-
     enum KMS {
         case notAsked
         case unavailable(CommandFailure)
-        case shows(Keys)
+        case shows(KeyVersions)
     }
 
     /// The current chain of the site's store.
@@ -75,9 +66,12 @@ package struct Observation {
     var strayKeyFile: String?
     /// Whether NGINX reads the certificate from a file that other programs can replace.
     var isPartlyAdopted: Bool = false
+    var hasSiteList: Bool = true
     var original: Original = .unchanged
     /// What a command needs to select this NGINX.
     var nginxOption: String = ""
+    /// The file with the server's credential, for a remedy whose command does not use the module's.
+    var credentialFile: String?
     var defect: Defect?
     package var installed: CertificateChain?
     /// Whether the installed chain is for a key that the site had replaced.
@@ -95,6 +89,10 @@ package struct Observation {
     package var served: Served = .unknown("no handshake was made")
     /// The target of the handshake, if there was one.
     package var probe: TLSProbe?
+    /// What NGINX still serves from a file that is lost, if no store has that certificate.
+    var survivor: (chain: CertificateChain, reference: String)?
+    /// Whether NGINX may still serve a lost file, but no handshake from this machine reaches the site.
+    var hasUnknownSurvivor: Bool = false
 
     // The KMS and the store.
     var kms: KMS = .notAsked
@@ -115,15 +113,17 @@ package struct Observation {
     // The CA and the timers.
     /// The fingerprints of those chains that kmsctl has revoked.
     var revoked: Set<String> = []
+    /// Nil unless this machine renews the site.
+    var renewalFacts: RenewalNeed.Facts?
     /// When this machine renews the stored chain.
-    package var renewalTime: Int64?
+    package var renewalTime: Int64? { renewalFacts?.nextOrder }
     /// Why NGINX would not answer the renewer's challenges.
     var challengeGap: CommandFailure?
     var schedule: Schedule = .running
     /// What only an attempt shows, as sync has recorded it.
     var attempts: SyncState.Entry = SyncState.Entry()
 
-    var keys: Keys? {
+    var keys: KeyVersions? {
         if case .shows(let keys) = kms { keys } else { nil }
     }
 
@@ -157,10 +157,7 @@ package struct Observation {
     /// It is assumed if the KMS was not asked.
     func canSign(for chain: CertificateChain) -> Bool { keys.map { $0.canSign[chain.publicKeyInfo] == true } ?? true }
 
-    /// Whether the key was rotated, and its new version has never had a certificate.
-    var hasUncertifiedKey: Bool {
-        guard let keys, keys.newestCanSign else { return false }
-        let chains = history + [storedChain, installed, newOriginal?.chain].compactMap(\.self)
-        return !chains.contains { $0.publicKeyInfo == keys.newest }
-    }
+    var knownChains: [CertificateChain] { history + [storedChain, installed, newOriginal?.chain].compactMap(\.self) }
+
+    var hasUncertifiedKey: Bool { keys?.lacksCertificate(among: knownChains) == true }
 }

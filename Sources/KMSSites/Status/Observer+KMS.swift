@@ -66,7 +66,10 @@ extension Observer {
     private func readRenewer(of site: inout Site, group: String?, in slot: SlotView, into seen: inout Observation)
         throws
     {
-        guard let chain = seen.storedChain, let record = seen.record else { return }
+        guard let chain = seen.storedChain, var record = seen.record else { return }
+        if let name = site.entry?.record?.adoptedBy, name == record.adoptedBy {
+            record.renewal = record.renewal.corrected(isSelfRenewed: site.isRenewedBySync)
+        }
         var renewer: RenewerRecord?
         do {
             if record.renewal == .renewer { renewer = try slot.renewers()[group] }
@@ -128,7 +131,7 @@ extension Observer {
     private func readKeys(
         of site: Site, _ name: String, newest: Sobject?, in slot: SlotView, into seen: inout Observation
     ) throws {
-        var keys = Observation.Keys()
+        var keys = KeyVersions()
         let current = seen.storedChain ?? seen.installed
         if let newest {
             // Normalizing a public key is slow, and seldom changes it.
@@ -164,7 +167,7 @@ extension Observer {
     }
 
     /// A listing finds a key by its public key, whatever its name is.
-    private func ownName(of chain: CertificateChain, _ name: String, _ keys: Observation.Keys, in slot: SlotView) throws
+    private func ownName(of chain: CertificateChain, _ name: String, _ keys: KeyVersions, in slot: SlotView) throws
         -> String
     {
         guard chain.publicKeyInfo != keys.newest, try slot.isListed() else { return name }

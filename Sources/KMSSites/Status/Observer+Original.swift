@@ -39,7 +39,7 @@ extension Observer {
             let isNewer = edit.certificateDigest != nil && seen.installed.map(chain.supersedes) == true
             guard !isAdoptedKey || isNewer else { return .unchanged }
             // The client that wrote it now renews it for that program.
-            if site.renewedBy.hasTakenOver, originalUsers.user(of: file) != nil { return .unchanged }
+            if site.renewedBy.hasTakenOver, !originalUsers.users(of: file).isEmpty { return .unchanged }
             let hasOwnNames = seen.installed?.names.overlap(chain.names) ?? true
             let hasKeyFile = site.entry?.originalKeys.contains(chain.publicKeyInfo) == true
             return .otherKey(file: file, isComplete: hasOwnNames && hasKeyFile)

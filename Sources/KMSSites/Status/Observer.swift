@@ -23,7 +23,8 @@ package final class Observer {
     var formerKeys: FormerKeys
     /// Without them, the schedule is not checked.
     package var timers: Timers?
-    private lazy var isRunning: Bool = host.nginx.isRunning
+    private(set) lazy var isRunning: Bool = host.nginx.isRunning
+    private lazy var hasSiteList: Bool = PrivateFile.exists(SiteList.path(host.nginx))
     private lazy var nginxOption: String = host.nginx.option
     /// The other programs that read the files which the sites had before their adoption.
     private(set) lazy var originalUsers: FileUsers = {
@@ -53,11 +54,14 @@ package final class Observer {
         seen.strayKeyFile = strayKeyFile(of: site)
         seen.isPartlyAdopted = site.entry != nil && !host.nginx.owns(site.certificateFile)
         seen.nginxOption = nginxOption
+        if PrivateFile.exists(ModuleSettings.keyFile) { seen.credentialFile = ModuleSettings.keyFile }
+        seen.hasSiteList = hasSiteList
         guard site.hasCertificateFile else { return SiteStatus(site, seen) }
         readFiles(of: site, into: &seen)
         if site.isManaged {
             readStoreAndKMS(of: &site, depth, into: &seen)
             seen.original = original(of: site, seen)
+            if depth == .full { findSurvivor(of: site, into: &seen) }
             seen.schedule = timers.map { schedule(of: site, $0) } ?? .running
         }
         askNginx(about: site, depth, into: &seen)
@@ -146,6 +150,7 @@ package final class Observer {
             let blocks = uses.sites(using: edit.source).filter(\.acceptsTLS)
             guard !blocks.isEmpty else { continue }
             let blockKeys = blocks.flatMap(\.keys).map { uses.configuration.resolve($0).realPath }
+            if site.entry?.hadEngineKey == true { return .original(edit.source) }
             if site.isRenewedBySync || !keys.isDisjoint(with: blockKeys) { return .original(edit.source) }
         }
         if uses.keyFiles.contains(site.keyFile), uses.files.contains(site.certificateFile) { return .ownFiles }
@@ -226,10 +231,10 @@ package final class Observer {
         guard let state = try? site.renewalState else { return }
         let known = [seen.installed, seen.servedChain, seen.storedChain].compactMap(\.self) + seen.history
         seen.revoked = Set(known.filter(state.isRevoked).map(\.fingerprint))
-        guard site.timer != nil, let chain = seen.storedChain ?? seen.installed else { return }
-        seen.renewalTime =
-            seen.isRevoked(chain)
-            ? seen.now : state.read().renewalTime(of: chain, at: site.renewal?.server, now: seen.now)
+        guard site.timer != nil else { return }
+        seen.renewalFacts = RenewalNeed.Facts(
+            seen.storedChain ?? seen.installed, keys: seen.keys, history: seen.knownChains, wanted: [],
+            server: site.renewal?.server, state, state.read(), now: seen.now)
     }
 
     private func schedule(of site: Site, _ timers: Timers) -> Observation.Schedule {
@@ -260,6 +265,7 @@ package final class Observer {
 extension SiteStatus {
     /// Whether the quick check, or the last sync, gives a reason for a full one.
     var isSuspect: Bool {
+        if observation.renewalFacts?.hasFailedCheck == true { return true }
         let last = observation.attempts
         let isReplaced = last.certificate != nil && last.certificate != observation.installed?.fingerprint
         return !steps.isEmpty || severity == .failure || last.hasDeploymentFailed || last.hasRenewalFailed || isReplaced

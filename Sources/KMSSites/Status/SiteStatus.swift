@@ -5,6 +5,7 @@ import KMSChains
 import KMSFleet
 import KMSModel
 import KMSNginx
+import KMSSupport
 
 /// The one judgement of a site. Sync acts on it, and status, check, doctor and the metrics report it.
 package struct SiteStatus {
@@ -82,8 +83,26 @@ private struct Differences {
 
     private var syncRemedy: String { "Run `kmsctl nginx sync \(selector)`." }
     private var selector: String { "--site \(site.name.shellWord)\(seen.nginxOption)" }
-    private var adoption: String { "`kmsctl nginx adopt --site \(site.title.shellWord)\(seen.nginxOption)`" }
+    private var adoption: String {
+        let engine = site.entry?.hadEngineKey == true ? " --engine-keys" : ""
+        return "`kmsctl nginx adopt --site \(site.title.shellWord)\(engine)\(seen.nginxOption)`"
+    }
     private var keyName: String { site.key ?? site.name }
+
+    /// Whether a site that `sites.json` lacks appears to have been renewed by this server.
+    private var wasRenewedHere: Bool {
+        // Only a site with a chain file has this origin and a combined file.
+        if case .unrecorded = site.origin { return site.hasCombinedFile }
+        if let record = seen.record { return record.renewal == .server }
+        return seen.installed?.seemsToRenewAutomatically == true
+    }
+
+    /// The end of a sentence, with the command that makes this server renew its sites again.
+    private var renewalAdoption: String {
+        let server = seen.record?.acmeServer?.shellWord ?? "URL"
+        return
+            "`kmsctl nginx adopt --site \(site.title.shellWord) --acme-email ADDRESS --acme-server \(server)\(seen.nginxOption)`, with the site's other renewal options."
+    }
 
     private var moveRemedy: String {
         site.isRenewedBySync ? " `kmsctl nginx sync \(selector) --key NEW` moves the site to another key." : ""
@@ -95,6 +114,7 @@ private struct Differences {
             "On \(renewer.host), `kmsctl renewer run` obtains its certificate, or says why it cannot."
         case .sync: "`kmsctl nginx sync \(selector) --force` renews it, or says why it cannot."
         case .unit: "Run `kmsctl cert renew \(selector)`."
+        case _ where seen.lacksRecord(of: site) && wasRenewedHere: "Run \(renewalAdoption)"
         case _ where site.followsURL:
             "Renew it on the server that publishes \(site.store?.chainFile ?? "its chain"), and check that URL."
         case _ where site.followsStore:
@@ -222,13 +242,13 @@ private struct Differences {
             return finding(.interrupted, .input, "its adoption was interrupted", "Run `kmsctl nginx adopt` again.")
         }
         guard seen.lacksRecord(of: site) else { return nil }
-        var remedy = "Restore that file, or run \(adoption)."
-        // Only a site with a chain file has this origin and a combined file.
-        if case .unrecorded = site.origin, site.hasCombinedFile {
-            remedy =
-                "Restore that file, or run \(adoption.dropLast()) --acme-email ADDRESS --acme-server URL`, with its other renewal options."
-        }
+        let remedy = "Restore that file, or run " + (wasRenewedHere ? renewalAdoption : "\(adoption).")
         return finding(.unrecorded, .input, "the file sites.json lacks it, so it is not renewed", remedy)
+    }
+
+    private var hasLostFolder: Bool {
+        guard case .joined = site.origin else { return false }
+        return !seen.hasSiteList && seen.installed == nil && seen.disabledChain == nil
     }
 
     private func store() -> Difference? {
@@ -237,6 +257,14 @@ private struct Differences {
         switch seen.stored {
         case .unusable(let failure): return (.chainUnusable, failure)
         case .nothing where !site.needsStoredChain && !site.isRenewedBySync: return nil
+        case .nothing where hasLostFolder:
+            let domains = site.hosts.map { " --domain " + $0.shellWord }.joined()
+            let credential = seen.credentialFile.map { " --api-key-file " + $0.shellWord } ?? ""
+            return finding(
+                .chainUnusable, .notFound,
+                "the key \"\(keyName)\" has no active certificate in \(place), and its file is lost",
+                "Restore \(Path.parent(of: site.keyFile)) from a backup. Otherwise stop NGINX, run `kmsctl cert renew \(keyName.shellWord)\(domains)\(credential) --chain-file \(site.keyFile.shellWord) -- --email ADDRESS --accept-tos --http`, and repeat this command."
+            )
         case .nothing:
             let enabling = seen.disabledChain.map { "As the administrator, run `kmsctl key enable \($0.shellWord)`." }
             return finding(
@@ -267,7 +295,7 @@ private struct Differences {
                 } else if isComplete, seen.hasRotatedKey(of: site) {
                     "The site has a new key in the KMS, so remove it from that program, and delete the file."
                 } else if isComplete {
-                    "To serve it, run \(undo), and adopt the site again with a new server file or --api-key-file; --acme-email takes over its renewal."
+                    "To serve it, run \(undo), and adopt the site again with a new server file or --api-key-file."
                 } else {
                     "It is for other names, or the original key file lacks its key. Restore the previous certificate, or add the new key."
                 }
@@ -362,7 +390,7 @@ private struct Differences {
         case .server(let name):
             return finding(
                 .unscheduled, .input, "\(name ?? "another server") renews it only for itself",
-                "See \"From one server to many\" in nginx.md.")
+                "See \"Hand over to a renewer\" in self-renewal.md. If this is that server, run \(renewalAdoption)")
         }
     }
 
@@ -376,6 +404,7 @@ extension Observation {
         switch (site.origin, stored) {
         case (.unrecorded, _): true
         case (.joined, .nothing): installed != nil && !site.followsURL
+        case (.joined, .chain): !hasSiteList && record?.renewal == .server
         default: false
         }
     }

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import FortanixAPI
 import KMSChains
 import KMSNginx
 import OpenSSLCrypto
@@ -42,6 +43,7 @@ extension Observation {
         if case .unrecorded = site.origin, site.hasCombinedFile || defect == nil { return [] }
         if case .unusable? = defect { return [] }
         if case .unavailable = kms { return [] }
+        if survivor != nil { return [.redeploy] }
         if newOriginal != nil, !site.isRenewedBySync { return [.deployOriginal] }
         let first = site.isRenewedBySync ? storeStep : nil
         let second = site.hasCombinedFile ? deploymentStep(for: site) : referenceStep
@@ -51,20 +53,9 @@ extension Observation {
     private var storeStep: SiteStep? {
         if case .unusable = stored { return nil }
         if newOriginal != nil { return .restore }
-        let facts = renewalFacts
-        if facts.renewalTime == nil, restorableChain != nil { return .restore }
+        guard let facts = renewalFacts else { return nil }
+        if storedChain == nil || facts.renewalTime == nil, restorableChain != nil { return .restore }
         return RenewalNeed.of(facts).isOrder ? .renew : nil
-    }
-
-    var renewalFacts: RenewalNeed.Facts {
-        var facts = RenewalNeed.Facts(now: now)
-        facts.keyCanSign = keys?.newestCanSign ?? true
-        facts.hasUncertifiedKey = hasUncertifiedKey
-        if let chain = storedChain, canSign(for: chain) {
-            facts.renewalTime = renewalTime ?? .max
-            facts.isRevoked = isRevoked(chain)
-        }
-        return facts
     }
 
     /// A chain that saves an order: a new original, or an earlier one after the KMS was restored or the chain file lost.
@@ -95,7 +86,9 @@ extension Observation {
         if let chain = storedChain, chain.isPlaceholder {
             return installed == nil && placeholderKey != chain.publicKeyInfo ? chain : nil
         }
-        guard site.followsOnlyNewerChains, let chain = storedChain else { return storedChain }
+        guard let chain = storedChain, site.followsOnlyNewerChains || chain.standing == .snapshot else {
+            return storedChain
+        }
         guard let installed else {
             let hasOwnNames = site.hosts.isEmpty || chain.names.overlap(site.hosts.map(AlternativeName.dns))
             return hasOwnNames || site.needsStoredChain ? chain : nil
@@ -107,8 +100,7 @@ extension Observation {
     /// Whether a chain that was issued earlier has replaced the installed one on purpose. An old file has not.
     private func isChosen(_ chain: CertificateChain, over installed: CertificateChain) -> Bool {
         let isOperatorsChoice = chain.notes.isRestored == true || chain.allowsDowngrade(from: installed)
-        let hasNewKey = chain.publicKeyInfo != installed.publicKeyInfo && chain.publicKeyInfo == keys?.newest
-        return wasStored(installed) && (isOperatorsChoice || hasNewKey || chain.expiry > installed.expiry)
+        return wasStored(installed) && (isOperatorsChoice || chain.improves(installed, newestKey: keys?.newest))
     }
 
     private func deploymentStep(for site: Site) -> SiteStep? {
@@ -150,6 +142,8 @@ extension CertificateChain {
     /// An older stored chain must not replace a certificate that the operator has installed by hand since.
     func supersedes(_ installed: CertificateChain) -> Bool {
         guard leaf.der != installed.leaf.der else { return false }
+        // Clients accept no certificate without a name.
+        if installed.names.isEmpty, !names.isEmpty { return publicKeyInfo == installed.publicKeyInfo }
         let isNewer = (validity.lowerBound, expiry) >= (installed.validity.lowerBound, installed.expiry)
         return isNewer && names.overlap(installed.names)
     }
@@ -159,6 +153,11 @@ extension CertificateChain {
         notes.downgradeAllowedAt ?? .min >= old.validity.lowerBound - 3_600
     }
 
+    /// Whether this chain is worth installing even if it was issued before the other one.
+    package func improves(_ other: CertificateChain, newestKey: [UInt8]?) -> Bool {
+        expiry > other.expiry || (publicKeyInfo != other.publicKeyInfo && publicKeyInfo == newestKey)
+    }
+
     /// Like `supersedes`, but the same dates are not enough.
-    func isNewer(than other: CertificateChain) -> Bool { supersedes(other) && validity != other.validity }
+    package func isNewer(than other: CertificateChain) -> Bool { supersedes(other) && validity != other.validity }
 }

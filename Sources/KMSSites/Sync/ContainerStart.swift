@@ -33,7 +33,7 @@ enum ContainerStart {
             let server = LocalNginx.absent.server
             let deployment = Deployment(
                 key: key, store: store, output: site.keyFile, server: server, rules: rules, connect: session.get)
-            deployment.fillsGapWithExpired = true
+            deployment.fillsGap = true
             let content: [UInt8]
             do {
                 content = try deployment.newContent(kms, replacing: nil) ?? []

@@ -53,16 +53,24 @@ final class NginxUpdate {
     /// Returns nil unless the site's step is a deployment.
     private func job(for status: SiteStatus) -> Job? {
         let site = status.site
-        return switch status.nginxStep {
-        case .deploy: job(for: site, file: site.keyFile, store: site.store)
-        case .redeploy:
-            job(
-                for: site, file: site.keyFile, store: ChainStore(file: site.keyFile),
-                key: status.observation.installedKeyName)
-        case .deployOriginal:
-            job(for: site, file: site.certificateFile, store: ChainStore(file: status.observation.newOriginal?.file))
-        default: nil
+        let found: Job? =
+            switch status.nginxStep {
+            case .deploy: job(for: site, file: site.keyFile, store: site.store)
+            case .redeploy:
+                job(
+                    for: site, file: site.keyFile, store: ChainStore(file: site.keyFile),
+                    key: status.observation.installedKeyName)
+            case .deployOriginal:
+                job(
+                    for: site, file: site.certificateFile, store: ChainStore(file: status.observation.newOriginal?.file)
+                )
+            default: nil
+            }
+        // What NGINX serves may be better than an expired or outdated chain.
+        if status.observation.hasUnknownSurvivor, status.observation.storedChain?.isPlaceholder != true {
+            found?.deployment.fillsGap = false
         }
+        return found
     }
 
     /// Notes which content of the original files is deployed, so that only their next change is a step.
@@ -91,7 +99,7 @@ final class NginxUpdate {
         let deployment = Deployment(
             key: key, store: store, output: file, server: nginx.server, rules: observer.host.rules, connect: slot.kms)
         deployment.allowsDowngrade = allowsDowngrade
-        deployment.fillsGapWithExpired = true
+        deployment.fillsGap = true
         return (site, slot, deployment)
     }
 

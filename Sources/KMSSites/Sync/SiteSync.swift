@@ -94,6 +94,7 @@ package final class SiteSync {
     package func run(_ sites: [Site]) throws -> [Outcome] {
         try ChallengeUpdate(observer).writeMissingSnippet()
         try observe(sites)
+        try writeSurvivors()
         for index in outcomes.indices where outcomes[index].depth == .full {
             // The last failure stays if this run does not repeat its step.
             let isRepeated = options.ordersCertificates || observer.record[outcomes[index].site].failure?.step != .renew
@@ -103,6 +104,7 @@ package final class SiteSync {
         try updateNginx()
         try recordMoves()
         try observer.formerKeys.keep(forSites: observer.inventory.sites)
+        if options.coversGroup { forgetRemovedSites() }
         unloadRemovedSites()
         let challenges = options.coversGroup ? updateChallenges() : nil
         let starts = options.coversGroup ? testStart() : nil
@@ -166,6 +168,28 @@ package final class SiteSync {
             step: step, code: failure.code, message: failure.message, remedy: failure.remedy)
     }
 
+    /// Each later step compares with the site's file, so a lost one first gets the served chain back.
+    private func writeSurvivors() throws {
+        let transaction = Transaction(observer.inventory.nginx.server)
+        var written: [Int] = []
+        for (index, outcome) in outcomes.enumerated() {
+            guard let (chain, reference) = outcome.status.observation.survivor else { continue }
+            try transaction.makeDirectory(Path.parent(of: outcome.site.keyFile))
+            try transaction.write(Array(reference.utf8) + chain.pem(), to: outcome.site.keyFile)
+            Output.note("\(outcome.site.keyFile) was lost, and has the served certificate again (\(chain.summary))")
+            written.append(index)
+        }
+        guard !written.isEmpty else { return }
+        let current = try refreshedSites()
+        for index in written { observeAgain(index, as: current[outcomes[index].site.name]) }
+    }
+
+    /// The managed sites by their names, after a change to their files.
+    private func refreshedSites() throws -> [String: Site] {
+        try observer.refresh()
+        return Dictionary(observer.inventory.sites.filter(\.isManaged).map { ($0.name, $0) }) { first, _ in first }
+    }
+
     // MARK: The store
 
     private func updateStore(_ index: Int) {
@@ -207,6 +231,7 @@ package final class SiteSync {
     /// Only the CA knows whether it wants an early renewal.
     private func asksCA(_ status: SiteStatus) -> Bool {
         guard options.ordersCertificates, !renewalDeadline.isOver, canRenew(status) else { return false }
+        if status.observation.renewalFacts?.hasFailedCheck == true { return true }
         let last = status.observation.attempts
         return status.steps.contains(.renew) || options.checksAll || last.hasRenewalFailed || isStale(last.checkedAtCA)
     }
@@ -237,9 +262,7 @@ package final class SiteSync {
         try observer.formerKeys.noteReturns(among: pending.map { outcomes[$0].status })
         let update = NginxUpdate(observer, allowsDowngrade: options.renewal.allowsDowngrade)
         let results = try update.run(pending.map { outcomes[$0].status })
-        try observer.refresh()
-        let current = Dictionary(observer.inventory.sites.filter(\.isManaged).map { ($0.name, $0) }) { first, _ in first
-        }
+        let current = try refreshedSites()
         for index in pending {
             let status = outcomes[index].status
             switch results[status.site.name] {
@@ -259,8 +282,7 @@ package final class SiteSync {
     private func recordMoves() throws {
         let oldKeys = try KeyMove.record(outcomes.map(\.status), observer.inventory.nginx)
         guard !oldKeys.isEmpty else { return }
-        try observer.refresh()
-        let current = Dictionary(observer.inventory.sites.map { ($0.name, $0) }) { first, _ in first }
+        let current = try refreshedSites()
         for index in outcomes.indices {
             guard let old = oldKeys[outcomes[index].site.name], let site = current[outcomes[index].site.name] else {
                 continue
@@ -271,6 +293,15 @@ package final class SiteSync {
             Output.note(
                 "\(site.name) now uses the key \"\(site.key ?? "")\" instead of \"\(old)\""
                     + (move == nil ? "" : advice))
+        }
+    }
+
+    private func forgetRemovedSites() {
+        do {
+            let names = try RemovedSites.forget(among: outcomes.map(\.status), observer)
+            outcomes.removeAll { names.contains($0.site.entry?.name ?? "") }
+        } catch {
+            failure = CommandFailure(error)
         }
     }
 

@@ -69,8 +69,7 @@ struct SyncReporter {
             key: site.key ?? site.name, name: site.title, chain: seen.servedChain ?? placeholder,
             state: status.state.rawValue,
             isFailure: status.severity == .failure, cause: status.problem?.message)
-        let hasOwnFile = site.store?.chainFile != nil || (site.servesOriginal && !site.needsStoredChain)
-        if hasOwnFile { row.hasOwnCertificate = true }
+        if site.hasOwnCertificate { row.hasOwnCertificate = true }
         // The stored record can be older than the site's last adoption.
         if site.entry != nil { row.isSelfRenewed = site.isRenewedBySync }
         if observer.slot(of: site)?.fallback != nil { row.hasFallback = true }

@@ -40,7 +40,7 @@ struct Neighbors {
     /// The configuration files of other programs that appear to use the group's certificate.
     func users(of group: CertificateGroup) -> [String] {
         let files = group.members.map { configuration.resolve($0.pair.certificate.value) }
-        return (clients(of: group).flatMap(\.paths) + files).compactMap(users.user).unique
+        return (clients(of: group).flatMap(\.paths) + files).flatMap(users.users).unique
     }
 
     /// The other certificates whose renewal fails once NGINX answers every challenge for the group's names.

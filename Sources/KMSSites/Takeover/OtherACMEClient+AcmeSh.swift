@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import FoundationEssentials
+import KMSChains
 import KMSNginx
 import KMSSupport
 
@@ -24,8 +25,8 @@ extension OtherACMEClient {
                 name: "acme.sh", file: file, directories: directories, keyFile: stem + "key", paths: own + installed)
             client.server = values["Le_API"]
             client.accountKeyFile = client.server.flatMap { acmeShAccountKey(at: $0, in: home) }
-            client.preferredChain = values["Le_Preferred_Chain"]
-            client.profile = values["Le_Certificate_Profile"]
+            client.preferences.preferredChain = values["Le_Preferred_Chain"]
+            client.preferences.profile = values["Le_Certificate_Profile"]
             client.challenge = acmeShChallenge(values)
             client.usesWebroot = (values["Le_Webroot"] ?? "").split(separator: ",").contains {
                 $0.hasPrefix("/") || $0 == "stateless"

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import Glibc
+import KMSChains
 import KMSNginx
 
 extension OtherACMEClient {
@@ -41,9 +42,9 @@ extension OtherACMEClient {
         client.accountKeyFile = values["account"].map {
             "\(home)/accounts/\(server.trimmingPrefix("https://"))/\($0)/private_key.json"
         }
-        client.preferredChain = values["preferred_chain"]
-        client.profile = values["required_profile"]
-        client.preferredProfile = values["preferred_profile"]
+        client.preferences.preferredChain = values["preferred_chain"]
+        client.preferences.profile = values["required_profile"]
+        client.preferences.preferredProfile = values["preferred_profile"]
         client.usesWebroot = values["authenticator"] == "webroot"
         client.challenge = certbotChallenge(values, in: file)
         client.hooks = hooks(hookNames, in: own.filter { $0.value != "None" }, of: file) + sharedHooks

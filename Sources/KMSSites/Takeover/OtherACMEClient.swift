@@ -27,10 +27,7 @@ struct OtherACMEClient {
     let paths: [String]
     var server: String?
     var accountKeyFile: String?
-    var preferredChain: String?
-    var profile: String?
-    /// A profile without which it orders, if the CA lacks it.
-    var preferredProfile: String?
+    var preferences: OrderPreferences = OrderPreferences()
     var challenge: Challenge = .http(port: nil)
     /// Whether NGINX serves its challenges from a directory.
     var usesWebroot: Bool = false
@@ -113,7 +110,7 @@ struct OtherACMEClient {
                 paths: [stem + "crt", stem + "key"])
             client.obstacle = CommandFailure(
                 .refused, "lego renews it, and kmsctl cannot stop that",
-                remedy: "Remove the site from lego's cron job or timer, delete \(file), and adopt it with --acme-email."
+                remedy: "Remove the site from lego's cron job or timer, delete \(file), and adopt the site again."
             )
             return client
         }

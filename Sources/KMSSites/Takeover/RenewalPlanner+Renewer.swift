@@ -70,10 +70,10 @@ extension RenewalPlanner {
         var record = SiteRecord(.renewer)
         record.acmeServer = try acmeServer(of: group, client, current: current)
         record.needsDNS = needsDNS || (renewer.usesDNS && !hasUsedHTTP) ? true : nil
-        if record.acmeServer == client?.server ?? current?.server {
-            record.preferredChain = client?.preferredChain ?? current?.inherited?.preferredChain
-            record.profile = client?.profile ?? current?.inherited?.profile
-            record.preferredProfile = client?.preferredProfile ?? current?.inherited?.preferredProfile
+        if let client, record.acmeServer == client.server {
+            record.preferences = client.preferences
+        } else if let inherited = current?.inherited, record.acmeServer == current?.server {
+            record.preferences = inherited.preferences
         }
         return record
     }
@@ -83,10 +83,7 @@ extension RenewalPlanner {
         let challenge = record.usesHTTPChallenge ? "HTTP" : "DNS"
         let renewal =
             "The renewer on \(renewer.host) renews \(group.chain.names.text) at \(record.acmeServer ?? renewer.acmeServer), with \(challenge) challenges and its own ACME account."
-        let chain = record.preferredChain.map { "Keep the preferred chain \"\($0)\"." }
-        let profile =
-            record.profile.map { "Keep the profile \"\($0)\"." } ?? record.preferredProfile.map(Self.preference)
-        return [renewal, chain, profile, futureOfKey(of: group, at: renewer)].compactMap(\.self)
+        return [renewal] + record.preferences.details + [futureOfKey(of: group, at: renewer)].compactMap(\.self)
     }
 
     private func futureOfKey(of group: CertificateGroup, at renewer: RenewerRecord) -> String? {

@@ -14,6 +14,8 @@ struct RenewalPlan {
     var record: SiteRecord?
     /// The clients that stop renewing it.
     var clients: [OtherACMEClient] = []
+    /// Whether another ACME client goes on writing certificates to its original file.
+    var staysWithOtherClient: Bool = false
     var account: ACMEAccount?
     /// Why it gets no renewal, although the operator asked for it.
     var obstacle: CommandFailure?
@@ -84,7 +86,7 @@ struct RenewalPlanner {
         } else {
             try checkWithoutRenewal(group, found.first, &plan)
             // Another server may renew a certificate that was adopted before.
-            if group.hasKeyFile || !group.chain.seemsToRenewAutomatically { plan.record = SiteRecord(.manual) }
+            if group.needsReference || !group.chain.seemsToRenewAutomatically { plan.record = SiteRecord(.manual) }
             return plan
         }
         if usesStaplingFile(group) {
@@ -130,7 +132,7 @@ struct RenewalPlanner {
     private static func unknownClientAdvice(users: [String]) -> String {
         let finding = "kmsctl found no ACME client for it, but one probably renews it."
         guard !users.isEmpty else { return finding + " Remove the site from that client, and check its hooks." }
-        return finding + " Keep that client, because \(Output.firstFew(users)) appears to use its files."
+        return finding + " Keep that client, because \(FileUsers.clause(users)) its files."
     }
 
     private func usesStaplingFile(_ group: CertificateGroup) -> Bool {
@@ -146,6 +148,7 @@ struct RenewalPlanner {
             client.map { "\($0.name) renews it" }
             ?? "its certificate is short-lived or from an ACME CA, so a program probably renews it"
         guard !options.acceptsNoRenewal else {
+            plan.staysWithOtherClient = true
             return plan.details.append("Sync deploys a renewed certificate only if it is for the same key.")
         }
         let alternative = "If its renewals keep the key, add --no-renewal."
@@ -153,11 +156,13 @@ struct RenewalPlanner {
             obstacle.remedy = [obstacle.remedy, alternative].compactMap(\.self).joined(separator: " ")
             throw obstacle
         }
+        var remedy = "Add --acme-email ADDRESS, so that this server takes over the renewal."
+        if stored.storesChains {
+            remedy =
+                "As the administrator, run `kmsctl renewer setup --group GROUP --acme-email ADDRESS`, and adopt again. If that machine cannot reach the CA, see self-renewal.md."
+        }
         throw CommandFailure(
-            .refused, "\(cause), and would write a certificate for another key",
-            remedy:
-                "Add --acme-email ADDRESS, so that kmsctl takes over the renewal. Several servers need `kmsctl renewer setup` instead. \(alternative)"
-        )
+            .refused, "\(cause), and would write a certificate for another key", remedy: "\(remedy) \(alternative)")
     }
 
     // MARK: The renewal
@@ -257,12 +262,13 @@ struct RenewalPlanner {
             .refused,
             "a takeover from \(clients.first?.name ?? "its ACME client") would lose \(losses.unique.joined(separator: "; "))",
             remedy:
-                "Give other services a certificate of their own first, for other names or with DNS challenges. If nothing needs this, add --accept-loss."
+                "Give other services a certificate of their own first, for other names or with DNS challenges: see nginx.md. If nothing needs this, add --accept-loss."
         )
     }
 
-    static func preference(forProfile profile: String) -> String {
-        "Keep the profile \"\(profile)\", as long as lego and the CA have it."
+    private var legoSupportsProfiles: Bool {
+        (try? ACMESettings(options: LegoOptions([]), stateDirectory: options.stateDirectory))?.lego.supportsProfiles()
+            == true
     }
 
     /// Carries over what belongs to the client's CA, and returns what it could not.
@@ -278,24 +284,12 @@ struct RenewalPlanner {
                 losses.append("its ACME account (\(CommandFailure(error).message))")
             }
         }
-        if let chain = client.preferredChain {
-            inherited.preferredChain = chain
-            plan.details.append("Keep the preferred chain \"\(chain)\".")
+        inherited.preferences = client.preferences
+        if let profile = client.preferences.profile, !legoSupportsProfiles {
+            inherited.preferences.profile = nil
+            losses.append("the profile \"\(profile)\", which needs a newer lego")
         }
-        if let profile = client.preferredProfile {
-            inherited.preferredProfile = profile
-            plan.details.append(Self.preference(forProfile: profile))
-        }
-        if let profile = client.profile {
-            if (try? ACMESettings(options: LegoOptions([]), stateDirectory: options.stateDirectory).lego
-                .supportsProfiles()) == true
-            {
-                inherited.profile = profile
-                plan.details.append("Keep the profile \"\(profile)\".")
-            } else {
-                losses.append("the profile \"\(profile)\", which needs a newer lego")
-            }
-        }
+        plan.details += inherited.preferences.details
         plan.renewal?.inherited = inherited == SiteRenewal.Inherited() ? nil : inherited
         return losses
     }

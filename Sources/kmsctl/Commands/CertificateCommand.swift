@@ -61,7 +61,9 @@ struct CertificateCommand: ParsableCommand {
             guard site.site == nil, subject.store.chainFile == nil else { return try store(new, for: subject) }
             let (view, isChanged) = try options.withKeyManager { kms -> (KeyView, Bool) in
                 if replace { try checkReplacement(by: new, kms) }
-                let next: CertificateChain = try admitted(new, replacing: current(kms))
+                let old = try current(kms)
+                let next: CertificateChain = try admitted(new, replacing: old)
+                try refuseOldFile(new, replacing: old, ofKey: ownerName(kms) ?? name, subject, kms)
                 if replace, let same = try storedObject(with: next, kms) { return (kms.view(same), false) }
                 var material = next.material()
                 material.keyOps = management.adding(to: [.verify])
@@ -152,6 +154,7 @@ struct CertificateCommand: ParsableCommand {
                     old?.notes = stored.notes
                 }
                 let chain = try admitted(new, replacing: old)
+                if path == nil { try refuseOldFile(new, replacing: old, ofKey: subject.key, subject, kms) }
                 let isChanged: Bool = !isStored(chain, as: old, at: nil)
                 // Writing a chain file also repairs it, and adds nothing to its history.
                 if path != nil || isChanged { try subject.store.write(chain, name: subject.key, key: key, kms) }
@@ -176,6 +179,20 @@ struct CertificateCommand: ParsableCommand {
                 )
             }
             return try CertificateRules().admit(new, replacing: old, allowsDowngrade: downgrade.allowDowngrade)
+        }
+
+        /// The site's servers would keep their certificate, while all other readers of the KMS would get the file's.
+        private func refuseOldFile(
+            _ new: CertificateChain, replacing old: CertificateChain?, ofKey key: String,
+            _ subject: CertificateSubject, _ kms: any KeyManager
+        ) throws {
+            guard let old, old.notes.site != nil, !old.isPlaceholder, !downgrade.allowDowngrade, old.isNewer(than: new),
+                try !new.improves(old, newestKey: kms.existing(key)?.publicKeyInfo), try !subject.isRevoked(old),
+                try kms.version(ofKey: key, for: old)?.canSign == true
+            else { return }
+            throw CommandFailure(
+                .data, "\(file) is older than the site's certificate (\(old.summary)); nothing was stored",
+                remedy: "Check the file. If the change is intended, add --allow-downgrade.")
         }
 
         /// The chain that the import supersedes. The first one of a new key version does so without --replace.

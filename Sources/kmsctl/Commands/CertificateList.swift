@@ -43,7 +43,8 @@ struct CertificateList: ParsableCommand {
             try local
             ?? subject.withKMS(.read) { kms in
                 let all = try store.history(key, kms)
-                return (all, try all.isEmpty ? store.current(key, kms) : store.read(key, kms))
+                let last = try all.isEmpty ? store.current(key, kms) : store.read(key, kms)
+                return (all, last.flatMap { subject.isOutdated($0, kms) ? nil : $0 })
             }
         var table = Table("SERIAL", "STATE", "EXPIRES", "NAMES", "ISSUER")
         let views = try all.filter { !$0.isPlaceholder || $0.der == current?.der }.map { chain in

@@ -4,6 +4,7 @@ import CommandSupport
 import KMSAdmin
 import KMSChains
 import KMSFleet
+import KMSSites
 import OpenSSLCrypto
 
 struct CertificateRequest: ParsableCommand {
@@ -35,6 +36,9 @@ struct CertificateRequest: ParsableCommand {
                 try domains.names.isEmpty ? current()?.siteNames.map(AlternativeName.init(text:)) ?? [] : domains.names
             guard !names.isEmpty else {
                 throw ValidationError("Specify --domain: the key has no certificate to take the names from.")
+            }
+            if subject.site == nil, subject.key != key ?? site.site {
+                try kms.checkOrigin(of: signer, stored: current())
             }
             return try kms.signingRequest(for: names, key: signer)
         }

@@ -39,7 +39,8 @@ struct KeyList: ParsableCommand {
         let expiries = kms.certificateExpiries(among: objects)
         return kms.withoutRenewerRecords(objects).map { object in
             var view = kms.view(object)
-            let expiry = object.objType == .certificate ? nil : object.pubKey.flatMap { expiries[Array($0)] }
+            guard object.objType != .certificate, !expiries.isEmpty, let publicKey = object.pubKey else { return view }
+            let expiry = try? expiries[Array(publicKey).sha256]
             view.certificate_not_after = expiry.map { Timestamp(seconds: $0).rfc3339 }
             return view
         }

@@ -12,9 +12,9 @@ struct NginxAdopt: ParsableCommand {
             discussion: """
                 Run it as root on the web server, with the file from `kmsctl server add`. For example:
 
-                  kmsctl nginx adopt web1.kms --acme-email admin@example.com
+                  kmsctl nginx adopt web1.kms
 
-                Omit --acme-email if the group has a renewer, or if you buy your certificates.
+                The group's renewer takes over from certbot or acme.sh, so run `kmsctl renewer setup` first.
 
                 kmsctl shows its plan and asks. If a step fails, it restores the configuration. The key files stay until \
                 `kmsctl nginx delete-key-files`. A repeat verifies and repairs the adopted sites.
@@ -33,9 +33,11 @@ struct NginxAdopt: ParsableCommand {
     var acceptLoss: Bool = false
     @Flag(help: "Also adopt sites that another program renews. It must keep their keys.")
     var noRenewal: Bool = false
+    @Flag(help: "Also adopt sites with an engine URI or a fake PEM file. Their keys stay in the KMS.")
+    var engineKeys: Bool = false
     @Option(
         help: ArgumentHelp(
-            "Renew the certificates with this ACME account, in place of certbot or acme.sh.", valueName: "address"))
+            "Without a renewer: let this server renew by itself, with this ACME account.", valueName: "address"))
     var acmeEmail: String?
     @Option(
         help: ArgumentHelp("ACME directory for sites whose CA is unknown, and for those of --site.", valueName: "url"))
@@ -65,7 +67,10 @@ struct NginxAdopt: ParsableCommand {
     @OptionGroup var options: ConnectionOptions
 
     func validate() throws {
-        let own = ["--site", "--undo", "--nginx-conf", "--except", "--accept-loss", "--no-renewal", "--chain-url"]
+        let own = [
+            "--site", "--undo", "--nginx-conf", "--except", "--accept-loss", "--no-renewal", "--chain-url",
+            "--engine-keys",
+        ]
         try ACMEArguments.validate(email: acmeEmail, server: acmeServer, lego: legoOptions, own: own)
         if acmeEmail == nil, !legoOptions.isEmpty || httpPort != 80 || directory.state != nil {
             throw AdoptionOptions.missingEmail
@@ -108,6 +113,7 @@ struct NginxAdopt: ParsableCommand {
         settings.exceptions = except
         settings.acceptsLoss = acceptLoss
         settings.acceptsNoRenewal = noRenewal
+        settings.takesEngineKeys = engineKeys
         settings.checksSELinux = !noSelinuxCheck
         settings.legoOptions = legoOptions
         settings.stateDirectory = directory.state ?? settings.stateDirectory

@@ -123,6 +123,7 @@ struct RenewerCommand: ParsableCommand {
             defer { kms.close() }
             let done: RenewerSetup.Result = try RenewerSetup(group: group, state: directory.state, kms, options)
                 .run(settings)
+            if done.isChanged { LocalSync.run(key: nil, group: done.settings.groupID, { kms }, options) }
             let result: Result = Result(
                 group: done.settings.group, app: done.app, thumbprint: done.settings.account,
                 acme_server: done.settings.acmeServer, group_created: done.hasNewGroup)
@@ -200,6 +201,7 @@ struct RenewerCommand: ParsableCommand {
                     kind: "the renewer of", id: "on \(host ?? "this machine"): \(parts)", name: group, path: "",
                     idKey: "", notice: notice
                 )
+                FileUsers.warn(aboutSitesOf: Set(try setup.sites().map(\.key)))
                 try deletion.confirm([thing], when: "", options)
                 try setup.remove()
             }

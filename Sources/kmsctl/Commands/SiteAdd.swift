@@ -19,10 +19,7 @@ struct SiteAdd: ParsableCommand {
 
                   kmsctl site add shop.example.com www.shop.example.com
 
-                Without a renewer, give the new site a key file, and repeat `kmsctl server add` and `kmsctl nginx adopt`. \
-                To add a name, run this on that server:
-
-                  kmsctl nginx sync --site NAME --domain NAME --domain NEW-NAME
+                A server that renews by itself has other steps: see self-renewal.md.
                 """)
     }
 
@@ -119,10 +116,11 @@ struct SiteAdd: ParsableCommand {
         var lines: [String] =
             try done.request.map { try order.write($0, forKey: done.key, fleet) }
             ?? ["\(done.chain.names.text) \(state) a certificate: \(done.chain.summary)."]
-        lines += [
+        let setup = [
             "Use these lines in its server block:", "  ssl_certificate     \(file);", "  ssl_certificate_key \(file);",
             "The next sync on each server writes that file and reloads NGINX. `kmsctl nginx sync` does it now.",
         ]
+        lines += done.isServedHere ? [LocalSync.summary(isServedHere: true)] : setup
         let result: Result = Result(
             key: done.key, names: done.chain.siteNames, file: file, serial: chain?.serial,
             not_after: chain.map { Timestamp(seconds: $0.expiry).rfc3339 }, csr: done.request == nil ? nil : order.csr)

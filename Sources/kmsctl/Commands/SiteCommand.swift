@@ -9,7 +9,9 @@ struct SiteCommand: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
             commandName: "site", abstract: "Manage the sites that the KMS holds for a group of web servers.",
-            subcommands: [SiteAdd.self, SiteListCommand.self, SiteRenew.self, SiteRotate.self, SiteRemove.self])
+            subcommands: [
+                SiteAdd.self, SiteListCommand.self, SiteRenew.self, SiteRotate.self, SiteRemove.self, SiteCAA.self,
+            ])
     }
 }
 

@@ -45,12 +45,10 @@ struct SiteListCommand: ParsableCommand {
 
         init(_ site: FleetTable.Site, servings: [FleetTable.Serving]?) {
             let counts: FleetTable.Counts = site.servers
-            // The stored chain of a site that its server renews is outdated.
-            let isStoredCurrent: Bool = site.effective_not_after == site.not_after
             key = site.key
             names = site.names
             group = site.group
-            serial = isStoredCurrent ? site.serial : nil
+            serial = site.is_chain_outdated == true ? nil : site.serial
             not_after = FleetText.time(site.effective_not_after)
             served_not_after = FleetText.time(site.served_not_after)
             renewal = site.renewal

@@ -50,7 +50,9 @@ struct SiteRemove: ParsableCommand {
         }
         let hosts = site?.chain.siteNames ?? [name]
         let title = hosts.joined(separator: ", ")
+        if let site { fleet.syncThisMachine(for: site) }
         try checkUnused(key, title: title, kms)
+        FileUsers.warn(aboutSitesOf: [key])
         let isRecoverable: Bool = try kms.canScheduleDeletion()
         let change: KeyChange = isRecoverable ? .scheduleDeletion(seconds: Self.delay) : .delete
         // The chain is last, so that a repeat finds an interrupted removal.
@@ -67,6 +69,7 @@ struct SiteRemove: ParsableCommand {
             if let failure = done.failed.first?.failure { throw failure }
             result.objects += done.changed.map(\.target.id)
         }
+        if let site { fleet.syncThisMachine(for: site) }
         for twin in site.map(fleet.twins) ?? [] {
             Output.note(
                 "\(twin.title) still has the key \"\(twin.key)\". To delete that too, run `kmsctl site remove \(twin.key.shellWord)`"
@@ -107,7 +110,7 @@ struct SiteRemove: ParsableCommand {
         throw CommandFailure(
             .refused, "these servers still use \(title): \(Output.firstFew(users))",
             remedy:
-                "Remove its server block there, and run `kmsctl nginx sync`, or `kmsctl nginx remove` where the site was adopted. To remove it anyway, add --force."
+                "Remove its server block there, and run `kmsctl nginx sync`. To remove it anyway, add --force."
         )
     }
 }

@@ -12,8 +12,8 @@ struct SiteRenew: ParsableCommand {
         CommandConfiguration(
             commandName: "renew", abstract: "Get a new certificate for a site now.",
             discussion: """
-                A timer renews each certificate when it is due. To renew earlier, run this as root on the machine that renews \
-                the site: the web server, or its group's renewer. For example:
+                A timer renews each certificate when it is due. To renew earlier, run this as root on the renewer, or on \
+                a server that renews by itself. For example:
 
                   kmsctl site renew www.example.com
                 """)
@@ -50,7 +50,7 @@ struct SiteRenew: ParsableCommand {
         }
         for (job, order) in orders { try order.run(job) }
         guard !dryRun, !options.json, subjects.contains(where: \.isRenewedByLocalRenewer) else { return }
-        Output.print("Each server installs it at its next sync.")
+        Output.print(LocalSync.summary(isServedHere: subjects.contains(where: \.isServedHere)))
     }
 
     /// Returns nil if this certificate has none of the names to drop.

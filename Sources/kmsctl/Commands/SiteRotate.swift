@@ -18,8 +18,7 @@ struct SiteRotate: ParsableCommand {
 
                   kmsctl site rotate www.example.com
 
-                Without a renewer, run `kmsctl key rotate KEY` as an administrator. The server's next sync does the rest. \
-                AWS needs other steps: see aws-kms.md.
+                A server that renews by itself has other steps: see self-renewal.md.
 
                 The old key of an ACME site signs until 30 days after its certificate expires. With --compromised, kmsctl \
                 instead waits until the web servers report the new certificate, and then revokes all earlier versions of the \
@@ -69,7 +68,8 @@ struct SiteRotate: ParsableCommand {
         defer { if compromised { try? noteRemainingKeys(of: site, fleet.kms()) } }
         let request: String? = try compromised ? rotation.replaceCompromised(resumes: resumes) : rotation.rotate()
         let lines: [String] =
-            try request.map { try order.write($0, forKey: site.key, fleet) } ?? summary(site, rotation)
+            try request.map { try order.write($0, forKey: site.key, fleet) }
+            ?? summary(site, rotation, isServedHere: fleet.syncThisMachine(for: site))
         if compromised, request != nil {
             lines.forEach(Output.note)
             throw CommandFailure(
@@ -108,7 +108,7 @@ struct SiteRotate: ParsableCommand {
             remedy: "Run this command as root on the renewer, \(fleet.renewer(of: site)?.host ?? "").")
     }
 
-    private func summary(_ site: StoredSite, _ rotation: SiteRotation) -> [String] {
+    private func summary(_ site: StoredSite, _ rotation: SiteRotation, isServedHere: Bool) -> [String] {
         guard rotation.isChanged || !compromised else {
             return [
                 "The compromised key of \(site.title) is already replaced and revoked; nothing was changed.",
@@ -116,7 +116,7 @@ struct SiteRotate: ParsableCommand {
             ]
         }
         let new: String = "\(site.title) has a new key and certificate: \(rotation.chain.summary)."
-        guard compromised else { return [new, "Each server installs them at its next sync."] }
+        guard compromised else { return [new, LocalSync.summary(isServedHere: isServedHere)] }
         return [new, "All earlier versions of the key are revoked as compromised."]
             + rotation.revokedSerials.map { "The CA has confirmed the revocation of serial \($0)." }
             + [

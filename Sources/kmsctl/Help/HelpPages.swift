@@ -30,7 +30,7 @@ enum HelpPages {
           doctor          Find out why a signature fails.
 
         Move NGINX's keys into the KMS, in this order:
-          renewer setup   For several servers: let one machine renew for all.
+          renewer setup   Once, beside the KMS: renew all sites' certificates.
           server add      Write a web server's credential to a file.
           nginx adopt     On that server: import its keys, and take over renewal.
 

@@ -67,6 +67,9 @@ struct LoginCommand: ParsableCommand {
             endpoint: client.node, caFile: target.caFile, user: user, userID: answer.entityID,
             acctID: account, accessToken: answer.accessToken)
         try saved.save()
+        if Environment.value("FORTANIX_API_KEY") != nil, !options.json {
+            Output.note("warning: FORTANIX_API_KEY takes precedence over this login, so unset that variable")
+        }
         struct Result: Encodable {
             var endpoint: String
             var user: String

@@ -30,7 +30,7 @@ struct CertificateChoice: ParsableArguments {
     {
         let key = subject.key
         let store = subject.source
-        guard serial != nil || previous || defaultsToPrevious else { return try store.current(key, kms) }
+        guard serial != nil || previous || defaultsToPrevious else { return try subject.currentChain(kms) }
         if let serial, let found = try store.chain(serial: serial, key, kms) { return found }
         let (all, current) = (try store.history(key, kms), try store.read(key, kms))
         guard serial != nil || defaultsToPrevious || current?.notes.isRestored != true else {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import ArgumentParser
 import CommandSupport
+import FortanixAPI
 import KMSAdmin
 import KMSChains
 import KMSFleet
@@ -252,12 +253,9 @@ struct CertificateSubject {
 
     /// Warns a command that names only the key of such a site.
     static func warnIfNotServed(_ chain: CertificateChain?, key: String, _ kms: any KeyManager) {
-        guard let chain,
-            let record = kms.corrected(StoredSite(key: key, groupID: nil, chain: chain, storedAt: nil)).record,
-            record.renewal == .server
-        else { return }
+        guard let chain, kms.currentCertificate(ofKey: key, stored: chain).renewal == .server else { return }
         Output.noteOnce(
-            "warning: the web server \(record.adoptedBy ?? "that adopted it") renews this site by itself, and does not use the chain in the KMS. Run this command there, with --site"
+            "warning: the web server \(chain.notes.site?.adoptedBy ?? "that adopted it") renews this site by itself, and does not use the chain in the KMS. Run this command there, with --site"
         )
     }
 
@@ -293,6 +291,20 @@ struct CertificateSubject {
     var source: ChainStore {
         guard let site, store.chainFile == nil, site.servesOriginal else { return store }
         return ChainStore(file: site.certificateFile)
+    }
+
+    /// Whether a web server has replaced the last chain of `source`, or may have.
+    func isOutdated(_ chain: CertificateChain, _ kms: any KeyManager) -> Bool {
+        guard source.chainFile == nil else { return false }
+        // This machine's site follows the stored chain, so no report knows better.
+        if site != nil { return chain.standing != .current }
+        return kms.currentCertificate(ofKey: key, stored: chain).isStoredChainOutdated
+    }
+
+    func currentChain(_ kms: any KeyManager) throws -> CertificateChain {
+        let chain = try source.current(key, kms)
+        guard isOutdated(chain, kms) else { return chain }
+        throw CommandFailure.outdatedChain(ofKey: key, server: chain.notes.site?.adoptedBy)
     }
 
     /// Connects with the credential of the command line, of the renewal unit, or of the module.

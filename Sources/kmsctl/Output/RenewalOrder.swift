@@ -34,7 +34,7 @@ struct RenewalOrder {
         let result = try job.test(settings)
         if let problem = result.downgrade, !settings.allowsDowngrade {
             Output.note(
-                "a real run with \(result.server) would not store it: \(problem.message). This is normal for a staging CA"
+                "a real run with \(result.server) would not store it: \(problem.message)"
             )
         }
         try Output.show(CertificateView(result.chain, key: subject.key, event: "tested"), asJSON: options.json) {

@@ -23,12 +23,17 @@ struct ServerAdvice {
         return lines
     }
 
+    private var renewerSetup: String { "  kmsctl renewer setup --group \(group.name.shellWord) --acme-email ADDRESS" }
+
     func steps(file: String) -> [String] {
-        let isAlone: Bool = group.renewer == nil && group.servers.isEmpty
-        return [
-            "Move the file to the web server, and run there as root:",
-            "  kmsctl nginx adopt \(file.shellWord)" + (isAlone ? " --acme-email ADDRESS" : ""),
-        ] + handover
+        let adoption = [
+            "Move the file to the web server, and run there as root:", "  kmsctl nginx adopt \(file.shellWord)",
+        ]
+        guard group.renewer == nil, group.servers.isEmpty, group.sites.selfRenewingServers.isEmpty else {
+            return adoption + handover
+        }
+        return ["The group has no renewer. To renew certificates by ACME, first run this here as root:", renewerSetup]
+            + adoption
     }
 
     /// The steps after which one machine renews for all servers.
@@ -41,7 +46,7 @@ struct ServerAdvice {
                 "The group has several servers, but no renewer. A certificate that one server renews never reaches"
                     + " the others.",
                 "Unless you supply the certificates yourself, first run this as root on one machine, such as kmsd's:",
-                "  kmsctl renewer setup --group \(group.name.shellWord) --acme-email ADDRESS",
+                renewerSetup,
             ]
         }
         // The adoptions of earlier releases stored no chains, so any server may be renewing.

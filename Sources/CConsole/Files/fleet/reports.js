@@ -22,6 +22,7 @@ import { ask } from "../api.js";
  * @property {string[]} names
  * @property {string} [serial]
  * @property {number} [not_after]
+ * @property {boolean} [is_chain_outdated]
  * @property {number} [served_not_after]
  * @property {number} [effective_not_after]
  * @property {string} [renewal]
@@ -90,12 +91,6 @@ export const hasProblem = (site, kind) => site.problem_kinds?.includes(kind) ?? 
 
 /** @param {Site} site */
 export const awaitsCertificate = (site) => hasProblem(site, "placeholder");
-
-/**
- * Whether its servers have certificates of their own, so that the stored chain says nothing about its expiry.
- * @param {Site} site
- */
-export const hasOutdatedChain = (site) => Boolean(site.serial) && site.effective_not_after !== site.not_after;
 
 /**
  * The earliest expiry that matters. A stale server's can be earlier than the site's own.

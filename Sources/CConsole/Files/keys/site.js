@@ -4,7 +4,7 @@ import { ask } from "../api.js";
 import { bytes, hex } from "../certificate.js";
 import { h } from "../dom.js";
 import { expiry } from "../fleet/cells.js";
-import { awaitsCertificate, fleetTable, hasOutdatedChain, reportedTime, servings, siteAddress } from "../fleet/reports.js";
+import { awaitsCertificate, fleetTable, reportedTime, servings, siteAddress } from "../fleet/reports.js";
 import { name } from "../parts.js";
 import { isUsable, keyName } from "./versions.js";
 
@@ -20,14 +20,24 @@ const isPrivateKey = (object) => Boolean(object.pub_key) && !object.public_only 
 const isChain = (object) => object.obj_type === "CERTIFICATE" && object.name.endsWith(chainSuffix) && isUsable(object);
 
 /**
+ * The name of a stored chain's key, or of a listed key whose stored certificate is for an older version.
+ * @param {SecurityObject} object
+ */
+function siteKey(object) {
+  if (isChain(object)) return object.name.slice(0, -chainSuffix.length);
+  const leaf = object.folded?.certificate;
+  return leaf && leaf.key !== object.kid ? object.name : undefined;
+}
+
+/**
  * The rows of the sites whose stored chains are among the objects. It asks kmsd only if there can be any.
  * @param {SecurityObject[]} objects
  */
 export async function sitesOfChains(objects) {
-  const chains = objects.filter(isChain);
-  const names = new Set(chains.map((chain) => chain.name));
+  const chains = objects.filter(siteKey);
+  const keys = new Set(chains.map(siteKey));
   const sites = chains.length ? (await fleetTable(chains.length === 1 ? chains[0].group_id : undefined)).sites : [];
-  return sites.filter(({ key }) => names.has(key + chainSuffix));
+  return sites.filter(({ key }) => keys.has(key));
 }
 
 /**
@@ -45,10 +55,11 @@ export async function siteOf(object) {
  * @param {(import("../fleet/reports.js").Site | undefined)[]} sites
  */
 export function siteExpiryNote(object, sites) {
-  const site = isChain(object) && sites.find((one) => one && one.key + chainSuffix === object.name);
-  if (!site || !(awaitsCertificate(site) || hasOutdatedChain(site))) return undefined;
+  const site = sites.find((one) => one && one.key === siteKey(object));
+  if (!site || !(awaitsCertificate(site) || site.is_chain_outdated)) return undefined;
   const served = reportedTime(site.effective_not_after);
-  return served ? h("span", {}, expiry(served), " (served certificate)") : h("span", { class: "quiet" }, "placeholder");
+  if (served) return h("span", {}, expiry(served), " (served certificate)");
+  return h("span", { class: "quiet" }, site.is_chain_outdated ? "unknown" : "placeholder");
 }
 
 /**

@@ -4,7 +4,7 @@ import { when } from "../dates.js";
 import { h } from "../dom.js";
 import { expiry, remark, renewedBy, serial, serverStatus, siteStatus, tally } from "../fleet/cells.js";
 import { byRank, pageOf } from "../fleet/paging.js";
-import { hasOutdatedChain, reportedTime, serverAddress, siteAddress, siteExpiry, siteTitle } from "../fleet/reports.js";
+import { reportedTime, serverAddress, siteAddress, siteExpiry, siteTitle } from "../fleet/reports.js";
 import { watchFleet } from "../fleet/trouble.js";
 import { code, emptyPage, heading, name, view } from "../parts.js";
 import { listing } from "../table.js";
@@ -58,7 +58,7 @@ const siteList = async (place, table) => listing(place, {
     { title: "Servers", from: "medium", cell: (site) => tally(site.servers) },
     { title: "Expires", sort: "expiry", from: "medium", cell: (site) => expiry(siteExpiry(site)) },
     { title: "Renewed by", from: "wide", cell: renewedBy },
-    { title: "Serial", from: "wide", cell: (site) => serial(hasOutdatedChain(site) ? undefined : site.serial) },
+    { title: "Serial", from: "wide", cell: (site) => serial(site.is_chain_outdated ? undefined : site.serial) },
   ],
   empty: () => firstSteps("No sites yet"),
 });

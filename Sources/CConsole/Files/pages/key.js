@@ -6,6 +6,7 @@ import { ending, time, when } from "../dates.js";
 import { actionButton, attempt } from "../dialog.js";
 import { h } from "../dom.js";
 import { save } from "../export.js";
+import { siteAddress } from "../fleet/reports.js";
 import { actions } from "../keyactions.js";
 import { canRequest, certificateOf, createCSR, importCertificate, previousCertificate } from "../keys/certify.js";
 import { callers, usedBy } from "../keys/lastuse.js";
@@ -43,15 +44,15 @@ const related = ({ links = {} }) => Promise.all(relations.flatMap(([link, title]
     () => /** @type {[string, import("../dom.js").Child]} */ ([title, "deleted"]))] : [];
 }));
 
-/** @param {SecurityObject} object */
-async function ownCertificate(object) {
+/** @param {SecurityObject} object @param {Site} [site] */
+async function ownCertificate(object, site) {
   if (object.obj_type === "CERTIFICATE") return object.value ? { ...certificate(bytes(object.value)), object } : null;
-  return isPrivate(object) ? certificateOf(object) : null;
+  return isPrivate(object) && !site?.is_chain_outdated ? certificateOf(object) : null;
 }
 
 /** @param {SecurityObject} object @param {Site} [site] */
 async function details(object, site) {
-  const [group, links, own, [last]] = await Promise.all([ask("GET", `/sys/v1/groups/${object.group_id}`), related(object), ownCertificate(object).catch(() => null),
+  const [group, links, own, [last]] = await Promise.all([ask("GET", `/sys/v1/groups/${object.group_id}`), related(object), ownCertificate(object, site).catch(() => null),
     callers(object)]);
   const note = own && siteExpiryNote(own.object, [site]);
   return facts([
@@ -64,6 +65,7 @@ async function details(object, site) {
     ["Certificate", own && h("span", {}, own.object === object ? `${own.subject}, issued by ${own.issuer}, `
       : h("span", {}, h("a", { href: `#/keys/${own.object.kid}` }, name(versionName(own.object))), ", "),
     ...(note ? [site?.serial && "expiry: ", note] : [own.end > new Date() ? "expires " : "expired ", ending(own.end)]))],
+    ["Current certificate", site?.is_chain_outdated && h("a", { href: siteAddress(site.key) }, "on the web server, not in the KMS")],
     ["DNS names", own?.names.length ? own.names.join(", ") : null],
     ...links,
     ["Created", when(time(object.created_at))],
@@ -96,7 +98,7 @@ async function history(object, site) {
     return panel(title, rows(title, [
       { title: "Version", cell: (one) => h("div", {},
         h(one.kid === object.kid ? "strong" : "a", { href: one.kid !== object.kid && `#/keys/${one.kid}` }, versionDate(one)),
-        h("small", { class: "detail" }, name(keyName(one)), !isOlder(one) && ", current")) },
+        h("small", { class: "detail" }, name(keyName(one)), !isOlder(one) && (hasExpiry && site?.is_chain_outdated ? ", outdated" : ", current"))) },
       { title: "State", cell: state },
       { title: hasExpiry ? "Expires" : "Last used", cell: (one) => siteExpiryNote(one, [site]) ?? date(one) },
     ], objects, ""));
@@ -124,7 +126,8 @@ export async function key({ id, query, note }) {
     await attempt("Create CSR", () => createCSR(object, "The new key needs a new certificate. "));
   }
   const isNewest = canRequest(object) && object.links?.replaced && !object.links.replacement;
-  const previous = isNewest ? await previousCertificate(object).catch(() => null) : null;
+  // A server that renews by itself orders the certificate of a new version.
+  const previous = isNewest && !site?.is_chain_outdated && site?.renewal !== "server" ? await previousCertificate(object).catch(() => null) : null;
   return view(backTo("Security Objects", "#/keys"),
     heading(name(keyName(object)), isOlder(object) && badge("Older version"), state(object), ...(mayChange() ? actions(object, reloadPage) : [])),
     !isUsable(object) && !isOlder(object) && stillUsable(await otherVersions(object)),

@@ -5,7 +5,7 @@ import { beginsWithActor } from "../audit/patterns.js";
 import { use } from "../chart.js";
 import { endingSoon, isDue, when } from "../dates.js";
 import { h } from "../dom.js";
-import { awaitsCertificate, hasOutdatedChain, siteAddress, siteExpiry, siteTitle } from "../fleet/reports.js";
+import { awaitsCertificate, siteAddress, siteExpiry, siteTitle } from "../fleet/reports.js";
 import { findings, severityOf, watchFleet, withCode } from "../fleet/trouble.js";
 import { foldedKeys, keyName, versionName } from "../keys/versions.js";
 import { search } from "../log.js";
@@ -42,10 +42,11 @@ function steps({ apps, objects, isUsed }) {
   const step = (isDone, title, text) => h("li", { class: isDone ? "done" : "" },
     h("div", {}, h("h3", {}, title, isDone && h("span", { class: "hidden" }, " (done)")), h("p", { class: "quiet" }, ...withCode(text))));
   return panel("First steps", h("ol", { class: "steps" },
-    step(apps > 0, "Add a web server",
-      "After `kmsctl login`, run `kmsctl server add web1 --group web`. For several servers, run `kmsctl renewer setup` first."),
-    step(objects > 0, "Move its keys into the KMS",
-      "Move the file to that server, and run `kmsctl nginx adopt web1.kms --acme-email admin@example.com`."),
+    step(apps > 0, "Set up the renewer",
+      "On kmsd's machine, run `kmsctl login` and `kmsctl renewer setup --group web --acme-email admin@example.com`."),
+    // The renewer has an app and an object of its own.
+    step(apps > 1 && objects > 1, "Move a web server's keys into the KMS",
+      "Run `kmsctl server add web1 --group web`. Move the file to that server, and run `kmsctl nginx adopt web1.kms`."),
     step(isUsed, "Check the result", "Run `kmsctl status` there. Usage appears here after the first handshake.")),
   h("p", { class: "quiet" }, "Another PKCS#11 program needs an app and a key instead."),
   h("p", { class: "links" }, h("a", { href: "#/apps" }, "Create an app"), h("a", { href: "#/keys/new" }, "Generate or import a key")));
@@ -86,7 +87,7 @@ const dueSites = (fleet) => fleet?.sites.filter((site) => site.served_not_after 
  */
 function nextToEnd(objects, fleet) {
   const sites = dueSites(fleet);
-  const misleading = fleet?.sites.filter((site) => awaitsCertificate(site) || hasOutdatedChain(site)) ?? [];
+  const misleading = fleet?.sites.filter((site) => awaitsCertificate(site) || site.is_chain_outdated) ?? [];
   const omitted = new Set([...sites, ...misleading].map(({ key }) => `${key}-cert`));
   const all = [
     ...sites.map((site) => ({ title: siteTitle(site), href: siteAddress(site.key), end: siteExpiry(site) })),

@@ -3,7 +3,7 @@
 import { ask } from "../api.js";
 import { h } from "../dom.js";
 import { expiry, remark, renewedBy, serial, servingList, siteStatus, tally } from "../fleet/cells.js";
-import { awaitsCertificate, fleetTable, hasOutdatedChain, reportedTime, serverAddress, servings, siteTitle } from "../fleet/reports.js";
+import { awaitsCertificate, fleetTable, reportedTime, serverAddress, servings, siteTitle } from "../fleet/reports.js";
 import { adviceFor } from "../fleet/trouble.js";
 import { backTo, facts, heading, name, panel, view } from "../parts.js";
 
@@ -28,7 +28,7 @@ export async function site(place) {
       ["Group", site.group && name(site.group)],
       ["Renewed by", renewedBy(site)],
       ["Stored certificate", awaitsCertificate(site) ? "a placeholder, until the first certificate is issued"
-        : hasOutdatedChain(site) ? "not in use: its servers have their own"
+        : site.is_chain_outdated ? "not in use: its servers have their own"
         : site.serial && h("span", {}, serial(site.serial), ", expiry: ", expiry(reportedTime(site.not_after)))],
       ["Earliest served expiry", site.served_not_after !== undefined && expiry(reportedTime(site.served_not_after))],
       ["Servers", tally(site.servers)],

@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import KMSNginx
+import KMSSupport
+
+extension FileUsers {
+    /// The start of a sentence that names all users. The file follows it.
+    static func clause(_ users: [String]) -> String {
+        users.joined(separator: " and ") + (users.count == 1 ? " appears to use" : " appear to use")
+    }
+
+    /// A sentence for each of kmsctl's files that another program than NGINX or the module appears to use.
+    static func warnings(about files: [String], _ nginx: LocalNginx) -> [String] {
+        let existing = files.filter(PrivateFile.exists)
+        let search = FileUsers(nginx.configuration, of: existing, ignoring: [ModuleSettings.path])
+        let own = Set(nginx.configuration.paths)
+        // The file of a disabled site is NGINX's too.
+        let home = Path.parent(of: nginx.directory) + "/"
+        return existing.compactMap { file in
+            let others = search.users(of: file).filter { !own.contains($0) && !$0.hasPrefix(home) }
+            guard !others.isEmpty else { return nil }
+            return "Warning: \(clause(others)) \(file). Give other services a certificate of their own: see nginx.md."
+        }
+    }
+
+    /// Names the other programs on this machine that use the sites of these keys, before their renewal ends.
+    package static func warn(aboutSitesOf keys: Set<String>) {
+        // Only root can read the sites.
+        guard let nginx = try? LocalNginx.ifReadable(), let sites = try? Inventory(nginx).sites else { return }
+        let files = sites.filter { $0.isManaged && $0.key.map(keys.contains) == true }.map(\.certificateFile)
+        // A joined site's file outlasts its `server` block.
+        warnings(about: (files + keys.sorted().map { nginx.file($0 + ".pem") }).unique, nginx).forEach(Output.note)
+    }
+}

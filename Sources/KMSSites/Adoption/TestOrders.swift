@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import KMSAdmin
+import KMSChains
+import KMSFleet
+import KMSNginx
+import KMSSupport
+
+/// The test orders with which an adoption proves the renewal of its sites.
+enum TestOrders {
+    /// CAs limit the number of orders.
+    static var maxCount: Int { 10 }
+
+    /// Tests the sites that this server will renew by itself. A failure undoes the adoption.
+    static func ofThisServer(_ items: [AdoptionPlan.Item], _ nginx: LocalNginx, connect: @escaping Connect) throws {
+        let renewed = items.filter { $0.site.renewal != nil }
+        guard !renewed.isEmpty else { return }
+        let jobs = try LocalJobs(SiteHost(nginx.reread(), nil))
+        // Each CA comes first once, so that all are tested.
+        var servers: Set<String?> = []
+        let byNovelty = Dictionary(grouping: renewed) { servers.insert($0.site.renewal?.server).inserted }
+        let chosen = (byNovelty[true, default: []] + byNovelty[false, default: []]).prefix(maxCount)
+        var failures: [(name: String, failure: CommandFailure)] = []
+        try Progress.each(Array(chosen), "testing renewals") { item in
+            do {
+                var job = try jobs.job(for: Site(item.site, nginx), connect: connect)
+                // After a failure, no `site` command would find the site.
+                job.selector = nil
+                guard let problem = try job.test().downgrade else { return }
+                throw CommandFailure(
+                    .issuance, problem.message, remedy: "Specify the site's own CA with --acme-server.")
+            } catch var failure as CommandFailure where !failure.endsRun {
+                let name = item.members[0].use.title
+                failure.message = "the test renewal of \(name) failed: \(failure.message)"
+                failures.append((name, failure))
+            }
+        }
+        guard var last = failures.last?.failure else { return }
+        for (_, failure) in failures.dropLast() { Output.note(failure.message) }
+        var remedies = [last.remedy]
+        if renewed.contains(where: { $0.site.renewal?.httpPort != nil }), last.code == .issuance {
+            remedies.append("Servers behind a load balancer need `kmsctl renewer setup`: see nginx.md.")
+        }
+        if failures.count < items.count {
+            remedies.append(
+                "To adopt the other sites, add:" + failures.map { " --except " + $0.name.shellWord }.joined())
+        }
+        last.remedy = remedies.compactMap(\.self).joined(separator: " ")
+        throw last
+    }
+
+    /// Tests the renewer's new sites if this machine is the renewer, and returns a sentence with the result.
+    ///
+    /// A failure does not undo the adoption, because its cause can be a server that is adopted next.
+    static func atRenewer(_ record: RenewerRecord, keys: [String], _ options: ConnectionOptions) -> String {
+        let later = "Its next runs test that, and `kmsctl status` there shows the result."
+        do {
+            let own = try Renewer.all(state: nil, options).first { $0.settings.account == record.thumbprint }
+            guard let renewer = own, try renewer.servers().allAnswer(for: record.thumbprint) else { return later }
+            let tasks = try RenewerPlan(renewer, selection: Array(keys.prefix(maxCount))).tasks
+            defer { try? RenewerRun.reportRecords(of: renewer) }
+            try Progress.each(tasks.filter { $0.result?.needsTest != false }, "testing renewals") { task in
+                if let problem = try task.job.get().test().downgrade { throw problem }
+            }
+            return "A test order has succeeded for \(tasks.count) of them."
+        } catch {
+            return
+                "Warning: a test order has failed. \(CommandFailure(error).sentence) `kmsctl status` shows the retries."
+        }
+    }
+}

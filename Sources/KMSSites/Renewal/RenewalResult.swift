@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+
+/// How a job last ended with one set of names and settings, whether a timer or a command started it.
+struct RenewalResult: Codable, Equatable {
+    enum Step: String, Codable {
+        /// What precedes an order. Every run repeats this step.
+        case check
+        case order
+        case test
+    }
+
+    struct Failure: Codable, Equatable {
+        let message: String
+        let remedy: String?
+        /// Released versions recorded only tests, without this member.
+        fileprivate(set) var step: Step?
+    }
+
+    /// The digest of those names and settings.
+    let settings: String
+    let names: [String]?
+    /// Whether each name has passed a challenge in one order, and no order has failed since.
+    private(set) var isProven: Bool = false
+    /// Whether the CA skips the challenges even in a test, so that no further test can prove more.
+    private(set) var isUnprovable: Bool?
+    private(set) var failure: Failure?
+    var lastTest: Int64?
+    /// A digest of the web servers that were ready at that time.
+    var servers: String?
+    /// Since when the first test has been waiting for web servers.
+    var waitingSince: Int64?
+    var backoff: OrderBackoff = OrderBackoff()
+
+    init(settings: String, names: [String]) {
+        self.settings = settings
+        self.names = names
+    }
+
+    var failedStep: Step? { failure.map { $0.step ?? .test } }
+    var needsTest: Bool { !isProven && isUnprovable != true }
+
+    mutating func fail(_ cause: CommandFailure, at step: Step) {
+        if step == .check {
+            // The pause after failed orders must not hide their cause.
+            guard failedStep == nil || failedStep == .check else { return }
+        } else {
+            isProven = false
+            isUnprovable = nil
+        }
+        failure = Failure(message: cause.message, remedy: cause.remedy, step: step)
+    }
+
+    mutating func passCheck() {
+        if failedStep == .check { failure = nil }
+    }
+
+    mutating func passOrder(_ validation: Validation) {
+        if validation == .complete { isProven = true }
+        // An order without challenges does not show that those of a failed test would pass now.
+        if validation == .complete || failedStep != .test { failure = nil }
+    }
+
+    mutating func passTest(_ validation: Validation) {
+        isProven = validation == .complete
+        isUnprovable = isProven ? nil : true
+        failure = nil
+    }
+
+    /// A failed test is retried after an hour, or sooner with other web servers, and at most five times a day.
+    func isTestDue(at now: Int64, servers current: String) -> Bool {
+        guard needsTest, backoff.nextOrder(at: now) <= now else { return false }
+        return servers != current || !wasTested(inHourBefore: now)
+    }
+
+    /// - Parameter site: the arguments with which a `site` command selects the site.
+    func problem(ofSite site: String) -> CommandFailure? {
+        guard let failure else { return nil }
+        let retry = "To test again now, and to see lego's messages, run `kmsctl site renew \(site) --dry-run`."
+        return CommandFailure(
+            .issuance, failedStep == .test ? "in a test order, \(failure.message)" : failure.message,
+            remedy: [failure.remedy, retry].compactMap(\.self).joined(separator: " "))
+    }
+
+    func wasTested(inHourBefore now: Int64) -> Bool { lastTest.map((now - 3_599...now + 60).contains) ?? false }
+}
