@@ -17,7 +17,8 @@ struct OptionsTests {
 
     @Test func aDryRunUsesStagingAndNoHook() throws {
         let words = try LegoOptions(["run", "--run-hook", "reload"]).forDryRun.run(version: 4, own: [])
-        #expect(words == ["--server", "https://acme-staging-v02.api.letsencrypt.org/directory", "run"])
+        let staging = "https://acme-staging-v02.api.letsencrypt.org/directory"
+        #expect(words == ["--server", staging, "run", "--always-deactivate-authorizations=true"])
     }
 
     @Test(arguments: ["LEGO_OPTIONS=a 'b c'\r\n", "# x\n LEGO_OPTIONS = \"a\n'b c'\"", "LEGO_OPTIONS=a \\\n \"b c\"\n"])

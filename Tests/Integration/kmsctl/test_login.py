@@ -146,6 +146,13 @@ def test_login_remembers_address_and_authority(admin):
     admin.done("group", "list", KMSCTL_ENDPOINT=None, KMSCTL_CA_FILE=None)
 
 
+def test_the_module_has_another_name_for_the_kms(admin, kms, tmp_path):
+    configuration = tmp_path / "kms-pkcs11.conf"
+    configuration.write_text(f'api_endpoint = "{kms.url.replace("127.0.0.1", "localhost")}"\n')
+    for noun in ("group", "key", "site", "server"):
+        admin.done(noun, "list", KMSCTL_ENDPOINT=None, KMSCTL_CA_FILE=None, KMS_PKCS11_CONF=configuration)
+
+
 def test_authority_of_the_login_goes_before_the_configuration(kmsctl, kms, authority, tmp_path):
     """The configuration may be about another KMS."""
     configuration = tmp_path / "kms-pkcs11.conf"

@@ -13,7 +13,13 @@ from pathlib import Path
 
 LEGO4, VERSION, *ARGUMENTS = sys.argv[1:]
 ACCOUNT = ["--path", "--server", "--email", "--key-type", "--eab.kid", "--eab.hmac"]
-ORDER = ["--http.address", "--http.webroot", "--cert.timeout", "--preferred-chain"]
+ORDER = [
+    "--http.address",
+    "--http.webroot",
+    "--cert.timeout",
+    "--preferred-chain",
+    "--always-deactivate-authorizations",
+]
 
 
 def parse() -> dict:
@@ -80,6 +86,7 @@ def main():
         assert given["accept_tos"] and given["http"]
         place = ["--http.port", given["http.address"] or ":80", "--http.webroot", given["http.webroot"]]
         words = ["--accept-tos", "--csr", given["csr"], "--http", *place[: 4 if given["http.webroot"] else 2], "run"]
+        words.append(f"--always-deactivate-authorizations={given['always_deactivate_authorizations'] or 'false'}")
     elif Path(os.environ.get("LEGO_CONFIG", ".lego.yml")).exists():
         # It revokes only certificates of its configuration file, and succeeds if that has none.
         return 0

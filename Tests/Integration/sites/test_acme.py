@@ -75,7 +75,8 @@ def test_the_files_of_a_site_that_runs_lego_stay(site):
     site.renew()
     site.renew("--dry-run")
     revoke(site, "--yes")
-    assert site.pebble.issued() == issued + 2 and {file: file.read_bytes() for file in before} == before
+    # The test's first order reuses a validation, so a second one follows.
+    assert site.pebble.issued() == issued + 3 and {file: file.read_bytes() for file in before} == before
 
 
 @slow
@@ -84,7 +85,7 @@ def test_a_staging_ca(site):
     site.renew()
     before = (site.stored(), site.admin.public_key(site.key), site.metrics.stat().st_mtime_ns)
     switch(site, staging)
-    assert "normal for a staging CA" in site.renew("--dry-run", "--new-key")
+    assert "would not store it" in site.renew("--dry-run", "--new-key")
     assert before == (site.stored(), site.admin.public_key(site.key), site.metrics.stat().st_mtime_ns)
     for _ in range(3):
         assert "no path to the current trust anchor" in site.renew(code=6)

@@ -122,6 +122,8 @@ def test_a_whole_life_with_the_printed_policies(web, backend, binaries, nginx_mo
     assert "machine that renews" in second.cert("rollback", code=2)
 
     outdated = chain_file.read_bytes()
+    if kind(backend) == "aws":
+        assert f"nginx sync --site {HOST} --key NEW" in kmsctl(web, "site", "rotate", HOST, *as_admin, code=5)
     kmsctl(web, *advice(adoption, "key (?:rotate|generate)"), *as_admin)
     restart(web, second)
     with web.traffic():

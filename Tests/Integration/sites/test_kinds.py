@@ -4,6 +4,7 @@ The web server, the renewer and the administrator's machine are views of it that
 The container's site runs the image's entry point on that machine. delivery/container tests the real image.
 """
 
+import base64
 import json
 import re
 from contextlib import ExitStack
@@ -11,7 +12,7 @@ from types import SimpleNamespace
 
 import pytest
 from cryptography import x509
-from cryptography.hazmat.primitives.serialization import Encoding
+from cryptography.hazmat.primitives.serialization import Encoding, load_der_public_key
 from managed import pem
 
 from clients.tls_client import both_versions, connect
@@ -118,6 +119,34 @@ class Server:
     def served(self) -> x509.Certificate:
         with IsolatedHost(self.machine)._network(), connect(443, self.client, NAME) as connection:
             return x509.load_der_x509_certificate(connection.getpeercert(binary_form=True))
+
+    def check_readers(self):
+        """Each reader of the key's current certificate shows the served one, or none."""
+        served = self.served()
+        label = KEY if self.cluster else f"{KEY}-cert"
+        token = "pkcs11-tool --module /usr/lib/kms-pkcs11/kms_pkcs11.so --login --pin configured"
+        agent = f"kmsctl agent deploy {KEY} --output mail.pem --test-command true --reload-command true --no-confirm"
+        readers = [
+            ("web", f"{token} --read-object --type cert --label {label} | openssl x509 -inform der"),
+            ("web", f"rm -f mail.pem; {agent} >&2; cat mail.pem"),
+            ("web", f"kmsctl cert export {SITE}"),
+            ("admin", f"kmsctl cert export {KEY}"),
+        ]
+        results = [self.on(machine, script) for machine, script in readers]
+        shown = [x509.load_pem_x509_certificate(result.stdout) for result in results if result.returncode == 0]
+        assert set(shown) == {served}
+        # Transit has no certificate for the newest version after a rollback to an older one.
+        assert self.kind == "adopted with renewal" or len(shown) >= len(readers) - bool(self.cluster)
+
+        def rows(command):
+            return json.loads(self.on("admin", f"kmsctl {command} --json").stdout)
+
+        serials = [row["serial"] for row in rows(f"cert list {KEY}") if row["current"]]
+        serials += [row["serial"] for row in rows("site list") if "serial" in row]
+        assert {int(serial, 16) for serial in serials} <= {served.serial_number}
+        (key,) = [row for row in rows("key list") if row["name"] == KEY and "certificate" not in row]
+        is_served = load_der_public_key(base64.b64decode(key["pub_key"])) == served.public_key()
+        assert key.get("certificate_not_after") == (f"{served.not_valid_after_utc:%FT%TZ}" if is_served else None)
 
     def status(self, code: int = 0) -> dict:
         (row,) = json.loads(self(f"kmsctl nginx status --json {SITE}", code))
@@ -288,6 +317,7 @@ def test_import(server):
             assert "certificate deployed" in server("kmsctl nginx sync")
         assert server.served() == new == x509.load_pem_x509_certificate(server(f"kmsctl cert export {SITE}").encode())
     assert not server.is_fleet or server.status()["renewed_by"] == "renewer"
+    server.check_readers()
 
 
 def test_renew(server):
@@ -299,6 +329,7 @@ def test_renew(server):
         assert "nothing was stored" in server(f"kmsctl cert renew {subject} --dry-run") and server.served() == old
     assert "certificate deployed" in server(f"kmsctl cert renew {SITE} --force")
     assert "Pebble" in server.served().issuer.rfc4514_string()
+    server.check_readers()
 
 
 def test_roll_back(server):
@@ -316,6 +347,7 @@ def test_roll_back(server):
         server("kmsctl nginx sync")
     assert server.served().serial_number == int(previous["serial"], 16)
     assert server(f"kmsctl nginx sync {SITE}") == ""
+    server.check_readers()
 
 
 def test_revoke(server):
@@ -388,6 +420,8 @@ class TestEachMachine:
             if machine != "web":
                 server(f"kmsctl nginx sync {SITE}")
             assert (server.served() != old) == (place is None)
+            if not place:
+                server.check_readers()
         server.cell(machine, f"cert revoke {NAME} --previous --yes", place)
         if not place:
             with IsolatedHost(server.machine)._network():
@@ -406,6 +440,7 @@ class TestEachMachine:
             server.cell(machine, f"cert rollback {NAME}")
             server(f"kmsctl nginx sync {SITE}")
             assert server.served() == old
+            server.check_readers()
 
     def test_changing_the_site(self, three_machines, machine):
         server, old = three_machines, three_machines.served()
@@ -423,6 +458,19 @@ class TestEachMachine:
             server.cell(machine, f"site rotate {NAME}")
         server(f"kmsctl nginx sync {SITE}")
         assert server.served().public_key() != old.public_key()
+        server.check_readers()
+
+
+def test_a_rotation_and_its_rollback(three_machines):
+    server, old = three_machines, three_machines.served()
+    server.cell("admin", f"key rotate {KEY} --yes")
+    server.buy(45)
+    place = "web" if server.renews else "admin"
+    for command in (f"cert import {SITE} --file new.crt", f"cert rollback {SITE}"):
+        server.cell(place, command)
+        server(f"kmsctl nginx sync {SITE}")
+        assert (server.served() == old) == ("rollback" in command)
+        server.check_readers()
 
 
 def test_doctor_reports_an_ending_api_key_and_replaced_libraries(server):

@@ -95,7 +95,7 @@ def test_a_rate_limit_stops_one_site_until_the_cas_time(web, pebble, front, vers
 def test_an_error_has_the_cas_reason(site, pebble, version):
     site.use_lego(f'exec {lego_command(version)} "$@"')
     site.names, site.challenge = ["--domain", f"{site.key}.test"], ["--http", "--http.webroot", site.folder]
-    assert re.search(r"kmsctl: .*the CA reports connection: .*connection refused", site.renew(code=6))
+    assert re.search(f"kmsctl: .*reports connection for {site.key}.test: .*connection refused", site.renew(code=6))
     site.challenge = ["--dns", "cloudflare"]
     assert re.search(r'no DNS provider "cloudflare".*Debian\'s build', site.renew(code=6), re.DOTALL)
 

@@ -28,7 +28,7 @@ def api(host):
 
 @pytest.fixture(scope="module")
 def pebble(host, api):
-    with Pebble(host.directory / "pebble", challenge_port=8080, reuses_authorizations=False) as pebble:
+    with Pebble(host.directory / "pebble", challenge_port=8080) as pebble:
         yield pebble
 
 

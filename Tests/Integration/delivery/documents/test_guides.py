@@ -18,6 +18,7 @@ from tls_material import DAY, NOW, make_ca
 pytestmark = pytest.mark.timeout(900)
 
 TUTORIAL, SITES, CLUSTER, EMERGENCIES = "tutorial.md", "nginx.md", "migration.md", "emergencies.md"
+SELF = "self-renewal.md"
 WWW, SHOP = "www.example.com", "shop.example.com"
 DATA = "/var/lib/kmsd/data"
 
@@ -74,7 +75,7 @@ def restore(center):
 
 
 def remove_from_one_server(center, name: str):
-    printed = center.follow(center.servers["web1"], SITES, "nginx remove", shop=name)
+    printed = center.follow(center.servers["web1"], SELF, "nginx remove", shop=name)
     center.kms.shell(re.search("kmsctl key delete.*", printed)[0] + " --yes")
     assert name not in center.kms.shell("kmsctl key list")
 
@@ -99,14 +100,14 @@ def test_one_server(center):
     center.follow(center.kms, SITES, "kmsctl login")
     center.follow(center.kms, SITES, "server add")
     center.hand_over(web)
-    center.follow(web, SITES, "adopt web1.kms")
+    center.follow(web, SELF, "adopt web1.kms")
     remove_from_one_server(center, "first")
     assert "renewal   ok" in center.follow(web, SITES, "kmsctl status")
     center.follow(web, SITES, "--undo")
     assert "/etc/nginx/kms" not in web.machine.read("/etc/nginx/conf.d/www.conf")
     center.kms.shell("kmsctl server add web1 --group web")
     center.hand_over(web)
-    center.follow(web, SITES, "adopt web1.kms")
+    center.follow(web, SELF, "adopt web1.kms")
     center.stop_timers()
     assert served(center) == first
 
@@ -118,7 +119,7 @@ def test_a_second_site_of_one_server(center):
     center.hand_over(web)
     web.shell("kmsctl nginx adopt web1.kms --acme-email admin@example.com --yes")
     center.stop_timers()
-    center.follow(web, SITES, "--domain")
+    center.follow(web, SELF, "--domain")
     assert f"www.{SHOP}" in web.shell(f"kmsctl cert list {SHOP}")
     center.follow(web, SITES, "--drop")
     assert not re.search(f"current .*www.{SHOP}", web.shell(f"kmsctl cert list {SHOP}"))
@@ -136,7 +137,7 @@ def delete_key_files(center, web):
 
 def test_replacing_the_imported_key(center):
     web, old = center.servers["web1"], served(center)
-    center.follow(center.kms, SITES, "key rotate")
+    center.follow(center.kms, SELF, "key rotate")
     delete_key_files(center, web)
     new = served(center)
     assert new != old
@@ -199,11 +200,6 @@ def test_an_api_key(center):
     center.follow(web, SITES, "install -m")
 
 
-def test_another_program_on_an_adopted_server(center):
-    for words in ("key reference", "openssl req"):
-        center.follow(center.servers["web1"], "provider.md", words)
-
-
 def test_the_kms_is_down(center):
     web = center.servers["web1"]
     center.kms.shell("systemctl stop kmsd")
@@ -220,7 +216,7 @@ def test_from_one_server_to_many(center):
     for web in center.servers.values():
         center.follow(center.kms, SITES, "server add", web1=web.name)
         center.hand_over(web)
-        center.follow(web, SITES, "adopt web1.kms", web1=web.name, **{" --acme-email admin@example.com": ""})
+        center.follow(web, SITES, "adopt web1.kms", web1=web.name)
     center.stop_timers()
     sync(center)
     assert served(center) == first
@@ -229,6 +225,19 @@ def test_from_one_server_to_many(center):
     assert served(center) != first
     assert "2 current" in center.follow(center.kms, SITES, "site list")
     delete_key_files(center, center.servers["web2"])
+
+
+def test_an_adopted_site_ends_with_one_command(center):
+    web, name = center.servers["web1"], "old.example.com"
+    add_site_with_certbot(center, web, name)
+    center.kms.shell("kmsctl server add web1 --group web")
+    center.hand_over(web)
+    web.shell("kmsctl nginx adopt web1.kms --yes")
+    center.stop_timers()
+    assert "[unused]" in center.follow(web, SITES, "Remove a site: nginx sync", fails=True, shop="old")
+    center.follow(center.kms, SITES, "site remove", shop="old")
+    sync(center)
+    assert "old" not in web.shell("ls /etc/nginx/kms; cat /etc/nginx/kms/acme*") + center.kms.shell("kmsctl site list")
 
 
 def test_a_new_site(center):
@@ -517,5 +526,6 @@ def test_the_move_to_a_cluster(center):
 
 
 def test_every_command_has_run(center):
-    steps = {block.place for page in (SITES, EMERGENCIES) for block in blocks(FOLDER / page) if block.language == SHELL}
-    assert steps - center.followed == set()
+    steps = [block for page in (SITES, SELF, EMERGENCIES) for block in blocks(FOLDER / page) if block.language == SHELL]
+    # sites/fleet/test_one_machine.py has the mail server.
+    assert {block.place for block in steps if block.section != "Other services"} - center.followed == set()

@@ -1,13 +1,16 @@
 """The page of the module, on its own, and the way over from Fortanix's recipe. Each has a new machine."""
 
 import re
+from contextlib import ExitStack
 
 import pytest
 
+from isolated_host import IsolatedHost
 from pages import FOLDER, SHELL, examples, inline_code
 from processes import wait_until
 from reader import reader_of_the_pages
 from samples import FORTANIX_OPENSSL_CNF
+from services.pebble import Pebble
 
 PAGE = FOLDER / "pkcs11.md"
 SERVED = "The private key of this page is in the KMS."
@@ -26,6 +29,35 @@ def reader(binaries, tmp_path):
         reader.shell(f"useradd --create-home user; cp {UNIT} /root/packaged-unit")
         reader.install_for_nginx()
         yield reader
+
+
+@pytest.fixture
+def pebble(reader, tmp_path):
+    with ExitStack() as stack:
+        with IsolatedHost(reader.machine)._network():
+            ca = stack.enter_context(Pebble(tmp_path / "pebble", challenge_port=80))
+        reader.machine.write("/etc/ssl/certs/ca-certificates.crt", ca.root.read_bytes() + ca.ca_file.read_bytes())
+        yield ca
+
+
+def add_renewal(reader, pebble, key="www"):
+    (steps,) = examples(PAGE, "Add renewal")
+    script = steps.text.replace("--acme-email", f"--acme-server https://127.0.0.1:{pebble.port}/dir --acme-email")
+    output = reader.shell(script.replace("--key www", f"--key {key}"))
+    assert "NGINX on this machine serves the certificate" in output and "waiting" not in output
+
+
+def assert_renews_and_returns(reader, before):
+    reader.shell("kmsctl site renew www.example.com; kmsctl status")
+    reader.shell("systemctl stop kmsd; systemctl restart nginx; systemctl start kmsd; systemctl restart nginx")
+    assert SERVED in reader.shell("curl https://www.example.com/")
+    reader.shell("kmsctl login --user admin@localhost; kmsctl site rotate www.example.com")
+    undo = "kmsctl nginx adopt --undo --yes"
+    export = re.search("`(kmsctl cert export .*)`", reader.shell(f"! {undo}"))[1]
+    output = reader.shell(f"{export}; {undo}")
+    assert "no further certificates" in output and "key delete" not in output
+    assert reader.machine.read("/etc/nginx/conf.d/www.conf") == before
+    assert SERVED in reader.shell("systemctl restart nginx; curl https://www.example.com/")
 
 
 def as_user(reader, script):
@@ -50,7 +82,7 @@ def test_twelve_commands_suffice():
     assert not re.search(r"&&|;", script)
 
 
-def test_from_the_build_folder_to_the_permanent_setup(reader):
+def test_from_the_build_folder_to_the_permanent_setup(reader, pebble):
     reader.shell(f"""
         mkdir -p {BUILD}
         cp /usr/local/bin/kmsd /usr/local/bin/kmsctl {BUILD}
@@ -84,8 +116,18 @@ def test_from_the_build_folder_to_the_permanent_setup(reader):
     reader.shell("systemctl start kmsd")
     wait_until(lambda: reader.machine(*visit.split(), check=False).returncode == 0, "NGINX's restart", interval=0.5)
 
+    before = reader.machine.read(site)
+    reader.shell("kmsctl login --user admin@localhost; kmsctl key delete twin --yes")
+    add_renewal(reader, pebble)
+    # nginx.md logs in with another name of the same KMS.
+    login = "kmsctl login --user admin@localhost --endpoint https://$(hostname):8443 --ca-file /etc/kms-pkcs11/ca.pem"
+    reader.shell(f"echo 127.0.0.1 $(hostname) >>/etc/hosts; {login}")
+    assert "renews 1 of 1" in reader.shell("kmsctl server add web1 --group web; kmsctl nginx adopt web1.kms --yes")
+    reader.shell(inline_code("pkcs11.md", "kmsctl cert export") + "; kmsctl nginx adopt --undo --dry-run")
+    assert_renews_and_returns(reader, before)
 
-def test_from_fortanix(reader):
+
+def test_from_fortanix(reader, pebble):
     reader.start_kmsd()
     reader.set_up_nginx()
     reader.shell(f"""
@@ -113,3 +155,17 @@ def test_from_fortanix(reader):
 
     assert "All steps pass." in reader.do(examples(FOLDER / "vendor-clients.md", "Fortanix"))
     assert_survives_maintenance(reader, visit)
+
+    before = reader.machine.read("/etc/nginx/conf.d/www.conf")
+    output = reader.shell(
+        "kmsctl server add web1 --reuse-app; kmsctl nginx adopt web1.kms --site www.example.com --yes"
+    )
+    assert "--engine-keys" in output and "repaired" not in output and output.count("unchanged") == 1
+    assert reader.machine.read("/etc/nginx/conf.d/www.conf") == before
+    # The imported key cannot be rotated by the renewer.
+    reader.shell(
+        "kmsctl renewer setup --group web --imported-keys keep --acme-email admin@example.com"
+        f" --acme-server https://127.0.0.1:{pebble.port}/dir"
+    )
+    add_renewal(reader, pebble, key="www-example-com")
+    assert_renews_and_returns(reader, before)

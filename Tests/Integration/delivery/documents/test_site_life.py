@@ -161,15 +161,15 @@ def test_the_unit_writes_to_a_web_root_and_names_a_wrong_file(reader, pebble):
     reader.machine.write(file, text.replace("KMSCTL", "export KMSCTL"))
     assert reader.machine("systemctl", "start", "kms-renew@www-example-com", check=False).returncode != 0
     assert f'{file}: line 2 starts with "export"' in reader.shell("! kmsctl cert renew www-example-com")
-    # Pebble validates only a new name.
     changed = text.replace("--http.port :8402", "--http.webroot /usr/share/nginx/html")
-    names = " ".join(f"--domain {host}example.com" for host in ("", "www.", "new."))
-    reader.machine.write(file, changed.replace("--force", f"--dry-run {names}"))
-    block = "server { listen 80; server_name new.example.com; root /usr/share/nginx/html; }"
-    reader.machine.write("/etc/nginx/conf.d/new.conf", block)
+    reader.machine.write(file, changed.replace("--force", "--dry-run"))
+    # This block precedes the site's own one, which forwards the challenges.
+    block = "server { listen 80; server_name www.example.com example.com; root /usr/share/nginx/html; }"
+    reader.machine.write("/etc/nginx/conf.d/0.conf", block)
     reader.shell(
         "systemctl restart nginx; systemctl start kms-renew@www-example-com; ls /usr/share/nginx/html/.well-known"
     )
+    reader.shell("rm /etc/nginx/conf.d/0.conf; systemctl restart nginx")
     reader.machine.write(file, text)
 
 

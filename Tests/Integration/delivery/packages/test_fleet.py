@@ -69,7 +69,7 @@ def no_handshake_fails(traffic):
 def join(center, web) -> str:
     center.kms.shell(step("kmsctl server add web1 --group", server=web.name))
     web.machine.write(f"/root/{web.name}.kms", center.kms.machine.read(f"/root/{web.name}.kms"), "600")
-    return web.shell(step("kmsctl nginx adopt web1.kms", server=web.name).partition("--acme-email")[0] + "--yes")
+    return web.shell(step("kmsctl nginx adopt web1.kms", server=web.name) + " --yes")
 
 
 def hurry(web):

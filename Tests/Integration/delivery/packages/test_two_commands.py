@@ -62,7 +62,7 @@ def constant_handshakes(server, pebble):
 def adopt(server) -> str:
     server.shell(code_block("nginx.md", "kmsctl server add"))
     server.shell("apt-get install kms-nginx")
-    command = "umask 077\n" + code_block("nginx.md", "kmsctl nginx adopt").replace(" adopt ", " adopt --yes ")
+    command = "umask 077\n" + code_block("self-renewal.md", "kmsctl nginx adopt").replace(" adopt ", " adopt --yes ")
     return server.shell(command, KMSCTL_SESSION="/root/none", LEGO_CA_CERTIFICATES="/etc/pebble.pem")
 
 
@@ -111,7 +111,7 @@ def test_removal(server):
     adopt(server)
     server.shell("apt-get install --reinstall kmsctl; systemctl is-active kms-nginx-sync.timer")
     server.shell("kmsctl nginx delete-key-files --yes; systemctl restart nginx; systemctl start kms-nginx-sync")
-    printed = server.shell(code_block("nginx.md", "kmsctl nginx remove").rstrip() + " --yes")
+    printed = server.shell(code_block("self-renewal.md", "kmsctl nginx remove").rstrip() + " --yes")
     server.shell(next(line for line in printed.splitlines() if "kmsctl key delete" in line) + " --yes")
     left = server.shell("kmsctl key list; systemctl list-timers --all; find /etc/nginx /var/lib/kms-renew /run/nginx*")
     assert "shop" not in left and "-sync" not in left and "nginx/kms" not in left

@@ -75,6 +75,7 @@ def test_undo_restores_the_original_files(web):
     assert [path for path in own_files if path.exists()] == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("release", RELEASES[:1], ids=["67051451"])
 def test_doctor_shows_the_way_to_both_certificate_lines(web):
     """That release adopted only the key's line of a bought certificate."""

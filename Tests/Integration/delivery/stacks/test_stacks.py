@@ -147,12 +147,13 @@ def test_the_pipeline_replaces_the_tasks(app):
 
 
 def test_the_source_can_be_committed(app):
-    """CodeCommit takes files of up to 6 MB from a template."""
+    """CodeCommit takes files of up to 6 MB, and an archive of up to 20 MB, from a template."""
     manifest = json.loads((app / f"cdk.out/{BUILD}.assets.json").read_text())
     folders = [part["source"]["path"] for part in manifest["files"].values() if part["source"]["packaging"] == "zip"]
     files = {file.name: file.stat().st_size for folder in folders for file in (app / "cdk.out" / folder).iterdir()}
     assert {"Dockerfile", "nginx.conf", "run.sh", "kms-pkcs11.tar.xz"} <= set(files)
     assert max(files.values()) < 6_000_000
+    assert sum(files.values()) < 20_000_000
     # The pipeline compiles the NGINX module from this archive.
     (archive,) = [file for folder in folders for file in (app / "cdk.out" / folder).glob("kms-pkcs11.tar.xz")]
     assert b"/nginx/module/ngx_kms_pause_module.c\n" in run("tar", "--list", "--file", archive).stdout

@@ -1,5 +1,6 @@
 """The overview is healthy only while sites and servers are, and warns of no expiry that does not matter."""
 
+import base64
 import json
 import time
 from contextlib import closing
@@ -149,6 +150,23 @@ def test_only_the_served_expiry_matters_if_the_server_renews(fleet, visitor):
 
     fleet.add_server("web2").report([renewed])
     expect_overview(visitor, "1 site is renewed for only one of its servers.")
+
+
+def test_a_rotated_key_has_its_certificate_on_the_server(fleet, visitor):
+    site = fleet.add_site("single.example.com", renewal="server", adopted_by="web1", age_days=85)
+    key = fleet.admin("POST", "/crypto/v1/keys/rekey", {"name": site.key})
+    site.public_key = base64.b64decode(key["pub_key"])
+    fleet.add_server("web1").report([site.entry(fleet.issue(site, age_days=10), own_certificate=True)])
+    main = visitor.page.locator("main")
+    for place, title, words in (
+        (f"keys/{key['kid']}", site.key, "on the web server, not in the KMS"),
+        ("keys", "Security Objects", "in 80 days"),
+    ):
+        visitor.go(place, title)
+        visitor.complete()
+        expect(main).to_contain_text(words)
+        expect(main).not_to_contain_text("no certificate", ignore_case=True)
+        expect(main).not_to_contain_text("in 5 days")
 
 
 def test_a_placeholder_does_not_expire(fleet, visitor):

@@ -46,6 +46,7 @@ NO_USES = {
     "haproxy.cfg": "crt-base DIR",
     "openssl.cnf": "default_keyfile = privkey.pem\nprivate_key = $dir/private/cakey.pem\ncerts = $dir/certs",
     "script": 'for f in *.pem "$d"/*.pem $a/$b /etc/$NAME/*; do :; done',
+    "init-script": "cp key /tmp/$1",
     "other.conf": "privkey = DIR/../other/privkey.pem",
     "site.conf.kmsctl-disabled": "privkey = DIR/privkey.pem",
     "README": "`privkey.pem`: the private key",
@@ -100,9 +101,22 @@ def test_a_file_that_anything_appears_to_use_is_kept(web):
     assert [entries[str(key)]["details"] for key in unused if key.exists()] == []
     for name, key in keys.items():
         user = "opt/settings" if name == "linked-directory" else f"{name}.conf"
-        assert f"/{user} appears to use it. If it does not, add --allow-used." in entries[str(key)]["details"][0]
+        assert f"/{user} appears to use it. If that is no use, add --allow-used." in entries[str(key)]["details"][0]
     web("delete-key-files", "--yes", "--allow-used")
     assert not any(key.exists() for key in keys.values())
+
+
+@kmsd
+def test_each_user_of_a_file_is_named(web):
+    key = add_site(web, "mail")
+    adopt(web)
+    users = [web.settings.with_name(name) for name in ("dovecot.conf", "postfix.cf")]
+    clause = f"{users[0]} and {users[1]} appear to use"
+    reference = web.root / "kms/mail-test.pem"
+    for file in users:
+        file.write_text(f"key = {key}\nother_key = {reference}\n")
+    assert f"{clause} it" in web("delete-key-files", "--yes") and key.exists()
+    assert f"{clause} {reference}" in web("adopt", "--undo", "--dry-run")
 
 
 @kmsd

@@ -17,7 +17,9 @@ def web(web, backend):
     return web
 
 
-@pytest.mark.parametrize("main", ["", "include modules-enabled/*.conf;"], ids=["line", "file"])
+@pytest.mark.parametrize(
+    "main", ["", pytest.param("include modules-enabled/*.conf;", marks=pytest.mark.slow)], ids=["line", "file"]
+)
 def test_adoption_and_undo(web, main):
     (web.root / "modules-enabled").mkdir()
     web.start(main=main)

@@ -23,7 +23,7 @@ KEY = HOST.replace(".", "-")
 
 @pytest.fixture(scope="module")
 def pebble(tmp_path_factory):
-    with Pebble(tmp_path_factory.mktemp("acme") / "pebble", reuses_authorizations=False) as ca:
+    with Pebble(tmp_path_factory.mktemp("acme") / "pebble") as ca:
         yield ca
 
 
@@ -323,6 +323,19 @@ def test_the_printed_policies(group, admin, tmp_path):
     assert "has not created it" in admin("server", "add", web.name, "--group", group.name, code=1)
 
 
+@both
+def test_an_imported_key_with_a_sites_name_gets_no_csr(group, admin, tmp_path):
+    group.set_up_renewer()
+    key, request = tmp_path / "planted.key", tmp_path / "shop.csr"
+    run("openssl", "genpkey", "-algorithm", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-out", key)
+    admin("key", "import", "shop-example-com", "--file", key)
+    for options in (("--csr", request), (group.state,)):
+        assert "was imported" in group.admin("site", "add", SHOP, *options, code=1) and not request.exists()
+    group.admin("site", "add", SHOP, "--csr", request, "--key=shop-example-com")
+    assert "was imported" in admin("cert", "request", "--site", SHOP, code=1)
+    assert "was imported" in group.admin("site", "add", SHOP, "--csr", request, code=1)
+
+
 def test_one_server_renews_and_then_hands_over(group, admin):
     web = group.add_certbot_server()
     group.balance()
@@ -332,6 +345,12 @@ def test_one_server_renews_and_then_hands_over(group, admin):
     web("sync")
     rotated = web.served()
     assert rotated.public_key() != adopted.public_key()
+    deploy = ("agent", "deploy", KEY, "--output", web.folder / "other.pem", "--test-command=true")
+    refusal = run(web.binaries.kmsctl, *deploy, "--reload-command=true", env=web.env, check=False)
+    assert refusal.returncode != 0 and web.name in output_of(refusal) and not (web.folder / "other.pem").exists()
+    token = ("pkcs11-tool", "--module", web.binaries.module, "--login", "--pin=configured", "--list-objects")
+    objects = output_of(run(*token, env=web.env))
+    assert "Private Key" in objects and objects.count("Certificate Object") == objects.count(" issuer ")
     group.set_up_renewer("--sync-wait=0s")
     with web.traffic():
         assert "an imported key" not in group.join(web)

@@ -22,7 +22,7 @@ FILE = "kms/app-aserracorp-com.pem"
 
 @pytest.fixture(scope="module")
 def pebble(tmp_path_factory):
-    with Pebble(tmp_path_factory.mktemp("acme") / "pebble", reuses_authorizations=False) as ca:
+    with Pebble(tmp_path_factory.mktemp("acme") / "pebble") as ca:
         yield ca
 
 

@@ -4,10 +4,13 @@ The tests build on each other.
 """
 
 import json
+import os
 
 import pytest
 
 from isolated_host import IsolatedHost
+from pages import code_block
+from processes import run, wait_until
 from reader import reader_of_the_pages
 from services.pebble import Pebble
 
@@ -38,7 +41,7 @@ def reader(binaries, tmp_path_factory):
     folder = tmp_path_factory.mktemp("machine")
     with reader_of_the_pages(binaries, folder) as reader:
         with IsolatedHost(reader.machine)._network():
-            pebble = Pebble(folder / "pebble", challenge_port=80, reuses_authorizations=False).__enter__()
+            pebble = Pebble(folder / "pebble", challenge_port=80).__enter__()
         try:
             reader.pebble = pebble
             reader.install_for_nginx()
@@ -93,7 +96,6 @@ def test_the_takeover_is_proven_and_leaves_the_neighbor_working(reader):
     hook = '#!/bin/bash\necho "reloading"\nservice nginx reload\n'
     reader.machine.write("/etc/letsencrypt/renewal-hooks/post/nginx", hook, "755")
     assert "Its first renewal replaces an imported key" in reader.shell(ADOPT)
-    reader.shell(RUN)
     assert "an order has succeeded for 1 of 1 sites" in reader.shell("kmsctl doctor")
     reader.shell("certbot renew --force-renewal --no-random-sleep-on-renew --cert-name mail")
     reader.shell(f"kmsctl site renew {WWW}; kmsctl nginx sync")
@@ -121,6 +123,84 @@ def test_site_add_syncs_this_machine_and_the_tls_block_answers_too(reader):
     )
     ask = f"curl --fail --connect-to ::127.0.0.1 https://shop.example.com/.well-known/acme-challenge/{'t' * 43}"
     assert f"{'t' * 43}." in reader.shell(f"kmsctl nginx sync; {ask}")
+
+
+def served(reader, name, port=443, options=""):
+    """The serial number and the public key, after a verified handshake."""
+    client = f"openssl s_client -connect 127.0.0.1:{port} -servername {name} -verify_hostname {name} {options}"
+    script = f"{client} -verify_return_error </dev/null | openssl x509 -noout -serial -pubkey"
+    serial, _, key = reader.machine("bash", "-eo", "pipefail", "-c", script).stdout.decode().partition("\n")
+    return serial, key
+
+
+def test_each_task_is_one_command_that_waits_for_no_timer(reader):
+    name, block = "blog.example.com", "/etc/nginx/conf.d/blog.conf"
+    reader.machine.write(block, code_block("nginx.md", "ssl_certificate_key").replace("shop", "blog"))
+    certificates = []
+    for command in (f"add {name}", f"renew {name}", f"add {name} www.{name}", f"rotate {name}"):
+        output = reader.shell(f"kmsctl site {command}", KMSCTL_SESSION="/root/none")
+        assert "NGINX on this machine serves" in output and "waiting" not in output and "warning" not in output
+        certificates.append(served(reader, name))
+    serials, keys = zip(*certificates, strict=True)
+    assert len(set(serials)) == 4 and keys[0] == keys[2] != keys[3]
+    for program in ("first", "second"):
+        reader.machine.write(f"/etc/{program}.conf", "cert = /etc/nginx/kms/blog-example-com.pem\n")
+    output = reader.shell(f"rm {block}; kmsctl site remove {name} --yes")
+    assert "/etc/first.conf and /etc/second.conf appear to use" in output
+    assert name not in reader.shell("rm /etc/{first,second}.conf; kmsctl site list; kmsctl status")
+
+
+def test_an_adopted_site_refuses_its_old_file_and_is_removed_by_one_command(reader):
+    name, block = "old.example.com", "/etc/nginx/conf.d/old.conf"
+    reader.machine.write(block, SITE.splitlines()[1].replace(WWW, name))
+    reader.shell(f"{certbot(name)}; systemctl restart nginx; kmsctl server add web1; {ADOPT} --site {name}")
+    old_file = f"--file /etc/letsencrypt/live/{name}/fullchain.pem"
+    reader.shell(f"kmsctl site renew {name}")
+    for subject in (f"--site {name}", "old-example-com-cert --replace"):
+        assert "is older than" in reader.shell(f"! kmsctl cert import {subject} {old_file}")
+    assert "deployed" in reader.shell(f"kmsctl cert import --site {name} {old_file} --allow-downgrade")
+    assert "privkey.pem" in reader.shell(f"rm {block}; kmsctl site remove {name} --yes")
+    assert "old-example" not in reader.shell("ls /etc/nginx/kms; kmsctl nginx sync; kmsctl status")
+
+
+def install_mail_server(reader, folder):
+    """Only the test's machine gets the packages, because Postfix would replace this one's mail system."""
+    packages = ("postfix", "dovecot-imapd", "ssl-cert")
+    download = ("--download-only", "--reinstall", "--no-install-recommends", "-o", f"Dir::Cache::archives={folder}")
+    run("apt-get", "install", "--yes", "-o", "Debug::NoLocking=1", *download, *packages, env=os.environ)
+    for package in folder.glob("*.deb"):
+        reader.machine.write(f"/root/mail/{package.name}", package.read_bytes())
+    # Postfix and Dovecot enable TLS only if they find this certificate.
+    reader.shell("dpkg --install mail/ssl-cert*; make-ssl-cert generate-default-snakeoil --force-overwrite")
+    reader.shell("rm -r /etc/postfix; dpkg --install mail/*.deb", DEBIAN_FRONTEND="noninteractive")
+    reader.shell("systemctl daemon-reload; systemctl restart postfix postfix@- dovecot")
+
+
+def test_a_mail_server_has_a_certificate_of_its_own(reader, tmp_path):
+    name = "mail.example.com"
+
+    def has_current_certificate():
+        live = f"/etc/letsencrypt/live/{name}/cert.pem"
+        serial = reader.machine("openssl", "x509", "-noout", "-serial", "-in", live).stdout.decode().strip()
+        return served(reader, name, 25, "-starttls smtp")[0] == served(reader, name, 993)[0] == serial and serial
+
+    reader.shell(f"certbot delete -n --cert-name mail; rm {LIVE}/fullchain.pem")
+    install_mail_server(reader, tmp_path)
+    reader.shell(code_block("nginx.md", "postconf"))
+    first, site = wait_until(has_current_certificate, "the reloads"), served(reader, WWW)
+    # certbot's dry run reuses no validation, so its challenge must pass beside the renewer's.
+    reader.shell(f"{certbot(name)} --dry-run --server https://127.0.0.1:{reader.pebble.port}/dir")
+    reader.shell(f"certbot renew --force-renewal --no-random-sleep-on-renew; kmsctl site rotate {WWW}; kmsctl status")
+    assert wait_until(has_current_certificate, "the hook's reloads") != first and served(reader, WWW) != site
+
+
+def test_the_server_heals_after_the_loss_of_its_folder(reader):
+    before = served(reader, WWW)
+    reader.shell("rm -r /etc/nginx/kms; kmsctl nginx sync; systemctl restart nginx; kmsctl status")
+    assert served(reader, WWW) == before
+    assert "delete it yourself" in reader.shell("kmsctl nginx delete-key-files --yes")
+    assert "NGINX on this machine serves" in reader.shell(f"kmsctl site rotate {WWW}")
+    assert served(reader, WWW) != before
 
 
 def write_dns_script(reader, check):

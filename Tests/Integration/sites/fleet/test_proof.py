@@ -3,6 +3,7 @@
 import base64
 import json
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from legos import install_lego
@@ -18,7 +19,7 @@ KEY = "www-example-com"
 
 @pytest.fixture(scope="module")
 def pebble(tmp_path_factory):
-    with Pebble(tmp_path_factory.mktemp("acme") / "pebble", reuses_authorizations=False) as ca:
+    with Pebble(tmp_path_factory.mktemp("acme") / "pebble") as ca:
         yield ca
 
 
@@ -78,11 +79,13 @@ def test_tests_wait_for_the_adoptions(host):
     assert proven(host) == 1
 
 
-def test_a_profile_that_lego_lacks(host):
+def test_a_profile_that_lego_lacks(host, monkeypatch):
+    monkeypatch.chdir(host.folder)
     host.adopt(WWW, profile="tlsserver")
     host.adopt("shop.example.com", preferredProfile="tlsserver")
     output = host.renew(code=6)
     assert "shop.example.com" not in output and "the installed lego lacks" in output
+    assert not (host.folder / ".lego").exists()
     host(*host.advised(output, "kmsctl site add"), "--state", host.state)
     assert proven(host) == 2
 
@@ -186,3 +189,67 @@ def test_a_slow_order_does_not_hold_up_the_others(host):
             go.touch()
         assert b"at most an hour" in renewer.stdout.read()
     assert renewer.returncode == 0 and host.stored("slow-example-com") != slow
+
+
+def test_a_reused_validation_proves_nothing(host):
+    host.site("add", WWW, "old.example.com")
+    assert proven(host) == 1
+    host.unanswered.add("old.example.com")
+    host.setup("--", "--user-agent=new-settings")
+    host.site("renew", WWW)
+    assert "has not reported a successful order" in listed(host)
+    output = host.renew(code=6)
+    assert "unauthorized for old.example.com:" in output
+    host(*host.advised(output, f"kmsctl site renew {KEY} --drop"), "--state", host.state)
+    assert proven(host) == 1 and names_of(host.stored(KEY)) == {WWW}
+
+
+def test_a_wrong_dns_token_fails_the_next_test(host):
+    host.setup(*host.dns_options())
+    host.site("add", WWW)
+    host.site("renew", WWW, "--dry-run")
+    host.options_file.write_text(host.options_file.read_text().replace("ZONE_TOKEN", "MISTYPED"))
+    assert f"for {WWW}" in host.renew(code=6)
+    output = host("status", "--state", host.state, env=host.timer_env, code=2)
+    assert str(host.options_file) in output and "above" not in output
+
+
+def test_a_chain_that_cannot_be_stored_fails_status(host):
+    host.adopt(WWW, days_left=25)
+    host.setup("--imported-keys=keep")
+    go, issued = host.folder / "go", host.pebble.issued() + 1
+    wait = f'/usr/bin/lego "$@" || exit; case "$*" in *--csr*) until [ -e {go} ]; do sleep 0.2; done;; esac'
+    install_lego(host.folder, host.timer_env, f"sh -c '{wait}' sh")
+    with ThreadPoolExecutor() as pool:
+        renewal = pool.submit(host.renew, code=1)
+        try:
+            wait_until(lambda: host.pebble.issued() == issued, "the order")
+            host("app", "update", "web-renewer", "--group", "web=SIGN")
+        finally:
+            go.touch()
+    renewal.result()
+    host("app", "update", "web-renewer", "--group", "web=SIGN,CREATE_SOBJECTS,ROTATE_SOBJECTS,REVOKE_SOBJECTS")
+    assert f"{KEY}-cert" in host("status", "--quiet", "--state", host.state, env=host.timer_env, code=2)
+    assert "renewed" in host.renew() and host.pebble.issued() == issued
+    assert host("status", "--quiet", "--state", host.state, env=host.timer_env) == ""
+
+
+def test_a_wildcard_replaces_the_names_that_it_covers(host):
+    host.setup(*host.dns_options())
+    host.site("add", WWW, "a.b.example.com")
+    for _ in range(2):
+        host.site("add", WWW, "*.example.com")
+        assert names_of(host.stored(KEY)) == {"*.example.com", "a.b.example.com"}
+    host.site("add", "www.example.org", "*.example.org")
+    assert names_of(host.stored("www-example-org")) == {"*.example.org"}
+
+
+def test_a_ca_that_always_skips_the_challenges(host):
+    """Commercial CAs validate an account's domains in advance. Here, lego only keeps its validations."""
+    host.site("add", WWW)
+    keep = 'for word; do shift; case $word in --always-deactivate*) ;; *) set -- "$@" "$word";; esac; done'
+    install_lego(host.folder, host.timer_env, f"sh -c '{keep}; exec /usr/bin/lego \"$@\"' sh")
+    host.setup("--", "--user-agent=new-settings")
+    assert "without challenges" in host.renew()
+    issued = host.pebble.issued()
+    assert (proven(host), host.pebble.issued()) == (0, issued)

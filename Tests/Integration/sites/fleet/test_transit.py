@@ -89,7 +89,7 @@ def cluster(request, binaries, tmp_path_factory):
     with reader_of_the_pages(binaries, folder) as reader, ExitStack() as stack:
         reader.install_for_nginx()
         stack.enter_context(IsolatedHost(reader.machine)._network())
-        pebble = stack.enter_context(Pebble(folder / "pebble", challenge_port=8080, reuses_authorizations=False))
+        pebble = stack.enter_context(Pebble(folder / "pebble", challenge_port=8080))
         kms = request.param(folder / "kms")
         stack.callback(kms.stop)
         kms.start()

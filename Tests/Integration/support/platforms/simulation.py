@@ -60,7 +60,7 @@ class Simulation(ExitStack):
 
     def _start_pebble(self):
         with network(self.server):
-            self.pebble = self.enter_context(Pebble(self.folder / "pebble", 80, reuses_authorizations=False))
+            self.pebble = self.enter_context(Pebble(self.folder / "pebble", 80))
         self.directory = f"https://127.0.0.1:{self.pebble.port}/dir"
         for file in (self.pebble.root, self.pebble.ca_file):
             self.machine.write(f"/usr/local/share/ca-certificates/{file.stem}.crt", file.read_text())

@@ -40,7 +40,7 @@ class DataCenter(ExitStack):
                 f"ip link add name lan type bridge; ip address add {KMS_ADDRESS}/24 dev lan; ip link set lan up"
             )
             with network(self.kms):
-                self.pebble = self.enter_context(Pebble(self.folder / "pebble", 80, reuses_authorizations=False))
+                self.pebble = self.enter_context(Pebble(self.folder / "pebble", 80))
             self._trust_pebble(self.kms)
             self._proxy(self.kms, self._balancer(), 443)
         except BaseException:

@@ -1,5 +1,6 @@
 """Pebble, the ACME test CA, with a DNS server that resolves every name to 127.0.0.1."""
 
+import base64
 import http.client
 import json
 import ssl
@@ -12,7 +13,7 @@ from processes import Service, clean_environment, free_port, is_listening, run, 
 
 
 class Pebble:
-    """It validates HTTP challenges at `challenge_port`. Usable with `with`."""
+    """It validates HTTP challenges at `challenge_port`, and reuses validations as Let's Encrypt does."""
 
     def __init__(
         self,
@@ -21,7 +22,6 @@ class Pebble:
         lifetime: int = 47 * 86_400,
         program="pebble",
         eab=None,
-        reuses_authorizations: bool = True,
         port: int | None = None,
     ):
         """With `eab`, a MAC key for each key identifier, it requires external account binding."""
@@ -46,9 +46,7 @@ class Pebble:
             "externalAccountMACKeys": eab or {},
         }
         (folder / "pebble.json").write_text(json.dumps({"pebble": settings}))
-        env = clean_environment(
-            PEBBLE_VA_NOSLEEP="1", PEBBLE_WFE_NONCEREJECT="0", PEBBLE_AUTHZREUSE="100" if reuses_authorizations else "0"
-        )
+        env = clean_environment(PEBBLE_VA_NOSLEEP="1", PEBBLE_WFE_NONCEREJECT="0", PEBBLE_AUTHZREUSE="100")
         self.dns, self.dns_management = f"127.0.0.1:{dns}", f"127.0.0.1:{free_port()}"
         unused = ["-http01=", "-https01=", "-tlsalpn01=", "-defaultIPv6="]
         names = ["pebble-challtestsrv", "-dns01", self.dns, "-management", self.dns_management, *unused]
@@ -75,6 +73,12 @@ class Pebble:
         self._ca.stop()
         self._names.stop()
 
+    def resolve(self, name: str, address: str | None):
+        """Points one name elsewhere, or with None back at the default."""
+        url = f"http://{self.dns_management}/{'add-a' if address else 'clear-a'}"
+        body = json.dumps({"host": name, "addresses": [address]}).encode()
+        urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url, body).close()
+
     def issued(self) -> int:
         return self._ca.text().count("Issued certificate serial")
 
@@ -87,6 +91,8 @@ class PebbleFront(ThreadingHTTPServer):
         self.pebble, self.url = pebble, f"https://127.0.0.1:{self.server_port}"
         # It gets the path, and returns the status, the headers and the JSON body, of which it can change any.
         self.rewrite = lambda path, status, headers, body: (status, headers, body)
+        # The URL of the account that signed the last request.
+        self.account = None
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.load_cert_chain(pebble.ca_file, pebble.ca_file.with_suffix(".key"))
         self.socket = context.wrap_socket(self.socket, server_side=True, do_handshake_on_connect=False)
@@ -107,6 +113,10 @@ class _Forwarder(BaseHTTPRequestHandler):
         connection = http.client.HTTPSConnection("127.0.0.1", pebble.port, context=context)
         path = "/dir" if self.path.endswith("/directory") else self.path
         request = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        if request:
+            self.server.account = json.loads(base64.urlsafe_b64decode(json.loads(request)["protected"] + "==")).get(
+                "kid"
+            )
         connection.request(self.command, path, request or None, {"User-Agent": "test", **self.headers})
         response = connection.getresponse()
         status, headers, body = response.status, response.getheaders(), response.read()
