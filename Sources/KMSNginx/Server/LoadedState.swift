@@ -43,6 +43,8 @@ package final class LoadedState {
     /// Whether NGINX read other settings at its start than the file has now.
     package func hasOtherSettings(than settings: SettingsDigest) -> Bool {
         guard let loaded = digests?.first else {
+            let hasEngineKey = configuration.keys.contains { KeySource(withoutFile: $0)?.isInKMS == true }
+            guard digests == nil || hasEngineKey else { return false }
             // Without the NGINX module, or with only an engine's keys, a change is visible only until the next reload.
             guard let file = settings.path, hasChanged(file) else { return false }
             return process.libraries.contains { $0.hasSuffix("kms_pkcs11.so") }

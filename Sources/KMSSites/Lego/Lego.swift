@@ -343,7 +343,10 @@ package final class Lego: ACMEClient {
         // setpriv would hide that lego is missing.
         let isInstalled = !Subprocess.programs(named: "lego", in: options.variable("PATH") ?? "/usr/bin").isEmpty
         let prefix = isInstalled ? user?.prefix : nil
-        return try Subprocess.capture(environment: options.environment, below: parent) { _ in
+        // Even for its help, lego creates a folder in the working directory, and fails if it cannot.
+        var variables = options.environment.variables
+        variables["LEGO_PATH"] = "/"
+        return try Subprocess.capture(environment: options.environment.selecting(from: variables), below: parent) { _ in
             (prefix ?? []) + ["lego"] + arguments
         }
     }
