@@ -221,6 +221,8 @@ privileges:
 		'on a machine or in a privileged container. `make test` needs neither.' >&2; exit 1; }
 
 # Tests/quick.toml lists the quick tier. TEST replaces that list.
+# The shard `unit` has more seeds.
+unit-tests: export SITE_EVENT_SEEDS ?= 1
 unit-tests: quick-build
 	@.ci/unit-tests quick $(if $(TEST),--filter '$(TEST)',--skip "$$($(PYTHON) -B Tests/Integration/support/quick_list.py)")
 

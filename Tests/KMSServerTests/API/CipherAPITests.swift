@@ -149,7 +149,9 @@ struct CipherAPITests {
     func refusals(path: String, fields: String, complaint: String) async throws {
         try await TestKMS.run { kms in
             let app = try await kms.app("web")
-            _ = try await kms.key(#"{"name":"k","obj_type":"AES","key_size":128}"#, app)
+            // With one of 256 random keys, the CBC case would have valid padding.
+            _ = try await kms.key(
+                #"{"name":"k","obj_type":"AES","value":"AAAAAAAAAAAAAAAAAAAAAA=="}"#, app, imported: true)
             let answer = try await kms.post(path, #"{"key":{"name":"k"},\#(fields)}"#, app)
             #expect(answer.status == 400)
             #expect(answer.text.contains(complaint), "\(answer.text)")
