@@ -91,6 +91,8 @@ ELSEWHERE = ("agent", "audit --follow", "config", "help", "doctor --nginx-conf",
 ELSEWHERE += ("cert renew", "cert list", "cert export", "cert rollback", "cert revoke", "key copy", "nginx")
 # These need a CA too. sites/fleet runs them through the proxy.
 ELSEWHERE += ("renewer", "site add", "site renew", "site rotate", "site remove")
+# This one finds its site as `site renew` does, and then asks only the CA.
+ELSEWHERE += ("site caa",)
 # These only select the key.
 ELSEWHERE += tuple(f"cert {verb} {option}" for verb in ("import", "request") for option in ("--site", "--nginx-conf"))
 # backends/test_full_doctor.py has the provider that these need.

@@ -55,6 +55,7 @@ COMMANDS = {
     "renewer remove": "--group g --yes --state {folder}/renewer",
     "site add": "a.example --state {folder}/renewer",
     "site rotate": "a.example --state {folder}/renewer",
+    "site caa": "a.example --state {folder}/renewer",
     "site renew": "a.example --state {folder}/renewer",
     "status": "--state {folder}/renewer",
     "site remove": "a.example --yes",

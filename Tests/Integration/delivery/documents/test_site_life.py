@@ -207,7 +207,11 @@ def test_a_missing_key_costs_only_its_site(reader, pebble):
     assert reader.machine(*deploy, check=False).returncode == 66
     reader.shell("systemctl start kms-renew@www-example-com")
     wait_until(lambda: wait_until_served(reader, pebble) != first, "the other site's new certificate")
-    reader.shell("kmsctl key import shop-example-com --file shop.key --group web")
+    reader.shell("! systemctl start kms-renew@shop-example-com")
+    reader.shell("kmsctl key import shop-example-com --file shop.key --group web --manageable")
+    # A job's failure stays until its next run.
+    assert "FAIL renewal" in reader.shell("! kmsctl doctor")
+    reader.shell("kmsctl cert renew shop-example-com")
     wait_until(lambda: reader.machine("kmsctl", "doctor", check=False).returncode == 0, "the recovery of the site")
 
 

@@ -1,4 +1,4 @@
-"""CAA records with `accounturi`. Let's Encrypt and its staging CA are mocks: Pebble, behind a front that has the rule."""
+"""CAA records with `accounturi`. Let's Encrypt and its staging CA are mocks: Pebble, behind a checking proxy."""
 
 import re
 import socket
