@@ -52,7 +52,7 @@ package final class KeyFileDeletion: SiteChange {
     {
         self.nginx = nginx
         self.overrides = overrides
-        let sites: [SiteList.Entry] = try SiteList(nginx).sites(named: names)
+        let sites: [SiteList.Entry] = try SiteList(nginx).sites(named: names, of: nginx)
         try plan(sites, connection)
         report.sites = items.map { entry($0, state: .planned) }
         report.notes =

@@ -41,6 +41,7 @@ package final class SiteRelease: SiteChange {
     /// Whether a remaining site may be one of the group's renewer.
     private var answersRenewer: Bool = false
 
+    private var undoCheck: UndoCheck { UndoCheck(nginx: nginx, sites: sites) }
     private var staysInGroup: Bool { purpose == .removalFromKMS }
     private var needsChallenge: Bool { answersRenewer || rest.sites.contains { $0.renewal != nil } }
     private var files: Set<String> { Set(sites.flatMap(\.files).map(nginx.file)) }
@@ -48,7 +49,7 @@ package final class SiteRelease: SiteChange {
     package init(_ nginx: LocalNginx, sites names: [String], for purpose: Purpose) throws {
         let (list, configuration) = (try SiteList(nginx), nginx.configuration)
         (self.nginx, self.purpose, challenge, rest, sites) = (
-            nginx, purpose, HTTPChallenge(nginx), list, try list.sites(named: names)
+            nginx, purpose, HTTPChallenge(nginx), list, try list.sites(named: names, of: nginx)
         )
         let chosen = Set(sites.map(\.name))
         rest.sites.removeAll { chosen.contains($0.name) }
@@ -73,7 +74,7 @@ package final class SiteRelease: SiteChange {
         // A site that has a new key file does not return to its originals.
         let named = Set(directives.filter { $0.name.contains("ssl_") }.map { configuration.resolve($0.value).realPath })
         let returning = all.filter { named.contains($0.keyFile) }
-        let warnings = purpose == .undo ? try checkCertificates(returning, chosen) : []
+        let warnings = purpose == .undo ? try undoCheck.checkCertificates(returning, chosen) : []
         report.sites = sites.map { site in
             let files = ["Delete \(site.files.joined(separator: ", ")) in \(nginx.directory)."]
             let isReturning = named.contains(nginx.file(site.keyFile))
@@ -123,12 +124,8 @@ package final class SiteRelease: SiteChange {
         return rest.connection?.createdFiles ?? []
     }
 
-    private static var newKeyRemedy: String {
-        "give the site a new key file, as with `certbot --nginx -d NAME --cert-name NEW`, and repeat this command"
-    }
-
     private static var unknownKeyRemedy: String {
-        "kmsctl knows of no key file to return to. Before you remove the packages, \(newKeyRemedy)."
+        "kmsctl knows of no key file to return to. Before you remove the packages, \(UndoCheck.newKeyRemedy)."
     }
 
     /// A joined site, or one that was set up by hand, has no key file to return to.
@@ -158,7 +155,7 @@ package final class SiteRelease: SiteChange {
                         .refused, "\(directive.file) still uses \(directive.value), so nothing was changed",
                         remedy: remedy(forUseIn: directive))
                 }
-                try checkSource(of: edit)
+                try undoCheck.checkSource(of: edit)
             }
             if let edit { editor.setArgument(of: directive, to: edit.original) }
         }
@@ -176,43 +173,6 @@ package final class SiteRelease: SiteChange {
         return "Remove that server block first. If it belongs to another site, see \"Remove a site\" in nginx.md."
     }
 
-    /// Refuses to return to a revoked certificate, and returns a warning for each key that has been replaced.
-    private func checkCertificates(_ all: [Site], _ chosen: Set<String>) throws -> [String] {
-        var warnings: [String] = []
-        for site in all {
-            guard let entry = site.entry, chosen.contains(entry.name) else { continue }
-            let current = try? CertificateChain(file: site.certificateFile)
-            let originals = entry.edits.filter { !$0.isOfKey }.map(\.source).unique
-            for file in originals.isEmpty ? [site.certificateFile] : originals {
-                guard let old = try? CertificateChain(file: file) else { continue }
-                let hasSameKey = current.map { $0.publicKeyInfo == old.publicKeyInfo } ?? true
-                guard try !site.renewalState.isRevoked(old) else {
-                    throw CommandFailure(
-                        .refused, "\(file) is revoked (serial \(old.serial)), so nothing was changed",
-                        remedy: hasSameKey && current?.der != old.der
-                            ? "Copy the certificates from \(site.certificateFile) into it."
-                            : "Put a new key and its certificate into the site's original files.")
-                }
-                guard hasSameKey || !entry.hadEngineKey else {
-                    throw CommandFailure(
-                        .input, "\(file) is for a key that a rotation has replaced, so nothing was changed",
-                        remedy: exportRemedy(for: entry, to: file))
-                }
-                let keys = entry.originalKeys
-                guard keys.isEmpty || keys.contains(nil) || keys.contains(old.publicKeyInfo) else {
-                    throw CommandFailure(
-                        .input, "\(file) is not a certificate for the original key file, so nothing was changed",
-                        remedy: "Put a matching key and certificate into the site's original files.")
-                }
-                if !hasSameKey, try old.publicKeyInfo.sha256 == entry.publicKey {
-                    warnings.append("Warning: \(site.title) returns to a key that a rotation has replaced.")
-                    warnings.append("If that key was compromised, do not go on: \(Self.newKeyRemedy).")
-                }
-            }
-        }
-        return warnings
-    }
-
     /// Saves each chain that only kmsctl's files have, and says where.
     private func keepChains() throws -> [String] {
         try sites.filter { $0.renewal != nil }.compactMap { entry in
@@ -222,36 +182,6 @@ package final class SiteRelease: SiteChange {
             return
                 "The last certificate of \(entry.name) is kept in \(try Site(entry, nginx).renewalState.keep(chain))."
         }
-    }
-
-    private func checkSource(of edit: SiteList.Edit) throws {
-        guard edit.hasSource else {
-            throw CommandFailure(
-                .input, "\(edit.source) is gone, so nothing was changed",
-                remedy: edit.isOfKey || edit.digest != nil
-                    ? "The KMS does not export the key, so \(Self.newKeyRemedy). Restore it from a backup only if no rotation has replaced it."
-                        + (sites.count > 1 ? " To undo only other sites, name them with --site." : "")
-                    : "Restore it, or copy the certificates from \(nginx.file(edit.target)) into it.")
-        }
-        guard edit.directive == "ssl_certificate", let old = try? CertificateChain(file: edit.source),
-            let current = try? CertificateChain(file: nginx.file(edit.target)),
-            old.der != current.der,
-            old.expiry < Timestamp.now.seconds || !current.names.notCovered(by: old.names).isEmpty
-        else { return }
-        var remedy = "Put a valid certificate for the old key there."
-        if let site = sites.first(where: { $0.hadEngineKey && $0.files.contains(edit.target) }) {
-            remedy = exportRemedy(for: site, to: edit.source)
-        } else if old.publicKeyInfo == current.publicKeyInfo {
-            remedy = "Copy the certificates from \(nginx.file(edit.target)) into it."
-        }
-        throw CommandFailure(
-            .input,
-            "\(edit.source) \(old.expiry < Timestamp.now.seconds ? "has expired" : "lacks " + current.names.notCovered(by: old.names).text), so nothing was changed",
-            remedy: remedy)
-    }
-
-    private func exportRemedy(for site: SiteList.Entry, to file: String) -> String {
-        "Run `kmsctl cert export --site \(site.name.shellWord)\(nginx.option) --output \(file.shellWord)`, and repeat this command."
     }
 
     private func removeChallenges(among directives: [NginxDirective]) {

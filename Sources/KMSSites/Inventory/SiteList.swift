@@ -6,6 +6,7 @@ import KMSChains
 import KMSModel
 import KMSNginx
 import KMSSupport
+import OpenSSLCrypto
 
 /// `sites.json`: what `kmsctl nginx adopt` has changed, and how it renews each site.
 struct SiteList: Codable {
@@ -126,8 +127,13 @@ struct SiteList: Codable {
         try transaction.write(Array(encoder.encode(self)), to: Self.path(nginx), mode: 0o600)
     }
 
-    func sites(named names: [String]) throws -> [Entry] {
-        try sites.selected(by: names, what: "adopted site") { [$0.name] + $0.hosts }
+    func sites(named names: [String], of nginx: LocalNginx) throws -> [Entry] {
+        try sites.selected(by: names, what: "adopted site") { site in
+            guard site.hosts.isEmpty else { return [site.name] + site.hosts }
+            // A block without `server_name` has only its certificate's names.
+            let chain = try? CertificateChain(file: nginx.file(site.keyFile))
+            return [site.name] + (chain?.names.map(\.text) ?? [])
+        }
     }
 }
 
