@@ -391,6 +391,7 @@ install-kmsctl: check-kmsctl
 	ln -sf kmsctl $(DESTDIR)$(PREFIX)/bin/sdkms_agent.sh
 	$(INSTALL) -D -m 0755 -t $(DESTDIR)$(PREFIX)/bin pkcs11-conf/agent/sdkms_get_ephemeral_tls_cert.py
 	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES)/agent pkcs11-conf/agent/agent-hosts.toml
+	$(INSTALL) -D -m 0755 -t $(DESTDIR)$(SAMPLES)/alarms pkcs11-conf/alarms/*
 	$(call install-text,$(SAMPLES)/systemd,pkcs11-conf/systemd/kms-*)
 	$(call install-text,$(PREFIX)/share/man/man1,docs/man/*.1)
 	$(call install-completions,kmsctl)

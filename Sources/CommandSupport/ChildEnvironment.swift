@@ -13,6 +13,11 @@ package struct ChildEnvironment: Sendable {
     /// The search path, locale, proxy and TLS trust.
     package static var basic: ChildEnvironment { ChildEnvironment(isInherited: isBasic) }
 
+    /// Exactly these variables.
+    package static func only(_ variables: [String: String]) -> ChildEnvironment {
+        ChildEnvironment { _ in true }.selecting(from: variables)
+    }
+
     /// For a program that may load the module. With `env:NAME`, any variable can be its credential.
     package static var module: ChildEnvironment { ChildEnvironment { !isAdministrators($0) } }
 

@@ -18,7 +18,7 @@ package enum DirectoryLock {
         defer { close(descriptor) }
         if flock(descriptor, mode | LOCK_NB) != 0 {
             Output.note(
-                "waiting for another run that uses \(directory), such as a sync or a renewal; that usually takes less than a minute"
+                "waiting for another run of kmsctl, such as a timer's sync or renewal, to release \(path); that usually takes less than a minute"
             )
             guard flock(descriptor, mode) == 0 else { throw PrivateFile.failure(path) }
         }

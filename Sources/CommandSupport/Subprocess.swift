@@ -4,7 +4,7 @@ import FoundationEssentials
 import Glibc
 import KMSSupport
 
-/// Runs another program without input. All its output goes to standard error, or to a file.
+/// Runs another program, by default without input. All its output goes to standard error, or to a file.
 package enum Subprocess {
     package struct Failure: Error {
         /// The predicate of a sentence, such as "exited with status 1".
@@ -44,14 +44,20 @@ package enum Subprocess {
                 .input, "cannot create a directory in /tmp or /run", remedy: "Make /tmp writable, or free some space.")
         }
         defer { try? FileManager.default.removeItem(atPath: folder) }
-        let (arguments, file) = (try command(folder), folder + "/output")
-        var failure: Failure?
+        return try capture(command(folder), environment: environment)
+    }
+
+    /// Runs a program that needs no directory, and returns what it prints.
+    package static func capture(_ arguments: [String], environment: ChildEnvironment) throws -> (
+        output: String, failure: Failure?
+    ) {
+        let output = try MemoryFile()
         do {
-            try run(arguments, environment: environment, seconds: 120, outputFile: file)
+            try run(arguments, environment: environment, seconds: 120, output: output)
+            return (output.text, nil)
         } catch {
-            failure = error
+            return (output.text, error)
         }
-        return (String(decoding: (try? GivenFile(path: file).bytes) ?? [], as: UTF8.self), failure)
     }
 
     /// - Parameters:
@@ -60,12 +66,16 @@ package enum Subprocess {
     ///   - shouldKill: is polled while the program runs.
     package static func run(
         _ arguments: [String], environment: ChildEnvironment, seconds: Int, outputFile: String? = nil,
-        directory: String? = nil, shouldKill: () -> Bool = { false }
+        input: MemoryFile? = nil, output: MemoryFile? = nil, directory: String? = nil,
+        shouldKill: () -> Bool = { false }
     ) throws(Failure) {
         var actions = posix_spawn_file_actions_t()
         posix_spawn_file_actions_init(&actions)
         defer { posix_spawn_file_actions_destroy(&actions) }
         posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0)
+        defer { withExtendedLifetime((input, output)) {} }
+        if let input { posix_spawn_file_actions_adddup2(&actions, input.descriptor, STDIN_FILENO) }
+        if let output { posix_spawn_file_actions_adddup2(&actions, output.descriptor, STDERR_FILENO) }
         if let outputFile {
             posix_spawn_file_actions_addopen(&actions, STDERR_FILENO, outputFile, O_WRONLY | O_CREAT | O_APPEND, 0o600)
         }

@@ -76,6 +76,22 @@ package final class FallbackSlot {
         return key
     }
 
+    /// Makes and verifies each signature that TLS can ask of the key. Returns the key's name in the fallback.
+    @discardableResult
+    package func testSignatures(ofKey name: String, publicKey: [UInt8], binding: AlgorithmBinding?) throws -> String {
+        let key = try key(named: name, publicKey: publicKey, binding: binding)
+        let context = try ToolContext.get()
+        let verifier = try PublicKey(subjectPublicKeyInfo: publicKey, in: context)
+        var algorithms = try verifier.kind().family.row.signatures
+        if let only = key.rsa?.binding?.signingAlgorithm { algorithms = [only] }
+        for algorithm in algorithms {
+            try verifier.signature(of: Random.bytes(32, in: context), algorithm) {
+                try kms().sign($0, with: $1, key: key)
+            }
+        }
+        return key.name ?? name
+    }
+
     /// Fails if a rotation has left the fallback behind. An unavailable fallback must not stop a renewal.
     ///
     /// - Returns: whether the key was seen there.

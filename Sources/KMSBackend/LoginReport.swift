@@ -6,8 +6,13 @@ package struct LoginReport: Sendable {
     package var credential: String
     /// A reason why the login may stop working, and its remedy.
     package var warning: (detail: String, remedy: String)?
+    /// When the credential stops working, in seconds since 1970.
+    package var expiry: Int64?
+    /// For how many seconds the credential was issued.
+    package var lifetime: Int64?
 
-    package init(_ credential: String, warning: (detail: String, remedy: String)? = nil) {
+    package init(_ credential: String, warning: (detail: String, remedy: String)? = nil, expiry: Int64? = nil) {
+        self.expiry = expiry
         self.credential = credential
         self.warning = warning
     }

@@ -113,11 +113,7 @@ package struct ServerCertificate {
         }
     }
 
-    /// When it ends so soon that somebody should care: within its last third, and 14 days at most.
-    package var isNearEnd: Bool {
-        let length = validity.upperBound - validity.lowerBound
-        return validity.upperBound - rules.now < min(14 * 86_400, length / 3)
-    }
+    package var isNearEnd: Bool { Expiry.polling.isPassed(by: validity, at: rules.now) }
 
     /// Seconds until it ends; not less than 0.
     package var remaining: Int { Int(clamping: max(0, validity.upperBound - rules.now)) }

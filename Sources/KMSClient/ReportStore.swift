@@ -13,6 +13,9 @@ package protocol ReportStore: Sendable {
     /// Lets the group's holders report, also those of an earlier release. It needs an administrator.
     func enableReports(for new: RoleHolder, deadline: Deadline) throws(BackendError)
 
+    /// Whether the KMS has a place for reports, even if this login cannot read them. It needs an administrator.
+    func keepsReports(deadline: Deadline) throws(BackendError) -> Bool
+
     /// The holders that should report. Only an administrator changes this list.
     func reporters(deadline: Deadline) throws(BackendError) -> [Reporter]
 

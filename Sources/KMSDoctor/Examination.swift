@@ -2,6 +2,7 @@
 import CommandSupport
 import KMSAdmin
 import KMSClient
+import KMSFleet
 import KMSNginx
 import KMSSites
 

@@ -14,25 +14,31 @@ package struct FleetGauges: Sendable {
 
     package init() {}
 
-    package mutating func add(_ table: FleetTable) {
+    package mutating func add(_ table: FleetTable, at now: Int64) {
         for row in table.servers {
-            let state: State =
-                switch row.alert {
-                case .stale: .stale
-                case .failing: .failing
-                case .silent: .silent
-                case .current, nil: row.last_report == nil ? .unreported : .ok
-                }
             switch row.role {
-            case .server: servers[state, default: 0] += 1
-            case .renewer: renewers[state, default: 0] += 1
+            case .server: servers[Self.state(of: row), default: 0] += 1
+            case .renewer: renewers[Self.state(of: row), default: 0] += 1
             }
         }
-        let orphans = table.sites.filter {
-            $0.problem_kinds?.contains(FleetTable.Site.ProblemKind.noRenewer.rawValue) == true
+        var groupsWithoutRenewer: Set<String?> = []
+        for site in table.sites {
+            let problems = FleetRules.certificateProblems(of: site, at: now)
+            if !problems.isEmpty { sitesWithProblem += 1 }
+            if problems.contains(where: { $0.kind == .noRenewer }) { groupsWithoutRenewer.insert(site.group_id) }
         }
-        renewers[.missing, default: 0] += Set(orphans.map(\.group_id)).count
-        sitesWithProblem += table.sites.count { $0.problem != nil }
+        renewers[.missing, default: 0] += groupsWithoutRenewer.count
+    }
+
+    private static func state(of machine: FleetTable.Server) -> State {
+        guard let failure = FleetRules.problems(of: machine).first(where: { $0.level == .failure }) else {
+            return machine.last_report == nil ? .unreported : .ok
+        }
+        switch failure.kind {
+        case .serverSilent, .renewerSilent: return .silent
+        case .serverStuck: return .stale
+        default: return .failing
+        }
     }
 
     package var all: [Gauge] {

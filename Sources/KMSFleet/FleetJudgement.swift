@@ -53,14 +53,12 @@ package struct FleetJudgement: Sendable {
         let title: String = isClone ? "\(machine.app.name) (\(report.header.host))" : machine.app.name
         let server = SiteTally.Server(number: number, name: machine.app.name, title: title)
         var isStaleForLong = false
-        let lastingWarnings = [SiteState.wrongName, .formerKey].map(\.rawValue)
-        var troubled: [String: [ServerReport.Site]] = [:]
+        var troubled: [ServerReport.Site] = []
         view.forEachSite(of: machine) { shared, key in
+            if shared.hasFailure, troubled.count < maxSitesNamed { troubled.append(shared.site) }
+            guard shared.site.isInUse else { return }
             let standing = view.standing(of: shared.site, key: key, on: machine)
             row.sites.add(standing)
-            if shared.site.isFailure || lastingWarnings.contains(shared.site.state) {
-                troubled[shared.site.isFailure ? "" : shared.site.state, default: []].append(shared.site)
-            }
             if let key { tallies[key].add(shared, standing, of: server) }
             let chain: FleetInventory.Chain? = key.flatMap { view.inventory.keys[$0].chain }
             if let expiry = shared.site.notAfter, chain?.isPlaceholder(shared.site) != true {
@@ -71,9 +69,7 @@ package struct FleetJudgement: Sendable {
                 isStaleForLong = true
             }
         }
-        if !troubled.isEmpty {
-            row.troubled_sites = troubled.sorted { $0.key < $1.key }.flatMap { $0.value.prefix(maxSitesNamed) }
-        }
+        if !troubled.isEmpty { row.troubled_sites = troubled }
         row.alert = alert(of: row) ?? (isStaleForLong ? .stale : nil)
         return row
     }
@@ -87,6 +83,7 @@ package struct FleetJudgement: Sendable {
             guard let key else { return }
             row.sites.add(view.standing(of: shared.site, key: key, on: machine))
             tallies[key].isProven = shared.site.isUnproven != true
+            tallies[key].provenAt = shared.site.provenAt
             if shared.site.isFailure { tallies[key].renewalFailure = shared.site.cause ?? shared.site.state }
             if let expiry = shared.site.notAfter, view.inventory.keys[key].chain?.isPlaceholder(shared.site) != true {
                 row.not_after = min(row.not_after ?? expiry, expiry)
@@ -106,6 +103,8 @@ package struct FleetJudgement: Sendable {
         row.is_silent = machine.isSilent
         row.challenges = machine.report?.header.challenges
         row.problem = machine.report?.header.problem
+        // The findings name the sites of all groups.
+        if machine.groups.allSatisfy(view.isVisible) { row.findings = machine.report?.header.findings }
         row.starts = machine.report?.header.starts
         row.second_kms = machine.report?.header.second_kms
         return row

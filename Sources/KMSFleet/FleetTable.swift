@@ -15,16 +15,6 @@ package struct FleetTable: Codable, Sendable {
     }
 
     package struct Site: Codable, Sendable {
-        package enum ProblemKind: String {
-            case noRenewer = "no-renewer"
-            case renewerSilent = "renewer-silent"
-            case unsharedRenewal = "unshared-renewal"
-            case renewalFailed = "renewal-failed"
-            case damagedChain = "damaged-chain"
-            case placeholder
-            case expiry
-        }
-
         package var key: String
         package var group_id: String?
         package var group: String?
@@ -48,10 +38,12 @@ package struct FleetTable: Codable, Sendable {
         package var behind: [String] = []
         /// What needs attention apart from the servers, such as a failed renewal.
         package var problem: String?
-        /// The values of `ProblemKind` that `problem` describes.
+        /// The names of the `FindingKind`s that `problem` describes.
         package var problem_kinds: [String]?
         /// Whether its renewer has yet to test its renewal.
         package var is_unproven: Bool?
+        /// When each name last passed a challenge in one of the renewer's orders.
+        package var proven_at: Int64?
         /// The IDs of its entries in `site_troubles`.
         package var troubles: [String]?
 
@@ -79,7 +71,9 @@ package struct FleetTable: Codable, Sendable {
         /// Whether its NGINX would start again; nil if it has not tested that.
         package var starts: Bool?
         package var second_kms: [ServerReport.SecondKMS]?
-        /// Its first sites that have failed, and those whose warning no timer resolves.
+        /// Nil for an older version's report, and for a reader who sees only some of the machine's groups.
+        package var findings: [Finding]?
+        /// Its first sites that need someone to act.
         package var troubled_sites: [ServerReport.Site]?
         /// The IDs of its entries in `server_troubles`.
         package var troubles: [String]?
@@ -121,7 +115,7 @@ package struct FleetTable: Codable, Sendable {
 
     package var sites: [Site] = []
     package var servers: [Server] = []
-    /// All kinds of trouble, for the console. kmsctl applies the rules itself, so it also judges an older kmsd's table.
+    /// The console's headings.
     package var site_troubles: [Trouble]?
     package var server_troubles: [Trouble]?
 

@@ -13,7 +13,7 @@ package struct FleetView {
     }
 
     let inventory: FleetInventory
-    let clock: FleetClock
+    package let clock: FleetClock
     private let visibleGroups: Set<String>?
     private let keyIndex: [String: Int]
     private(set) var machines: [Machine] = []
@@ -60,12 +60,12 @@ package struct FleetView {
 
     func isVisible(_ group: String) -> Bool { visibleGroups?.contains(group) ?? true }
 
-    /// Visits the entries of a report that are in use and visible, each with the index of its key.
+    /// Visits the entries of a report that are visible, each with the index of its key.
     ///
     /// The index is nil unless the key is in the sender's groups. Such an entry concerns only the sender.
     func forEachSite(of machine: Machine, _ body: (SharedSite, _ key: Int?) -> Void) {
         let showsUnknownKeys: Bool = machine.app.groups.first.map(isVisible) ?? true
-        for shared in machine.report?.sites ?? [] where shared.site.isInUse {
+        for shared in machine.report?.sites ?? [] {
             if let index = keyIndex[shared.site.key], machine.groups.contains(inventory.keys[index].groupID) {
                 if isVisible(inventory.keys[index].groupID) { body(shared, index) }
             } else if showsUnknownKeys {
@@ -104,7 +104,7 @@ package struct FleetView {
         for machine in machines {
             guard let report = machine.report else { continue }
             forEachSite(of: machine) { shared, key in
-                guard isWanted(key) else { return }
+                guard shared.site.isInUse, isWanted(key) else { return }
                 found.append(
                     FleetTable.Serving(
                         server: machine.app.name, host: report.header.host, lastReport: report.lastReport,

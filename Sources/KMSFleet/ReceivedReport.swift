@@ -4,10 +4,13 @@
 package final class SharedSite: Sendable {
     package let id: Int
     package let site: ServerReport.Site
+    /// It is computed once for all servers.
+    let hasFailure: Bool
 
     package init(id: Int, site: ServerReport.Site) {
         self.id = id
         self.site = site
+        hasFailure = site.failure != nil
     }
 }
 

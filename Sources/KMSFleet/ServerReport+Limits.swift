@@ -41,6 +41,14 @@ extension ServerReport {
             report.second_kms?[index].endpoint = try clean(second.endpoint, "second_kms.endpoint")
             report.second_kms?[index].problem = try cleanIfAny(second.problem, "second_kms.problem")
         }
+        try Self.check(count: findings?.count ?? 0, of: "findings", limit: Self.maxFindings)
+        for (index, finding) in (findings ?? []).enumerated() {
+            report.findings?[index].code = try cleanIfAny(finding.code, "findings.kind")
+            report.findings?[index].detail = try clean(finding.detail, "findings.detail")
+            report.findings?[index].subjects = []
+            report.findings?[index].remedy = nil
+        }
+        report.findings?.removeAll { $0.level < .warning }
         if let challenges {
             var names: [String] = []
             for name in challenges.newNames { names.append(try clean(name, "challenges.new_names")) }
@@ -54,7 +62,8 @@ extension ServerReport {
             report.sites[index].serial = try cleanIfAny(site.serial, "sites.\(index).serial")
             report.sites[index].publicKey = try cleanIfAny(site.publicKey, "sites.\(index).public_key")
             report.sites[index].cause = try cleanIfAny(site.cause, "sites.\(index).cause")
-            guard Self.validTimes.contains(site.notBefore ?? 0), Self.validTimes.contains(site.notAfter ?? 0) else {
+            guard [site.notBefore, site.notAfter, site.provenAt].allSatisfy({ Self.validTimes.contains($0 ?? 0) })
+            else {
                 throw .invalid("Field \"sites.\(index)\" has a time that is not between the years 1970 and 9999")
             }
         }

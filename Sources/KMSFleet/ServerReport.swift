@@ -29,6 +29,8 @@ package struct ServerReport: Codable, Equatable, Sendable {
         package var hasFallback: Bool?
         /// Whether the renewer has had no successful order with today's names and settings.
         package var isUnproven: Bool?
+        /// The time of the last such order.
+        package var provenAt: Int64?
 
         package init(key: String, name: String, state: String, isFailure: Bool) {
             self.key = key
@@ -50,6 +52,7 @@ package struct ServerReport: Codable, Equatable, Sendable {
             case isSelfRenewed = "self_renewed"
             case hasFallback = "fallback"
             case isUnproven = "unproven"
+            case provenAt = "proven_at"
         }
     }
 
@@ -93,8 +96,10 @@ package struct ServerReport: Codable, Equatable, Sendable {
     package var problem: String?
     /// Whether NGINX would start again; nil if that was not tested.
     package var starts: Bool?
-    /// Its standbys and fallbacks; nil if its kmsctl does not report them.
+    /// Its standbys, nodes and fallbacks; nil if its kmsctl does not report them.
     package var second_kms: [SecondKMS]?
+    /// The problems that `kmsctl status` shows on that machine; nil if its kmsctl does not report them.
+    package var findings: [Finding]?
 
     /// The route that takes it with PUT.
     package static var path: String { "/sys/v1/fleet/report" }

@@ -14,13 +14,14 @@ struct SiteTally {
         let title: String
     }
 
-    private typealias Problem = (kind: FleetTable.Site.ProblemKind, text: String)
+    private typealias Problem = (kind: FindingKind, text: String)
 
     private static var maxServersNamed: Int { 5 }
 
     let key: FleetInventory.Key
     var renewalFailure: String?
     var isProven: Bool = false
+    var provenAt: Int64?
     private(set) var certificate: CurrentCertificate
     private var renewal: SiteRecord.Renewal? { certificate.renewal }
     private var counts: FleetTable.Counts = FleetTable.Counts()
@@ -59,7 +60,10 @@ struct SiteTally {
         return reportedName != nil || renewalFailure != nil
     }
 
-    private func isOverdue(at now: Int64) -> Bool { certificate.validity?.isOverdue(at: now) == true }
+    private func isOverdue(at now: Int64) -> Bool {
+        guard let validity = certificate.validity else { return false }
+        return Expiry.overdue.isPassed(by: validity, at: now)
+    }
 
     func isOverdueAtRenewer(at now: Int64) -> Bool { key.chain?.renewal == .renewer && isOverdue(at: now) }
 
@@ -80,11 +84,12 @@ struct SiteTally {
         row.effective_not_after = certificate.validity?.upperBound
         row.renewal = renewal?.rawValue
         if renewal == .renewer, !isProven { row.is_unproven = true }
+        row.proven_at = provenAt
         row.servers = counts
         row.behind = behind
         let problems: [Problem] = [renewalProblem(renewer), certificateProblem(at: now)].compactMap(\.self)
         row.problem = problems.isEmpty ? nil : problems.map(\.text).joined(separator: "; ")
-        row.problem_kinds = problems.isEmpty ? nil : problems.map(\.kind.rawValue)
+        row.problem_kinds = problems.isEmpty ? nil : problems.map(\.kind.name)
         return row
     }
 
@@ -105,9 +110,9 @@ struct SiteTally {
         if key.chain?.isPlaceholder == true { return (.placeholder, "it is waiting for its first certificate") }
         guard let expiry = certificate.validity?.upperBound, isOverdue(at: now) else { return nil }
         let time: String = Timestamp(seconds: expiry).rfc3339
-        if expiry < now { return (.expiry, "the certificate expired on \(time)") }
+        if expiry < now { return (.siteExpiring, "the certificate expired on \(time)") }
         let isAutomatic: Bool = renewal == .renewer || renewal == .server
-        return (.expiry, "the certificate \(isAutomatic ? "is overdue for renewal, and " : "")expires on \(time)")
+        return (.siteExpiring, "the certificate \(isAutomatic ? "is overdue for renewal, and " : "")expires on \(time)")
     }
 }
 

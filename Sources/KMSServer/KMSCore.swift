@@ -34,7 +34,8 @@ package final class KMSCore: Sendable {
     package let multiPart: MultiPart
     let fleet: Fleet
     let isStandby: Locked<Bool> = Locked(false)
-    let settingsTest: Locked<@Sendable () -> Bool> = Locked({ true })
+    /// Tests today's settings and TLS files.
+    let startRehearsal: Locked<@Sendable () async throws -> NextStart> = Locked({ .passes })
     /// For work that takes longer than a signature: key generation, password hashes, checks of imported keys. It must
     /// hold up neither the event loops nor Swift's own threads, of which there is one per core.
     package let blocking: NIOThreadPool

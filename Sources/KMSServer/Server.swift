@@ -20,8 +20,8 @@ package struct Server: Sendable {
     package var manager = ServiceManager(environment: [:])
     /// Called on SIGHUP: the settings as they are then; nil: they cannot be read, which the log has been told.
     package var onReload: @Sendable () -> Settings?
-    /// Whether the next start would accept the settings. It changes nothing.
-    package var settingsTest: @Sendable () -> Bool = { true }
+    /// Reads the settings as the next start would.
+    package var nextSettings: (@Sendable () throws -> Settings)?
 
     package init(directory: DataDirectory, settings: Settings, logger: Logger) {
         self.directory = directory
@@ -41,7 +41,6 @@ package struct Server: Sendable {
         let core = try await KMSCore.open(
             directory, masterKey: masterKey, flushAudit: settings.flushAudit, limits: limits, logger: logger)
         core.isStandby.withLock { $0 = settings.isStandby }
-        core.settingsTest.withLock { $0 = settingsTest }
         await core.lookAtDisk()
         await AuthorityFile(directory: directory, core: core, logger: logger).lookAfter(isNeeded: settings.tls == nil)
         Request.limitBodies(to: limits.bodyBytes)
@@ -49,6 +48,13 @@ package struct Server: Sendable {
         await housekeeping.recordLimits()
         BackupStatus.create(in: directory)
         let certificate = try await CertificateWatch(settings, core: core, logger: logger)
+        if let nextSettings {
+            core.startRehearsal.withLock {
+                $0 = { try await NextStart(nextSettings, serving: certificate.served, core) }
+            }
+        }
+        // The closure refers to the core.
+        defer { core.startRehearsal.withLock { $0 = { .passes } } }
         let deletions = DeletionWatch(core: core, logger: logger)
         await deletions.start()
         let bound = Locked<[Place: ListenAddress]>([:])

@@ -95,7 +95,7 @@ struct Serve: AsyncParsableCommand {
         var server = Server(directory: DataDirectory(data), settings: settings, logger: Logger(label: "kmsd"))
         server.masterKey = source
         server.manager = ServiceManager(environment: environment)
-        server.settingsTest = { (try? self.settings(environment)) != nil }
+        server.nextSettings = { try self.settings(environment) }
         server.onReload = { [logger = server.logger] in
             do {
                 let settings = try self.settings(environment)

@@ -83,7 +83,7 @@ final class SyncPropertyTests {
 
     @Test func aCAThatStaysUnreachableIsReported() throws {
         let server = try SimulatedServer(.adoptedWithRenewal, isListed: true)
-        for (isUp, expected) in [(false, SiteState.ok), (false, .caUnreachable), (true, .ok)] {
+        for (isUp, expected) in [(false, FindingKind.ok), (false, .caUnreachable), (true, .ok)] {
             server.isCAUp = isUp
             server.clock.advance(days: 1)
             #expect(try server.sync()?.status.state == expected)

@@ -19,6 +19,8 @@ package final class OtherKMS {
     package var isShared: Bool = false
     /// The last answer for a label. A key and its certificate must be of one moment: a rotation changes their names.
     private var last: (label: String, keys: [KeyDescription])?
+    /// By the key's ID. A later version with the same key material can extend a version's own date.
+    private var expiries: [String?: Int64] = [:]
 
     package init(_ target: Target, _ options: ConnectionOptions) throws {
         slot = target.slot
@@ -27,7 +29,7 @@ package final class OtherKMS {
         isAdministrator = target.isAdministrator
         do {
             backend = try Connection(slot).backend
-            try backend.authenticate(try target.credential.appSecret(), deadline: deadline)
+            try logIn(with: target.credential.appSecret())
         } catch let error as TransportError {
             throw CommandFailure(.input, error.message)
         } catch let error as BackendError {
@@ -42,6 +44,25 @@ package final class OtherKMS {
         if isAdministrator { _ = backend.roleAdministration?.nodes(deadline: deadline.limited(toMilliseconds: 2_000)) }
         if target.needsGroup { try selectOnlyGroup() }
     }
+
+    /// A login needs the cluster's leader. So it waits for an election as long as a handshake would.
+    private func logIn(with credential: Secret) throws(BackendError) {
+        let election = deadline.limited(toMilliseconds: slot.deadlineMilliseconds)
+        while true {
+            do {
+                return try backend.authenticate(credential, deadline: deadline)
+            } catch {
+                guard error.kind == .unavailable, slot.logsInAsRole, slot.endpoints.count > 1, !election.isOver else {
+                    throw error
+                }
+                Gate.pause(milliseconds: 500)
+            }
+        }
+    }
+
+    package var loginReport: LoginReport? { backend.loginReport }
+
+    package func expiry(of key: Sobject) -> Int64? { expiries[key.kid] }
 
     /// Continues with the keys of another group.
     func select(group name: String) throws {
@@ -166,6 +187,7 @@ package final class OtherKMS {
                 remedy: (others.isEmpty ? "" : "Existing groups: \(Output.firstFew(others)). ")
                     + "`kmsctl renewer setup` or `kmsctl server add` creates one.")
         }
+        for key in keys { expiries[key.id.text] = key.lastSeconds }
         return keys
     }
 }

@@ -182,7 +182,14 @@ package struct TargetResolver {
         if isDiagnosis { return try diagnosedAddress() }
         if let address = options.endpointVariable { return try Self.url(address).text }
         guard named == nil else { return nil }
-        guard slots[0].endpoints.isEmpty else { return try loginAtOtherAddress.map { try Self.url($0.endpoint).text } }
+        if let configured = slots[0].endpoints.first {
+            guard let login = loginAtOtherAddress else { return nil }
+            let address = try Self.url(login.endpoint).text
+            if !options.json, !Target.isLoopback(address) {
+                Output.noteOnce("using the login at \(address); the module uses \(configured)")
+            }
+            return address
+        }
         guard UserSession.isAccessible, let last = try session.get() else {
             if let variablesFailure { throw variablesFailure }
             throw CommandFailure(

@@ -76,7 +76,7 @@ extension KeyManager {
         }
         do {
             return try soleRenewer().map { [nil: $0] } ?? [:]
-        } catch let failure as CommandFailure where !failure.endsRun {
+        } catch let failure as CommandFailure where [.refused, .notFound].contains(failure.code) {
             // A policy can name single keys.
             return [:]
         }

@@ -29,8 +29,10 @@ extension KeyManager {
         let table = hasSites ? try? fleet(ofGroup: nil) : nil
         let sites = Dictionary((table?.sites ?? []).map { (certificateName(ofKey: $0.key), $0) }) { first, _ in first }
         var expiries: [String: Int64] = [:]
-        for object in certificates where object.chainStanding != .replaced {
-            var isOutdated = object.chainStanding == .snapshot
+        for object in certificates {
+            let standing = object.chainStanding
+            guard standing != .replaced else { continue }
+            var isOutdated = standing == .snapshot
             if let site = sites[object.name] { isOutdated = site.is_chain_outdated == true }
             guard !isOutdated, let chain = try? CertificateChain(value: object.value, metadata: nil),
                 !chain.isPlaceholder

@@ -68,6 +68,16 @@ extension OtherKMS {
         return try view(of: inventory)?.servings(ofApp: server.app_id, host: server.host) ?? []
     }
 
+    package func causeOfMissingReports() throws -> String? {
+        guard let store = backend.reportStore else { return nil }
+        if let reporters = try ifReportsAreKept({ try store.reporters(deadline: deadline) }) {
+            return reporters.contains { $0.holder.kind == .server } ? "not all web servers have reported yet" : nil
+        }
+        // A slot's own credential sees no mounts. It is the way of a group that kmsctl has not set up.
+        guard isAdministrator, try perform({ try store.keepsReports(deadline: deadline) }) else { return nil }
+        return "this token cannot read the web servers' reports; see the administrator's policy in openbao.md"
+    }
+
     /// Returns nil unless all of the group's servers can report.
     ///
     /// - Parameter objects: the keys to compare. Each costs a request.

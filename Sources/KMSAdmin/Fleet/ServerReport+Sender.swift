@@ -13,16 +13,6 @@ extension ServerReport {
         _ = gethostname(&name, name.count - 1)
         return String(decoding: name.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }, as: UTF8.self)
     }
-
-    /// The start of a text that fits into a field.
-    package static func bounded(_ text: String) -> String {
-        var size = 0
-        return String(
-            text.prefix { character in
-                size += character.utf8.count
-                return size <= maxTextBytes
-            })
-    }
 }
 
 extension ServerReport.Site {

@@ -1,6 +1,7 @@
 import CommandSupport
 import FortanixAPI
 import FoundationEssentials
+import KMSBackend
 import KMSClient
 import KMSSupport
 import KMSTransport
@@ -17,6 +18,7 @@ package final class AdminClient {
     package private(set) var identity: Identity
     /// Of the app that is logged in.
     package private(set) var appID: String?
+    package private(set) var loginReport: LoginReport?
     /// The node that sent the last response.
     package private(set) var node: String
     private let transport: any HTTPTransport
@@ -68,6 +70,7 @@ package final class AdminClient {
         let answer = try send(
             .post, "/sys/v1/session/auth", body: proof, doing: "authenticating", as: AuthResponse.self)
         authorization = Secret("Bearer " + answer.accessToken)
+        loginReport = answer.credentialValidUntil.map(LoginReport.init(replacedAPIKeyUntil:))
         return answer
     }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import FortanixAPI
+import KMSBackend
 import KMSChains
 import KMSClient
 import KMSFleet
@@ -43,6 +44,12 @@ package protocol KeyManager: AnyObject, RenewerDirectory, ServerDirectory {
 
     /// Nil if the KMS does not report its backups.
     func lastBackup() throws -> LastBackup?
+
+    /// What the login has shown of the credential's limits.
+    var loginReport: LoginReport? { get }
+
+    /// When a key that this session has read stops signing, in seconds since 1970.
+    func expiry(of key: Sobject) -> Int64?
 
     // MARK: Keys
 
@@ -130,6 +137,9 @@ package protocol KeyManager: AnyObject, RenewerDirectory, ServerDirectory {
     /// Who serves what; nil if the KMS keeps no reports.
     func fleet(ofGroup id: String?) throws -> FleetTable?
 
+    /// Why `fleet` and `servings` have returned nil; nil if the group has no reports at all.
+    func causeOfMissingReports() throws -> String?
+
     /// The machines of `fleet`, for a caller that needs no comparison with the stored chains.
     func reportedServers(ofGroup id: String?) throws -> [FleetTable.Server]?
 
@@ -183,7 +193,13 @@ extension KeyManager {
 
     package func allReportedServers() throws -> [FleetTable.Server] { try fleet(ofGroup: nil)?.servers ?? [] }
 
+    package func causeOfMissingReports() throws -> String? { nil }
+
     package func lastBackup() throws -> LastBackup? { nil }
+
+    package var loginReport: LoginReport? { nil }
+
+    package func expiry(of key: Sobject) -> Int64? { key.deactivationDate?.seconds }
 
     package func forgetResponses() {}
 

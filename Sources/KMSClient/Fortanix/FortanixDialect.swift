@@ -29,14 +29,7 @@ struct FortanixDialect: Dialect {
         let answer = try WireJSON.decode(AuthResponse.self, response, doing: "login")
         let isToken = !answer.accessToken.isEmpty && answer.accessToken.utf8.allSatisfy { $0 > 0x20 && $0 < 0x7F }
         guard isToken else { throw BackendError(.protocolViolation, "login: the KMS response has no usable token") }
-        let report = answer.credentialValidUntil.map {
-            LoginReport(
-                "the API key",
-                warning: (
-                    "the API key has been replaced, and expires at \($0.rfc3339)",
-                    "Install the new API key, and reload NGINX."
-                ))
-        }
+        let report = answer.credentialValidUntil.map(LoginReport.init(replacedAPIKeyUntil:))
         return SessionToken(
             header: Secret("Bearer " + answer.accessToken), owner: answer.entityID,
             life: .idle(max(0, answer.expiresIn)), report: report)

@@ -28,6 +28,8 @@ struct OpenBaoToken: Decodable {
     var isRenewable: Bool?
     /// In seconds; 0: for ever.
     var seconds: Int?
+    /// The token's time to live at its creation.
+    var initialSeconds: Int?
     /// The seconds for which each renewal extends a periodic token.
     var period: Int?
     /// The limit of renewals in seconds since the token's creation; 0: none of its own.
@@ -39,6 +41,7 @@ struct OpenBaoToken: Decodable {
         case entityID = "entity_id"
         case isRenewable = "renewable"
         case seconds = "ttl"
+        case initialSeconds = "creation_ttl"
         case period
         case explicitMaxTTL = "explicit_max_ttl"
         case uses = "num_uses"

@@ -20,12 +20,15 @@ extension LoginReport {
             limits.append("the token has \(max(uses, 0)) uses left (num_uses), and each request consumes one")
         }
         var expiry = "does not expire"
+        var end: Int64?
         if let seconds = token.seconds, seconds > 0 {
             let date = Timestamp(seconds: Int64(time(nil)) + Int64(Int32(clamping: seconds)))
+            end = date.seconds
             expiry = "expires at \(date.rfc3339)"
             limits.append("the token \(expiry)\(token.renewalLimit)")
         }
-        self.init("the token, which \(expiry)")
+        self.init("the token, which \(expiry)", expiry: end)
+        lifetime = token.initialSeconds.map { Int64(Int32(clamping: $0)) }
         guard !limits.isEmpty else { return }
         warning = (
             limits.joined(separator: "; "),

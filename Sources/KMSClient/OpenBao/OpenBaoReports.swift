@@ -66,6 +66,10 @@ extension OpenBaoTransit: ReportStore {
         }
     }
 
+    package func keepsReports(deadline: Deadline) throws(BackendError) -> Bool {
+        try mounts("sys/mounts", deadline).contains { $0.mount.description == OpenBaoAccess.reportDescription }
+    }
+
     func deleteReports(of holder: RoleHolder, deadline: Deadline) throws(BackendError) {
         try set(nil, at: OpenBaoAccess(holder).reportPath, deadline)
         for host in try hosts(of: holder, deadline: deadline) {

@@ -5,6 +5,7 @@ import Glibc
 import KMSAdmin
 import KMSBackend
 import KMSClient
+import KMSFleet
 import KMSModel
 import OpenSSLCrypto
 

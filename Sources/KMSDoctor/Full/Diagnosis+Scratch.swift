@@ -5,6 +5,7 @@ import FoundationEssentials
 import KMSAdmin
 import KMSBackend
 import KMSClient
+import KMSFleet
 import KMSModel
 import KMSSupport
 import OpenSSLCrypto

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import KMSAdmin
 import KMSClient
+import KMSFleet
 import KMSModel
 import KMSSupport
 

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
-import Glibc
 import KMSAdmin
 import KMSNginx
 
@@ -43,22 +42,7 @@ struct NginxSetup {
         }
     }
 
-    /// The user of workers that need the KMS and lack this access.
-    ///
-    /// It asks the kernel with that user's IDs, so that ACLs and parent directories apply. Only root can; others get nil.
-    func worker(denied mode: Int32, to path: String) -> String? {
-        let user = configuration.values(of: "user").first ?? "nobody"
-        let group = configuration.arguments(of: "user").first?.dropFirst().first ?? user
-        guard keys.contains(where: { $0.kind.needsKMS }), geteuid() == 0, let account = getpwnam(user)?.pointee else {
-            return nil
-        }
-        var ownGroups = [gid_t](repeating: 0, count: 65_536)
-        let (count, ownGroup) = (getgroups(65_536, &ownGroups), getegid())
-        let gid = getgrnam(group)?.pointee.gr_gid ?? account.pw_gid
-        defer { _ = (seteuid(0), setegid(ownGroup), setgroups(Int(count), ownGroups)) }
-        return initgroups(user, gid) == 0 && setegid(gid) == 0 && seteuid(account.pw_uid) == 0
-            && faccessat(AT_FDCWD, path, mode, AT_EACCESS) != 0 ? user : nil
-    }
+    var needsKMS: Bool { keys.contains(where: \.kind.needsKMS) }
 
     /// The QUIC addresses at which an unvalidated client can cause a KMS signature.
     var quicAddressesWithoutRetry: [String] {

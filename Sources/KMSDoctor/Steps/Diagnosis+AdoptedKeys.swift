@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
+import KMSFleet
 import KMSNginx
 import KMSSites
 

@@ -2,6 +2,7 @@
 import CommandSupport
 import KMSAdmin
 import KMSChains
+import KMSFleet
 import KMSNginx
 import KMSSupport
 import OpenSSLCrypto

@@ -2,6 +2,8 @@ import CommandSupport
 import Glibc
 import KMSAdmin
 import KMSClient
+import KMSFleet
+import KMSNginx
 import KMSSupport
 
 // What the processes that use the module have counted.
@@ -21,7 +23,7 @@ extension Diagnosis {
             return ((), CountersReport.summary(reports))
         }
         guard steps.last?.state == .ok, let setup else { return }
-        guard let user = setup.worker(denied: W_OK | X_OK, to: folder) else { return }
+        guard setup.needsKMS, let user = setup.configuration.worker(denied: W_OK | X_OK, to: folder) else { return }
         warn(
             .counters, slot: nil, subject: folder, "NGINX's workers run as \(user), who cannot write to \(folder)",
             remedy: "Grant write access and reload NGINX. For /run/kms-pkcs11, run `usermod -aG kms-metrics \(user)`.")

@@ -1,21 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
-import Glibc
 import KMSAdmin
 import KMSBackend
 import KMSChains
 import KMSClient
 import KMSModel
 import KMSNginx
+import KMSSites
 
 extension Diagnosis {
     /// Warns of what works today and has a known end.
     mutating func expiry(in slot: Configuration.Slot, keys names: [String], nginx: NginxSetup?) {
-        if let path = slot.tokenFile, let user = nginx?.worker(denied: R_OK, to: path) {
-            warn(
-                .expiry, slot: slot.label, subject: path,
-                "NGINX's workers run as \(user), who cannot read \(path), so their logins fail once that token has expired",
-                remedy: "Let the workers' group read the file and its directory (in Kubernetes: fsGroup).")
+        if let nginx, nginx.needsKMS {
+            judge(slot: slot.label, subject: slot.tokenFile) { $0.probeTokenFile(of: slot, nginx.configuration) }
         }
         let keys = (signingKeys[slot.label] ?? []).filter { $0.lastSeconds != nil }
         guard !keys.isEmpty else { return }
@@ -34,15 +31,8 @@ extension Diagnosis {
                 (names + slot.keys).contains(where: key.isCalled) || referenced.contains(publicKey)
                 || served[publicKey] != nil
             guard isUsed || (names.isEmpty && key.name != key.id.text) else { continue }
-            let early = served[publicKey].flatMap {
-                $0 > end
-                    ? "expires at \(Timestamp(seconds: end).rfc3339), before its certificate (\(Timestamp(seconds: $0).rfc3339))"
-                    : nil
-            }
-            guard let notice = early ?? KeyDescription.expiryNotice(end) else { continue }
-            warn(
-                .expiry, slot: slot.label, subject: key.name, "the key \(key.name) \(notice)",
-                remedy: KeyDescription.expiryRemedy)
+            let date = EndDate(of: .key(name: key.name), end: end, neededUntil: served[publicKey])
+            judge(slot: slot.label, subject: key.name) { $0.endDates = [date] }
         }
     }
 }

@@ -4,6 +4,7 @@ import FortanixAPI
 import KMSAdmin
 import KMSBackend
 import KMSClient
+import KMSFleet
 import KMSModel
 import OpenSSLCrypto
 
@@ -39,20 +40,11 @@ extension Diagnosis {
         for case (let name, let file, let publicKey?) in served where seen.insert(publicKey).inserted {
             let _: Void? = run(.fallback, slot: slot.label, subject: name) { () throws(CommandFailure) in
                 do {
-                    let key = try fallback.key(
-                        named: name, publicKey: publicKey, binding: listed.first { $0.publicKey == publicKey }?.binding)
-                    let (kms, context) = (try fallback.kms(), try ToolContext.get())
-                    let verifier = try PublicKey(subjectPublicKeyInfo: publicKey, in: context)
-                    for algorithm in try key.rsa?.binding?.signingAlgorithm.map({ [$0] })
-                        ?? verifier.kind().family.row.signatures
-                    {
-                        try verifier.signature(of: Random.bytes(32, in: context), algorithm) {
-                            try kms.sign($0, with: $1, key: key)
-                        }
-                    }
+                    let copy = try fallback.testSignatures(
+                        ofKey: name, publicKey: publicKey, binding: listed.first { $0.publicKey == publicKey }?.binding)
                     return (
                         (),
-                        "\(name)\(file): \"\(key.name ?? "")\" in the fallback \"\(fallback.label)\" makes the same signatures"
+                        "\(name)\(file): \"\(copy)\" in the fallback \"\(fallback.label)\" makes the same signatures"
                     )
                 } catch {
                     throw CommandFailure(error)

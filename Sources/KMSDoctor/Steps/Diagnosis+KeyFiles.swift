@@ -1,4 +1,5 @@
 import KMSAdmin
+import KMSFleet
 
 // How programs that read a key file come to the module: by OpenSSL's provider and engine of kms-pkcs11.
 

@@ -3,6 +3,7 @@ import CommandSupport
 import KMSAdmin
 import KMSBackend
 import KMSClient
+import KMSFleet
 import KMSModel
 import KMSSupport
 

@@ -2,7 +2,9 @@ import CommandSupport
 import Glibc
 import KMSAdmin
 import KMSClient
+import KMSFleet
 import KMSModel
+import KMSSites
 import KMSSupport
 import KMSTransport
 
@@ -22,7 +24,7 @@ extension Diagnosis {
             try Self.handshake(url, slot, among: accepting)
         }
         guard let reached else { return skipRest([.clock], slot: slot.label, subject: endpoint) }
-        if !url.isPlain { certificate(reached.connection, url, slot) }
+        judge(slot: slot.label, subject: url.text) { $0.probeTLS(at: url.text, of: slot) }
         clock(reached.response, url, slot)
         return reached.connection
     }
@@ -157,27 +159,6 @@ extension Diagnosis {
         return "the KMS's certificate is for \(certificate.names), issued by \(certificate.issuer), \(life)"
             + " (until \(certificate.end)), sent with \(certificate.chainLength - 1) chain certificate(s);"
             + " its pin is \(certificate.pin)"
-    }
-
-    /// Days before the end of a certificate at which it is time to renew it.
-    private static var renewal: Int { 14 }
-
-    private mutating func certificate(_ connection: Connection, _ url: EndpointURL, _ slot: Configuration.Slot) {
-        if let renewed = RenewedCA(for: slot) {
-            warn(
-                .tls, slot: slot.label, subject: url.text,
-                "kmsd has renewed its CA certificate, and this machine's copy expires at \(renewed.oldExpiry.rfc3339)",
-                remedy: "Run `kmsctl nginx sync`, or replace the copy with ca.pem from kmsd's data directory.")
-        }
-        let deadline = slot.deadline
-        guard let shown = try? connection.transport.peerCertificate(deadline: deadline), shown.daysLeft < Self.renewal
-        else {
-            return
-        }
-        warn(
-            .tls, slot: slot.label, subject: url.text,
-            "the KMS's certificate expires in \(max(0, shown.daysLeft)) days",
-            remedy: "Renew it before \(shown.end).")
     }
 
     // MARK: - Clock

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import KMSAdmin
+import KMSFleet
 import KMSNginx
+import KMSSites
 import KMSSupport
 
 extension Diagnosis {
@@ -11,7 +13,8 @@ extension Diagnosis {
         let failure = error.described(
             remedy: "Run doctor as root, and specify NGINX's main configuration file with --nginx-conf.")
         let isStrict = isRequested || NginxSetup.usesModuleSettings(options)
-        reportProblem(.nginx, subject: error.path, failure, isError: error.isSyntax && isStrict)
+        reportProblem(
+            .nginx, subject: error.path, failure, isError: (error.isSyntax || error.isMissingInclude) && isStrict)
     }
 
     /// Whether NGINX's keys are in the KMS, and whether it serves other clients while it waits for the KMS.
@@ -76,12 +79,11 @@ extension Diagnosis {
 
     /// The first few values. A URI is cut before its PIN, and an inline key is left out.
     private static func list(_ values: [String]) -> String {
-        let shown = values.prefix(5).map { value -> Substring in
+        let shown = values.map { value -> String in
             if value.hasPrefix("data:") { return "data:<redacted>" }
-            return value.firstRange(of: "pin-value=").map { value[..<$0.upperBound] + "<redacted>" } ?? value[...]
+            return value.firstRange(of: "pin-value=").map { value[..<$0.upperBound] + "<redacted>" } ?? value
         }
-        return shown.joined(separator: ", ")
-            + (values.count > shown.count ? " and \(values.count - shown.count) more" : "")
+        return Output.firstFew(shown)
     }
 
     private mutating func nginxModule(_ setup: NginxSetup) {
@@ -90,9 +92,7 @@ extension Diagnosis {
             return pass(.nginx, subject: path, "\(program.path) is built with \(NginxProgram.moduleName)")
         }
         guard !setup.hasModule else { return pass(.nginx, subject: path, "\(path) loads \(module)") }
-        warn(
-            .nginx, slot: nil, subject: path, "\(path) does not load \(module), so each signature blocks a worker",
-            remedy: NginxProgram.moduleRemedy)
+        judge(subject: path) { $0.probeModule(of: LocalNginx(setup.configuration, program: setup.program)) }
     }
 
     /// - Parameter loaded: the result of `nginxStart`.

@@ -2,7 +2,9 @@
 import CommandSupport
 import KMSAdmin
 import KMSClient
+import KMSFleet
 import KMSNginx
+import KMSSites
 import KMSSupport
 
 extension Diagnosis {
@@ -15,10 +17,6 @@ extension Diagnosis {
                 "NGINX still runs libraries that have been replaced: \(Output.firstFew(libraries))",
                 remedy: "Restart NGINX with `\(NginxProgram.restartCommand)`.")
         }
-        guard LoadedState(setup.configuration)?.hasOtherSettings(than: digest) == true else { return }
-        warn(
-            .nginx, slot: nil, subject: settingsFile,
-            "the running NGINX does not use the current settings of \(settingsFile)",
-            remedy: "Restart NGINX. A reload rereads credential files, but not the settings.")
+        judge(subject: settingsFile) { $0.probeSettings(digest, file: settingsFile, setup.configuration) }
     }
 }

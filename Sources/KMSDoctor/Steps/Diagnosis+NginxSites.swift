@@ -2,21 +2,19 @@
 import CommandSupport
 import KMSAdmin
 import KMSChains
+import KMSFleet
 import KMSModel
 import KMSNginx
 import KMSSupport
 import OpenSSLCrypto
 
 extension Diagnosis {
-    /// Whether each block's keys and server names match its certificates.
+    /// Whether each block's keys match its certificates.
     mutating func nginxSites(_ setup: NginxSetup) {
         guard let rules = try? CertificateRules() else { return }
-        upstreamCertificates(setup, rules.context)
-        staplingFiles(setup)
         let nginx = setup.configuration
         let kmsKeys = Set(setup.keys.filter { $0.kind.needsKMS }.map(\.value))
         let files = Dictionary(references.map { ($0.path, $0) }) { first, _ in first }
-        let isRunning = NginxProcess(nginx) != nil
         sessionResumption(nginx, kmsKeys)
         var compared: Set<[String]> = []
         for site in nginx.sites {
@@ -32,14 +30,6 @@ extension Diagnosis {
                     remedy: "Use the certificate that was issued for this key, or a reference to the certificate's key."
                 )
                 reportProblem(.nginx, subject: name, failure, isError: setup.isStrict)
-            }
-            guard isRunning, site.keys.contains(where: kmsKeys.contains) else { continue }
-            let missing = site.names.notCovered(by: chains.flatMap(\.names))
-            if !missing.isEmpty {
-                warn(
-                    .nginx, slot: nil, subject: site.certificates[0],
-                    "\(site.certificates[0]) lacks the server name \(missing.text)",
-                    remedy: "Use that site's own certificate, or add the name to this one.")
             }
         }
     }

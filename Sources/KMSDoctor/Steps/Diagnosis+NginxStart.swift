@@ -2,16 +2,18 @@
 import CommandSupport
 import Glibc
 import KMSAdmin
+import KMSFleet
 import KMSNginx
+import KMSSites
 import OpenSSLCrypto
 
 extension Diagnosis {
-    /// Reports what keeps NGINX from starting with these keys.
+    /// Probes NGINX's start with only these keys. Unlike `nginx -t`, that needs no root, and creates none of the site's files.
     ///
     /// - Returns: the keys that NGINX has loaded in a test, or nil if it cannot start.
     mutating func nginxStart(_ setup: NginxSetup, keys: [NginxSetup.Key]) -> Set<String>? {
         if let obstacle = Self.obstacleToStart(setup) {
-            reportProblem(.nginx, subject: setup.path, obstacle, isError: setup.isStrict)
+            judge(subject: setup.path, isStrict: setup.isStrict) { $0.start = .failure(obstacle) }
             return nil
         }
         let certificates = setup.configuration.certificatesByKey
@@ -31,7 +33,7 @@ extension Diagnosis {
                 .input, "NGINX cannot load its keys: \(output)",
                 remedy: hint
                     + "Fix this error, or run doctor as root with the environment of NGINX, and its nginx in PATH.")
-            reportProblem(.nginx, subject: setup.path, failure, isError: setup.isStrict)
+            judge(subject: setup.path, isStrict: setup.isStrict) { $0.start = .failure(failure) }
             return nil
         }
     }

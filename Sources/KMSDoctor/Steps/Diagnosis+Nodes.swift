@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
+import CommandSupport
 import KMSAdmin
 import KMSBackend
 import KMSClient
+import KMSFleet
 import KMSTransport
 
 // Tests each node of a slot, and reports where the nodes differ.
@@ -84,13 +86,9 @@ extension Diagnosis {
             ("only one node can sign with", signingAtOne),
         ]
         return kinds.filter { !$0.1.isEmpty }.map { words, keys in
-            let shown = keys.prefix(maxNamedDifferences).map { "\"\($0.name)\"" }.joined(separator: ", ")
-            let rest = keys.count - maxNamedDifferences
-            return "\(words) \(shown)" + (rest > 0 ? " and \(rest) more" : "")
+            "\(words) " + Output.firstFew(keys.map { "\"\($0.name)\"" })
         }
     }
-
-    private static var maxNamedDifferences: Int { 5 }
 }
 
 extension KeyDescription {

@@ -3,6 +3,7 @@ import CommandSupport
 import Glibc
 import KMSBackend
 import KMSClient
+import KMSFleet
 
 extension Diagnosis {
     mutating func objectDirectory(of slot: Configuration.Slot, _ backend: any Backend) {

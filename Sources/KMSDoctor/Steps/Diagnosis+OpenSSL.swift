@@ -3,6 +3,7 @@ import Glibc
 import KMSAdmin
 import KMSBackend
 import KMSClient
+import KMSFleet
 import KMSModel
 import KMSSupport
 import OpenSSLCrypto

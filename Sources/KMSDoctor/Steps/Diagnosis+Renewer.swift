@@ -2,6 +2,8 @@
 import CommandSupport
 import KMSAdmin
 import KMSClient
+import KMSFleet
+import KMSModel
 import KMSSites
 
 extension Diagnosis {
@@ -18,12 +20,14 @@ extension Diagnosis {
     mutating func renewers(_ options: ConnectionOptions) -> Set<String> {
         var keys: Set<String> = []
         let timers = Timers()
-        for folder in (try? RenewerFolder.all(in: nil)) ?? [] {
+        var folders: [RenewerFolder] = []
+        do { folders = try RenewerFolder.all(in: nil) } catch { fail(.renewal, subject: nil, CommandFailure(error)) }
+        for folder in folders {
             do {
                 let check = try RenewerCheck(Renewer(folder, options), timers)
-                pass(.renewal, subject: folder.path, check.summary)
-                for failure in check.failures { fail(.renewal, subject: folder.path, failure) }
-                for warning in check.warnings { reportProblem(.renewal, subject: folder.path, warning, isError: false) }
+                if let summary = check.summary { pass(.renewal, subject: folder.path, summary) }
+                let findings = MachineRules.findings(check.facts, at: Timestamp.now.seconds)
+                show(findings, subject: folder.path, code: check.facts.renewalObstacles.first?.cause.code ?? .issuance)
                 keys.formUnion(check.keys)
             } catch {
                 fail(.renewal, subject: folder.path, CommandFailure(error))

@@ -1,3 +1,4 @@
+import KMSFleet
 import KMSNginx
 
 extension Diagnosis {

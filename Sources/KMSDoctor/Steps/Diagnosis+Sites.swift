@@ -29,21 +29,27 @@ extension Diagnosis {
             if let setup,
                 setup.isRequested || setup.keys.contains(where: \.kind.needsKMS) || served.contains(where: \.isManaged)
             {
+                judge(isStrict: isStrict) { $0.probeCertificateUses(observer.inventory, in: host.rules.context) }
                 let survey = observer.survey(served, milliseconds: Self.handshakeMilliseconds)
                 report(survey.statuses, isStrict: isStrict)
                 // After a failed step, these would only show its effect.
                 if isStrict, failure == nil, served.contains(where: \.isManaged), setup.isRequested || geteuid() == 0 {
-                    report(WebServerHealth(observer, statuses: survey.statuses).machineFindings())
+                    let health = WebServerHealth(observer, statuses: survey.statuses)
+                    judge { facts in
+                        facts.probeDisk(of: host.nginx.directory)
+                        facts.start = health.testStart()
+                    }
+                    show(health.kmsFindings())
                 }
                 if survey.quickOnly > 0 {
                     skip(.site, slot: nil, "no time was left for the handshakes of \(survey.quickOnly) certificates")
                 }
             }
             let others = (served + renewedOnly).filter { !renewedHere.contains($0.key ?? "") }
-            renewals(of: others, RenewalCheck(host), isStrict: isStrict)
+            renewals(of: others, host, isStrict: isStrict)
             for case let timer? in renewedOnly.map(\.timer) {
                 guard let problem = RenewalCheck.stoppedTimer(timer, timers) else { continue }
-                reportProblem(.renewal, subject: timer, problem, isError: false)
+                judge(subject: timer) { $0.renewalAdvice = [(nil, problem)] }
             }
         } catch {
             reportProblem(.site, subject: setup?.path, CommandFailure(error), isError: isStrict && geteuid() == 0)
@@ -72,14 +78,9 @@ extension Diagnosis {
     private mutating func report(_ statuses: [SiteStatus], isStrict: Bool) {
         // The manual runs doctor before NGINX's first start.
         if statuses.contains(where: { $0.state == .nginxStopped }) {
-            skip(.site, slot: nil, "\(SiteState.nginxStopped.rawValue): NGINX is not running, so no handshake was made")
+            skip(.site, slot: nil, "\(FindingKind.nginxStopped.name): NGINX is not running, so no handshake was made")
         }
-        for group in SiteProblem.all(in: statuses.filter { $0.state != .nginxStopped && !$0.isReportedByOtherSteps }) {
-            var failure = group.failure
-            failure.code = .input
-            let isError = isStrict && group.statuses.contains(where: \.failsDoctor)
-            reportProblem(.site, subject: group.statuses.first?.site.name, failure, isError: isError)
-        }
+        show(statuses, isStrict: isStrict)
         let served = statuses.filter { $0.severity != .failure && $0.observation.probe != nil }.map(\.observation)
         guard let first = served.min(by: { $0.installed?.expiry ?? 0 < $1.installed?.expiry ?? 0 }),
             let probe = first.probe, let chain = first.installed
@@ -88,52 +89,22 @@ extension Diagnosis {
         pass(.nginx, subject: probe.text, "\(probe.text) serves its certificate (\(chain.summary))\(others)")
     }
 
-    /// The warnings concern no signature, so only `kmsctl status` shows them.
-    private mutating func report(_ findings: [Finding]) {
-        for finding in Finding.merged(findings) where finding.level == .failure {
-            let problem = CommandFailure(.input, finding.text, remedy: finding.remedy)
-            // kmsd does not see a snapshot of its disk.
-            let isBackup = finding.question == .backup
-            reportProblem(isBackup ? .backup : .nginx, subject: finding.subjects.first, problem, isError: !isBackup)
-        }
-    }
-
-    private mutating func renewals(of sites: [Site], _ check: RenewalCheck, isStrict: Bool) {
+    private mutating func renewals(of sites: [Site], _ host: SiteHost, isStrict: Bool) {
+        let check = RenewalCheck(host)
         var passed: [String: [String]] = [:]
-        var failed: [String: (failure: CommandFailure, sites: [String])] = [:]
-        for site in sites {
-            do {
+        judge(isStrict: isStrict) { facts in
+            facts.addLastSync(of: host.nginx)
+            for site in sites {
                 if let timer = site.timer {
-                    passed[try check.run(for: site, timer: timer), default: []].append(site.title)
+                    guard let summary = check.run(for: site, timer: timer, into: &facts) else { continue }
+                    passed[summary, default: []].append(site.title)
                 } else if site.isManaged {
                     passed["this machine does not renew it", default: []].append(site.title)
                 }
-            } catch {
-                let failure = CommandFailure(error)
-                failed[failure.message, default: (failure, [])].sites.append(site.title)
             }
         }
         for (detail, titles) in passed.sorted(by: { $0.key < $1.key }) {
             pass(.renewal, subject: titles.first, "\(Output.firstFew(titles)): \(detail)")
         }
-        for (message, group) in failed.sorted(by: { $0.key < $1.key }) {
-            let failure = CommandFailure(
-                .input, "\(Output.firstFew(group.sites)): \(message)", remedy: group.failure.remedy)
-            reportProblem(.renewal, subject: group.sites.first, failure, isError: isStrict)
-        }
-    }
-}
-
-extension SiteStatus {
-    /// Doctor often runs between an edit and its reload. Only the files that kmsctl deploys must be served already.
-    fileprivate var failsDoctor: Bool {
-        let isOperators = !site.isManaged && !site.hasCombinedFile
-        if state == .overdue { return site.isManaged }
-        return severity == .failure && (!isOperators || [.expired, .revoked].contains(state))
-    }
-
-    /// The step `nginx` checks the names of every block, and loads the operator's files.
-    fileprivate var isReportedByOtherSteps: Bool {
-        !site.isManaged && [.wrongName, .fileMissing, .fileUnusable].contains(state)
     }
 }

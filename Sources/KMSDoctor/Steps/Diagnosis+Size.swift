@@ -1,5 +1,6 @@
 import KMSBackend
 import KMSClient
+import KMSFleet
 
 // How many keys a program has to wait for when it starts, and how large each one is.
 

@@ -4,6 +4,7 @@ import KMSBackend
 import KMSClient
 import KMSFleet
 import KMSModel
+import KMSSites
 import KMSSupport
 import KMSTransport
 import OpenSSLCrypto
@@ -38,7 +39,7 @@ extension Diagnosis {
             return .loginFailed
         }
         if let warning = backend.loginReport?.warning {
-            warn(.authentication, slot: label, subject: nil, warning.detail, remedy: warning.remedy)
+            judge(slot: label) { $0.loginLimits = [CommandFailure(.input, warning.detail, remedy: warning.remedy)] }
         }
         guard let listed = list(slot, backend, wanted: names) else {
             skipToken([.signature], label)

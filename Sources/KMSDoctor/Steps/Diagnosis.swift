@@ -2,6 +2,7 @@ import CommandSupport
 import KMSAdmin
 import KMSBackend
 import KMSClient
+import KMSFleet
 import KMSModel
 import KMSSupport
 import KMSTransport
@@ -10,14 +11,7 @@ import OpenSSLCrypto
 /// Walks the way of a signature step by step, with the module's own configuration, transport and backend.
 package struct Diagnosis {
     package struct Step: Encodable {
-        package enum Name: String, Encodable, CaseIterable {
-            case configuration, dns, tcp, proxy, tls, clock, authentication, list, signature, nodes, counters, openssl,
-                nginx, selinux, fallback, expiry, latency, token, paging, refusal, mechanism, handshake, scratch, site,
-                renewal, backup
-
-            /// Those on the way of every signature.
-            static var usual: [Name] { [.configuration, .dns, .tcp, .tls, .clock, .authentication, .list, .signature] }
-        }
+        package typealias Name = DoctorStep
 
         /// A warning is a step that passes and will not for long, or not for everybody.
         package enum State: String, Encodable { case ok, warning, failed, skipped }

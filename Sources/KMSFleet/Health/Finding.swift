@@ -7,7 +7,7 @@ package struct Finding: Codable, Equatable, Sendable {
         case serving
         /// Would NGINX start again?
         case restart
-        /// Will each certificate be replaced in time?
+        /// Will each certificate and credential be replaced in time?
         case renewal
         /// Would the second KMS sign?
         case failover
@@ -16,24 +16,64 @@ package struct Finding: Codable, Equatable, Sendable {
     }
 
     /// From the best to the worst. Only a failure needs someone to act.
-    package enum Level: String, Codable, CaseIterable, Sendable { case ok, unknown, warning, failure }
+    package enum Level: String, Codable, CaseIterable, Comparable, Sendable {
+        case ok, unknown, warning, failure
 
+        package static func < (left: Level, right: Level) -> Bool {
+            allCases.prefix { $0 != right }.contains(left)
+        }
+    }
+
+    /// The raw value of its kind, which a later version may have added. Only problems have one.
+    package var code: String?
     package let question: Question
     package let level: Level
     /// The sites or machines that it concerns.
-    package private(set) var subjects: [String]
-    package let detail: String
-    package let remedy: String?
+    package var subjects: [String]
+    package var detail: String
+    package var remedy: String?
 
-    package init(
-        _ question: Question, _ level: Level, of subject: String? = nil, _ detail: String, remedy: String? = nil
-    ) {
+    private enum CodingKeys: String, CodingKey {
+        case code = "kind"
+        case question, level, subjects, detail, remedy
+    }
+
+    package var kind: FindingKind? { code.flatMap(FindingKind.init) }
+
+    package init(_ kind: FindingKind, of subject: String? = nil, _ detail: String, remedy: String? = nil) {
+        self.init(kind.row.question, kind.row.level, subject, detail, remedy)
+        code = kind.rawValue
+    }
+
+    private init(_ question: Question, _ level: Level, _ subject: String?, _ detail: String, _ remedy: String?) {
         self.question = question
         self.level = level
-        subjects = subject.map { [$0] } ?? []
+        subjects = [subject].compactMap(\.self)
         self.detail = detail
         self.remedy = remedy
     }
+
+    package static func ok(_ question: Question, of subject: String? = nil, _ detail: String) -> Finding {
+        Finding(question, .ok, subject, detail, nil)
+    }
+
+    package static func unknown(
+        _ question: Question, of subject: String? = nil, _ detail: String, remedy: String? = nil
+    ) -> Finding {
+        Finding(question, .unknown, subject, detail, remedy)
+    }
+
+    /// Its first subjects and its detail.
+    package var text: String {
+        var seen: Set<String> = []
+        let names = subjects.filter { seen.insert($0).inserted }
+        guard !names.isEmpty else { return detail }
+        let shown = names.prefix(Self.maxSubjectsShown)
+        let rest = names.count > shown.count ? " and \(names.count - shown.count) more" : ""
+        return "\(shown.joined(separator: ", "))\(rest): \(detail)"
+    }
+
+    private static var maxSubjectsShown: Int { 5 }
 
     /// Joins the findings that differ only in their subjects. So an outage is one line.
     package static func merged(_ findings: [Finding]) -> [Finding] {
@@ -52,12 +92,11 @@ package struct Finding: Codable, Equatable, Sendable {
     }
 }
 
-extension ClosedRange<Int64> {
-    /// Whether a certificate with this validity should have been replaced.
-    ///
-    /// ACME clients renew when a third of the lifetime, or 30 days, are left.
-    package func isOverdue(at now: Int64) -> Bool {
-        let remaining = upperBound - now
-        return remaining < 20 * 86_400 && 4 * remaining < upperBound - lowerBound
+extension [Finding] {
+    package var hasFailure: Bool { contains { $0.level == .failure } }
+
+    /// The findings of one level keep their order.
+    package var worstFirst: [Finding] {
+        Finding.Level.allCases.reversed().flatMap { level in filter { $0.level == level } }
     }
 }

@@ -15,6 +15,8 @@ package struct NginxConfiguration {
         /// If an included file does not exist, the file that includes it.
         fileprivate var includer: String?
 
+        package var isMissingInclude: Bool { includer != nil }
+
         package init(path: String, reason: String, isSyntax: Bool = false) {
             self.path = path
             self.reason = reason

@@ -20,10 +20,10 @@ package struct LocalNginx {
     package static var absent: LocalNginx { LocalNginx(NginxConfiguration(), program: nil) }
 
     package init(path given: String?) throws {
-        guard let program = NginxProgram() else {
+        guard let program = try NginxProgram.installed.get() else {
             throw CommandFailure(
-                .input, "NGINX is not installed, or `nginx -V` cannot run",
-                remedy: "Run this command on the web server, with nginx in PATH and a writable /tmp.")
+                .input, "NGINX is not installed",
+                remedy: "Install NGINX, or run this command on the web server, with nginx in PATH.")
         }
         // As an absolute path, a secret would no longer be recognized.
         if let given, !Redaction.isPath(given) {
@@ -46,16 +46,26 @@ package struct LocalNginx {
         }
     }
 
-    /// The default configuration, for a command that also works without NGINX. Only an unbalanced file is an error.
+    /// The default configuration, for a command that also works without NGINX.
+    ///
+    /// Root gets nil only if this machine is no web server. Other users also get it for files that they cannot read.
     package static func ifReadable() throws -> LocalNginx? {
-        guard let program = NginxProgram() else { return nil }
-        do {
-            let configuration = try NginxConfiguration(path: program.configurationPath)
-            return configuration.isMain ? LocalNginx(configuration, program: program) : nil
-        } catch {
-            guard error.isSyntax else { return nil }
-            throw error.described(remedy: "Run this command as root.")
-        }
+        guard geteuid() == 0 else { return try? LocalNginx(path: nil) }
+        let program = try NginxProgram.installed.get()
+        let path = program?.configurationPath ?? NginxConfiguration.defaultPath
+        let isAdopted = PrivateFile.exists(Path.parent(of: path) + "/kms/sites.json")
+        let isConfigured = program != nil && PrivateFile.exists(path)
+        guard isAdopted || isConfigured else { return nil }
+        return try LocalNginx(path: nil)
+    }
+
+    /// The paths of a configuration that cannot be read as a whole, as far as its main file shows them.
+    package static func guessPaths(of given: String?) -> (configuration: String, pidFile: String) {
+        let path = Target.absolute(given ?? NginxProgram()?.configurationPath ?? NginxConfiguration.defaultPath)
+        let directives = NginxDirective.all(in: (try? GivenFile(path: path).bytes) ?? [], of: path)
+        let defaults = NginxConfiguration()
+        guard let line = directives.first(where: { $0.name == "pid" }) else { return (path, defaults.pidFile) }
+        return (path, defaults.resolveInPrefix(line.value))
     }
 
     private static func read(_ path: String) throws -> NginxConfiguration {

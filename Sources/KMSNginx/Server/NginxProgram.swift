@@ -16,8 +16,11 @@ package struct NginxProgram: Sendable {
 
     package static var moduleName: String { "ngx_kms_pause_module" }
     static var defaultPrefix: String { "/usr/local/nginx" }
-    private static let installed: NginxProgram? = NginxProgram(
-        searching: (Environment.value("PATH") ?? "") + ":/usr/local/sbin:/usr/sbin:/usr/local/nginx/sbin")
+    /// Nil if NGINX is not installed.
+    static let installed: Result<NginxProgram?, any Error> = Result {
+        try NginxProgram(
+            searching: (Environment.value("PATH") ?? "") + ":/usr/local/sbin:/usr/sbin:/usr/local/nginx/sbin")
+    }
 
     package let path: String
     package let hasStaticModule: Bool
@@ -29,16 +32,19 @@ package struct NginxProgram: Sendable {
 
     /// Returns nil if no `nginx` in PATH or in the usual directories can be run.
     package init?() {
-        guard let installed = Self.installed else { return nil }
+        guard let installed = try? Self.installed.get() else { return nil }
         self = installed
     }
 
-    private init?(searching folders: String) {
+    private init?(searching folders: String) throws {
         let programs = Subprocess.programs(named: "nginx", in: folders)
-        guard let path = programs.first,
-            let result = try? Subprocess.capture(environment: .basic, { _ in [path, "-V"] }),
-            result.failure == nil
-        else { return nil }
+        guard let path = programs.first else { return nil }
+        let result = try Subprocess.capture([path, "-V"], environment: .basic)
+        if let failure = result.failure {
+            throw CommandFailure(
+                .input, "`\(path) -V` \(failure.reason): \(result.output.prefix { !$0.isNewline })",
+                remedy: "Repair NGINX's installation.")
+        }
         self.path = path
         build = result.output.shellWords ?? result.output.split(whereSeparator: \.isWhitespace).map(String.init)
         // `nginx -V` shows none of these facts, so the binary's symbol names decide. A wrapper script can precede it in PATH.

@@ -112,7 +112,10 @@ package final class Transaction {
             guard let attributes else { return try PrivateFile.write(bytes, to: path, mode: 0o644) }
             try Self.create(path, with: bytes) { attributes.apply(to: $0) }
         }
-        if !PrivateFile.exists(backup) { try write((try? GivenFile(path: file).bytes) ?? [], to: backup) }
+        if !PrivateFile.exists(backup) {
+            let old = try PrivateFile.exists(file) ? InputFile.read(file, what: "the file to replace").bytes : []
+            try write(old, to: backup)
+        }
         try write(bytes, to: file)
     }
 

@@ -73,7 +73,7 @@ struct FleetWatch: Sendable {
                 let contents = try fleet.reader.contents(of: account, reports: reports, in: db)
                 let judgement = FleetJudgement(
                     FleetView(contents.inventory, reports: reports, visibleGroups: nil, clock: clock))
-                found.summary.gauges.add(judgement.table)
+                found.summary.gauges.add(judgement.table, at: clock.now)
                 found.deletedApps.subtract(contents.inventory.apps.map(\.id))
                 for key in contents.inventory.keys {
                     guard case .readable(let chain) = key.stored, let row = contents.chains[key.name] else { continue }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 internal import GRDB
 internal import Glibc
+internal import KMSChains
 internal import KMSModel
 internal import KMSStore
 internal import KMSSupport
@@ -12,7 +13,7 @@ final class CertificateExpiry: Sendable {
     private static var reuseFactor: UInt64 { 1_000 }
     private static var maxAgeNanoseconds: UInt64 { 300_000_000_000 }
 
-    /// The earliest expiry in Unix time, and whether a certificate has less than 15% of its lifetime and 10 days left.
+    /// The earliest expiry in Unix time, and whether a certificate has passed `Expiry.alert`.
     typealias Status = (earliest: Int64, isExpiring: Bool)
 
     private let cache = Locked<(expiry: Status?, validUntil: UInt64)>((nil, 0))
@@ -25,11 +26,10 @@ final class CertificateExpiry: Sendable {
         guard Deadline.now >= cached.validUntil else { return cached.expiry }
         let start = Self.threadTime
         let now = Timestamp.now.seconds
-        let horizon = now + 10 * 86_400
+        let horizon = now + Expiry.alert.seconds
         func isExpiring(_ kid: String, _ der: [UInt8], _ end: Int64) -> Bool {
             let begin = servedStarts[kid] ?? (try? Certificate(der: der, in: context).validity(in: context).lowerBound)
-            guard let begin else { return true }
-            return 100 * (end - now) < 15 * (end - begin)
+            return Expiry.alert.isPassed(from: begin, to: end, at: now)
         }
         let expiry: Status? = try KeyStore.earliestCertificateExpiry(in: db).map {
             ($0, try $0 < horizon && KeyStore.hasCertificate(expiringBefore: horizon, in: db, where: isExpiring))

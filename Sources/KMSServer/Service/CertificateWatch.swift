@@ -37,6 +37,8 @@ package final class CertificateWatch: Sendable {
         tellOfEnd()
     }
 
+    var served: ServedCertificate { state.withLock { $0.served } }
+
     /// When the certificate that is served ends.
     package var end: Date { state.withLock { $0.served.end } }
 

@@ -23,6 +23,11 @@ struct OwnCertificate {
             remedy: "kmsd cannot renew its CA; see the warning before this one")
     }
 
+    static func serverNames(chosen: [String], stored: some Collection<UInt8>) -> ServerNames {
+        guard chosen.isEmpty else { return ServerNames(chosen) }
+        return ServerNames(String(decoding: stored, as: UTF8.self).split(separator: "\n").map(String.init))
+    }
+
     private func current() async throws -> (ServerIdentity, CertificateAuthority) {
         let engine = core.engine
         let (server, authority, hosts) = try await core.pool.read { db in
@@ -37,8 +42,7 @@ struct OwnCertificate {
         }
         let identity = try ServerIdentity(opening: server, .server, by: engine)
         let issuer = CertificateAuthority(try ServerIdentity(opening: authority, .authority, by: engine))
-        let stored = String(decoding: hosts, as: UTF8.self).split(separator: "\n").map(String.init)
-        let names = ServerNames(names.isEmpty ? stored : names)
+        let names = Self.serverNames(chosen: names, stored: hosts)
         let soon = min(Date.now.addingTimeInterval(60 * 86_400), issuer.identity.end)
         guard identity.end < soon || identity.isNotYetValid || !names.areThose(of: identity) else {
             return (identity, issuer)

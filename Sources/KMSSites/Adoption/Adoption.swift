@@ -177,7 +177,7 @@ package final class Adoption: SiteChange {
         siteFailure = repaired.failure ?? siteFailure
         summarize(verified: verified, others: repaired.entries)
         report.notes += blockingCost
-        defer { report.notes += nextStep }
+        defer { report.notes += nextStep + alarmAdvice }
         // The next attempt may need the permission.
         guard failure == nil, let note = try access.revokeImport() else { return }
         report.notes.append(note)
@@ -394,6 +394,12 @@ package final class Adoption: SiteChange {
         }
         guard repair.startsBlocking, let key = repair.firstKey else { return [] }
         return BlockingCost.notes(forKey: key, access.signing)
+    }
+
+    /// A renewer's alarm covers its servers.
+    private var alarmAdvice: [String] {
+        guard failure == nil, !plan.items.isEmpty, stored.renewer == nil, nginx.isDefault else { return [] }
+        return StatusTimer.advice
     }
 
     private var nextStep: [String] {

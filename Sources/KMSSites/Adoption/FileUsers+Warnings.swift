@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
+import Glibc
 import KMSNginx
 import KMSSupport
 
@@ -26,7 +27,16 @@ extension FileUsers {
     /// Names the other programs on this machine that use the sites of these keys, before their renewal ends.
     package static func warn(aboutSitesOf keys: Set<String>) {
         // Only root can read the sites.
-        guard let nginx = try? LocalNginx.ifReadable(), let sites = try? Inventory(nginx).sites else { return }
+        guard geteuid() == 0 else { return }
+        do {
+            if let nginx = try LocalNginx.ifReadable() { warn(about: keys, among: try Inventory(nginx).sites, nginx) }
+        } catch {
+            Output.note(
+                "warning: other programs on this machine may use the site's file. \(CommandFailure(error).sentence)")
+        }
+    }
+
+    private static func warn(about keys: Set<String>, among sites: [Site], _ nginx: LocalNginx) {
         let files = sites.filter { $0.isManaged && $0.key.map(keys.contains) == true }.map(\.certificateFile)
         // A joined site's file outlasts its `server` block.
         warnings(about: (files + keys.sorted().map { nginx.file($0 + ".pem") }).unique, nginx).forEach(Output.note)

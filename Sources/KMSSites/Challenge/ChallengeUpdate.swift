@@ -41,7 +41,13 @@ struct ChallengeUpdate {
         var sites: [(site: StoredSite, renewer: RenewerRecord)] = []
         var partlyRead: [RenewerRecord] = []
         for slot in observer.groupSlots {
-            guard let group = try? group(in: slot) else { return [:] }
+            let group: Group
+            do {
+                group = try self.group(in: slot)
+            } catch let failure as CommandFailure where failure.endsRun || failure.isRefusal || !slot.takesReports {
+                // Each site that depends on this slot or its renewer has the cause as its state.
+                return [:]
+            }
             renewers += group.renewers.values
             if !group.isComplete { partlyRead += group.renewers.values }
             sites += group.sites.filter { $0.record?.usesHTTPChallenge == true }.compactMap { site in

@@ -9,7 +9,7 @@ package struct RunMetrics {
     private let prefix: String
     private let labels: String
     private let values: [Int64?]
-    var state: SiteState?
+    var state: FindingKind?
 
     private static let gauges: [(name: String, help: String)] = [
         ("success", "Whether the last run succeeded."),
@@ -44,13 +44,13 @@ package struct RunMetrics {
             }
         }
         let states = all.compactMap { site in
-            site.state.map { "kms_site_state\(site.labels.dropLast()),state=\"\($0.rawValue)\"} 1\n" }
+            site.state.map { "kms_site_state\(site.labels.dropLast()),state=\"\($0.name)\"} 1\n" }
         }
         if !states.isEmpty {
             text += "# HELP kms_site_state The state of the site.\n# TYPE kms_site_state gauge\n" + states.joined()
         }
         var fleet = FleetGauges()
-        for table in fleets { fleet.add(table) }
+        for table in fleets { fleet.add(table, at: Timestamp.now.seconds) }
         for gauge in fleet.all where !fleets.isEmpty {
             text += "# HELP \(gauge.name) \(gauge.help)\n# TYPE \(gauge.name) gauge\n"
             for (state, value) in gauge.samples {

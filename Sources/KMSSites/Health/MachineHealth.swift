@@ -3,8 +3,12 @@ import CommandSupport
 import Glibc
 import KMSAdmin
 import KMSChains
+import KMSClient
 import KMSFleet
+import KMSModel
 import KMSNginx
+import KMSSupport
+import KMSTransport
 
 /// What this machine is, and the findings that it can see in those roles. It changes nothing.
 package struct MachineHealth {
@@ -16,70 +20,106 @@ package struct MachineHealth {
 
     package private(set) var roles: [Role] = []
     package private(set) var findings: [Finding] = []
-    private let web: WebServerHealth?
+    private var web: WebServerHealth?
+    private let timers: Timers = .init()
+    private let now: Int64 = Timestamp.now.seconds
+    /// When each timer's job last recorded its result.
+    private var lastRuns: [String: Int64] = [:]
+    /// What this machine's renewers have last reported.
+    private var ownReports: [Finding] = []
     /// The keys that a renewer's or an administrator's view has covered.
     private var seenKeys: Set<String> = []
     private var renewedKeys: Set<String> = []
     private var seenServers: Set<[String?]> = []
 
     package init(nginxConfiguration path: String?, state: String?, _ options: ConnectionOptions) throws {
-        let nginx = try path.map { try LocalNginx(path: $0) } ?? LocalNginx.ifReadable()
-        // Other users can read neither the credential nor NGINX's files.
-        let isReadable = path != nil || geteuid() == 0
-        web = try isReadable ? nginx.flatMap { try WebServerHealth($0, options) } : nil
-        if web != nil { roles.append(.webServer) }
+        try findWebServer(path, options)
         let folders = try RenewerFolder.all(in: state)
         if !folders.isEmpty { roles.append(.renewer) }
         for folder in folders { addRenewer(in: folder, options) }
         try addAdministrator(options)
-        findings += Finding.autostart(of: "kmsd", .failure)
-        let own = web?.findings(besides: renewedKeys) ?? []
+        if let web { addWebServer(web) }
+        var system = MachineFacts()
+        system.probeUnits(timers, hasNginx: web?.nginx.isDefault == true, lastRuns: lastRuns, at: Timestamp.now.seconds)
+        findings += MachineRules.findings(system, at: now)
+        // A failure that was seen just now explains the last run's, and has a better remedy.
+        if findings.hasFailure {
+            findings.removeAll { $0.kind == .runFailedRecently }
+        } else {
+            findings += ownReports
+        }
+        findings = Finding.merged(findings)
+    }
+
+    private mutating func findWebServer(_ path: String?, _ options: ConnectionOptions) throws {
+        // Other users can read neither the credential nor NGINX's files.
+        guard path != nil || geteuid() == 0 else { return }
+        let named = try path.map { try LocalNginx(path: $0) }
+        do {
+            guard let nginx = try named ?? LocalNginx.ifReadable() else { return }
+            do { web = try WebServerHealth(nginx, timers, options) } catch {
+                findings.append(Finding(.checkFailed, error))
+            }
+        } catch {
+            findings.append(Finding(.startFails, error))
+        }
+        if web != nil || findings.hasFailure { roles.append(.webServer) }
+    }
+
+    private mutating func addWebServer(_ web: WebServerHealth) {
+        var facts = web.probe(isThorough: true)
+        facts.start = web.testStart()
+        let record = RunRecord(path: RunRecord.path(of: web.nginx))
+        facts.add(record)
+        lastRuns[SyncTimer.name] = web.nginx.isDefault ? record.time : .max
+        var kms = web.kmsFindings()
         // An administrator's view has all keys.
-        let hasBackup = roles.contains(.administrator)
-        findings = Finding.merged(
-            own.filter { !hasBackup || $0.question != .backup || $0.level == .failure } + findings)
+        if roles.contains(.administrator) { kms.removeAll { $0.level != .failure } }
+        findings = web.siteFindings(besides: renewedKeys) + MachineRules.findings(facts, at: now) + kms + findings
     }
 
     private mutating func addRenewer(in folder: RenewerFolder, _ options: ConnectionOptions) {
+        lastRuns[RenewerTimer.name] = RunRecord(path: RunRecord.path(of: folder)).time
         do {
             let renewer = try Renewer(folder, options)
-            let check = try RenewerCheck(renewer, Timers())
-            findings += check.failures.map { Finding(.renewal, .failure, $0) }
-            findings += check.warnings.map { Finding(.renewal, .warning, $0) }
+            let check = try RenewerCheck(renewer, timers)
+            findings += MachineRules.findings(check.facts, at: now)
             let kms = try renewer.session.get()
-            var table = try Self.table(ofGroup: renewer.settings.groupID, kms)
-            // Its own records are newer than its report, and not every KMS keeps reports.
-            for index in table.sites.indices {
-                table.sites[index].is_unproven = !check.provenKeys.contains(table.sites[index].key)
+            var table = try table(ofGroup: renewer.settings.groupID, kms)
+            // Not every KMS keeps reports.
+            for (index, site) in table.sites.enumerated() {
+                table.sites[index].is_unproven = check.results[site.key]?.isProven != true
+                table.sites[index].proven_at = check.results[site.key]?.provenAt
             }
-            let covered = Set([FleetTable.Site.ProblemKind.renewalFailed, .renewerSilent].map(\.rawValue))
-            for index in table.sites.indices {
-                guard let kinds = table.sites[index].problem_kinds, !covered.isDisjoint(with: kinds) else { continue }
-                table.sites[index].problem_kinds = kinds.filter { !covered.contains($0) }
-                table.sites[index].is_unproven = true
-            }
-            add(table, isRenewer: true)
+            add(table, runCommand: RenewerTimer.command(state: Path.parent(of: folder.path)))
             findings += try kms.backupFindings()
         } catch {
-            findings.append(Finding(.renewal, .failure, error))
+            findings.append(Finding(.renewalBlocked, error))
         }
     }
 
     private mutating func addAdministrator(_ options: ConnectionOptions) throws {
+        var isAdministrator = false
         do {
             let target = try options.target(for: .fleet(group: nil))
-            var isAdministrator = target.isAdministrator
+            isAdministrator = target.isAdministrator
             if case .user = target.credential { isAdministrator = true }
             guard isAdministrator || roles.isEmpty else { return }
             let (table, backup) = try target.connect(options).closing {
-                (try Self.table(ofGroup: nil, $0), try $0.backupFindings())
+                (try self.table(ofGroup: nil, $0), try $0.backupFindings())
             }
-            add(table)
-            findings = findings.filter { $0.question != .backup || $0.level == .failure } + backup
+            add(table, runCommand: nil)
+            findings.removeAll { $0.question == .backup && $0.level != .failure }
+            var facts = MachineFacts()
+            facts.probeTLS(at: target.endpoint.text, of: target.slot)
+            findings += backup + MachineRules.findings(facts, at: now)
             roles.append(.administrator)
         } catch var failure as CommandFailure {
-            // An expired login must not fail a web server's cron job. The roles show that it was not used.
-            guard roles.isEmpty else { return }
+            guard roles.isEmpty else {
+                // An expired login must not fail a web server's timer. The roles show that it was not used.
+                guard isAdministrator, failure.code != .unauthenticated else { return }
+                return findings.append(.unknown(.serving, "the administrator's view is missing: \(failure.message)"))
+            }
             if failure.code != .unreachable {
                 failure.remedy = "Run `kmsctl login`, or run this command as root on a web server or a renewer."
             }
@@ -87,37 +127,48 @@ package struct MachineHealth {
         }
     }
 
-    private func silence(ofThisRenewer row: FleetTable.Server) -> [Finding] {
-        guard row.is_silent else { return [] }
-        let remedy = "Run `kmsctl renewer run`, and check the timer or cron job that should start it."
-        return row.problems.map { Finding($0.question, $0.level, of: row.title, $0.detail, remedy: remedy) }
-    }
-
-    private static func table(ofGroup id: String?, _ kms: any KeyManager) throws -> FleetTable {
-        try kms.fleet(ofGroup: id) ?? FleetSurvey(kms, groupID: id, names: [], servers: []).table
+    private mutating func table(ofGroup id: String?, _ kms: any KeyManager) throws -> FleetTable {
+        if let table = try kms.fleet(ofGroup: id) { return table }
+        findings.append(
+            .unknown(
+                .serving, try kms.causeOfMissingReports() ?? "this KMS has no reports of web servers",
+                remedy: "Run `kmsctl status` on each web server, and set up its alarm there."))
+        return try FleetSurvey(kms, groupID: id, names: [], servers: []).table
     }
 
     /// Leaves out what this machine sees directly.
-    private mutating func add(_ table: FleetTable, isRenewer: Bool = false) {
+    ///
+    /// - Parameter runCommand: the job of the table's renewer, if that is this machine.
+    private mutating func add(_ table: FleetTable, runCommand: String?) {
         let ownKeys = Set(web?.statuses.compactMap(\.site.key) ?? [])
+        renewedKeys.formUnion(table.sites.filter { $0.renewal == SiteRecord.Renewal.renewer.rawValue }.map(\.key))
+        let sites = table.sites.filter { site in
+            guard seenKeys.insert(site.key).inserted else { return false }
+            if site.problem_kinds?.contains(FindingKind.unsharedRenewal.name) == true { return true }
+            return renewedKeys.contains(site.key) || !ownKeys.contains(site.key)
+        }
+        for finding in FleetRules.findings(of: sites, at: now) {
+            let isFromRenewer = finding.kind == .renewalFailed || finding.kind == .renewerSilent
+            add(finding, runCommand: isFromRenewer ? runCommand : nil)
+        }
+        // Another NGINX on this machine can be the one that reports.
+        let seesOwnServer = web == nil ? roles.contains(.webServer) : !ownKeys.isEmpty
         let ownHost = ServerReport(.server).host
-        for site in table.sites {
-            let hasRenewer = site.renewal == SiteRecord.Renewal.renewer.rawValue
-            if hasRenewer { renewedKeys.insert(site.key) }
-            let isUnshared = site.problem_kinds?.contains(FleetTable.Site.ProblemKind.unsharedRenewal.rawValue) == true
-            guard seenKeys.insert(site.key).inserted, hasRenewer || isUnshared || !ownKeys.contains(site.key) else {
-                continue
-            }
-            findings.append(site.finding)
-        }
-        for server in table.servers
-        where seenServers.insert([server.app_id, server.host, server.role.rawValue]).inserted {
-            let isThisServer = !ownKeys.isEmpty && server.role == .server && server.host == ownHost
-            if isRenewer, server.role == .renewer {
-                findings += silence(ofThisRenewer: server)
-            } else if !isThisServer || server.is_silent {
-                findings += server.findings
+        for machine in table.servers
+        where seenServers.insert([machine.app_id, machine.host, machine.role.rawValue]).inserted {
+            let isThisServer = seesOwnServer && machine.role == .server && machine.host == ownHost
+            guard !isThisServer || machine.is_silent || machine.alert == .stale else { continue }
+            for finding in FleetRules.findings(of: machine, at: now) {
+                add(finding, runCommand: machine.role == .renewer ? runCommand : nil)
             }
         }
+    }
+
+    private mutating func add(_ finding: Finding, runCommand: String?) {
+        guard let runCommand else { return findings.append(finding) }
+        guard finding.level == .failure else { return }
+        var own = finding
+        own.remedy = "Run `\(runCommand)`, and check the timer or cron job that should start it."
+        ownReports.append(own)
     }
 }

@@ -6,76 +6,27 @@ import KMSFleet
 import KMSModel
 import KMSNginx
 import KMSSupport
+import OpenSSLCrypto
 
-/// The one judgement of a site. Sync acts on it, and status, check, doctor and the metrics report it.
-package struct SiteStatus {
-    package let site: Site
-    package let observation: Observation
-    package let state: SiteState
-    package let steps: [SiteStep]
-    /// The cause and its remedy; nil if all is well.
-    package let problem: CommandFailure?
-    package let severity: SiteState.Severity
-
-    /// This is a pure function of its arguments.
-    init(_ site: Site, _ observation: Observation) {
-        self.site = site
-        self.observation = observation
-        let steps = observation.steps(for: site)
-        self.steps = steps
-        let finding = Differences(site: site, seen: observation, steps: steps).first
-        state = finding?.state ?? (!site.hasCertificateFile ? .dynamic : site.usesKMS ? .ok : .keyFile)
-        guard let attempt = observation.attempts.failure, steps.contains(attempt.step) else {
-            problem = finding?.problem
-            severity = state.severity
-            return
-        }
-        // The next step has failed before, so its cause is what the operator must fix.
-        let context = state.severity == .failure ? finding?.problem.message : nil
-        let message = context.map { "\($0); sync could not repair that: \(attempt.message)" } ?? attempt.message
-        problem = CommandFailure(attempt.code, message, remedy: attempt.remedy)
-        severity = .failure
-    }
-
-    /// The worst difference for each question that has one.
-    var findings: [Finding] {
-        var found = Differences(site: site, seen: observation, steps: steps).all.map { state, problem in
-            // Sync does not fail for these, but someone must act.
-            let isNeglected =
-                [.overdue, .formerKey].contains(state) || (state == .unscheduled && site.needsStoredChain)
-            let isFailure = state.severity == .failure || isNeglected
-            return Finding(state.question, isFailure ? .failure : .warning, of: site.title, problem)
-        }
-        if severity == .failure, let problem {
-            found.insert(Finding(state.question, .failure, of: site.title, problem), at: 0)
-        }
-        return Finding.Question.allCases.compactMap { question in
-            let own = found.filter { $0.question == question }
-            return own.first { $0.level == .failure } ?? own.first
-        }
-    }
-}
-
-/// The differences between a site and what it should be. A cause precedes its effects, and a failure precedes a warning.
-private struct Differences {
-    typealias Difference = (state: SiteState, problem: CommandFailure)
+/// The differences between a site and what it should be.
+struct SiteRules {
+    typealias Difference = SiteStatus.Difference
 
     let site: Site
     let seen: Observation
     let steps: [SiteStep]
 
-    var first: Difference? { checks.lazy.compactMap { $0() }.first }
-    var all: [Difference] { checks.compactMap { $0() } }
-
-    private var checks: [() -> Difference?] {
-        [
+    /// A cause precedes its effects. The results of one rule are equally serious, so that none hides a worse one.
+    var all: [Difference] {
+        let rules: [() -> Difference?] = [
             configuration, files, certificate, key, handshake, records, store, leftovers, operation, process, fallback,
-            formerKey, upcoming, schedule, lateness,
+            formerKey, names, upcoming, caOutage, partialAdoption, schedule, lateness,
         ]
+        return rules.compactMap { $0() }
     }
 
     /// - Parameter remedy: what the operator does if sync has no step.
-    private func finding(_ state: SiteState, _ code: CommandFailure.Code, _ cause: String, _ remedy: String?)
+    private func finding(_ state: FindingKind, _ code: CommandFailure.Code, _ cause: String, _ remedy: String?)
         -> Difference
     {
         (state, CommandFailure(code, cause, remedy: steps.isEmpty ? remedy : syncRemedy))
@@ -156,9 +107,8 @@ private struct Differences {
         case nil: nil
         case .unusable(let failure)?: (.fileUnusable, failure)
         case .missing? where seen.hasPlaceholder && seen.storedChain?.isPlaceholder == true:
-            operation() ?? process()
-                ?? finding(
-                    .awaitingCertificate, .data, "it has only a placeholder certificate yet", newCertificateRemedy)
+            finding(
+                .awaitingCertificate, .data, "it has only a placeholder certificate yet", newCertificateRemedy)
         case .missing(let file)?:
             // The KMS or the store can explain why nothing writes the file.
             (steps.isEmpty ? key() ?? store() : nil)
@@ -332,21 +282,52 @@ private struct Differences {
     }
 
     private func lateness() -> Difference? {
-        guard let chain = seen.installed, chain.validity.isOverdue(at: seen.now) else { return nil }
-        // This machine can hold a restored certificate on purpose.
-        guard seen.renewalTime ?? .min <= seen.now else { return nil }
+        guard let chain = seen.installed, Expiry.overdue.isPassed(by: chain.validity, at: seen.now) else { return nil }
+        // This machine can hold a restored certificate on purpose, but not into its last day.
+        if let planned = seen.renewalTime, planned > seen.now, chain.expiry > seen.now + 86_400 { return nil }
         let expiry = Timestamp(seconds: chain.expiry).rfc3339
         return finding(.overdue, .data, "the certificate is valid only until \(expiry)", newCertificateRemedy)
     }
 
-    private func upcoming() -> Difference? {
-        if let name = seen.foreignName {
-            let remedy = "Correct ssl_certificate or server_name in that server block."
-            return (
-                .wrongName,
-                CommandFailure(.data, "\(site.certificateFile) is not a certificate for \(name)", remedy: remedy)
-            )
+    private func names() -> Difference? {
+        guard let covered = seen.installed?.names else { return nil }
+        var missing: [AlternativeName] = []
+        for block in seen.serverNames {
+            // A name without a domain, such as `localhost`, can have any certificate.
+            let domains = block.filter { $0.text.contains(".") }
+            let uncovered = domains.notCovered(by: covered)
+            if let name = uncovered.first, uncovered == domains {
+                let cause = "\(site.certificateFile) is not a certificate for \(name.text)"
+                return (.wrongName, CommandFailure(.data, cause, remedy: additionRemedy(uncovered, to: covered)))
+            }
+            missing += uncovered.filter(isPublicHost)
         }
+        guard !missing.isEmpty else { return nil }
+        let cause = "\(site.certificateFile) lacks the server name \(missing.unique.text)"
+        return (.missingName, CommandFailure(.data, cause, remedy: additionRemedy(missing.unique, to: covered)))
+    }
+
+    /// Wildcards, addresses and private names are often there only for plain HTTP, or for a health check.
+    private func isPublicHost(_ name: AlternativeName) -> Bool {
+        guard site.hosts.contains(name.text), AlternativeName(address: name.text) == nil else { return false }
+        return ![".local", ".localdomain", ".localhost", ".internal"].contains(where: name.text.hasSuffix)
+    }
+
+    private func additionRemedy(_ missing: [AlternativeName], to covered: [AlternativeName]) -> String {
+        let otherwise = " If the name is not this site's, correct ssl_certificate or server_name in that server block."
+        switch site.renewedBy {
+        case .renewer(.some):
+            let names = (covered.prefix(1) + missing).map(\.text.shellWord).joined(separator: " ")
+            return "On the renewer, run `kmsctl site add \(names)`." + otherwise
+        case .sync:
+            let domains = (covered + missing).map { " --domain " + $0.text.shellWord }.joined()
+            return "Run `kmsctl nginx sync \(selector)\(domains)`." + otherwise
+        default:
+            return "Obtain a certificate that has the name." + otherwise
+        }
+    }
+
+    private func upcoming() -> Difference? {
         if let (chain, file) = seen.newOriginal, !steps.isEmpty {
             return finding(.outdated, .input, "the chain in \(file) (\(chain.summary)) waits for its deployment", nil)
         }
@@ -359,25 +340,31 @@ private struct Differences {
                 .keyRotated, .input, "the new version of the key \"\(keyName)\" has no certificate yet",
                 newCertificateRemedy)
         }
-        if seen.renewalTime ?? .max <= seen.now {
+        if let planned = seen.renewalTime, planned <= seen.now {
             return finding(.renewalDue, .input, "the certificate is due for renewal", newCertificateRemedy)
-        }
-        if let since = seen.attempts.caOutageStart, since < seen.now - Self.caOutageGrace {
-            let cause = "the CA has been unreachable since \(Timestamp(seconds: since).rfc3339)"
-            return finding(.caUnreachable, .unreachable, cause, "`kmsctl doctor` shows the cause.")
-        }
-        if seen.isPartlyAdopted {
-            return finding(
-                .partlyAdopted, .input,
-                "NGINX cannot start if a program writes a certificate for another key to \(site.certificateFile)",
-                "Run \(adoption), which gives NGINX a copy. If a template writes that line, change it too.")
         }
         return nil
     }
 
+    private func caOutage() -> Difference? {
+        guard let since = seen.attempts.caOutageStart, since < seen.now - MachineRules.caGrace else { return nil }
+        let cause = "the CA has been unreachable since \(Timestamp(seconds: since).rfc3339)"
+        return finding(.caUnreachable, .unreachable, cause, "`kmsctl doctor` shows the cause.")
+    }
+
+    private func partialAdoption() -> Difference? {
+        guard seen.isPartlyAdopted else { return nil }
+        return finding(
+            .partlyAdopted, .input,
+            "NGINX cannot start if a program writes a certificate for another key to \(site.certificateFile)",
+            "Run \(adoption), which gives NGINX a copy. If a template writes that line, change it too.")
+    }
+
+    private var lackOfSchedule: FindingKind { site.needsStoredChain ? .unrenewed : .unscheduled }
+
     private func schedule() -> Difference? {
         guard case .doubtful(let remedy) = seen.schedule else { return missingRenewer() }
-        return finding(.unscheduled, .input, "nothing appears to keep its certificate current", remedy)
+        return finding(lackOfSchedule, .input, "nothing appears to keep its certificate current", remedy)
     }
 
     private func missingRenewer() -> Difference? {
@@ -385,17 +372,14 @@ private struct Differences {
         case .sync, .unit, .renewer(.some), .manual, .unknown: return nil
         case .renewer(nil):
             return finding(
-                .unscheduled, .input, "its group has no renewer",
+                lackOfSchedule, .input, "its group has no renewer",
                 "On the renewer's machine, run `kmsctl renewer setup --group GROUP --acme-email ADDRESS`.")
         case .server(let name):
             return finding(
-                .unscheduled, .input, "\(name ?? "another server") renews it only for itself",
+                lackOfSchedule, .input, "\(name ?? "another server") renews it only for itself",
                 "See \"Hand over to a renewer\" in self-renewal.md. If this is that server, run \(renewalAdoption)")
         }
     }
-
-    /// A CA's maintenance can take some hours.
-    private static var caOutageGrace: Int64 { 6 * 3_600 }
 }
 
 extension Observation {

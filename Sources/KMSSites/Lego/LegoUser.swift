@@ -49,7 +49,7 @@ final class LegoUser {
     /// The packages create the user, and `make install` does not. Returns whether it was missing.
     static func create() throws -> Bool {
         guard isMissing else { return false }
-        let (output, failure) = try Subprocess.capture(environment: .basic) { _ in creation }
+        let (output, failure) = try Subprocess.capture(creation, environment: .basic)
         guard let failure else { return true }
         throw CommandFailure(
             .input, "useradd \(failure.reason): \(output)",

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
+import Glibc
 import KMSAdmin
 import KMSChains
 import KMSFleet
@@ -14,16 +15,17 @@ package enum LocalSync {
     /// - Returns: whether a handshake has shown that this machine serves the site's stored chain.
     @discardableResult
     package static func run(key: String?, group: String?, _ kms: Connect, _ options: ConnectionOptions) -> Bool {
-        // Only root can read the sites.
-        guard let nginx = try? LocalNginx.ifReadable(), let inventory = try? Inventory(nginx),
-            inventory.hasServerFile || inventory.sites.contains(where: { nginx.owns($0.keyFile) })
-        else { return false }
         var module = options
         module.apiKeyFile = nil
         module.endpoint = nil
         module.caFile = nil
         module.slot = nil
         do {
+            guard geteuid() == 0, let nginx = try LocalNginx.ifReadable() else { return false }
+            let inventory = try Inventory(nginx)
+            guard inventory.hasServerFile || inventory.sites.contains(where: { nginx.owns($0.keyFile) }) else {
+                return false
+            }
             let servers = try GroupServers(ofGroup: group, kms())
             guard servers.includesThisMachine || !servers.hasReports else { return false }
             let outcomes = try nginx.whileLocked { nginx in

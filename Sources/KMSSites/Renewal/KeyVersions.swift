@@ -6,6 +6,8 @@ struct KeyVersions {
     var newest: [UInt8]?
     /// A version that the KMS does not show has no entry.
     var canSign: [[UInt8]: Bool] = [:]
+    /// When the versions with an end date stop signing.
+    var expiries: [[UInt8]: Int64] = [:]
 
     var newestCanSign: Bool { newest.flatMap { canSign[$0] } == true }
 

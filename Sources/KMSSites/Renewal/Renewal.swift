@@ -117,7 +117,7 @@ package final class Renewal {
         record.waitingSince = nil
         if isDue || record.hasFailure {
             var result = try job.lastResult(in: record, for: names)
-            if isDue { result.passOrder(validation) } else { result.passCheck() }
+            if isDue { result.passOrder(validation, at: rules.now) } else { result.passCheck() }
             record.lastResult = result
         }
         if job.recordsChecks {

@@ -16,6 +16,8 @@ package struct RenewalAdvice {
     package var window: ClosedRange<Int64>?
     /// Why the CA's directory could not be read.
     package var outage: String?
+    /// Whether the outage can end without a change on this machine.
+    var isOutageTemporary: Bool = false
     /// The domain by which CAA records name the CA.
     var caaIdentity: String?
 
@@ -40,8 +42,13 @@ package struct RenewalAdvice {
         let response: HTTPResponse
         do {
             response = try Self.get(url, tls, proxy)
+        } catch let error as TransportError {
+            outage = error.message
+            isOutageTemporary = ![.tls, .refused].contains(error.kind)
+            return
         } catch {
-            outage = (error as? TransportError)?.message ?? CommandFailure(error).message
+            outage = CommandFailure(error).message
+            isOutageTemporary = CommandFailure(error).code == .temporary
             return
         }
         clockOffset = response.serverTime.map { Int64($0) - Timestamp.now.seconds }
@@ -81,7 +88,10 @@ package struct RenewalAdvice {
         var request = HTTPRequest(.get, "/" + url[slash...].dropFirst(), isRepeatable: false)
         request.isProbe = true
         let response = try CurlTransport(options).perform(request, deadline: Deadline(milliseconds: 10_000))
-        guard response.status == 200 else { throw CommandFailure(.invalidResponse, "HTTP status \(response.status)") }
+        guard response.status == 200 else {
+            let isBusy = response.status == 429 || response.status >= 500
+            throw CommandFailure(isBusy ? .temporary : .invalidResponse, "HTTP status \(response.status)")
+        }
         return response
     }
 }

@@ -70,7 +70,7 @@ package struct RenewalJob {
                 // No client trusts a staging CA.
                 if test.server != acme.options.server { test.downgrade = nil }
                 try record { result in
-                    guard let problem = test.downgrade else { return result.passTest(test.validation) }
+                    guard let problem = test.downgrade else { return result.passTest(test.validation, at: rules.now) }
                     result.fail(CommandFailure(problem), at: .test)
                 }
                 return test

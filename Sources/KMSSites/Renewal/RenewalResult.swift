@@ -22,6 +22,8 @@ struct RenewalResult: Codable, Equatable {
     let names: [String]?
     /// Whether each name has passed a challenge in one order, and no order has failed since.
     private(set) var isProven: Bool = false
+    /// The time of the last order in which each name passed a challenge.
+    private(set) var provenAt: Int64?
     /// Whether the CA skips the challenges even in a test, so that no further test can prove more.
     private(set) var isUnprovable: Bool?
     private(set) var failure: Failure?
@@ -55,14 +57,18 @@ struct RenewalResult: Codable, Equatable {
         if failedStep == .check { failure = nil }
     }
 
-    mutating func passOrder(_ validation: Validation) {
-        if validation == .complete { isProven = true }
+    mutating func passOrder(_ validation: Validation, at now: Int64) {
+        if validation == .complete {
+            isProven = true
+            provenAt = now
+        }
         // An order without challenges does not show that those of a failed test would pass now.
         if validation == .complete || failedStep != .test { failure = nil }
     }
 
-    mutating func passTest(_ validation: Validation) {
+    mutating func passTest(_ validation: Validation, at now: Int64) {
         isProven = validation == .complete
+        if isProven { provenAt = now }
         isUnprovable = isProven ? nil : true
         failure = nil
     }

@@ -21,7 +21,8 @@ package final class Renewer {
     package var acmeClient: (ACMESettings) -> any ACMEClient = { $0.lego }
     /// The variables of the process that runs its renewals.
     var inherited: [String: String] = ProcessInfo.processInfo.environment
-    private var hasFallback: Bool = false
+    /// How the renewer reaches the KMS; nil if its session was given to it.
+    private(set) var slot: Configuration.Slot?
     private let siteVariables: SiteVariables = SiteVariables(of: .renewer)
     private lazy var user: LegoUser? = LegoUser(mayFallBack: settings.confinesLego != true)
     private lazy var hasAccount: Bool = folder.hasAccount(settings.account)
@@ -55,7 +56,7 @@ package final class Renewer {
             }
         }
         try self.init(folder, session: session, rules: CertificateRules())
-        hasFallback = target.slot.fallback != nil
+        slot = target.slot
     }
 
     /// This machine's renewers. With --endpoint or --slot, only those of that KMS.
@@ -112,7 +113,7 @@ package final class Renewer {
         job.selector = key.shellWord
         job.recordsChecks = true
         job.keyRule = ImportedKeyRule(
-            choice: settings.keyPolicy.choice(forKey: key), group: settings.group, hasFallback: hasFallback)
+            choice: settings.keyPolicy.choice(forKey: key), group: settings.group, hasFallback: slot?.fallback != nil)
         job.stolenKeyRemedy = "Run `kmsctl site rotate \(key.shellWord) --compromised --again`."
         job.remedy = { [self] failure, renewal in
             let usual = failure.remedy ?? ""
@@ -179,10 +180,10 @@ extension RenewerSettings {
     }
 
     /// Tests without an order that lego runs, and that the CA responds.
-    func checkCA(in folder: RenewerFolder, inherited: [String: String], optionsFile: String) throws {
+    func checkCA(in folder: RenewerFolder, inherited: [String: String], optionsFile: String) throws -> CAOutage? {
         let shared = try SiteVariables(of: .renewer).variables(ofSite: "", hosts: [])
         var acme = try acme(in: folder, variables: shared, inherited: inherited, server: acmeServer)
         acme.user = LegoUser(mayFallBack: false)
-        try RenewalCheck.test(acme.lego, optionsFile: optionsFile)
+        return try RenewalCheck.test(acme.lego, optionsFile: optionsFile)
     }
 }

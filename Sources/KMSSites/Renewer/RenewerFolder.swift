@@ -63,7 +63,15 @@ package struct RenewerFolder {
     /// The folders of all groups that are set up. There are none for a user who cannot read them.
     package static func all(in state: String?) throws -> [RenewerFolder] {
         let directory: String = directory(state)
-        return ((try? GivenFile.names(inFolder: directory)) ?? []).sorted().filter { $0.hasPrefix(prefix) }
+        let names: [String]
+        do {
+            names = try GivenFile.names(inFolder: directory)
+        } catch {
+            if error.code == ENOENT || (error.isPermission && geteuid() != 0) { return [] }
+            throw CommandFailure(
+                .input, "cannot read \(directory): \(error.reason)", remedy: "Repair that directory, or check --state.")
+        }
+        return names.sorted().filter { $0.hasPrefix(prefix) }
             .map { RenewerFolder(path: "\(directory)/\($0)") }.filter(\.isSetUp)
     }
 

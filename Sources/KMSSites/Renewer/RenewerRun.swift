@@ -26,8 +26,10 @@ package final class RenewerRun {
         package var event: Event
         /// Why the last order failed, while the next one waits.
         var earlierFailure: String?
-        /// Whether an order has succeeded with today's names and settings.
-        package var isProven: Bool = false
+        /// The last result with today's names and settings.
+        var result: RenewalResult?
+
+        package var isProven: Bool { result?.isProven == true }
 
         package var title: String { chain?.names.first?.text ?? key }
 
@@ -86,7 +88,7 @@ package final class RenewerRun {
         run.list(plan)
         for task in plan.tasks {
             var outcome = Outcome(key: task.site.key, chain: task.site.chain, event: .unchanged)
-            outcome.isProven = task.result?.isProven == true
+            outcome.result = task.result
             do { try task.checkRecord(renewer.session.get()) } catch { outcome.event = .failed(CommandFailure(error)) }
             run.finish(outcome)
         }
@@ -111,7 +113,7 @@ package final class RenewerRun {
     private func work() throws {
         while interruption == nil, let task = queue.popFirst() {
             var outcome = Outcome(key: task.site.key, chain: task.site.chain, event: .unchanged)
-            outcome.isProven = task.result?.isProven == true
+            outcome.result = task.result
             results[outcome.key] = results[outcome.key] ?? outcome
             running.insert(outcome.key)
             defer { running.remove(outcome.key) }
@@ -167,7 +169,7 @@ package final class RenewerRun {
             outcome.chain = renewal.current
             if isRenewed {
                 outcome.event = .renewed
-                outcome.isProven = try renewer.state(ofKey: outcome.key).read().lastResult?.isProven == true
+                outcome.result = try renewer.state(ofKey: outcome.key).read().lastResult
                 return
             }
         }
@@ -181,7 +183,7 @@ package final class RenewerRun {
             outcome.event = .tested
         }
         let result = try isChecked || isTested ? job.lastResult(in: job.state.read()) : task.result
-        outcome.isProven = result?.isProven == true
+        outcome.result = result
         if let failure = result?.problem(ofSite: task.site.key.shellWord) { throw failure }
     }
 
@@ -209,8 +211,10 @@ package final class RenewerRun {
                 key: outcome.key, name: outcome.title, chain: outcome.chain,
                 state: outcome.failure == nil ? "ok" : "failed", isFailure: outcome.failure != nil, cause: cause)
             if !outcome.isProven { site.isUnproven = true }
+            site.provenAt = outcome.result?.provenAt
             return site
         }
+        report.setFindings(renewer.machineFindings())
         try renewer.session.get().send(report)
     }
 }

@@ -75,8 +75,9 @@ package struct RenewerSetup {
             )
         }
         if options.usesTimer { try RenewerTimer.checkAvailable(state: state, variables: settings.variables) }
-        try settings.checkCA(
+        let outage = try settings.checkCA(
             in: folder, inherited: ProcessInfo.processInfo.environment, optionsFile: "this command's environment")
+        if let outage { throw outage.cause }
         return try folder.whileLocked {
             var entry: any RenewerEntry = try found ?? kms.newRenewerEntry(ofGroup: group)
             settings.groupID = entry.groupID
@@ -92,7 +93,9 @@ package struct RenewerSetup {
             let renewer: Renewer = try Renewer(folder, connection)
             _ = try renewer.session.get()
             changes.append(try entry.publish(record(for: settings)))
-            if options.usesTimer { changes += [try LegoUser.create(), try RenewerTimer.enable()] }
+            if options.usesTimer {
+                changes += [try LegoUser.create(), try RenewerTimer.enable(), try StatusTimer.enable()]
+            }
             try noteConsequences(of: settings, after: old)
             return Result(
                 settings: settings, app: entry.identity, isChanged: changes.contains(true),

@@ -49,5 +49,6 @@ package enum RenewerTimer {
         guard Timers.hasSystemd, Timers.isEnabled(name) else { return }
         try Timers.systemctl("disable", "--now", name)
         _ = try? Timers.systemctl("reset-failed", "kms-renewer.service")
+        try StatusTimer.disableIfAlone()
     }
 }

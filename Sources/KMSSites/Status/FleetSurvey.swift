@@ -136,7 +136,7 @@ package struct FleetSurvey {
         -> ServerReport.Site
     {
         let chain: CertificateChain? = try? subject.sent[address]?.get()
-        var fault: (state: SiteState, cause: String)?
+        var fault: (state: FindingKind, cause: String)?
         if case .failure(let failure)? = subject.sent[address] {
             fault = (.handshakeFails, "the handshake failed: \(failure.reason)")
         } else if let chain {
@@ -151,7 +151,7 @@ package struct FleetSurvey {
     }
 
     private static func fault(of chain: CertificateChain, _ subject: Subject, key: Sobject?, now: Int64)
-        -> (state: SiteState, cause: String)?
+        -> (state: FindingKind, cause: String)?
     {
         if let stored = subject.stored, stored.leaf.der == chain.leaf.der, chain.issuers.isEmpty,
             !stored.issuers.isEmpty

@@ -81,9 +81,10 @@ package struct Observation {
     var hasPlaceholder: Bool { placeholderKey != nil }
     /// Whether a deployment was interrupted, or the file's key reference is not the one that kmsctl would write.
     var needsRewrite: Bool = false
-    /// Why clients reject the installed chain, and a server name that it is not for.
+    /// Why clients reject the installed chain.
     var flaw: ChainProblem?
-    var foreignName: String?
+    /// The names of each TLS block that uses its certificate.
+    var serverNames: [[AlternativeName]] = []
 
     // The running NGINX.
     package var served: Served = .unknown("no handshake was made")
@@ -115,6 +116,7 @@ package struct Observation {
     var revoked: Set<String> = []
     /// Nil unless this machine renews the site.
     var renewalFacts: RenewalNeed.Facts?
+    var lastRenewal: RenewalResult?
     /// When this machine renews the stored chain.
     package var renewalTime: Int64? { renewalFacts?.nextOrder }
     /// Why NGINX would not answer the renewer's challenges.
@@ -125,6 +127,12 @@ package struct Observation {
 
     var keys: KeyVersions? {
         if case .shows(let keys) = kms { keys } else { nil }
+    }
+
+    /// When the installed chain's key stops signing. If this run has not asked the KMS, an earlier one has.
+    var keyExpiry: Int64? {
+        guard let keys, let installed else { return attempts.keyExpiry }
+        return keys.expiries[installed.publicKeyInfo]
     }
 
     var storedChain: CertificateChain? {

@@ -138,9 +138,12 @@ extension Observer {
             let isCurrent = newest.pubKey.map(Array.init) == current?.publicKeyInfo
             keys.newest = isCurrent ? current?.publicKeyInfo : newest.publicKeyInfo
             keys.canSign[keys.newest ?? []] = newest.canSign
+            keys.expiries[keys.newest ?? []] = try slot.kms().expiry(of: newest)
         }
         for case let chain? in [seen.installed, seen.storedChain] where keys.canSign[chain.publicKeyInfo] == nil {
-            keys.canSign[chain.publicKeyInfo] = try slot.version(of: name, for: chain)?.canSign
+            guard let version = try slot.version(of: name, for: chain) else { continue }
+            keys.canSign[chain.publicKeyInfo] = version.canSign
+            keys.expiries[chain.publicKeyInfo] = try slot.kms().expiry(of: version)
         }
         if let installed = seen.installed {
             let isFound: Bool = keys.canSign[installed.publicKeyInfo] != nil

@@ -61,7 +61,8 @@ extension Observer {
         if stored.leaf.der == chain.leaf.der { return site.isRenewedBySync }
         if stored.isNewer(than: chain) { return true }
         guard let slot = slot(of: site), let key = site.key, let store = site.store else { return false }
-        let history = (try? store.history(key, slot.kms())) ?? []
+        // Without the history, a deployment could undo a rollback. The next run tries again.
+        guard let history = try? store.history(key, slot.kms()) else { return true }
         return history.contains { $0.leaf.der == chain.leaf.der }
     }
 }

@@ -25,6 +25,7 @@ package final class Observer {
     package var timers: Timers?
     private(set) lazy var isRunning: Bool = host.nginx.isRunning
     private lazy var hasSiteList: Bool = PrivateFile.exists(SiteList.path(host.nginx))
+    private lazy var hasCredentialFile: Bool = PrivateFile.exists(ModuleSettings.keyFile)
     private lazy var nginxOption: String = host.nginx.option
     /// The other programs that read the files which the sites had before their adoption.
     private(set) lazy var originalUsers: FileUsers = {
@@ -54,7 +55,7 @@ package final class Observer {
         seen.strayKeyFile = strayKeyFile(of: site)
         seen.isPartlyAdopted = site.entry != nil && !host.nginx.owns(site.certificateFile)
         seen.nginxOption = nginxOption
-        if PrivateFile.exists(ModuleSettings.keyFile) { seen.credentialFile = ModuleSettings.keyFile }
+        if hasCredentialFile { seen.credentialFile = ModuleSettings.keyFile }
         seen.hasSiteList = hasSiteList
         guard site.hasCertificateFile else { return SiteStatus(site, seen) }
         readFiles(of: site, into: &seen)
@@ -207,11 +208,7 @@ package final class Observer {
     private func askNginx(about site: Site, _ depth: Depth, into seen: inout Observation) {
         guard site.usesKMS, case .ownFiles = seen.use else { return }
         let blocks = inventory.uses.sites(using: site.certificateFile)
-        if let covered = seen.installed?.names {
-            // A block without a domain name, as with `localhost`, can have any certificate.
-            let domains = blocks.filter(\.acceptsTLS).map { $0.names.filter { $0.text.contains(".") } }
-            seen.foreignName = domains.first { !$0.isEmpty && $0.notCovered(by: covered) == $0 }?.first?.text
-        }
+        seen.serverNames = blocks.filter(\.acceptsTLS).map(\.names)
         guard depth == .full, let chain = try? chain(in: site.certificateFile) else {
             if !isRunning { seen.served = .stopped }
             if isRunning, inventory.uses.awaitsReload(site.certificateFile) { seen.served = .notLoaded }
@@ -232,9 +229,11 @@ package final class Observer {
         let known = [seen.installed, seen.servedChain, seen.storedChain].compactMap(\.self) + seen.history
         seen.revoked = Set(known.filter(state.isRevoked).map(\.fingerprint))
         guard site.timer != nil else { return }
+        let renewal = state.read()
+        seen.lastRenewal = renewal.lastResult
         seen.renewalFacts = RenewalNeed.Facts(
             seen.storedChain ?? seen.installed, keys: seen.keys, history: seen.knownChains, wanted: [],
-            server: site.renewal?.server, state, state.read(), now: seen.now)
+            server: site.renewal?.server, state, renewal, now: seen.now)
     }
 
     private func schedule(of site: Site, _ timers: Timers) -> Observation.Schedule {

@@ -5,21 +5,25 @@ import KMSFleet
 /// One cause, with all sites that it affects. So an outage is one line.
 package struct SiteProblem {
     package private(set) var statuses: [SiteStatus] = []
+    private let state: FindingKind
     private let cause: CommandFailure
 
     /// The sites, their state and the cause, as every command prints them.
     package var failure: CommandFailure {
-        let state = statuses.first.flatMap { $0.state == .ok ? nil : " [\($0.state.rawValue)]" } ?? ""
+        let label = state == .ok ? "" : " [\(state.name)]"
         let sites = Output.firstFew(statuses.map { $0.site.isManaged ? $0.site.name : $0.site.title })
-        return CommandFailure(cause.code, "\(sites): \(cause.message)\(state)", remedy: cause.remedy)
+        return CommandFailure(cause.code, "\(sites): \(cause.message)\(label)", remedy: cause.remedy)
     }
 
-    package static func all(in statuses: [SiteStatus]) -> [SiteProblem] { all(statuses.map { ($0, $0.problem) }) }
+    package static func all(in statuses: [SiteStatus]) -> [SiteProblem] {
+        all(statuses.map { ($0, $0.state, $0.problem) })
+    }
 
-    package static func all(_ causes: [(SiteStatus, CommandFailure?)]) -> [SiteProblem] {
+    package static func all(_ causes: [(SiteStatus, FindingKind, CommandFailure?)]) -> [SiteProblem] {
         var problems: [String: SiteProblem] = [:]
-        for case (let status, let cause?) in causes {
-            problems[cause.sentence + status.state.rawValue, default: SiteProblem(cause: cause)].statuses.append(status)
+        for case (let status, let state, let cause?) in causes {
+            problems[cause.sentence + state.name, default: SiteProblem(state: state, cause: cause)].statuses.append(
+                status)
         }
         return problems.sorted { $0.key < $1.key }.map(\.value)
     }

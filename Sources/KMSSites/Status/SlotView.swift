@@ -21,6 +21,8 @@ final class SlotView {
     /// How the module reaches this slot, if its other endpoints and its fallback are checked.
     let access: (target: Target, options: ConnectionOptions)?
     let fallback: FallbackSlot?
+    /// The fallback, and the further ones behind it.
+    private(set) lazy var fallbacks: [FallbackSlot] = fallback.map { Array(sequence(first: $0, next: \.next)) } ?? []
     /// Whether the server must know all sites of its group, even if each costs a request.
     private let followsGroup: Bool
     /// After an outage, the slot's other sites do not wait for their own timeouts.

@@ -16,8 +16,8 @@ package struct StatusRow: Encodable {
     package let not_after: String?
     package let renewed_by: String
     package let renews_at: String?
-    package let state: SiteState
-    package let severity: SiteState.Severity
+    package let state: String
+    package let severity: Finding.Level
     package let next_step: SiteStep?
     /// The target of the handshake, if there was one.
     package let handshake: String?
@@ -48,7 +48,7 @@ package struct StatusRow: Encodable {
             case .renewer(nil), .server, .manual, .unknown: client?.name ?? "unknown"
             }
         renews_at = seen.renewalTime.map { Timestamp(seconds: $0).rfc3339 }
-        state = status.state
+        state = status.state.name
         severity = status.severity
         next_step = status.steps.first
         handshake = seen.probe?.text

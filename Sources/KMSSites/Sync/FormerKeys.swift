@@ -11,11 +11,20 @@ import KMSSupport
 /// The KMS has forgotten that they were replaced, so only this file remembers it.
 struct FormerKeys {
     private let path: String
-    private var digests: Set<String>
+    private var digests: Set<String> = []
+    /// Why the file could not be read. That must not stop sync, so status reports it.
+    private(set) var failure: CommandFailure?
 
     init(_ nginx: LocalNginx) {
         path = nginx.file("former-keys.json")
-        digests = (try? JSONDecoder().decode(Set<String>.self, from: Data(GivenFile(path: path).bytes))) ?? []
+        guard PrivateFile.exists(path) else { return }
+        do {
+            digests = try JSONDecoder().decode(Set<String>.self, from: Data(GivenFile(path: path).bytes))
+        } catch {
+            failure = CommandFailure(
+                .input, "\(path) is damaged, so a site may use a replaced key unnoticed",
+                remedy: "Rotate the keys that a restore of the KMS has brought back, and delete that file.")
+        }
     }
 
     func contains(keyOf chain: CertificateChain) -> Bool { !digests.isEmpty && digests.contains(chain.publicKeyDigest) }
@@ -35,8 +44,11 @@ struct FormerKeys {
     /// Forgets the keys that none of these sites serves.
     mutating func keep(forSites sites: [Site]) throws {
         guard !digests.isEmpty else { return }
-        try save(
-            digests.intersection(sites.compactMap { try? CertificateChain(file: $0.certificateFile).publicKeyDigest }))
+        let managed = sites.filter(\.isManaged)
+        let served = managed.compactMap { try? CertificateChain(file: $0.certificateFile).publicKeyDigest }
+        // A file that cannot be read may have such a key.
+        guard served.count == managed.count else { return }
+        try save(digests.intersection(served))
     }
 
     private mutating func save(_ new: Set<String>) throws {

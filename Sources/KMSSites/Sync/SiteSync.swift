@@ -50,11 +50,11 @@ package final class SiteSync {
             return status.severity == .failure && !awaitsStart ? status.problem : error
         }
 
-        /// A wrong name can be intended, as in a catch-all block. So only a run that sees a change warns of it.
+        /// Status fails for these states, so only a run that sees a change warns of it.
         package var warning: CommandFailure? {
             let hasNewState: Bool = status.observation.attempts.state.map { $0 != status.state } ?? false
             let hasChanged: Bool = hasNewState || completed != nil
-            return [.wrongName, .formerKey].contains(status.state) && hasChanged && failure == nil
+            return [.wrongName, .missingName, .formerKey].contains(status.state) && hasChanged && failure == nil
                 ? status.problem : nil
         }
     }
@@ -107,11 +107,11 @@ package final class SiteSync {
         if options.coversGroup { forgetRemovedSites() }
         unloadRemovedSites()
         let challenges = options.coversGroup ? updateChallenges() : nil
-        let starts = options.coversGroup ? testStart() : nil
-        if let starts { observer.record.starts = starts }
+        let ownFailure = failure
+        let start = options.coversGroup ? testStart() : nil
         try save()
         if let challenges {
-            SyncReporter(observer: observer, challenges: challenges, failure: failure, starts: starts).send(
+            SyncReporter(observer: observer, challenges: challenges, failure: ownFailure, start: start).send(
                 outcomes.map(\.status))
         }
         return outcomes
@@ -223,7 +223,7 @@ package final class SiteSync {
     }
 
     private func canRenew(_ status: SiteStatus) -> Bool {
-        let isBlocked = status.state.severity == .failure && status.state.preventsRenewal && status.steps.isEmpty
+        let isBlocked = status.state.severity == .failure && status.state.has(.preventsRenewal) && status.steps.isEmpty
         // The old key's failure is a reason for a move.
         return move != nil || (status.observation.keys != nil && !isBlocked)
     }
@@ -340,21 +340,24 @@ package final class SiteSync {
         }
     }
 
-    /// Returns whether NGINX would start again. After another failure, the test would often only show its effect.
-    private func testStart() -> Bool? {
+    /// Tests whether NGINX would start again.
+    private func testStart() -> Result<Void, CommandFailure>? {
         let inventory = observer.inventory
-        guard inventory.nginx.program != nil, inventory.sites.contains(where: \.isManaged), failure == nil,
-            outcomes.allSatisfy({ $0.status.severity != .failure })
-        else { return nil }
+        guard inventory.nginx.program != nil, inventory.sites.contains(where: \.isManaged) else { return nil }
         do {
             let last = observer.record.startTest.take()
             let test = StartTest(inventory: inventory, now: now)
-            let hasReloaded = outcomes.contains { $0.completed != nil }
+            let hasReloaded = outcomes.contains { $0.completed != nil } && outcomes.allSatisfy { $0.failure == nil }
             observer.record.startTest = try hasReloaded ? test.pass() : test.run(after: last)
-            return true
+            observer.record.starts = true
+            return .success(())
         } catch {
-            failure = CommandFailure(error)
-            return false
+            // The metrics blame one site's file only on that site.
+            if !outcomes.contains(where: \.status.preventsStart) {
+                observer.record.starts = false
+                failure = failure ?? CommandFailure(error)
+            }
+            return .failure(CommandFailure(error))
         }
     }
 

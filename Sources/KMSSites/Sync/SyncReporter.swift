@@ -4,8 +4,9 @@ import KMSAdmin
 import KMSChains
 import KMSClient
 import KMSFleet
+import KMSNginx
 
-/// Tells each slot's KMS what this server serves.
+/// Tells each slot's KMS what this server serves and what its status would find, and records how the run has ended.
 struct SyncReporter {
     let observer: Observer
     /// What NGINX answers, by thumbprint.
@@ -13,39 +14,76 @@ struct SyncReporter {
     /// A failure of the run that concerns no single site.
     let failure: CommandFailure?
     /// Whether NGINX would start again, if the run has tested that.
-    let starts: Bool?
+    let start: Result<Void, CommandFailure>?
+
+    private var nginx: LocalNginx { observer.inventory.nginx }
+    private var now: Int64 { observer.host.rules.now }
+    private var startFailure: CommandFailure? { if case .failure(let cause)? = start { cause } else { nil } }
 
     /// - Parameter statuses: those that the run has. The other sites get a quick check.
     func send(_ statuses: [SiteStatus]) {
+        guard !observer.groupSlots.isEmpty else { return }
         let known = Dictionary(statuses.map { ($0.site.certificateFile, $0) }) { first, _ in first }
-        let managed = observer.inventory.sites.filter { $0.isManaged && $0.key != nil }
+        var record = RunRecord(path: RunRecord.path(of: nginx))
+        defer { record.save(to: RunRecord.path(of: nginx)) }
+        let siteFailure = statuses.first { $0.severity == .failure }?.problem
+        let cause = [failure, siteFailure, startFailure].compactMap(\.self).first
+        record.end(SyncTimer.command(for: nginx), with: cause, isRechecked: failure == nil, at: now)
+
+        // An adoption has no access to the other endpoints.
+        let isThorough = observer.host.connection != nil && record.needsThoroughProbes(at: now)
+        let all = observer.inventory.sites.map { site in
+            if site.isManaged, let status = known[site.certificateFile] { return status }
+            return observer.status(of: site, .quick)
+        }
         // The sites have failed already if the KMS is unreachable.
-        for slot in observer.groupSlots where slot.takesReports {
-            let own = managed.filter { observer.slot(of: $0) === slot }
-                .map { known[$0.certificateFile] ?? observer.status(of: $0, .quick) }
+        let slots = observer.groupSlots.filter(\.takesReports)
+        guard !slots.isEmpty else { return }
+        let health = WebServerHealth(observer, statuses: all)
+        let facts = probe(health, isThorough: isThorough)
+        let machine = record.judge(facts, isThorough: isThorough, at: now)
+        // The table shows a site's warnings in its own way.
+        let findings = health.distinctSites.flatMap(\.findings).filter { $0.level == .failure } + machine
+
+        var sent = SentReports(of: nginx)
+        for slot in slots {
+            let own = all.filter { $0.site.isManaged && $0.site.key != nil && observer.slot(of: $0.site) === slot }
             // Without challenges, the run has not read the renewer's record, and the policy may deny that.
             let renewers = challenges.isEmpty ? nil : try? slot.renewers()
             var report = report(own.map(row), renewers: renewers ?? [:])
-            if slot.access != nil { report.second_kms = secondKMSs(of: slot, serving: own) }
-            do {
-                try slot.kms().send(report)
-            } catch {
-                Output.note("warning: the KMS has no report of this sync. \(CommandFailure(error).sentence)")
-            }
+            if slot.access != nil { report.second_kms = secondKMSs(of: slot, facts, machine) }
+            report.setFindings(findings)
+            sent.send(report, toSlot: slot.access?.target.slot.label, slot.kms)
         }
+        sent.save(for: nginx)
     }
 
-    private func secondKMSs(of slot: SlotView, serving sites: [SiteStatus]) -> [ServerReport.SecondKMS] {
-        let first = slot.access?.target.slot.endpoints.first
-        let checks = SecondKMSCheck.all(of: slot, serving: sites, kinds: [.standby])
-            .filter { $0.kind == .fallback || $0.endpoint != first }
-        for check in checks where check.kind == .standby {
-            if let failure = check.failure { Output.note("warning: \(check.endpoint): \(failure.sentence)") }
+    private func probe(_ health: WebServerHealth, isThorough: Bool) -> MachineFacts {
+        var facts = health.probe(isThorough: isThorough)
+        facts.start = start
+        if let failure {
+            facts.failedRuns.append(
+                FailedRun(command: SyncTimer.command(for: nginx), cause: failure.message, since: now, mayBeOver: false))
         }
-        return checks.prefix(ServerReport.maxSecondKMSs).map { check in
-            ServerReport.SecondKMS(
-                endpoint: ServerReport.bounded(check.endpoint),
-                problem: check.failure.map { ServerReport.bounded($0.message) })
+        if nginx.isDefault {
+            // A renewer sends a report of its own.
+            let own: [String: Int64] = [SyncTimer.name: .max, RenewerTimer.name: .max]
+            facts.probeUnits(Timers(), hasNginx: true, lastRuns: own, at: now)
+        }
+        return facts
+    }
+
+    /// The field for readers that know no findings. They take each problem in it for a failure.
+    private func secondKMSs(of slot: SlotView, _ facts: MachineFacts, _ findings: [Finding]) -> [ServerReport.SecondKMS]
+    {
+        let others = (slot.access?.target.slot.endpoints.dropFirst() ?? []) + slot.fallbacks.map(\.endpoint)
+        for second in facts.secondKMSs.joined() where second.kind == .standby && others.contains(second.endpoint) {
+            if let failure = second.state.failure { Output.note("warning: \(second.endpoint): \(failure.sentence)") }
+        }
+        return others.prefix(ServerReport.maxSecondKMSs).map { endpoint in
+            let problem = findings.first { $0.kind == .cannotFailOver && $0.subjects == [endpoint] }?.detail
+            return ServerReport.SecondKMS(
+                endpoint: ServerReport.bounded(endpoint), problem: problem.map(ServerReport.bounded))
         }
     }
 
@@ -53,10 +91,12 @@ struct SyncReporter {
         var report = ServerReport(.server)
         report.sites = Array((rows.filter(\.isFailure) + rows.filter { !$0.isFailure }).prefix(ServerReport.maxSites))
         report.challenges = renewers.values.map(\.thumbprint).sorted().compactMap { challenges[$0] }.first
-        let omission = "the report has only \(report.sites.count) of its \(rows.count) sites"
-        report.problem = (failure?.message ?? (rows.count > report.sites.count ? omission : nil)).map(
-            ServerReport.bounded)
-        report.starts = starts
+        if let cause = failure ?? startFailure {
+            report.problem = ServerReport.bounded(cause.message)
+        } else if rows.count > report.sites.count {
+            report.problem = "the report has only \(report.sites.count) of its \(rows.count) sites"
+        }
+        if start != nil { report.starts = startFailure == nil }
         return report
     }
 
@@ -67,7 +107,7 @@ struct SyncReporter {
         let placeholder = seen.hasPlaceholder ? try? observer.chain(in: site.certificateFile) : nil
         var row = ServerReport.Site(
             key: site.key ?? site.name, name: site.title, chain: seen.servedChain ?? placeholder,
-            state: status.state.rawValue,
+            state: status.state.name,
             isFailure: status.severity == .failure, cause: status.problem?.message)
         if site.hasOwnCertificate { row.hasOwnCertificate = true }
         // The stored record can be older than the site's last adoption.

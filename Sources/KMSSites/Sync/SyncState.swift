@@ -26,8 +26,9 @@ struct SyncState: Codable {
         /// The fingerprint of the installed certificate at the last full check.
         var certificate: String?
 
+        var keyExpiry: Int64?
         // For the metrics of a run that leaves this site out.
-        var state: SiteState?
+        var state: FindingKind?
         var hasRenewalFailed: Bool = false
         var hasDeploymentFailed: Bool = false
         var servedValidity: ClosedRange<Int64>?
@@ -70,8 +71,9 @@ struct SyncState: Codable {
             entry.checked = seen.now
             entry.certificate = seen.installed?.fingerprint
         }
+        entry.keyExpiry = seen.keyExpiry
         let failedStep = entry.failure?.step
-        entry.hasRenewalFailed = failedStep?.changesStore == true || status.state.preventsRenewal
+        entry.hasRenewalFailed = failedStep?.changesStore == true || status.has(.preventsRenewal)
         entry.hasDeploymentFailed = failedStep?.changesStore == false || status.state.severity == .failure
         entry.servedValidity = seen.servedChain?.validity ?? entry.servedValidity
         entry.storedValidity = seen.storedChain?.validity ?? entry.storedValidity
@@ -81,7 +83,9 @@ struct SyncState: Codable {
     /// Writes the state and the metrics of exactly these sites. Without any, it deletes both files.
     mutating func save(_ all: [Site], _ nginx: LocalNginx) throws {
         guard !all.isEmpty else {
-            for case let file? in [metricsFile, Self.path(nginx)] { _ = try PrivateFile.remove(file) }
+            for case let file? in [
+                metricsFile, Self.path(nginx), RunRecord.path(of: nginx), SentReports.path(of: nginx),
+            ] { _ = try PrivateFile.remove(file) }
             return
         }
         sites = Dictionary(all.map { ($0.certificateFile, self[$0]) }) { first, _ in first }

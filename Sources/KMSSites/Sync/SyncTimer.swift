@@ -32,10 +32,12 @@ enum SyncTimer {
     static func enable() throws {
         try Timers.systemctl("enable", "--now", name)
         try Timers.systemctl("is-active", name)
+        try StatusTimer.enable()
     }
 
     static func disable() throws {
         try Timers.systemctl("disable", "--now", name)
         _ = try? Timers.systemctl("reset-failed", "kms-nginx-sync.service")
+        try StatusTimer.disableIfAlone()
     }
 }

@@ -5,12 +5,16 @@ import KMSSupport
 
 /// What systemd says about kmsctl's timers.
 package final class Timers {
-    private lazy var active: Set<String> = {
-        let listing = try? Self.systemctl(
-            "list-units", "--state=active", "--plain", "--no-legend", "--full", "kms-*.timer")
-        return Set(
-            (listing ?? "").split(separator: "\n").compactMap { $0.split(separator: " ").first.map(String.init) })
-    }()
+    /// Our units and NGINX's, by their state.
+    private(set) lazy var units: Result<(active: Set<String>, failed: Set<String>), any Error> = Result {
+        let listing = try Self.systemctl(
+            "list-units", "--state=active,failed", "--plain", "--no-legend", "--full", "kms-*", "kmsd.service",
+            "nginx.service")
+        // The columns are UNIT, LOAD, ACTIVE and more.
+        let rows = listing.split(separator: "\n").map { $0.split(separator: " ") }.filter { $0.count > 2 }
+        func names(_ state: String) -> Set<String> { Set(rows.filter { $0[2] == state }.map { String($0[0]) }) }
+        return (names("active"), names("failed"))
+    }
 
     package init() {}
 
@@ -27,7 +31,12 @@ package final class Timers {
     }
 
     /// Whether it runs now, and also after the next boot.
-    func isRunning(_ timer: String) -> Bool { Self.isEnabled(timer) && active.contains(timer) }
+    func isRunning(_ timer: String) -> Bool {
+        guard Self.hasSystemd, Self.isEnabled(timer) else { return false }
+        // Status reports a systemd that does not respond, and must not blame the timer.
+        guard case .success(let units) = units else { return true }
+        return units.active.contains(timer)
+    }
 
     /// The variables that systemd gives a timer's service, except those of its options file.
     static func environment(of timer: String) throws -> [String: String] {
@@ -62,7 +71,7 @@ package final class Timers {
 
     @discardableResult
     static func systemctl(_ arguments: String...) throws -> String {
-        let (output, failure) = try Subprocess.capture(environment: .basic) { _ in ["systemctl"] + arguments }
+        let (output, failure) = try Subprocess.capture(["systemctl"] + arguments, environment: .basic)
         guard let failure else { return output }
         throw CommandFailure(
             .input, "`systemctl \(arguments.joined(separator: " "))` \(failure.reason): \(output)",

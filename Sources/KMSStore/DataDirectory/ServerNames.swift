@@ -1,5 +1,5 @@
 internal import Glibc
-internal import OpenSSLCrypto
+package import OpenSSLCrypto
 
 /// Names and addresses in the KMS's own certificate.
 package struct ServerNames: Sendable {
@@ -32,7 +32,7 @@ package struct ServerNames: Sendable {
             }
     }
 
-    var alternativeNames: [AlternativeName] { all.map(ServerNames.alternativeName) }
+    package var alternativeNames: [AlternativeName] { all.map(ServerNames.alternativeName) }
 
     package func areThose(of identity: ServerIdentity) -> Bool {
         let names = try? identity.certificate.alternativeNames(in: identity.key.context)

@@ -17,7 +17,8 @@ package struct PeerCertificate: Sendable {
     package var pin: String
     /// Certificates that the endpoint sends, its own included.
     package var chainLength: Int
-    /// The last of them, in PEM form.
+    /// The first and the last of them, in PEM form.
+    package var firstOfChain: [UInt8]
     package var lastOfChain: [UInt8]
 }
 
@@ -64,6 +65,7 @@ extension PeerCertificate {
         issuer = String(fields["Issuer"] ?? "")
         end = String(fields["Expire date"] ?? "")
         chainLength = Int(found.num_of_certs)
+        firstOfChain = input
         lastOfChain = Array((PeerCertificate.fields(found.certinfo?[chainLength - 1])["Cert"] ?? "").utf8)
         daysLeft = PeerCertificate.days(until: X509_get0_notAfter(certificate))
         isEarly = X509_cmp_current_time(X509_get0_notBefore(certificate)) > 0

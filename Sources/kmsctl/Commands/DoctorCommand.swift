@@ -3,6 +3,7 @@ import CommandSupport
 import Glibc
 import KMSAdmin
 import KMSDoctor
+import KMSFleet
 import KMSSupport
 
 struct DoctorCommand: ParsableCommand {

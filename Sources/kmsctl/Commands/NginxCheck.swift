@@ -26,7 +26,7 @@ struct NginxCheck: ParsableCommand {
             sites.names, what: "site with a key in the KMS")
         let statuses = chosen.map { observer.status(of: $0, .full) }
         let isUp = anySite && statuses.contains(where: \.observation.hasSigned)
-        let byFailure = Dictionary(grouping: statuses) { $0.state.affectsClients && !isUp }
+        let byFailure = Dictionary(grouping: statuses) { $0.has(.affectsClients) && $0.state != .unused && !isUp }
         let signed = (byFailure[false] ?? []).filter(\.observation.hasSigned)
         try signed.forEach(show)
         for problem in SiteProblem.all(in: byFailure[false] ?? []) { Output.note(problem.failure.message) }
@@ -40,7 +40,7 @@ struct NginxCheck: ParsableCommand {
     private func show(_ status: SiteStatus) throws {
         let target = status.observation.probe?.text ?? ""
         if json {
-            try Output.line(["handshake": target, "event": "signed", "state": status.state.rawValue])
+            try Output.line(["handshake": target, "event": "signed", "state": status.state.name])
         } else {
             Output.print(Output.printable("\(target): signed"))
         }

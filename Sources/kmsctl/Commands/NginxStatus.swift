@@ -44,7 +44,7 @@ struct NginxStatus: ParsableCommand {
         for row in rows {
             table.add(
                 row.names.first ?? row.site, row.key, day(row.not_after), row.renewed_by, day(row.renews_at),
-                row.state.rawValue)
+                row.state)
         }
         let problems = SiteProblem.all(in: statuses).map(\.failure).map { problem in
             "\n\n" + Output.printable(problem.message) + (problem.remedy.map { "\n  -> " + Output.printable($0) } ?? "")

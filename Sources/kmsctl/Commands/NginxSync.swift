@@ -2,6 +2,7 @@
 import ArgumentParser
 import CommandSupport
 import KMSAdmin
+import KMSFleet
 import KMSNginx
 import KMSSites
 
@@ -58,17 +59,30 @@ struct NginxSync: ParsableCommand {
         settings.checksAll = !sites.names.isEmpty
         settings.coversGroup = options.slot == nil
         settings.metricsFile = report.metricsFile
-        try LocalNginx(path: nginx.nginxConf).whileLocked { nginx in
+        let local = try reporting(.startFails) { try LocalNginx(path: nginx.nginxConf) }
+        try local.whileLocked { nginx in
             CAUpdate.updateModule(isDryRun: dryRun)
-            let observer = try Observer(SiteHost(nginx, options))
+            let observer = try reporting(.runFailed) { try Observer(SiteHost(nginx, options)) }
             let chosen = try sites.inSlot(of: options, observer.inventory.syncedSites(named: sites.names))
             let sync = SiteSync(observer, options: settings)
             if dryRun {
                 try SyncReport.show(plan: sync.plan(chosen), asJSON: options.json)
             } else {
-                try SyncReport.show(sync.run(chosen), asJSON: options.json)
+                try SyncReport.show(reporting(.runFailed) { try sync.run(chosen) }, asJSON: options.json)
                 if let failure = sync.failure { throw failure }
             }
+        }
+    }
+
+    /// Tells the KMS of an error that ends a run of all sites before its report.
+    private func reporting<Value>(_ kind: FindingKind, _ body: () throws -> Value) throws -> Value {
+        do {
+            return try body()
+        } catch {
+            if !dryRun, sites.names.isEmpty, options.slot == nil {
+                SentReports.resend(with: Finding(kind, error), nginxConfiguration: nginx.nginxConf, options)
+            }
+            throw error
         }
     }
 }

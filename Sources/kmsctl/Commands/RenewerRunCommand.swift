@@ -51,8 +51,8 @@ struct RenewerRunCommand: ParsableCommand {
     func run() throws {
         Environment.disableCoreDumps()
         var outcomes: [(group: String, outcome: RenewerRun.Outcome)] = []
-        var failures: [CommandFailure] = []
         var fleets: [FleetTable] = []
+        var results: [(folder: RenewerFolder, failure: CommandFailure?)] = []
         for folder in try folders() {
             do {
                 try CAUpdate.update(folder)
@@ -65,10 +65,12 @@ struct RenewerRunCommand: ParsableCommand {
                 {
                     fleets.append(table)
                 }
+                results.append((folder, nil))
             } catch {
-                failures.append(CommandFailure(error))
+                results.append((folder, CommandFailure(error)))
             }
         }
+        let failures = results.compactMap(\.failure)
         let all: [RenewerRun.Outcome] = outcomes.map(\.outcome)
         // Without all sites, the file's time shows that the run is overdue.
         if let file = report.metricsFile, failures.isEmpty {
@@ -77,6 +79,9 @@ struct RenewerRunCommand: ParsableCommand {
                     RunMetrics("kms_renewal", key: $0.key, isSuccess: $0.failure == nil, validity: $0.chain?.validity)
                 },
                 fleets: fleets, to: file)
+        }
+        for (folder, failure) in results where sites.names.isEmpty {
+            folder.recordRun(failure: failure, state: directory.state)
         }
         if options.json {
             let rows: [Row] = outcomes.map { row(for: $0.outcome, group: $0.group) }

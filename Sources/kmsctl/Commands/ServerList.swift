@@ -34,7 +34,7 @@ struct ServerList: ParsableCommand {
             standing = server.standing
             sites = server.sites
             not_after = FleetText.time(server.not_after)
-            problem = server.problem ?? server.problems.first { $0.question == .failover }?.detail
+            problem = server.problem ?? FleetRules.problems(of: server).first { $0.question == .failover }?.detail
         }
     }
 

@@ -3,6 +3,7 @@ import ArgumentParser
 import CommandSupport
 import KMSAdmin
 import KMSFleet
+import KMSModel
 import KMSNginx
 import KMSSites
 
@@ -56,7 +57,7 @@ struct SiteListCommand: ParsableCommand {
             servers = counts
             behind = site.behind
             problem = site.problem
-            needs_attention = !site.problems.isEmpty
+            needs_attention = !FleetRules.problems(of: site, at: Timestamp.now.seconds).isEmpty
             self.servings = servings?.map(ServingRow.init)
         }
 
@@ -132,7 +133,7 @@ struct SiteListCommand: ParsableCommand {
 
     /// A server can fail for a site that has no row, because its key is gone.
     private func serverProblems(_ servers: [FleetTable.Server]) -> [String] {
-        Finding.merged(servers.flatMap(\.problems).filter { $0.level == .failure }).map(\.text)
+        Finding.merged(servers.flatMap(FleetRules.problems).filter { $0.level == .failure }).map(\.text)
     }
 
     private func text(_ found: Findings) -> String {

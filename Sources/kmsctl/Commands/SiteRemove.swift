@@ -18,7 +18,7 @@ struct SiteRemove: ParsableCommand {
 
     @OptionGroup var options: ConnectionOptions
     @OptionGroup var subject: SiteArgument
-    @Flag(help: "Remove it although web servers report that they use it.")
+    @Flag(help: "Remove it although web servers use it, or their reports cannot be read.")
     var force: Bool = false
     @OptionGroup var deletion: DeletionOptions
 
@@ -102,6 +102,10 @@ struct SiteRemove: ParsableCommand {
 
     private func checkUnused(_ key: String, title: String, _ kms: any KeyManager) throws {
         guard let servings = try kms.servings(ofKey: key) else {
+            if !force, let cause = try kms.causeOfMissingReports() {
+                throw CommandFailure(
+                    .refused, "servers may still use \(title): \(cause)", remedy: "To remove it anyway, add --force.")
+            }
             return Output.note("this KMS does not know which servers use the site; their handshakes would fail")
         }
         let users: [String] = servings.filter(\.site.isInUse).map(\.server).unique

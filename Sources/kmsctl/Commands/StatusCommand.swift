@@ -11,7 +11,7 @@ struct StatusCommand: ParsableCommand {
             commandName: "status", abstract: "Check the sites now, after the next restart, and at the next renewal.",
             discussion: """
                 Run it as root on a web server or a renewer, or anywhere after `kmsctl login`. It also checks the second KMS \
-                and the backup. It fails if someone must act. For example:
+                and the backup. It cannot see DNS or a firewall from outside. It fails if someone must act. For example:
 
                   kmsctl status
 
@@ -23,6 +23,10 @@ struct StatusCommand: ParsableCommand {
     @OptionGroup var directory: RenewerStateOption
     @Flag(name: .shortAndLong, help: "Print nothing unless someone must act, as for cron.")
     var quiet: Bool = false
+    @Flag(help: "Also run the alarm command of /etc/kms-pkcs11/status.conf, as kms-status.timer does.")
+    var alarm: Bool = false
+    @Flag(help: "Only send a test alarm with that command.")
+    var testAlarm: Bool = false
     @OptionGroup var options: ConnectionOptions
 
     private struct Answer: Encodable {
@@ -32,9 +36,9 @@ struct StatusCommand: ParsableCommand {
 
         init(to question: Finding.Question, from all: [Finding]) {
             var own = all.filter { $0.question == question }
-            if own.isEmpty { own = [Finding(question, .unknown, "this machine sees nothing to check")] }
+            if own.isEmpty { own = [.unknown(question, "this machine sees nothing to check")] }
             self.question = question
-            findings = Finding.Level.allCases.reversed().flatMap { level in own.filter { $0.level == level } }
+            findings = own.worstFirst
             level = findings.first?.level ?? .unknown
         }
 
@@ -64,14 +68,39 @@ struct StatusCommand: ParsableCommand {
 
     func validate() throws {
         guard options.slot == nil else { throw ValidationError("status covers all slots, so omit --slot.") }
+        if alarm, testAlarm { throw ValidationError("Specify either --alarm or --test-alarm.") }
     }
 
     func run() throws {
-        let health = try MachineHealth(nginxConfiguration: nginx.nginxConf, state: directory.state, options)
+        guard !testAlarm else { return try sendTest() }
+        let health = try examine()
         let answers = Finding.Question.allCases.map { Answer(to: $0, from: health.findings) }
         let report = Report(
             roles: health.roles, answers: answers, needs_attention: answers.contains { $0.level == .failure })
         if !quiet || report.needs_attention { try Output.show(report, asJSON: options.json) { report.text } }
+        if alarm { try Alarm.send(health.findings, text: report.text) }
         if report.needs_attention { throw ExitCode(CommandFailure.Code.data.exit.command.status) }
+    }
+
+    private func examine() throws -> MachineHealth {
+        do {
+            return try MachineHealth(nginxConfiguration: nginx.nginxConf, state: directory.state, options)
+        } catch {
+            let text = "`kmsctl status` could not check anything. " + Output.printable(CommandFailure(error).sentence)
+            if alarm { try Alarm.send([Finding(.checkFailed, error)], text: text) }
+            throw error
+        }
+    }
+
+    private func sendTest() throws {
+        try Alarm.sendTest()
+        if !StatusTimer.isRunning {
+            Output.note(
+                "warning: \(StatusTimer.name) is not running. Run `systemctl enable --now \(StatusTimer.name)`, unless cron runs `kmsctl status --alarm`"
+            )
+        }
+        try Output.show(["sent": true], asJSON: options.json) {
+            "The alarm command has succeeded. Check that the test alarm arrives."
+        }
     }
 }

@@ -37,7 +37,7 @@ enum SyncReport {
     }
 
     static func fail(_ outcomes: [SiteSync.Outcome], asJSON: Bool) throws {
-        try SiteProblem.all(outcomes.map { ($0.status, $0.failure) }).fail(asJSON: asJSON)
+        try SiteProblem.all(outcomes.map { ($0.status, $0.status.state, $0.failure) }).fail(asJSON: asJSON)
     }
 
     /// Prints the steps, and fails for the sites that no step would repair.
@@ -46,12 +46,12 @@ enum SyncReport {
             for step in steps {
                 if asJSON {
                     try Output.line([
-                        "site": status.site.name, "event": "planned", "state": status.state.rawValue,
+                        "site": status.site.name, "event": "planned", "state": status.state.name,
                         "step": step.rawValue,
                     ])
                 } else {
                     Output.print(
-                        Output.printable("\(status.site.name): would \(step.action) [\(status.state.rawValue)]"))
+                        Output.printable("\(status.site.name): would \(step.action) [\(status.state.name)]"))
                 }
             }
         }

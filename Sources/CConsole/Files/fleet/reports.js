@@ -85,7 +85,7 @@ export const reportedTime = (seconds) => (seconds === undefined ? null : new Dat
 
 /**
  * @param {Site} site
- * @param {string} kind  a value of `FleetTable.Site.ProblemKind`
+ * @param {string} kind  the name of a `FindingKind`
  */
 export const hasProblem = (site, kind) => site.problem_kinds?.includes(kind) ?? false;
 

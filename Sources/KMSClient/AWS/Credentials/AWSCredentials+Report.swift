@@ -14,6 +14,6 @@ extension AWSKMS {
             warning: (
                 "the temporary access key \(fixed.id) expires\(expiry), and the module cannot renew it",
                 "Give a server a role or long-term access keys."
-            ))
+            ), expiry: fixed.end)
     }
 }

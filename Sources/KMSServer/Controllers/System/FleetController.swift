@@ -13,7 +13,9 @@ struct FleetController {
     func addRoutes(to routes: RouteTable) {
         routes.on(.put, ServerReport.path) { request, _, principal in try await receive(request, principal) }
         routes.on(.get, FleetTable.path) { request, _, principal in
-            try await read(Query(request), principal) { try .json(FleetJudgement($0).table.withTroubles) }
+            try await read(Query(request), principal) {
+                try .json(FleetJudgement($0).table.withTroubles(at: $0.clock.now))
+            }
         }
         routes.on(.get, FleetTable.servingsPath) { request, _, principal in
             try await servings(Query(request), principal)

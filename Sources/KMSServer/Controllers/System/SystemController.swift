@@ -24,8 +24,12 @@ struct SystemController {
             let isKnown: Bool = start.seconds > 0 && start <= .now
             var backup = LastBackup(
                 startedAt: isKnown ? start : nil, hasFailed: status.hasFailed, lostFiles: startFiles.lost)
-            let hasValidSettings = core.settingsTest.withLock { $0 }
-            if !hasValidSettings() { backup.hasInvalidSettings = true }
+            let rehearseStart = core.startRehearsal.withLock { $0 }
+            switch try await rehearseStart() {
+            case .passes: break
+            case .fails: backup.hasInvalidSettings = true
+            case .losesNames(let names): backup.lostNames = names
+            }
             guard case .user = principal else {
                 // A user logs in to a standby on purpose.
                 if core.isStandby.withLock({ $0 }) { backup.isStandby = true }
@@ -34,7 +38,7 @@ struct SystemController {
             let oldest = try await core.fleet.database.read { [since = backup.startedAt] db in
                 try FleetStore.oldestKey(since: since, account: principal.acctID, groups: principal.groups, in: db)
             }
-            backup.allFindings = backup.findings(for: oldest.map { [$0] } ?? [], at: Timestamp.now.seconds)
+            backup.allFindings = KMSRules.findings(backup, keys: oldest.map { [$0] } ?? [], at: Timestamp.now.seconds)
             return try .json(backup)
         }
     }

@@ -10,12 +10,12 @@ extension KeyManager {
     /// - Parameter objects: the listing, if the caller has it.
     func backupFindings(_ objects: [Sobject]? = nil) throws -> [Finding] {
         guard let backup = try lastBackup() else {
-            return [Finding(.backup, .unknown, "this KMS has backups of its own, which kmsctl cannot see")]
+            return [.unknown(.backup, "kmsctl cannot see whether this KMS has a backup")]
         }
         let now = Timestamp.now.seconds
         // For a user, kmsd has judged the keys, which saves their listing.
         if let judged = backup.allFindings { return judged }
         let keys = try (objects ?? inventory()).filter { $0.objType != .certificate && $0.objType != .opaque }
-        return backup.findings(for: keys.map { (name(of: $0), $0.createdAt?.seconds ?? now) }, at: now)
+        return KMSRules.findings(backup, keys: keys.map { (name(of: $0), $0.createdAt?.seconds ?? now) }, at: now)
     }
 }

@@ -15,15 +15,35 @@ package final class RenewalCheck {
     private let usesSyncTimer: Bool
     private var environments: [String: [String: String]] = [:]
     /// Sites with the same setup share one test.
-    private var results: [Setup: Result<Void, any Error>] = [:]
+    private var results: [Setup: Result<CAOutage?, any Error>] = [:]
 
     package init(_ host: SiteHost) {
         jobs = LocalJobs(host)
         usesSyncTimer = host.nginx.isDefault
     }
 
-    /// Returns a description of what was tested.
-    package func run(for site: Site, timer: String) throws -> String {
+    /// Returns a description of what was tested, or nil if it has added a problem to the facts.
+    package func run(for site: Site, timer: String, into facts: inout MachineFacts) -> String? {
+        do {
+            let (outage, summary) = try test(site, timer: timer)
+            guard let outage else { return summary }
+            if !facts.caOutages.contains(where: { $0.url == outage.url }) { facts.caOutages.append(outage) }
+        } catch {
+            facts.renewalObstacles.append((site.title, CommandFailure(error)))
+        }
+        return nil
+    }
+
+    /// Adds only what the site's last run has recorded.
+    func addLastFailure(of site: Site, to facts: inout MachineFacts) {
+        do {
+            if let failure = try jobs.lastFailure(of: site) { throw failure }
+        } catch {
+            facts.renewalObstacles.append((site.title, CommandFailure(error)))
+        }
+    }
+
+    private func test(_ site: Site, timer: String) throws -> (outage: CAOutage?, summary: String) {
         let isTimed = (usesSyncTimer || !site.isRenewedBySync) && Timers.hasSystemd && Timers.isEnabled(timer)
         let inherited =
             try environments[timer] ?? (isTimed ? Timers.environment(of: timer) : ProcessInfo.processInfo.environment)
@@ -35,10 +55,12 @@ package final class RenewalCheck {
         let file = site.isRenewedBySync ? SyncTimer.optionsFile : "the unit's options file"
         let result = results[setup] ?? Result { try Self.test(settings.lego, optionsFile: file) }
         results[setup] = result
-        try result.get()
+        let outage = try result.get()
         if let gap = jobs.challengeGap(of: site, hosts: site.entry?.hosts ?? []) { throw gap }
         if let failure = try jobs.lastFailure(of: site) { throw failure }
-        return "lego runs and \(setup.server) responds, in the environment of \(isTimed ? timer : "this shell")"
+        return (
+            outage, "lego runs and \(setup.server) responds, in the environment of \(isTimed ? timer : "this shell")"
+        )
     }
 
     /// Why nothing may renew a site that this machine does not serve.
@@ -47,13 +69,16 @@ package final class RenewalCheck {
         return CommandFailure(.input, "\(timer) is not running", remedy: Timers.remedy(for: timer))
     }
 
-    static func test(_ lego: Lego, optionsFile: String) throws {
+    /// Throws if lego cannot run.
+    static func test(_ lego: Lego, optionsFile: String) throws -> CAOutage? {
         try lego.checkInstallation()
-        guard let outage = lego.advice(on: nil).outage else { return }
-        throw CommandFailure(
+        let advice = lego.advice(on: nil)
+        guard let outage = advice.outage else { return nil }
+        let cause = CommandFailure(
             .issuance, "the renewal cannot reach its CA \(lego.server): \(outage)",
             remedy:
                 "If the CA needs a proxy or a CA certificate, set https_proxy or LEGO_CA_CERTIFICATES in \(optionsFile)."
         )
+        return CAOutage(url: lego.server, cause: cause, isTemporary: advice.isOutageTemporary)
     }
 }

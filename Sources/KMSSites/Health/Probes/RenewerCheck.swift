@@ -1,59 +1,93 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import KMSAdmin
+import KMSBackend
 import KMSChains
+import KMSClient
 import KMSFleet
 
 /// Tests without an order whether a renewer's next renewals can work, in its timer's environment.
 package struct RenewerCheck {
-    package private(set) var failures: [CommandFailure] = []
-    package private(set) var warnings: [CommandFailure] = []
-    /// What was tested.
-    package let summary: String
+    package private(set) var facts: MachineFacts = .init()
+    /// What was tested; nil if lego or the CA has failed.
+    package private(set) var summary: String?
     package let keys: Set<String>
-    /// The keys whose last order, with today's names and settings, has succeeded.
-    let provenKeys: Set<String>
+    /// The last results with today's names and settings, by key.
+    private(set) var results: [String: RenewalResult] = [:]
 
-    /// Throws what stops all of its renewals.
+    /// Throws what keeps the renewer from seeing its sites.
     package init(_ renewer: Renewer, _ timers: Timers) throws {
         let settings = renewer.settings
-        if Timers.hasSystemd, Timers.isEnabled(RenewerTimer.name) {
-            renewer.inherited = try Timers.environment(of: RenewerTimer.name)
-        }
+        renewer.inherited = try renewer.timersEnvironment()
         try renewer.checkAccount()
         let plan = try RenewerPlan(renewer)
-        try settings.checkCA(
-            in: renewer.folder, inherited: renewer.inherited, optionsFile: SiteVariables.Unit.renewer.sharedFile)
-        provenKeys = Set(plan.tasks.filter { $0.result?.isProven == true }.map(\.site.key))
-        summary =
-            "the renewer of \(settings.group) logs in, lego runs, and \(settings.acmeServer) responds;"
-            + " an order has succeeded for \(provenKeys.count) of \(plan.tasks.count) sites"
+        let record = RunRecord(path: RunRecord.path(of: renewer.folder))
         keys = Set(plan.tasks.map(\.site.key))
+        for task in plan.tasks { results[task.site.key] = task.result }
+        facts.add(record)
+        facts.probe(renewer, isThorough: true)
+        if facts.renewalObstacles.isEmpty, facts.caOutages.isEmpty {
+            summary =
+                "the renewer of \(settings.group) logs in, lego runs, and \(settings.acmeServer) responds;"
+                + " an order has succeeded for \(results.values.count(where: \.isProven)) of \(plan.tasks.count) sites"
+        }
         if let stop = RenewalCheck.stoppedTimer(RenewerTimer.name, timers) {
-            if settings.usesTimer == true { failures.append(stop) } else { warnings.append(stop) }
+            if settings.usesTimer == true {
+                facts.renewalObstacles.append((nil, stop))
+            } else {
+                facts.renewalAdvice.append((nil, stop))
+            }
         }
         if LegoUser.isMissing {
-            warnings.append(
-                CommandFailure(.input, "lego runs as root", remedy: "Run: \(LegoUser.creation.joined(separator: " "))"))
+            let remedy = "Run: \(LegoUser.creation.joined(separator: " "))"
+            facts.renewalAdvice.append((nil, CommandFailure(.input, "lego runs as root", remedy: remedy)))
         }
         for task in plan.tasks {
             do {
                 try check(task, renewer.session.get())
-            } catch var failure as CommandFailure where !failure.endsRun {
-                failure.message = "\(task.site.title): \(failure.message)"
-                failures.append(failure)
+            } catch let failure as CommandFailure where !failure.endsRun {
+                facts.renewalObstacles.append((task.site.title, failure))
             }
         }
     }
 
     private mutating func check(_ task: RenewerPlan.Task, _ kms: any KeyManager) throws {
-        let job = try task.job.get()
-        let name = task.site.key
         try task.checkRecord(kms)
         guard let key = task.key, !kms.hasGenerated(key),
-            let reason = try job.keyRule?.reasonToKeep(name, record: task.site.record, kms),
-            warnings.last?.message != reason.message
+            let reason = try task.job.get().keyRule?.reasonToKeep(task.site.key, record: task.site.record, kms)
         else { return }
-        warnings.append(reason)
+        facts.renewalAdvice.append((nil, reason))
+    }
+}
+
+extension MachineFacts {
+    /// Collects what concerns none of the renewer's single sites.
+    ///
+    /// - Parameter isThorough: whether to test lego, the CA and the KMS's certificate too.
+    mutating func probe(_ renewer: Renewer, isThorough: Bool) {
+        probeDisk(of: renewer.folder.path)
+        guard let slot = renewer.slot, let endpoint = slot.endpoints.first else { return }
+        do {
+            var login = try renewer.session.get().loginReport
+            if renewer.settings.slot == nil {
+                login?.warning?.remedy = "Run `kmsctl renewer setup --group \(renewer.settings.group.shellWord)`."
+            }
+            addLogin(login, at: endpoint)
+            guard isThorough else { return }
+            for endpoint in slot.endpoints { probeTLS(at: endpoint, of: slot) }
+            let outage = try renewer.settings.checkCA(
+                in: renewer.folder, inherited: renewer.timersEnvironment(),
+                optionsFile: SiteVariables.Unit.renewer.sharedFile)
+            if let outage { caOutages.append(outage) }
+        } catch {
+            renewalObstacles.append((nil, CommandFailure(error)))
+        }
+    }
+}
+
+extension Renewer {
+    fileprivate func timersEnvironment() throws -> [String: String] {
+        guard Timers.hasSystemd, Timers.isEnabled(RenewerTimer.name) else { return inherited }
+        return try Timers.environment(of: RenewerTimer.name)
     }
 }

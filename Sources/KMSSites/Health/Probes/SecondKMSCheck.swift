@@ -4,65 +4,79 @@ import FortanixAPI
 import KMSAdmin
 import KMSChains
 import KMSClient
+import KMSFleet
 
-/// Whether one endpoint of a slot, or its fallback, would sign for the slot's sites.
+/// Tests whether each endpoint of a slot, and its fallback, would sign for the slot's sites.
 struct SecondKMSCheck {
-    enum Kind {
-        /// An endpoint with data of its own, which can be outdated.
-        case standby
-        /// An endpoint of a KMS that replicates its keys.
-        case node
-        case fallback
-    }
+    private typealias Key = (site: String, name: String, chain: CertificateChain)
 
-    let kind: Kind
-    let endpoint: String
-    let failure: CommandFailure?
+    private let slot: SlotView
+    /// The newest is first, because a restored or lagging copy lacks those.
+    private let keys: [Key]
+    private let areAllInFallback: Bool
+    private let makesSignatures: Bool
+
+    /// Without a listing, each key costs a request at each node.
+    private static var maxLookups: Int { 16 }
 
     /// The sites' own checks look for each key in the fallback.
-    ///
-    /// - Parameter kinds: the kinds of endpoint to check.
-    static func all(of slot: SlotView, serving sites: [SiteStatus], kinds: Set<Kind>) -> [SecondKMSCheck] {
-        var checks: [SecondKMSCheck] = []
-        if let (target, options) = slot.access, target.slot.endpoints.count > 1 {
-            let kind = target.slot.hasFortanixAPI ? Kind.standby : .node
-            for endpoint in target.slot.endpoints where kinds.contains(kind) {
-                let failure = gap(
-                    at: target.at(endpoint), options, for: kind == .standby ? sites : Array(sites.prefix(1)))
-                checks.append(SecondKMSCheck(kind: kind, endpoint: endpoint, failure: failure))
+    init(_ slot: SlotView, serving sites: [SiteStatus], makesSignatures: Bool) {
+        self.slot = slot
+        self.makesSignatures = makesSignatures
+        areAllInFallback = sites.allSatisfy(\.observation.isInFallback)
+        let served = sites.compactMap { status -> Key? in
+            guard let name = status.site.key, let chain = status.observation.installed, status.state != .unused else {
+                return nil
             }
+            return (status.site.title, name, chain)
         }
-        var next = slot.fallback
-        while let fallback = next {
-            let failure = fallback.loginFailure.map(fallback.unusable)
-            checks.append(SecondKMSCheck(kind: .fallback, endpoint: fallback.endpoint, failure: failure))
-            next = fallback.next
-        }
-        return checks
+        keys = served.sorted { $0.chain.validity.lowerBound > $1.chain.validity.lowerBound }
     }
 
-    private static func gap(at target: Target, _ options: ConnectionOptions, for sites: [SiteStatus]) -> CommandFailure?
-    {
-        func publicKeys(_ objects: [Sobject]) -> Set<[UInt8]?> {
-            Set(objects.filter { $0.isPrivateKey && $0.canSign }.map { $0.pubKey.map(Array.init) })
-        }
-        do {
-            let kms = try OtherKMS(target, options)
-            defer { kms.close() }
-            let listed = try publicKeys(target.slot.hasFortanixAPI ? kms.inventory() : [])
-            let missing = try sites.first { status in
-                guard let name = status.site.key, let chain = status.observation.installed,
-                    !listed.contains(chain.publicKeyInfo)
-                else { return false }
-                return try !kms.objects(near: name).contains { $0.isPrivateKey && $0.canSign && chain.isFor($0) }
+    func run() -> [MachineFacts.SecondKMS] {
+        var results: [MachineFacts.SecondKMS] = []
+        func add(
+            _ kind: MachineFacts.SecondKMSKind, _ endpoint: String, _ test: () throws -> MachineFacts.SecondKMSState
+        ) {
+            do { results.append((kind, endpoint, try test())) } catch {
+                results.append((kind, endpoint, .failed(CommandFailure(error))))
             }
-            return missing.map {
-                CommandFailure(
-                    .notFound, "it cannot sign for \($0.site.title)",
-                    remedy: target.slot.remedies.outdatedNode.map { $0 + "." })
-            }
-        } catch {
-            return CommandFailure(error)
         }
+        if let (target, options) = slot.access, target.slot.endpoints.count > 1 {
+            for endpoint in target.slot.endpoints {
+                add(target.slot.hasFortanixAPI ? .standby : .node, endpoint) { try test(target.at(endpoint), options) }
+            }
+        }
+        for fallback in slot.fallbacks { add(.fallback, fallback.endpoint) { try test(fallback) } }
+        return results
+    }
+
+    private func test(_ fallback: FallbackSlot) throws -> MachineFacts.SecondKMSState {
+        _ = try fallback.kms()
+        if makesSignatures, let key = keys.first {
+            // While the first KMS is down, its limits are unknown, so the fallback must make every signature.
+            let original = try? slot.version(of: key.name, for: key.chain)
+            try fallback.testSignatures(
+                ofKey: key.name, publicKey: key.chain.publicKeyInfo, binding: original?.rsa?.binding)
+        }
+        return areAllInFallback ? .ready : .partlyChecked
+    }
+
+    private func test(_ target: Target, _ options: ConnectionOptions) throws -> MachineFacts.SecondKMSState {
+        let kms = try OtherKMS(target, options)
+        defer { kms.close() }
+        func usable(_ objects: [Sobject]) -> [Sobject] { objects.filter { $0.isPrivateKey && $0.canSign } }
+        let isListed = target.slot.hasFortanixAPI
+        let listed = try Dictionary(grouping: isListed ? usable(kms.inventory()) : []) { $0.pubKey.map(Array.init) }
+        for (index, key) in keys.prefix(isListed ? .max : Self.maxLookups).enumerated() {
+            var copy = listed[key.chain.publicKeyInfo]?.first
+            if copy == nil { copy = try usable(kms.objects(near: key.name)).first(where: key.chain.isFor) }
+            guard let copy else {
+                let remedy = target.slot.remedies.outdatedNode ?? "Restart that node, and check its replication"
+                throw CommandFailure(.notFound, "it cannot sign for \(key.site)", remedy: remedy + ".")
+            }
+            if makesSignatures, index == 0 { try kms.testSignature(with: copy) }
+        }
+        return .ready
     }
 }

@@ -7,7 +7,7 @@ import OpenSSLCrypto
 
 /// Whether NGINX would start again. The running one does not show that, because it has loaded its files already.
 struct StartTest {
-    /// A passed test. It holds for a day, or until a file changes that NGINX reads at its start.
+    /// A passed test. It holds for `validity`, or until a file changes that NGINX reads at its start.
     struct Pass: Codable {
         let files: String
         let time: Int64
@@ -18,16 +18,18 @@ struct StartTest {
 
     private var nginx: LocalNginx { inventory.nginx }
 
+    /// With more sites, `nginx -t` takes seconds.
+    static var maxSitesForQuickTest: Int { 100 }
+    private var validity: Int64 { inventory.sites.count > Self.maxSitesForQuickTest ? 86_400 : 3_600 }
+
     /// The record of a test that the caller has just seen pass.
     func pass() throws -> Pass { Pass(files: try digestOfFiles(), time: now) }
 
     /// Runs `nginx -t`, unless the last test still holds.
     func run(after last: Pass?) throws -> Pass {
         let current = try pass()
-        if let last, last.files == current.files, (now - 86_400...now).contains(last.time) { return last }
-        let (output, failure) = try Subprocess.capture(environment: .module) { _ in
-            ["/bin/sh", "-c", nginx.testCommand]
-        }
+        if let last, last.files == current.files, (now - validity...now).contains(last.time) { return last }
+        let (output, failure) = try Subprocess.capture(["/bin/sh", "-c", nginx.testCommand], environment: .module)
         guard let failure else { return current }
         var problem = cause(in: output) ?? CommandFailure(.input, "its test \(failure.reason)", remedy: Self.remedy)
         problem.message = "NGINX would not start again: " + problem.message

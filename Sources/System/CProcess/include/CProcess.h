@@ -6,6 +6,7 @@
 #include <sys/vfs.h>
 #include <sys/xattr.h>
 
-/* glibc 2.29 has this function, but declares it only with _GNU_SOURCE. */
+/* glibc 2.29 has these functions, but declares them only with _GNU_SOURCE. */
 #include <spawn.h>
 int posix_spawn_file_actions_addchdir_np(posix_spawn_file_actions_t *actions, const char *path);
+int memfd_create(const char *name, unsigned int flags);

@@ -1,0 +1,191 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// Every state and problem that a rule can find. Its row alone decides how serious it is, in each command.
+package enum FindingKind: String, Codable, CaseIterable, Sendable {
+    // A site on this machine.
+    case ok
+    case keyFile = "key-file"
+    /// A variable or inline data supplies the certificate.
+    case dynamic
+    case awaitingCertificate = "awaiting-certificate"
+    case wrongName = "wrong-name"
+    case missingName = "missing-name"
+    case expired
+    case revoked
+    case invalid
+    case notServed = "not-served"
+    case handshakeFails = "handshake-fails"
+    case kmsUnavailable = "kms-unavailable"
+    case keyMissing = "key-missing"
+    case keyDisabled = "key-disabled"
+    case nginxStopped = "nginx-stopped"
+    case partlyAdopted = "partly-adopted"
+    case reverted
+    case fileMissing = "file-missing"
+    case fileUnusable = "file-unusable"
+    case keyMismatch = "key-mismatch"
+    case outdated
+    case renewalDue = "renewal-due"
+    case keyRotated = "key-rotated"
+    case unscheduled
+    /// Like `unscheduled`, for a site that gets its certificates in no other way.
+    case unrenewed
+    case overdue
+    case caUnreachable = "ca-unreachable"
+    case unused
+    case interrupted
+    case chainUnusable = "chain-unusable"
+    case unrecorded
+    case originalReplaced = "original-replaced"
+    case challengeUnanswered = "challenge-unanswered"
+    case timerStopped = "timer-stopped"
+    /// Sync could not take the site's next step.
+    case stepFailed = "step-failed"
+    case fallbackBehind = "fallback-behind"
+    case formerKey = "former-key"
+
+    // This machine.
+    case moduleMissing = "module-missing"
+    case tokenFileUnreadable = "token-file-unreadable"
+    case upstreamRejects = "upstream-rejects"
+    case wrongStaplingFile = "wrong-stapling-file"
+    case startFails = "start-fails"
+    case settingsNotLoaded = "settings-not-loaded"
+    case providerFileMissing = "provider-file-missing"
+    case nginxDisabled = "nginx-disabled"
+    case unitDisabled = "unit-disabled"
+    case fixedStaplingFile = "fixed-stapling-file"
+    case renewalBlocked = "renewal-blocked"
+    case renewalAdvice = "renewal-advice"
+    case shortOutage = "short-outage"
+    case runFailed = "run-failed"
+    case runFailedRecently = "run-failed-recently"
+    case diskFull = "disk-full"
+    case checkFailed = "check-failed"
+    case alarmFailed = "alarm-failed"
+    case tlsExpiring = "tls-expiring"
+    case caRenewed = "ca-renewed"
+    case credentialExpiring = "credential-expiring"
+    case loginLimited = "login-limited"
+    case keyExpiring = "key-expiring"
+    case issuerExpiring = "issuer-expiring"
+    case endsBeforeCertificate = "ends-before-certificate"
+    case nodeDown = "node-down"
+    case cannotFailOver = "cannot-fail-over"
+
+    // kmsd.
+    case kmsdStartFails = "kmsd-start-fails"
+    case kmsdLosesName = "kmsd-loses-name"
+    case standbyResponds = "standby-responds"
+    case backupPending = "backup-pending"
+    case backupMissing = "backup-missing"
+    case backupFailed = "backup-failed"
+
+    // A fleet's sites and machines, as their reports show them.
+    case siteExpired = "site-expired"
+    case siteExpiring = "site-expiring"
+    case damagedChain = "damaged-chain"
+    case placeholder
+    case noRenewer = "no-renewer"
+    case renewerSilent = "renewer-silent"
+    case renewalFailed = "renewal-failed"
+    case unsharedRenewal = "unshared-renewal"
+    case serverFailing = "server-failing"
+    case serverSilent = "server-silent"
+    case serverStale = "server-stale"
+    case serverStuck = "server-stuck"
+
+    package var row: Row {
+        switch self {
+        // A site on this machine.
+        case .ok: Row(.serving, .ok)
+        case .keyFile: Row(.serving, .ok)
+        case .dynamic: Row(.serving, .ok)
+        case .awaitingCertificate: Row(.serving, .warning, doctor: .warns(.site))
+        case .wrongName: Row(.serving, .failure, doctor: .warns(.site), .affectsClients, .passesSync)
+        case .missingName: Row(.serving, .failure, doctor: .warns(.nginx), .passesSync)
+        case .expired: Row(.serving, .failure, doctor: .fails(.site), .affectsClients)
+        case .revoked: Row(.serving, .failure, doctor: .fails(.site), .affectsClients)
+        case .invalid: Row(.serving, .failure, doctor: .failsIfDeployed(.site), .affectsClients)
+        case .notServed: Row(.serving, .failure, doctor: .failsIfDeployed(.site), .affectsClients)
+        case .handshakeFails: Row(.serving, .failure, doctor: .failsIfDeployed(.site), .affectsClients)
+        case .kmsUnavailable: Row(.serving, .failure, doctor: .failsIfDeployed(.site))
+        case .keyMissing: Row(.serving, .failure, doctor: .failsIfDeployed(.site), .preventsRenewal)
+        case .keyDisabled: Row(.serving, .failure, doctor: .failsIfDeployed(.site), .preventsRenewal)
+        case .nginxStopped: Row(.serving, .failure, .affectsClients)
+        case .partlyAdopted: Row(.restart, .warning, doctor: .warns(.site))
+        case .reverted: Row(.restart, .failure, doctor: .failsIfDeployed(.site), .affectsClients, .preventsRenewal)
+        case .fileMissing: Row(.restart, .failure, doctor: .failsIfManaged(.site), .affectsClients)
+        case .fileUnusable: Row(.restart, .failure, doctor: .failsIfManaged(.site), .affectsClients, .preventsRenewal)
+        case .keyMismatch: Row(.restart, .failure, doctor: .failsIfDeployed(.site), .affectsClients)
+        case .outdated: Row(.renewal, .warning, doctor: .warns(.site))
+        case .renewalDue: Row(.renewal, .warning, doctor: .warns(.site))
+        case .keyRotated: Row(.renewal, .warning, doctor: .warns(.site))
+        case .unscheduled: Row(.renewal, .warning, doctor: .warns(.site))
+        case .unrenewed: Row(.renewal, .failure, doctor: .warns(.site), .passesSync, name: "unscheduled")
+        case .overdue: Row(.renewal, .failure, doctor: .failsIfManaged(.site), .passesSync)
+        case .caUnreachable: Row(.renewal, .failure, doctor: .warns(.site), .preventsRenewal, .passesSync)
+        case .unused: Row(.renewal, .failure, doctor: .failsIfDeployed(.site), .preventsRenewal)
+        case .interrupted: Row(.renewal, .failure, doctor: .failsIfDeployed(.site), .preventsRenewal)
+        case .chainUnusable: Row(.renewal, .failure, doctor: .failsIfDeployed(.site), .preventsRenewal)
+        case .unrecorded: Row(.renewal, .failure, doctor: .failsIfDeployed(.site))
+        case .originalReplaced: Row(.renewal, .failure, doctor: .failsIfDeployed(.site))
+        case .challengeUnanswered: Row(.renewal, .failure, doctor: .failsIfDeployed(.site))
+        case .timerStopped: Row(.renewal, .failure, doctor: .failsIfDeployed(.site))
+        case .stepFailed: Row(.renewal, .failure, doctor: .failsIfDeployed(.site))
+        case .fallbackBehind: Row(.failover, .failure, doctor: .failsIfDeployed(.site))
+        case .formerKey: Row(.backup, .failure, doctor: .warns(.site), .passesSync)
+
+        // This machine.
+        case .moduleMissing: Row(.serving, .warning, doctor: .warns(.nginx))
+        case .tokenFileUnreadable: Row(.serving, .failure, doctor: .warns(.expiry))
+        case .upstreamRejects: Row(.serving, .failure, doctor: .fails(.nginx))
+        case .wrongStaplingFile: Row(.serving, .failure, doctor: .fails(.nginx))
+        case .startFails: Row(.restart, .failure, doctor: .fails(.nginx))
+        case .settingsNotLoaded: Row(.restart, .warning, doctor: .warns(.nginx))
+        case .providerFileMissing: Row(.restart, .warning)
+        case .nginxDisabled: Row(.restart, .warning)
+        case .unitDisabled: Row(.restart, .failure)
+        case .fixedStaplingFile: Row(.renewal, .warning, doctor: .warns(.nginx))
+        case .renewalBlocked: Row(.renewal, .failure, doctor: .fails(.renewal))
+        case .renewalAdvice: Row(.renewal, .warning, doctor: .warns(.renewal))
+        case .shortOutage: Row(.renewal, .warning, doctor: .warns(.renewal))
+        case .runFailed: Row(.renewal, .failure)
+        case .runFailedRecently: Row(.renewal, .warning)
+        case .diskFull: Row(.renewal, .failure, doctor: .fails(.renewal))
+        case .checkFailed: Row(.renewal, .failure, doctor: .warns(.site))
+        case .alarmFailed: Row(.renewal, .failure)
+        case .tlsExpiring: Row(.renewal, .failure, doctor: .warns(.tls))
+        case .caRenewed: Row(.renewal, .warning, doctor: .warns(.tls))
+        case .credentialExpiring: Row(.renewal, .failure, doctor: .warns(.authentication))
+        case .loginLimited: Row(.renewal, .warning, doctor: .warns(.authentication))
+        case .keyExpiring: Row(.renewal, .failure, doctor: .warns(.expiry))
+        case .issuerExpiring: Row(.renewal, .failure, doctor: .warns(.expiry))
+        case .endsBeforeCertificate: Row(.renewal, .warning, doctor: .warns(.expiry))
+        case .nodeDown: Row(.failover, .warning)
+        case .cannotFailOver: Row(.failover, .failure)
+
+        // kmsd. Doctor only warns of its backups, because kmsd does not see a snapshot of its disk.
+        case .kmsdStartFails: Row(.restart, .failure, doctor: .fails(.nginx))
+        case .kmsdLosesName: Row(.restart, .failure, doctor: .warns(.tls))
+        case .standbyResponds: Row(.renewal, .failure, doctor: .fails(.nginx))
+        case .backupPending: Row(.backup, .warning)
+        case .backupMissing: Row(.backup, .failure, doctor: .warns(.backup))
+        case .backupFailed: Row(.backup, .failure, doctor: .warns(.backup))
+
+        // A fleet's sites and machines, as their reports show them.
+        case .siteExpired: Row(.renewal, .failure)
+        case .siteExpiring: Row(.renewal, .failure, name: "expiry")
+        case .damagedChain: Row(.renewal, .failure)
+        case .placeholder: Row(.renewal, .warning)
+        case .noRenewer: Row(.renewal, .failure)
+        case .renewerSilent: Row(.renewal, .failure)
+        case .renewalFailed: Row(.renewal, .failure)
+        case .unsharedRenewal: Row(.renewal, .failure)
+        case .serverFailing: Row(.serving, .failure)
+        case .serverSilent: Row(.serving, .failure)
+        case .serverStale: Row(.serving, .warning)
+        case .serverStuck: Row(.renewal, .failure)
+        }
+    }
+}

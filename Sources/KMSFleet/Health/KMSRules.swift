@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+import KMSModel
+
+/// Judges what kmsd says about itself.
+package enum KMSRules {
+    package typealias Key = (name: String, createdAt: Int64)
+
+    /// A nightly backup has a new key within this time.
+    private static var graceSeconds: Int64 { 36 * 3_600 }
+
+    package static func findings(_ state: LastBackup, keys: [Key], at now: Int64) -> [Finding] {
+        guard state.isStandby == true else { return nextStart(state) + backup(state, keys: keys, at: now) }
+        return nextStart(state) + [
+            Finding(
+                .standbyResponds, "the kmsd that responds is a standby, which accepts no changes",
+                remedy: "Start the primary. If this is the primary, remove its setting standby, and restart it."),
+            .unknown(.backup, "a standby does not know the primary's backups"),
+        ]
+    }
+
+    private static func nextStart(_ state: LastBackup) -> [Finding] {
+        var found = (state.lostFiles ?? []).map { file in
+            Finding(
+                .kmsdStartFails, "kmsd would not start again, because its data directory has lost \(file)",
+                remedy: file == "master.key"
+                    ? "On kmsd's machine, put your copy back: `install -o kmsd -m 0600 COPY /var/lib/kmsd/data/master.key`."
+                    : "Restore the last backup, as backup.md says.")
+        }
+        if state.hasInvalidSettings == true {
+            found.append(
+                Finding(
+                    .kmsdStartFails,
+                    "kmsd would not start again, because its settings are invalid, or its TLS files unusable",
+                    remedy: "On kmsd's machine, fix the error that `runuser -u kmsd -- kmsd serve --check` prints."))
+        }
+        for name in state.lostNames ?? [] {
+            found.append(
+                Finding(
+                    .kmsdLosesName, of: name, "kmsd's TLS certificate would lose this name at kmsd's next start",
+                    remedy:
+                        "Add the name to tls.names, or to the certificate in tls.certificate. If no client uses the name, restart kmsd."
+                ))
+        }
+        return found
+    }
+
+    private static func backup(_ state: LastBackup, keys: [Key], at now: Int64) -> [Finding] {
+        guard state.failed != true else {
+            let remedy = "On kmsd's machine, run `systemctl start kmsd-backup`. Its journal has the cause."
+            return [Finding(.backupFailed, "the last backup has failed", remedy: remedy)]
+        }
+        var missing = keys
+        if let start = state.startedAt {
+            missing = keys.filter { $0.createdAt >= start.seconds }
+            if missing.isEmpty { return [.ok(.backup, "the backup of \(start.rfc3339) has every key")] }
+        }
+        if missing.isEmpty { return [.ok(.backup, "there is no key yet")] }
+        return missing.map { key in
+            Finding(
+                key.createdAt < now - graceSeconds ? .backupMissing : .backupPending, of: key.name,
+                "no backup has the key, or any newer one",
+                remedy: "On kmsd's machine, run `systemctl start kmsd-backup`, and keep its timer enabled.")
+        }
+    }
+}

@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+
+extension ServerReport {
+    package static var maxFindings: Int { 32 }
+
+    /// Adds the worst problems. Call it last, because it also fills in `problem` for readers that know no findings.
+    package mutating func setFindings(_ all: [Finding]) {
+        let worst = Finding.merged(all.filter { $0.level >= .warning }).worstFirst.prefix(Self.maxFindings)
+        let short = worst.map { original in
+            var finding = original
+            finding.subjects = []
+            finding.detail = Self.bounded(original.text)
+            // A reader must not be told to run a command that another machine has chosen.
+            finding.remedy = nil
+            return finding
+        }
+        findings = short
+        let shown = Set(sites.filter { $0.isFailure && $0.isInUse }.map(\.state))
+        if problem == nil { problem = short.first { $0.level == .failure && !shown.contains($0.code ?? "") }?.detail }
+    }
+
+    /// The start of a text that fits into a field.
+    package static func bounded(_ text: String) -> String {
+        var size = 0
+        return String(
+            text.prefix { character in
+                size += character.utf8.count
+                return size <= maxTextBytes
+            })
+    }
+}
+
+extension FleetTable.Server {
+    /// What the machine has reported. The other fields show the failures of an older version, and of a renewer's sites.
+    var reportedFindings: [Finding] {
+        let listed = findings ?? []
+        return listed.hasFailure ? listed : failuresInOtherFields + listed
+    }
+
+    private var failuresInOtherFields: [Finding] {
+        var found: [Finding] = []
+        if let problem { found.append(Finding(starts == false ? .startFails : .runFailed, problem)) }
+        let troubled = troubled_sites ?? []
+        found += Finding.merged(troubled.compactMap(\.failure))
+        if sites.failing > troubled.count(where: \.isFailure) {
+            let verb = sites.failing == 1 ? "has" : "have"
+            found.append(
+                Finding(
+                    role == .server ? .serverFailing : .renewalFailed, "\(sites.failing) of its sites \(verb) failed"))
+        }
+        for second in second_kms ?? [] {
+            if let problem = second.problem { found.append(Finding(.cannotFailOver, of: second.endpoint, problem)) }
+        }
+        return found
+    }
+}
+
+extension ServerReport.Site {
+    var failure: Finding? {
+        if let kind = FindingKind(rawValue: state), kind.row.level == .failure {
+            return Finding(kind, of: name, cause ?? state)
+        }
+        return isFailure ? Finding(.stepFailed, of: name, cause ?? state) : nil
+    }
+}

@@ -1,0 +1,204 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import KMSAdmin
+import KMSBackend
+import KMSChains
+import KMSFleet
+import KMSModel
+import KMSNginx
+
+/// Turns a machine's facts and the time into findings. Each rule is pure.
+package struct MachineRules {
+    private let facts: MachineFacts
+    private let now: Int64
+
+    /// A CA's maintenance can take some hours.
+    static var caGrace: Int64 { 6 * 3_600 }
+    /// An election, a reboot or an upgrade is over within three runs of a timer.
+    private static var outageGrace: Int64 { 3 * FleetClock.reportInterval }
+
+    package static func findings(_ facts: MachineFacts, at now: Int64) -> [Finding] {
+        let rules = MachineRules(facts: facts, now: now)
+        let parts: [[Finding]] = [
+            rules.system, rules.start, rules.nginxSetup, rules.certificateUses, rules.connection,
+            facts.endDates.compactMap(rules.judge), facts.secondKMSs.flatMap(rules.failover), rules.renewal,
+            facts.failedRuns.map(rules.judge),
+        ]
+        return Array(parts.joined())
+    }
+
+    private func hasLasted(outageOf url: String, seconds: Int64) -> Bool {
+        guard let start = facts.outageStarts[url] else { return false }
+        return start < now - seconds
+    }
+
+    private func date(_ seconds: Int64) -> String { Timestamp(seconds: seconds).rfc3339 }
+
+    // MARK: NGINX
+
+    private var start: [Finding] {
+        switch facts.start {
+        case nil: []
+        case .success?: [.ok(.restart, "NGINX passes its test")]
+        case .failure(let cause)?: [Finding(.startFails, cause)]
+        }
+    }
+
+    private var nginxSetup: [Finding] {
+        var found: [Finding] = []
+        if let (path, remedy) = facts.missingModule {
+            let detail = "\(path) does not load \(NginxProgram.moduleName).so, so each signature blocks a worker"
+            found.append(Finding(.moduleMissing, detail, remedy: remedy))
+        }
+        if let command = facts.providerFileRepair {
+            let detail = "NGINX would not start if an upgrade removed the NGINX module"
+            found.append(Finding(.providerFileMissing, detail, remedy: "Run `\(command)`."))
+        }
+        if let file = facts.changedSettingsFile {
+            found.append(
+                Finding(
+                    .settingsNotLoaded, "the running NGINX does not use the current settings of \(file)",
+                    remedy: "Restart NGINX. A reload rereads credential files, but not the settings."))
+        }
+        for (path, worker) in facts.unreadableTokenFiles {
+            found.append(
+                Finding(
+                    .tokenFileUnreadable,
+                    "NGINX's workers run as \(worker), who cannot read \(path), so their logins fail once that token has expired",
+                    remedy: "Let the workers' group read the file and its directory (in Kubernetes: fsGroup)."))
+        }
+        return found
+    }
+
+    /// What a renewal can break while `nginx -t` still passes.
+    private var certificateUses: [Finding] {
+        var found = facts.certificatesWithoutClientAuth.map { directive, path in
+            Finding(
+                .upstreamRejects, "the \(directive) \(path) lacks clientAuth, so upstream servers reject it",
+                remedy: "Use a separate certificate with clientAuth for \(directive), for example from a private CA.")
+        }
+        for file in facts.staplingFiles {
+            if !file.fits {
+                let detail =
+                    "the ssl_stapling_file \(file.path) has no OCSP response for the certificate \(file.certificate)"
+                found.append(Finding(.wrongStaplingFile, detail, remedy: StaplingFile.remedy))
+            } else if file.isCertificateReplaced {
+                let detail =
+                    "kmsctl replaces the certificate \(file.certificate), but not its ssl_stapling_file \(file.path)"
+                found.append(Finding(.fixedStaplingFile, detail, remedy: StaplingFile.remedy))
+            }
+        }
+        return found
+    }
+
+    // MARK: The KMS
+
+    private var connection: [Finding] {
+        var found = facts.failedLogins.map { Finding(.kmsUnavailable, $0) }
+        found += facts.loginLimits.map { Finding(.loginLimited, $0) }
+        found += facts.outdatedCAs.map { endpoint, expiry in
+            Finding(
+                .caRenewed, of: endpoint,
+                "kmsd has renewed its CA certificate, and this machine's copy expires at \(date(expiry))",
+                remedy: "Run `kmsctl nginx sync`, or replace the copy with ca.pem from kmsd's data directory.")
+        }
+        return found
+    }
+
+    private func judge(_ end: EndDate) -> Finding? {
+        let (kind, subject, noun, remedy) = describe(end.owner)
+        var detail = "\(noun) \(end.end < now ? "expired" : "expires") at \(date(end.end))"
+        let laterExpiry = end.neededUntil.flatMap { $0 > end.end ? $0 : nil }
+        if let laterExpiry { detail += ", before its certificate (\(date(laterExpiry)))" }
+        if Expiry.overdue.isPassed(from: end.start, to: end.end, at: now) {
+            return Finding(kind, of: subject, detail, remedy: remedy)
+        }
+        guard laterExpiry != nil else { return nil }
+        return Finding(.endsBeforeCertificate, of: subject, detail, remedy: remedy)
+    }
+
+    private func describe(_ owner: EndDate.Owner) -> (FindingKind, subject: String?, noun: String, remedy: String?) {
+        switch owner {
+        case .kmsCertificate(let endpoint):
+            (
+                .tlsExpiring, endpoint, "the KMS's TLS certificate",
+                "Renew that certificate, and reload the KMS. With kmsd, replace the file in tls.certificate, and run `systemctl reload kmsd`."
+            )
+        case .caCertificate(let endpoint):
+            (
+                .tlsExpiring, endpoint, "the CA certificate of the KMS",
+                "Install its successor in the KMS's chain, or in this machine's ca_certs_file."
+            )
+        case .clientCertificate(let endpoint):
+            (
+                .tlsExpiring, endpoint, "this machine's client certificate",
+                "Install a new client certificate, and restart NGINX."
+            )
+        case .credential(let endpoint, let remedy):
+            (.credentialExpiring, endpoint, "this machine's credential", remedy)
+        case .key(let name):
+            (.keyExpiring, nil, "the key \(name)", KeyDescription.expiryRemedy)
+        case .intermediate(let site):
+            (.issuerExpiring, site, "the issuer", "Renew the certificate, or install it with the CA's current chain.")
+        }
+    }
+
+    private func failover(_ all: [MachineFacts.SecondKMS]) -> [Finding] {
+        guard !all.isEmpty else { return [.ok(.failover, "no second KMS is configured")] }
+        let hasSpareNode = all.count { $0.kind == .node && $0.state.failure == nil } > 1
+        return all.map { kind, endpoint, state in
+            switch state {
+            case .ready:
+                return .ok(.failover, of: endpoint, "it accepts this server, and has its keys")
+            case .partlyChecked:
+                return .unknown(.failover, "not every key was seen in the fallback", remedy: "Run `kmsctl doctor`.")
+            case .failed(let cause):
+                let isShortOutage =
+                    cause.code == .unreachable && !hasLasted(outageOf: endpoint, seconds: Self.outageGrace)
+                if kind == .node, hasSpareNode, isShortOutage { return Finding(.nodeDown, of: endpoint, cause) }
+                return Finding(.cannotFailOver, of: endpoint, cause)
+            }
+        }
+    }
+
+    // MARK: Renewal and timers
+
+    private var renewal: [Finding] {
+        var found = facts.renewalObstacles.map { Finding(.renewalBlocked, of: $0.subject, $0.cause) }
+        found += facts.renewalAdvice.map { Finding(.renewalAdvice, of: $0.subject, $0.cause) }
+        found += facts.caOutages.map { outage in
+            guard outage.isTemporary, !hasLasted(outageOf: outage.url, seconds: Self.caGrace) else {
+                return Finding(.renewalBlocked, outage.cause)
+            }
+            return Finding(.shortOutage, outage.cause.message, remedy: "Wait. After six hours, this becomes a failure.")
+        }
+        return found
+    }
+
+    private func judge(_ run: FailedRun) -> Finding {
+        let isExcused = run.mayBeOver && run.since >= now - Self.outageGrace
+        return Finding(
+            isExcused ? .runFailedRecently : .runFailed, "the last run has failed: \(run.cause)",
+            remedy: "Run `\(run.command)`. If that fails again, fix the cause that it prints or logs.")
+    }
+
+    private var system: [Finding] {
+        var found = facts.fullDirectories.map {
+            Finding(
+                .diskFull, of: $0, "its disk is full, so no certificate can be saved", remedy: "Free some space there.")
+        }
+        found += facts.disabledUnits.map { unit in
+            // A cluster manager may start NGINX.
+            Finding(
+                unit == "nginx" ? .nginxDisabled : .unitDisabled, "a reboot would not start \(unit)",
+                remedy: "Run `systemctl enable \(unit)`.")
+        }
+        if let cause = facts.alarmFailure {
+            found.append(
+                Finding(
+                    .alarmFailed, "the last alarm was not sent: \(cause)",
+                    remedy: "Fix the cause, and run `kmsctl status --test-alarm`."))
+        }
+        return found + facts.failedProbes.map { Finding($0.code == .unreachable ? .shortOutage : .checkFailed, $0) }
+    }
+}

@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import Glibc
+import KMSAdmin
+import KMSChains
+import KMSClient
+import KMSNginx
+import KMSSupport
+import OpenSSLCrypto
+
+extension MachineFacts {
+    package mutating func probeModule(of nginx: LocalNginx) {
+        if !nginx.hasModule { missingModule = (nginx.path, NginxProgram.moduleRemedy) }
+    }
+
+    package mutating func probeSettings(_ digest: SettingsDigest, file: String, _ nginx: NginxConfiguration) {
+        if LoadedState(nginx)?.hasOtherSettings(than: digest) == true { changedSettingsFile = file }
+    }
+
+    package mutating func probeTokenFile(of slot: Configuration.Slot, _ nginx: NginxConfiguration) {
+        guard let path = slot.tokenFile, let worker = nginx.worker(denied: R_OK, to: path) else { return }
+        unreadableTokenFiles.append((path, worker))
+    }
+
+    /// Reads the client certificates of upstream connections, and the OCSP responses. `nginx -t` fails for an unreadable one.
+    package mutating func probeCertificateUses(_ inventory: Inventory, in context: LibraryContext) {
+        let nginx = inventory.uses.configuration
+        for directive in NginxConfiguration.upstreamKeyDirectives.map({ String($0.dropLast("_key".count)) }) {
+            for path in nginx.values(of: directive).map(nginx.resolve).unique {
+                guard (try? CertificateChain(file: path).leaf.isForClients(in: context)) == false else { continue }
+                certificatesWithoutClientAuth.append((directive, path))
+            }
+        }
+        guard !nginx.values(of: "ssl_stapling_file").isEmpty else { return }
+        let replaced = Set(inventory.sites.filter { $0.isManaged && $0.store != nil }.map(\.certificateFile))
+        var seen: Set<[String]> = []
+        for block in inventory.uses.sites {
+            guard let file = StaplingFile(of: block, in: nginx) else { continue }
+            for path in block.certificates where seen.insert([file.path, path]).inserted {
+                guard let chain = try? CertificateChain(file: path) else { continue }
+                staplingFiles.append((file.path, path, file.isFor(chain) != false, replaced.contains(path.realPath)))
+            }
+        }
+    }
+
+    /// What NGINX has loaded, and would load after an upgrade.
+    mutating func probeLoaders(_ inventory: Inventory) {
+        let nginx = inventory.nginx
+        // The provider keeps the sites up, so nothing else shows the loss of the module.
+        if !inventory.isAdoptedWithoutModule, ProviderFile.installed(in: nginx) != nil { probeModule(of: nginx) }
+        // With the module, this initializer cannot fail.
+        if inventory.hasServerFile, nginx.hasModule, (try? LoaderSetup(nginx))?.file != nil {
+            providerFileRepair = "kmsctl nginx adopt\(nginx.option)"
+        }
+        guard inventory.sites.contains(where: \.isManaged) else { return }
+        // The sites fail for settings that cannot be loaded.
+        guard let settings = try? ModuleSettings.load() else { return }
+        probeSettings(settings.digest, file: settings.source, nginx.configuration)
+    }
+}

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import KMSFleet
+
+/// The one judgement of a site. Sync acts on it, and status, check, doctor and the metrics report it.
+package struct SiteStatus {
+    package typealias Difference = (kind: FindingKind, problem: CommandFailure)
+
+    package let site: Site
+    package let observation: Observation
+    package let state: FindingKind
+    package let steps: [SiteStep]
+    /// The worst is first. Among equals, a cause precedes its effects.
+    package private(set) var differences: [Difference]
+
+    /// The worst cause and its remedy; nil if all is well.
+    package var problem: CommandFailure? { differences.first?.problem }
+    package var severity: Finding.Level { differences.first?.kind.severity ?? .ok }
+
+    /// This is a pure function of its arguments.
+    init(_ site: Site, _ observation: Observation) {
+        self.site = site
+        self.observation = observation
+        steps = observation.steps(for: site)
+        differences = SiteRules(site: site, seen: observation, steps: steps).all.sorted {
+            $0.kind.isWorse(than: $1.kind)
+        }
+        state = differences.first?.kind ?? Self.healthyState(of: site)
+        if let attempt = observation.attempts.failure, steps.contains(attempt.step) { add(attempt) }
+    }
+
+    private static func healthyState(of site: Site) -> FindingKind {
+        guard site.hasCertificateFile else { return .dynamic }
+        return site.usesKMS ? .ok : .keyFile
+    }
+
+    /// The next step has failed before, so its cause is what the operator must fix.
+    private mutating func add(_ attempt: SyncState.Failure) {
+        var cause = CommandFailure(attempt.code, attempt.message, remedy: attempt.remedy)
+        guard severity == .failure, let problem else { return differences.insert((.stepFailed, cause), at: 0) }
+        cause.message = "\(problem.message); sync could not repair that: \(cause.message)"
+        differences[0].problem = cause
+    }
+
+    package func has(_ trait: FindingKind.Trait) -> Bool { differences.contains { $0.kind.has(trait) } }
+
+    /// Whether its own files explain why NGINX would not start.
+    var preventsStart: Bool {
+        differences.contains { $0.kind.row.question == .restart && $0.kind.severity == .failure }
+    }
+
+    /// The worst difference for each question that has one.
+    package var findings: [Finding] {
+        var answered: Set<Finding.Question> = []
+        return differences.filter { answered.insert($0.kind.row.question).inserted }
+            .map { Finding($0.kind, of: site.title, $0.problem) }
+    }
+}

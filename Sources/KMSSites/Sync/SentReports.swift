@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import FoundationEssentials
+import KMSAdmin
+import KMSFleet
+import KMSNginx
+import KMSSupport
+
+/// The last sync's reports. A sync that cannot even read its sites sends them again, with its own failure.
+///
+/// A report without the sites would tell the KMS that their keys are unused.
+package struct SentReports: Codable {
+    private struct Entry: Codable {
+        let slot: String?
+        let report: ServerReport
+    }
+
+    private let configuration: String
+    private var entries: [Entry] = []
+
+    private static var suffix: String { ".kms-reports" }
+
+    static func path(of nginx: LocalNginx) -> String { nginx.configuration.pidFile + suffix }
+
+    init(of nginx: LocalNginx) { configuration = nginx.path.realPath }
+
+    mutating func send(_ report: ServerReport, toSlot label: String?, _ kms: Connect) {
+        entries.append(Entry(slot: label, report: report))
+        Self.send(report, kms)
+    }
+
+    private static func send(_ report: ServerReport, _ kms: Connect) {
+        do {
+            try kms().send(report)
+        } catch {
+            Output.note("warning: the KMS has no report of this sync. \(CommandFailure(error).sentence)")
+        }
+    }
+
+    /// Without the file, a broken server is noticed when its reports stop.
+    func save(for nginx: LocalNginx) {
+        try? PrivateFile.replace(Self.path(of: nginx), with: Array(JSONEncoder().encode(self)), mode: 0o600)
+    }
+
+    /// - Parameter given: the path of NGINX's configuration, if it is not the default one.
+    package static func resend(with finding: Finding, nginxConfiguration given: String?, _ options: ConnectionOptions) {
+        let paths = LocalNginx.guessPaths(of: given)
+        guard let bytes = try? GivenFile(path: paths.pidFile + suffix, limit: 64 << 20).bytes,
+            let last = try? JSONDecoder().decode(Self.self, from: Data(bytes)),
+            last.configuration == paths.configuration.realPath
+        else { return }
+        for entry in last.entries {
+            var report = entry.report
+            report.problem = ServerReport.bounded(finding.detail)
+            report.starts = finding.kind == .startFails ? false : nil
+            report.setFindings([finding])
+            let session = SharedSession(slot: entry.slot, options)
+            withExtendedLifetime(session) { send(report, session.get) }
+        }
+    }
+}
