@@ -80,20 +80,14 @@ paths:
                 properties:
                   started_at: { $ref: '#/components/schemas/Time' }
                   failed: { type: boolean, description: Present if the latest attempt has failed }
-                  invalid_settings: { type: boolean, description: kmsd's next start would refuse its settings }
+                  invalid_settings: { type: boolean, description: kmsd's next start would refuse its settings or TLS files }
+                  lost_names: { type: array, items: { type: string }, description: The names that kmsd's TLS certificate would lose at the next start }
                   standby: { type: boolean, description: The app has reached a standby }
                   lost_files: { type: array, items: { type: string }, description: The files that kmsd needs for its next start and has lost }
                   findings:
                     type: array
                     description: The findings of `kmsctl status` about the backup. Only users get them.
-                    items:
-                      type: object
-                      properties:
-                        question: { type: string }
-                        level: { type: string, enum: [ok, warning, failure] }
-                        subjects: { type: array, items: { type: string } }
-                        detail: { type: string }
-                        remedy: { type: string }
+                    items: { $ref: '#/components/schemas/Finding' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
         '403': { $ref: '#/components/responses/Forbidden' }
         '429': { $ref: '#/components/responses/Throttled' }
@@ -2761,6 +2755,7 @@ components:
         self_renewed: { type: boolean, description: The server has adopted the site with a renewal of its own }
         fallback: { type: boolean, description: A second KMS signs with its key during an outage }
         unproven: { type: boolean, description: No order of the renewer has succeeded with the current names and settings }
+        proven_at: { $ref: '#/components/schemas/UnixTime' }
     ServerReport:
       type: object
       required: [role, host, version, sites]
@@ -2773,9 +2768,25 @@ components:
         problem: { $ref: '#/components/schemas/ReportText' }
         starts: { type: boolean, description: Whether NGINX would start again. Absent if that was not tested. }
         second_kms: { $ref: '#/components/schemas/SecondKMSs' }
+        findings: { $ref: '#/components/schemas/ReportedFindings' }
+    Finding:
+      type: object
+      required: [question, level, subjects, detail]
+      properties:
+        kind: { type: string, description: Only a warning or a failure has one }
+        question: { type: string, enum: [serving, restart, renewal, failover, backup] }
+        level: { type: string, enum: [ok, unknown, warning, failure] }
+        subjects: { type: array, items: { type: string } }
+        detail: { type: string }
+        remedy: { type: string }
+    ReportedFindings:
+      type: array
+      description: The warnings and failures of the sender's own status. kmsd drops their subjects and remedies.
+      maxItems: 32
+      items: { $ref: '#/components/schemas/Finding' }
     SecondKMSs:
       type: array
-      description: A server's standbys and fallbacks
+      description: A server's standbys, nodes and fallbacks
       maxItems: 16
       items:
         type: object
@@ -2830,6 +2841,7 @@ components:
               servers: { $ref: '#/components/schemas/StandingCounts' }
               behind: { type: array, items: { type: string }, description: Up to five servers that are not current }
               problem: { type: string }
+              proven_at: { type: integer, description: When each name last passed a challenge in one order }
               is_unproven: { type: boolean, description: The renewer has not tested the renewal yet }
               troubles: { type: array, items: { type: string }, description: IDs from `site_troubles` }
               problem_kinds:
@@ -2858,6 +2870,7 @@ components:
               problem: { type: string }
               starts: { type: boolean, description: Whether its NGINX would start again }
               second_kms: { $ref: '#/components/schemas/SecondKMSs' }
+              findings: { $ref: '#/components/schemas/ReportedFindings' }
               troubled_sites: { type: array, items: { $ref: '#/components/schemas/ReportedSite' } }
               troubles: { type: array, items: { type: string }, description: IDs from `server_troubles` }
               alert: { type: string, enum: [stale, failing, silent], description: Present if it raises an alert }
