@@ -30,6 +30,7 @@ extension Diagnosis {
                 setup.isRequested || setup.keys.contains(where: \.kind.needsKMS) || served.contains(where: \.isManaged)
             {
                 judge(isStrict: isStrict) { $0.probeCertificateUses(observer.inventory, in: host.rules.context) }
+                judge { $0.probeCredentialFile(observer.inventory) }
                 let survey = observer.survey(served, milliseconds: Self.handshakeMilliseconds)
                 report(survey.statuses, isStrict: isStrict)
                 // After a failed step, these would only show its effect.

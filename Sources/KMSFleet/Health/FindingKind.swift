@@ -63,9 +63,11 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
     case diskFull = "disk-full"
     case checkFailed = "check-failed"
     case alarmFailed = "alarm-failed"
+    case alarmUnscheduled = "alarm-unscheduled"
     case tlsExpiring = "tls-expiring"
     case caRenewed = "ca-renewed"
     case credentialExpiring = "credential-expiring"
+    case credentialNotLoaded = "credential-not-loaded"
     case loginLimited = "login-limited"
     case keyExpiring = "key-expiring"
     case issuerExpiring = "issuer-expiring"
@@ -155,9 +157,11 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
         case .diskFull: Row(.renewal, .failure, doctor: .fails(.renewal))
         case .checkFailed: Row(.renewal, .failure, doctor: .warns(.site))
         case .alarmFailed: Row(.renewal, .failure)
+        case .alarmUnscheduled: Row(.renewal, .warning)
         case .tlsExpiring: Row(.renewal, .failure, doctor: .warns(.tls))
         case .caRenewed: Row(.renewal, .warning, doctor: .warns(.tls))
         case .credentialExpiring: Row(.renewal, .failure, doctor: .warns(.authentication))
+        case .credentialNotLoaded: Row(.renewal, .failure, doctor: .warns(.authentication))
         case .loginLimited: Row(.renewal, .warning, doctor: .warns(.authentication))
         case .keyExpiring: Row(.renewal, .failure, doctor: .warns(.expiry))
         case .issuerExpiring: Row(.renewal, .failure, doctor: .warns(.expiry))

@@ -29,6 +29,7 @@ package final class SiteRelease: SiteChange {
 
     private let nginx: LocalNginx
     private let purpose: Purpose
+    private let connection: ConnectionOptions?
     private let sites: [SiteList.Entry]
     private let challenge: HTTPChallenge
     /// The list without these sites.
@@ -46,7 +47,11 @@ package final class SiteRelease: SiteChange {
     private var needsChallenge: Bool { answersRenewer || rest.sites.contains { $0.renewal != nil } }
     private var files: Set<String> { Set(sites.flatMap(\.files).map(nginx.file)) }
 
-    package init(_ nginx: LocalNginx, sites names: [String], for purpose: Purpose) throws {
+    package init(
+        _ nginx: LocalNginx, sites names: [String], for purpose: Purpose,
+        reportingWith connection: ConnectionOptions? = nil
+    ) throws {
+        self.connection = connection
         let (list, configuration) = (try SiteList(nginx), nginx.configuration)
         (self.nginx, self.purpose, challenge, rest, sites) = (
             nginx, purpose, HTTPChallenge(nginx), list, try list.sites(named: names, of: nginx)
@@ -253,6 +258,7 @@ package final class SiteRelease: SiteChange {
         try challenge.names.remove(answersRenewer ? sites.flatMap(\.hosts) : nil)
         let keysWithChain = self.keysWithChain
         let kept = purpose == .undo ? try keepChains() : []
+        try withdrawReports()
         let remaining = try deleteFiles()
         report = SiteReport(
             sites: sites.map {
@@ -281,6 +287,14 @@ package final class SiteRelease: SiteChange {
         if purpose != .undo, !originals.isEmpty {
             report.notes.append("The site's own files stay: \(originals.joined(separator: ", ")).")
         }
+    }
+
+    /// NGINX already serves the original files, so a KMS that is down only causes a warning.
+    private func withdrawReports() throws {
+        guard var connection else { return }
+        connection.timeout = min(connection.timeout, 5)
+        let used = try Inventory(nginx.reread(), rest).sites.compactMap(\.key) + sites.filter(\.hadEngineKey).map(\.key)
+        SentReports.withdraw(Set(sites.map(\.key)).subtracting(used), of: nginx, connection)
     }
 
     /// Returns the remaining sites. The list is last, so that an interrupted run can be repeated.

@@ -66,7 +66,8 @@ struct UndoCheck {
             old.der != current.der,
             old.expiry < Timestamp.now.seconds || !current.names.notCovered(by: old.names).isEmpty
         else { return }
-        var remedy = "Put a valid certificate for the old key there."
+        var remedy =
+            "Put a valid certificate for the old key there. If the site no longer needs a name, run `kmsctl site renew SITE --drop NAME` instead."
         if let site = sites.first(where: { $0.hadEngineKey && $0.files.contains(edit.target) }) {
             remedy = exportRemedy(for: site, to: edit.source)
         } else if old.publicKeyInfo == current.publicKeyInfo {

@@ -29,12 +29,17 @@ package struct Alarm {
     }
 
     /// Returns nil if the file is missing, or has only comments.
-    private init?() throws {
+    init?() throws {
         guard PrivateFile.exists(Self.file) else { return nil }
         let options = try OptionsFile(path: Self.file)
         guard !options.variables.isEmpty else { return nil }
         command = options.words(Self.variable)
         guard !command.isEmpty else { throw Self.lackOfCommand }
+        guard !options.repeatedNames.contains(Self.variable) else {
+            throw CommandFailure(
+                .input, "\(Self.file) sets \(Self.variable) more than once",
+                remedy: "Keep one line. For several alarms, name a script that sends each.")
+        }
         // A test in a shell must show what the timer would do.
         let defaults = ["PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root"]
         variables = defaults.merging(options.variables) { _, own in own }
@@ -82,11 +87,11 @@ package struct Alarm {
                 input: MemoryFile(text + "\n"), directory: "/")
         } catch let failure as Subprocess.Failure {
             // The command can have a secret URL.
-            throw CommandFailure(
-                .input, "the command in \(Self.file) \(failure.reason)",
-                remedy:
-                    "Correct \(Self.variable) in that file. It names a program and its arguments, and no shell reads it."
-            )
+            let remedy =
+                failure.hasStarted
+                ? "Fix the error that the command has printed."
+                : "\(Self.variable) must begin with the path of an executable file. No shell reads that line."
+            throw CommandFailure(.input, "the command in \(Self.file) \(failure.reason)", remedy: remedy)
         }
     }
 }

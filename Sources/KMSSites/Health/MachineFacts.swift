@@ -33,6 +33,8 @@ package struct MachineFacts {
     package var providerFileRepair: String?
     /// The module's settings, if the running NGINX has read other ones.
     package var changedSettingsFile: String?
+    /// The credential's file, if it has changed since NGINX's last reload, and the workers cannot read it themselves.
+    package var changedCredentialFile: String?
     package var unreadableTokenFiles: [(path: String, worker: String)] = []
     package var certificatesWithoutClientAuth: [(directive: String, path: String)] = []
     package var staplingFiles: [(path: String, certificate: String, fits: Bool, isCertificateReplaced: Bool)] = []
@@ -59,6 +61,8 @@ package struct MachineFacts {
     package var failedRuns: [FailedRun] = []
     package var fullDirectories: [String] = []
     package var alarmFailure: String?
+    /// Whether an alarm command is named, but its timer is not running.
+    package var lacksAlarmTimer: Bool = false
     package var failedProbes: [CommandFailure] = []
 
     package init() {}

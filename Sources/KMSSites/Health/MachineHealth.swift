@@ -36,6 +36,9 @@ package struct MachineHealth {
         try findWebServer(path, options)
         let folders = try RenewerFolder.all(in: state)
         if !folders.isEmpty { roles.append(.renewer) }
+        if let state, folders.isEmpty {
+            findings.append(.unknown(.renewal, "\(state) has no renewer", remedy: "Check --state."))
+        }
         for folder in folders { addRenewer(in: folder, options) }
         try addAdministrator(options)
         if let web { addWebServer(web) }

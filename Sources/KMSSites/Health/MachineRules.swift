@@ -60,6 +60,10 @@ package struct MachineRules {
                     .settingsNotLoaded, "the running NGINX does not use the current settings of \(file)",
                     remedy: "Restart NGINX. A reload rereads credential files, but not the settings."))
         }
+        if let file = facts.changedCredentialFile {
+            let detail = "\(file) has changed, and NGINX keeps using the earlier credential until that ends"
+            found.append(Finding(.credentialNotLoaded, detail, remedy: "Run `systemctl reload nginx`."))
+        }
         for (path, worker) in facts.unreadableTokenFiles {
             found.append(
                 Finding(
@@ -178,7 +182,7 @@ package struct MachineRules {
     private func judge(_ run: FailedRun) -> Finding {
         let isExcused = run.mayBeOver && run.since >= now - Self.outageGrace
         return Finding(
-            isExcused ? .runFailedRecently : .runFailed, "the last run has failed: \(run.cause)",
+            isExcused ? .runFailedRecently : .runFailed, of: run.command, "its last run has failed: \(run.cause)",
             remedy: "Run `\(run.command)`. If that fails again, fix the cause that it prints or logs.")
     }
 
@@ -196,8 +200,12 @@ package struct MachineRules {
         if let cause = facts.alarmFailure {
             found.append(
                 Finding(
-                    .alarmFailed, "the last alarm was not sent: \(cause)",
+                    .alarmFailed, "the alarm has failed: \(cause)",
                     remedy: "Fix the cause, and run `kmsctl status --test-alarm`."))
+        }
+        if facts.lacksAlarmTimer {
+            let detail = "no alarm is sent, because \(StatusTimer.name) is not running"
+            found.append(Finding(.alarmUnscheduled, detail, remedy: Timers.remedy(for: StatusTimer.name)))
         }
         return found + facts.failedProbes.map { Finding($0.code == .unreachable ? .shortOutage : .checkFailed, $0) }
     }

@@ -176,7 +176,10 @@ struct SiteRules {
             return (
                 .handshakeFails,
                 CommandFailure(
-                    .unreachable, cause, remedy: "See NGINX's error log, and the other steps of `kmsctl doctor`.")
+                    .unreachable, cause,
+                    remedy:
+                        "Reload NGINX. If that does not help, see its error log, and the other steps of `kmsctl doctor`."
+                )
             )
         case .served, .unknown, .stopped, .unused:
             return seen.flaw.map { flaw in
@@ -331,7 +334,8 @@ struct SiteRules {
         if let (chain, file) = seen.newOriginal, !steps.isEmpty {
             return finding(.outdated, .input, "the chain in \(file) (\(chain.summary)) waits for its deployment", nil)
         }
-        if steps.contains(where: { $0 != .renew }) {
+        // Otherwise the step repairs a file or a handshake, which has its own difference.
+        if steps.contains(where: { $0 != .renew }), seen.defect == nil, seen.served.cause == nil {
             let chain = seen.storedChain.map { " (\($0.summary))" } ?? ""
             return finding(.outdated, .input, "the stored chain\(chain) waits for its deployment", nil)
         }

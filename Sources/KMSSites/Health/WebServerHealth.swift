@@ -56,6 +56,7 @@ package struct WebServerHealth {
         let context = observer.host.rules.context
         facts.probeDisk(of: nginx.directory)
         facts.probeCertificateUses(observer.inventory, in: context)
+        facts.probeCredentialFile(observer.inventory)
         facts.addIssuerDates(of: statuses, in: context)
         if isThorough { facts.probeLoaders(observer.inventory) }
         if let failure = observer.formerKeys.failure { facts.failedProbes.append(failure) }

@@ -7,9 +7,11 @@ import KMSSupport
 /// The `EnvironmentFile` of a renewal or deployment unit.
 package struct OptionsFile {
     package private(set) var variables: [String: String] = [:]
+    /// The variables whose earlier line a later one has replaced.
+    private(set) var repeatedNames: Set<String> = []
 
     private static var remedy: String {
-        "systemd reads this file. Write NAME=value in UTF-8, and put each comment on a line of its own."
+        "The file has systemd's format. Write NAME=value in UTF-8, and put each comment on a line of its own."
     }
     private static var comment: String { "ends with a comment, which becomes part of the value" }
 
@@ -49,7 +51,7 @@ package struct OptionsFile {
             } else if let mistake = Self.mistake(inName: name) ?? (hasComment ? Self.comment : nil) {
                 Output.noteOnce("warning: \(path): line \(number) \(mistake). \(Self.remedy)")
             }
-            variables[name] = value
+            if variables.updateValue(value, forKey: name) != nil { repeatedNames.insert(name) }
         }
     }
 

@@ -18,6 +18,8 @@ final class SlotView {
     }
 
     private let session: SharedSession
+    /// Nil for the first slot.
+    let label: String?
     /// How the module reaches this slot, if its other endpoints and its fallback are checked.
     let access: (target: Target, options: ConnectionOptions)?
     let fallback: FallbackSlot?
@@ -42,6 +44,7 @@ final class SlotView {
 
     init(_ session: SharedSession, label: String?, _ options: ConnectionOptions?, followsGroup: Bool) {
         self.session = session
+        self.label = label
         self.followsGroup = followsGroup
         access = try? options.map { (try $0.asModule(slot: label).target(for: .module), $0) }
         fallback = access.flatMap { FallbackSlot(of: $0.target.slot, $0.options) }

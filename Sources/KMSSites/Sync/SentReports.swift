@@ -33,7 +33,7 @@ package struct SentReports: Codable {
         do {
             try kms().send(report)
         } catch {
-            Output.note("warning: the KMS has no report of this sync. \(CommandFailure(error).sentence)")
+            Output.note("warning: the KMS has no report of this run. \(CommandFailure(error).sentence)")
         }
     }
 
@@ -45,15 +45,30 @@ package struct SentReports: Codable {
     /// - Parameter given: the path of NGINX's configuration, if it is not the default one.
     package static func resend(with finding: Finding, nginxConfiguration given: String?, _ options: ConnectionOptions) {
         let paths = LocalNginx.guessPaths(of: given)
-        guard let bytes = try? GivenFile(path: paths.pidFile + suffix, limit: 64 << 20).bytes,
-            let last = try? JSONDecoder().decode(Self.self, from: Data(bytes)),
-            last.configuration == paths.configuration.realPath
-        else { return }
-        for entry in last.entries {
-            var report = entry.report
+        resend(from: paths.pidFile + suffix, of: paths.configuration, options) { report in
             report.problem = ServerReport.bounded(finding.detail)
             report.starts = finding.kind == .startFails ? false : nil
             report.setFindings([finding])
+        }
+    }
+
+    /// Reports that the server no longer uses these keys. After an undo, no sync may be left to do that.
+    static func withdraw(_ keys: Set<String>, of nginx: LocalNginx, _ options: ConnectionOptions) {
+        resend(from: path(of: nginx), of: nginx.path, options) { report in
+            report.sites.removeAll { keys.contains($0.key) }
+        }
+    }
+
+    private static func resend(
+        from file: String, of configuration: String, _ options: ConnectionOptions,
+        _ change: (inout ServerReport) -> Void
+    ) {
+        guard let last = try? JSONDecoder().decode(Self.self, from: Data(GivenFile(path: file, limit: 64 << 20).bytes)),
+            last.configuration == configuration.realPath
+        else { return }
+        for entry in last.entries {
+            var report = entry.report
+            change(&report)
             let session = SharedSession(slot: entry.slot, options)
             withExtendedLifetime(session) { send(report, session.get) }
         }

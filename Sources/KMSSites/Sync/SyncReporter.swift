@@ -53,7 +53,7 @@ struct SyncReporter {
             var report = report(own.map(row), renewers: renewers ?? [:])
             if slot.access != nil { report.second_kms = secondKMSs(of: slot, facts, machine) }
             report.setFindings(findings)
-            sent.send(report, toSlot: slot.access?.target.slot.label, slot.kms)
+            sent.send(report, toSlot: slot.label, slot.kms)
         }
         sent.save(for: nginx)
     }

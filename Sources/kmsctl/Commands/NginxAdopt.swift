@@ -104,7 +104,9 @@ struct NginxAdopt: ParsableCommand {
 
     func run() throws {
         guard !undo else {
-            return try change.run(asJSON: options.json) { try SiteRelease($0, sites: sites.names, for: .undo) }
+            return try change.run(asJSON: options.json) {
+                try SiteRelease($0, sites: sites.names, for: .undo, reportingWith: options)
+            }
         }
         var settings = AdoptionOptions()
         (settings.sites, settings.email, settings.acmeServer, settings.httpPort) = (

@@ -17,6 +17,16 @@ extension MachineFacts {
         if LoadedState(nginx)?.hasOtherSettings(than: digest) == true { changedSettingsFile = file }
     }
 
+    /// A login with the new file succeeds, so only this shows that NGINX's own credential may be about to end.
+    package mutating func probeCredentialFile(_ inventory: Inventory) {
+        let nginx = inventory.uses.configuration
+        let file = ModuleSettings.keyFile
+        guard inventory.hasServerFile, inventory.sites.contains(where: \.isManaged),
+            LoadedState(nginx)?.hasChanged(file) == true
+        else { return }
+        if nginx.worker(denied: R_OK, to: file) != nil { changedCredentialFile = file }
+    }
+
     package mutating func probeTokenFile(of slot: Configuration.Slot, _ nginx: NginxConfiguration) {
         guard let path = slot.tokenFile, let worker = nginx.worker(denied: R_OK, to: path) else { return }
         unreadableTokenFiles.append((path, worker))

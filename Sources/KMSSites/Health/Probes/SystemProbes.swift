@@ -22,11 +22,11 @@ extension MachineFacts {
         if lacksBlocks || lacksFiles { fullDirectories.append(directory) }
     }
 
-    /// Asks systemd what a reboot would not start, and which timer's job has failed. It also reads the last alarm's result.
+    /// Asks systemd what a reboot would not start, and which timer's job has failed.
     ///
     /// - Parameter lastRuns: when a run last recorded its own result, by its timer.
     mutating func probeUnits(_ timers: Timers, hasNginx: Bool, lastRuns: [String: Int64], at now: Int64) {
-        alarmFailure = AlarmHistory.load().deliveryFailure
+        probeAlarm(timers)
         guard Timers.hasSystemd else { return }
         do {
             let units = try timers.units.get()
@@ -42,6 +42,16 @@ extension MachineFacts {
             }
         } catch {
             failedProbes.append(CommandFailure(error))
+        }
+    }
+
+    private mutating func probeAlarm(_ timers: Timers) {
+        do {
+            guard geteuid() == 0, try Alarm() != nil else { return }
+            alarmFailure = AlarmHistory.load().deliveryFailure
+            lacksAlarmTimer = Timers.hasSystemd && !timers.isRunning(StatusTimer.name)
+        } catch {
+            alarmFailure = CommandFailure(error).message
         }
     }
 
