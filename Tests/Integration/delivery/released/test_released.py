@@ -35,8 +35,13 @@ def assert_kept(old, new, place: str):
         assert new == old, place
 
 
-def test_commands_options_routes_and_settings(root, binaries, release):
-    assert set((release / "interface.txt").read_text().splitlines()) - interface(root, binaries) == set()
+@pytest.fixture(scope="module")
+def todays_interface(root, binaries):
+    return interface(root, binaries)
+
+
+def test_commands_options_routes_and_settings(todays_interface, release):
+    assert set((release / "interface.txt").read_text().splitlines()) - todays_interface == set()
 
 
 def assert_is_whole(kms, facts):
