@@ -89,7 +89,7 @@ def test_an_edit_of_the_wrong_block_is_not_loaded(nginx, tmp_path):
     workers = nginx.workers()
     nginx.configure(http(server(nginx.port, nginx.file, nginx.file, "server_name shop.test;")))
     assert "lacks shop.test" in nginx.deploy(code=65) and nginx.workers() == workers
-    assert "lacks the server name shop.test" in doctor(nginx, 2)
+    assert "is not a certificate for shop.test" in doctor(nginx, 2)
 
 
 OURS = "ssl_certificate FILE; ssl_certificate_key FILE;"

@@ -65,6 +65,8 @@ def test_two_of_ninety_days(web):
     files[1].write_bytes(pem(web.ca.issue(HOST, key, begin=NOW - 88 * DAY, end=NOW + 2 * DAY)))
     adopt(web, files)
     assert (web.status()["state"], levels(web)["renewal"]) == ("overdue", "failure")
+    web.kms.run_kmsctl("key", "rotate", web.sites()[0]["key"], "--yes")
+    assert (web.status()["state"], web.doctor().returncode) == ("overdue", 2)
 
 
 @pytest.mark.parametrize("name", ["ngx_kms_pause_module.so", "kms.so"])

@@ -157,8 +157,9 @@ def test_a_healthy_setup_has_no_warning(center):
         return not found
 
     wait_until(is_quiet, "a status without a warning")
-    cron_job = code_block("nginx.md", "status --quiet").partition("root ")[2]
-    assert damages.output(center.kms, cron_job) == ""
+    for machine in center.servers.values():
+        machine.shell("systemctl is-active kms-status.timer; systemctl start kms-status")
+    assert damages.output(center.kms, "kmsctl status --quiet --alarm") == ""
     assert restarts_and_renews(center)
 
 

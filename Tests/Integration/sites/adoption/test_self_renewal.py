@@ -61,6 +61,15 @@ def test_a_failed_command_fails_status_until_the_cure(web, pebble, options):
     kmsctl(web, "status")
 
 
+def test_a_name_that_is_added_to_the_block(web):
+    assert "the last proven order was on" in kmsctl(web, "status")
+    block = web.root / "sites" / HOST
+    block.write_text(block.read_text().replace("server_name", "server_name new.example.com"))
+    kmsctl(web, *advice(kmsctl(web, "status", code=2), "--domain"))
+    kmsctl(web, "status")
+    web.served("new.example.com")
+
+
 def test_a_mistyped_name_leaves_no_failure(web, pebble):
     pebble.resolve("typo.example.com", "127.0.0.9")
     names = [f"--domain={name}" for name in (HOST, OTHER, "typo.example.com")]

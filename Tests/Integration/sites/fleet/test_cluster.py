@@ -188,7 +188,7 @@ def test_reports_are_outside_input(group, admin, web, tmp_path):
     token, own = login(node, tomllib.loads(web.file.read_text()))[1], f"{folder}/kms-server-{web.name}"
     for path in (own, f"{own}2/host", f"{folder}/kms-renewer-{group.name}/host"):
         assert [node.send(method, path, {"report": ""}, token)[0] for method in ("PUT", "GET", "DELETE")] == [403] * 3
-    assert "backups of its own" in admin("status") and standings(admin, web) == ["current"]
+    assert "cannot see whether this KMS has a backup" in admin("status") and standings(admin, web) == ["current"]
 
     def report(age: int = 0, **fields) -> str:
         content = {"role": "server", "host": "other", "version": "1", "sites": []} | fields
@@ -230,13 +230,16 @@ def test_the_roles_of_a_release_without_reports(group, admin, web):
     assert web("sync") == "" and "--connect" in admin("site", "list")
     group.renew()
 
-    admin.token = current
+    old, admin.token = admin.token, current
     group.set_up_renewer()
+    assert "not all web servers have reported" in admin("site", "remove", HOST, "--yes", code=1)
     assert f"with a current kmsctl: {web.name}" in admin("site", "list")
     web("sync")
     assert standings(admin, web) == ["current"]
     group.renew()
     assert standings(admin, web) == ["stale"] and "not served yet" in admin("status")
+    admin.token = old
+    assert "cannot read the web servers' reports" in admin("site", "remove", HOST, "--yes", code=1)
 
 
 def test_the_renewer_is_repeatable_and_cannot_export(group, admin, tmp_path):
@@ -458,3 +461,24 @@ def test_the_administrator_uses_another_node_than_the_renewer(group, admin, clus
         old = web.served()
         group.admin("site", "rotate", HOST, group.state)
         assert group.sync().public_key() != old.public_key()
+
+
+def test_an_election_is_no_failure_but_a_node_that_stays_dead_is(group, admin, cluster):
+    web = group.add_certbot_server()
+    group.set_up_renewer()
+    group.join(web)
+    dead = cluster.leader()
+    dead.kill9()
+    try:
+        assert web("sync") == ""
+        assert re.search(f"failover +warning .*{dead.url}", group.admin("status", group.state))
+        file = web.root / "nginx.pid.kms-run"
+        record = json.loads(file.read_text())
+        record["outageStarts"][dead.url] -= 1000
+        file.write_text(json.dumps(record))
+        web("sync")
+        assert re.search(f"failover +failure .*{dead.url}", group.admin("status", group.state, code=2))
+    finally:
+        dead.start()
+        cluster.wait_until_whole()
+    wait_until(lambda: web("sync") == "" and "failover  ok" in output_of(admin.run_kmsctl("status", check=False)), "ok")

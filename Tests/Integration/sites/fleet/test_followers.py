@@ -301,3 +301,13 @@ def test_from_one_server_to_many(group, pebble):
     assert "sync does not renew" in first("sync", "--site", HOST, "--force", code=2)
     group.renew()
     assert group.sync() != current and pebble.issued() == issued + 1
+
+
+def test_a_server_joins_before_it_has_the_provider(group):
+    group.set_up_renewer()
+    web = group.add_server()
+    web.nginx.module = None
+    (web.folder / "kms.so").unlink()
+    web.start()
+    assert "Then repeat this command, before you add a site" in group.join(web)
+    assert web.name in group.admin("server", "list") and web("sync") == ""

@@ -5,6 +5,7 @@ The tests build on each other.
 
 import json
 import os
+import re
 
 import pytest
 
@@ -57,7 +58,7 @@ def reader(binaries, tmp_path_factory):
             reader.variables = {"REQUESTS_CA_BUNDLE": "/root/pebble.pem"}
             reader.shell(f"systemctl daemon-reload; systemctl start nginx; {certbot(WWW)}")
             reader.machine.write("/etc/nginx/conf.d/www.conf", SITE)
-            reader.shell(f"""systemctl restart nginx
+            reader.setup_output = reader.shell(f"""systemctl restart nginx
                 LEGO_CA_CERTIFICATES=pebble.pem {SETUP} --acme-email a@example.com --acme-server {directory}
                 kmsctl server add web1 --group web""")
             yield reader
@@ -192,6 +193,90 @@ def test_a_mail_server_has_a_certificate_of_its_own(reader, tmp_path):
     reader.shell(f"{certbot(name)} --dry-run --server https://127.0.0.1:{reader.pebble.port}/dir")
     reader.shell(f"certbot renew --force-renewal --no-random-sleep-on-renew; kmsctl site rotate {WWW}; kmsctl status")
     assert wait_until(has_current_certificate, "the hook's reloads") != first and served(reader, WWW) != site
+
+
+def run_status_timer(reader):
+    reader.shell("systemctl is-active kms-status.timer; systemctl reset-failed; systemctl start kms-status || :")
+
+
+def test_the_alarm_by_mail(reader):
+    def subjects():
+        wait_until(lambda: "queue is empty" in reader.shell("mailq"), "the deliveries")
+        return re.findall(r"Subject: kmsctl status on \S+ (.*)", reader.shell("cat /var/mail/*"))
+
+    assert "names no alarm command" in reader.shell("! kmsctl status --test-alarm")
+    advice = re.search(r"(?s)echo 'KMSCTL_ALARM.*--test-alarm", reader.setup_output)[0]
+    assert "Replace ADDRESS" in reader.shell(advice.replace("kmsctl", "! kmsctl"))
+    assert "the alarm has failed" in reader.shell("! kmsctl status")
+    reader.shell(advice.replace("ADDRESS", "root"))
+    reader.shell(code_block("nginx.md", "--test-alarm").replace("admin@example.com", "root"))
+    for change in (":", "systemctl disable kmsd", ":", "rm -r /run/kms-status", "systemctl enable kmsd", ":"):
+        reader.shell(change)
+        run_status_timer(reader)
+    assert sorted(subjects()) == ["action needed", "recovered", "test alarm", "test alarm"]
+    assert "a reboot would not start kmsd" in reader.shell("cat /var/mail/*")
+
+
+def test_the_heartbeat(reader):
+    monitor = "server { listen 127.0.0.1:81; access_log /var/log/nginx/beats; return 200; }"
+    reader.machine.write("/etc/nginx/conf.d/monitor.conf", monitor)
+    line = code_block("status.md", "alarms/heartbeat").replace("https://monitor.example.com", "http://127.0.0.1:81")
+    reader.machine.write("/etc/kms-pkcs11/status.conf", line, "600")
+    assert "TOKEN" not in reader.shell("! kmsctl status --test-alarm")
+    for change in ("systemctl restart nginx", ":", "systemctl disable kmsd", ":", "systemctl enable kmsd"):
+        reader.shell(change)
+        run_status_timer(reader)
+    reader.shell("kmsctl status --test-alarm; systemctl stop kms-status.timer")
+    reader.shell(re.search("`(.*kms-status.timer)`", reader.shell("kmsctl status"))[1])
+    requests = re.findall(r'"(\w+ /\S+)', reader.machine.read("/var/log/nginx/beats"))
+    assert requests == ["GET /TOKEN"] * 2 + ["POST /TOKEN/fail"] * 2 + ["GET /TOKEN", "POST /TOKEN/fail", "GET /TOKEN"]
+    reader.machine.write("/etc/kms-pkcs11/status.conf", f"{line}\n{line}")
+    assert "more than once" in reader.shell("! kmsctl status")
+    reader.shell("rm /etc/kms-pkcs11/status.conf /etc/nginx/conf.d/monitor.conf; kmsctl status")
+
+
+def test_a_new_api_key_needs_a_reload(reader):
+    reader.shell("kmsctl app reset-key web1 --keep-old 1h --output /etc/kms-pkcs11/api-key; kmsctl nginx sync")
+    reader.shell(re.search("`(systemctl reload.*)`", reader.shell("! kmsctl status"))[1])
+    wait_until(lambda: reader.machine("kmsctl", "status", check=False).returncode == 0, "the new workers")
+    reader.shell("kmsctl nginx sync")
+
+
+FULL = "mount -t tmpfs -o size=64k none {0}; cp -a /root/saved/. {0}; ! cat /dev/zero >{0}/filler"
+
+
+@pytest.mark.parametrize(
+    ("damage", "words", "repair"),
+    [
+        ("echo 'include /etc/gone;' >/etc/nginx/conf.d/x.conf", "Restore that file", "touch /etc/gone"),
+        ("mv /usr/sbin/nginx /opt", "NGINX is not installed", "mv /opt/nginx /usr/sbin"),
+        ("echo x >/etc/nginx/kms/former-keys.json", "delete that file", "rm /etc/nginx/kms/former-keys.json"),
+        (
+            f"cp -a /etc/nginx/kms /root/saved; {FULL.format('/etc/nginx/kms')}; {FULL.format('/tmp')}",
+            "its disk is full",
+            "umount /tmp /etc/nginx/kms",
+        ),
+        (
+            "sleep 3; echo KMSCTL_OPTIONS=--typo >/etc/kms-pkcs11/nginx-sync.conf; ! systemctl start kms-nginx-sync",
+            "`systemctl start kms-nginx-sync.service`",
+            "rm /etc/kms-pkcs11/nginx-sync.conf; systemctl start kms-nginx-sync.service",
+        ),
+        (
+            "mv /etc/kmsd/kmsd.conf /root; echo typo=1 >/etc/kmsd/kmsd.conf; ! runuser -u kmsd -- kmsd serve --check",
+            "`runuser -u kmsd -- kmsd serve --check`",
+            "mv /root/kmsd.conf /etc/kmsd; runuser -u kmsd -- kmsd serve --check",
+        ),
+    ],
+    ids=["lost include", "lost NGINX", "damaged record", "full disk", "failed unit", "settings of kmsd"],
+)
+def test_an_error_is_not_taken_for_absence(reader, damage, words, repair):
+    reader.shell(damage)
+    try:
+        output = reader.shell("! kmsctl status", KMSCTL_SESSION="/root/none")
+    finally:
+        reader.shell(repair)
+    assert words in output and "This machine: web server, renewer" in output
+    reader.shell("kmsctl status")
 
 
 def test_the_server_heals_after_the_loss_of_its_folder(reader):

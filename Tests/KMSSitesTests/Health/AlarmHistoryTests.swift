@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: Apache-2.0
+import KMSFleet
+import KMSSites
+import Testing
+
+struct AlarmHistoryTests {
+    @Test func anUnchangedFailureIsAnnouncedDaily() {
+        let story: [(hour: Int64, sites: [String], verdict: AlarmHistory.Verdict)] = [
+            (0, [], .ok), (1, ["a"], .failure), (2, ["a"], .stillFailing), (3, ["a", "b"], .failure),
+            (4, ["a"], .stillFailing), (26, ["a", "b"], .stillFailing), (27, ["a"], .failure),
+            (28, [], .recovered), (29, [], .ok), (30, ["a"], .failure),
+            // A clock that was set back must not silence the alarm.
+            (10, ["a"], .failure),
+        ]
+        var history = AlarmHistory()
+        for (hour, sites, expected) in story {
+            let findings =
+                sites.map { Finding(.overdue, of: $0, "at hour \(hour)") } + [Finding(.outdated, "a warning")]
+            let verdict = history.announce(findings, at: hour * 3_600)
+            #expect(verdict == expected, "hour \(hour)")
+        }
+    }
+}
