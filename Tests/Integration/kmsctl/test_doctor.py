@@ -10,12 +10,14 @@ import time
 from email.utils import formatdate
 
 import pytest
+from cryptography.hazmat.primitives.serialization import Encoding
 from certificates import make_rsa_key, public_half
 from kms import write_configuration
 from clients.pkcs11_tool import PKCS11Tool
 from processes import as_root, clean_environment, free_port, run
 from samples import render_openssl_cnf
 from services.tls_front import ConnectProxy, TLSFront
+from tls_material import DAY, NOW, key_der, make_ca, make_key, written
 
 STEPS = ["configuration", "dns", "tcp", "tls", "clock", "authentication", "list", "signature"]
 
@@ -255,15 +257,17 @@ def test_clock(doctor, authority, tmp_path):
     assert outcome.json["failed_step"] == "authentication"
 
 
-def test_a_certificate_that_ends_soon(doctor, kms, authority, tmp_path):
-    key = make_rsa_key(tmp_path / "soon.key")
-    certificate = authority.issue(public_half(key), "soon", "localhost", days=5)
+def test_a_certificate_that_ends_soon(doctor, kms, tmp_path):
+    ca, private = make_ca(), make_key()
+    key = written(tmp_path / "soon.key", key_der(private, Encoding.PEM))
+    issued = ca.issue("localhost", private, NOW - 85 * DAY, NOW + 5 * DAY)
+    certificate = written(tmp_path / "soon.crt", issued.public_bytes(Encoding.PEM))
     with TLSFront(certificate, key, kms.port) as front:
         outcome = doctor("--json", "--key", "p256-key", api_endpoint=f"https://localhost:{front.port}",
-                         ca_certs_file=authority.certificate)  # fmt: skip
+                         ca_certs_file=written(tmp_path / "ca.pem", ca.pem))  # fmt: skip
     warning = next(step for step in outcome.json["steps"] if step["state"] == "warning")
-    assert outcome.code == 0 and warning["step"] == "tls" and "Renew it before" in warning["remedy"]
-    assert re.search(r"expires in [45] days", warning["detail"])
+    assert outcome.code == 0 and warning["step"] == "tls" and "Renew that certificate" in warning["remedy"]
+    assert f"{NOW + 5 * DAY:%Y-%m-%d}" in warning["detail"]
 
 
 def test_proxy(doctor, kms):

@@ -99,6 +99,8 @@ ELSEWHERE += tuple(f"cert {verb} {option}" for verb in ("import", "request") for
 ELSEWHERE += ("doctor --full", "doctor --report", "doctor --scratch")
 # This contacts the web servers, and not the KMS.
 ELSEWHERE += ("site list --connect", "status --nginx-conf")
+# These run the operator's command after the same requests as `status`.
+ELSEWHERE += ("status --alarm", "status --test-alarm")
 # This is for the other KMSs, and sends nothing.
 ELSEWHERE += ("server add --print",)
 # This needs a terminal, and has its own test.

@@ -480,6 +480,9 @@ def test_doctor_reports_an_ending_api_key_and_replaced_libraries(server):
     output = server(f"cp {module} {module}.new; mv {module}.new {module}; kmsctl doctor")
     assert server.cluster or "the API key has been replaced, and expires at" in output
     assert f"have been replaced: {module}" in output
+    if not server.cluster:
+        server.admin("kmsctl app show-key web1 --output /root/new.api-key")
+        server("cat /root/new.api-key >/etc/kms-pkcs11/api-key; systemctl restart nginx")
 
 
 def test_an_outage(server):

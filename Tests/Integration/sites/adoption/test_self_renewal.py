@@ -62,7 +62,7 @@ def test_a_failed_command_fails_status_until_the_cure(web, pebble, options):
 
 
 def test_a_name_that_is_added_to_the_block(web):
-    assert "the last proven order was on" in kmsctl(web, "status")
+    assert "the last proven order was on" in kmsctl(web, "status", "--json")
     block = web.root / "sites" / HOST
     block.write_text(block.read_text().replace("server_name", "server_name new.example.com"))
     kmsctl(web, *advice(kmsctl(web, "status", code=2), "--domain"))

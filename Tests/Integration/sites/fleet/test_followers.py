@@ -308,6 +308,6 @@ def test_a_server_joins_before_it_has_the_provider(group):
     web = group.add_server()
     web.nginx.module = None
     (web.folder / "kms.so").unlink()
-    web.start()
+    web.start(f"server {{ listen 127.0.0.1:{web.port}; }}")
     assert "Then repeat this command, before you add a site" in group.join(web)
     assert web.name in group.admin("server", "list") and web("sync") == ""
