@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import KMSModel
 
-/// What kmsd knows of its backups and of its next start.
+/// What a KMS knows of its backups, and kmsd of its next start.
 package struct LastBackup: Codable, Sendable {
     /// When the last successful one began. It has the keys that were created before that second.
     package let startedAt: Timestamp?
@@ -19,6 +19,17 @@ package struct LastBackup: Codable, Sendable {
     /// What `KMSRules` says about the keys of a user.
     package var allFindings: [Finding]?
 
+    /// True if no backup was tested with a copy of the master key since that key's rotation, and else nil.
+    package var hasUntestedMasterKey: Bool?
+    /// Whether the KMS is a cluster.
+    package var isSnapshot: Bool = false
+
+    /// How to take the next backup.
+    package var instruction: String {
+        if isSnapshot { return "`systemctl start kms-snapshot` on the machine that takes the snapshots" }
+        return "`systemctl start kmsd-backup` on kmsd's machine"
+    }
+
     private enum CodingKeys: String, CodingKey {
         case startedAt = "started_at"
         case lostFiles = "lost_files"
@@ -26,6 +37,7 @@ package struct LastBackup: Codable, Sendable {
         case lostNames = "lost_names"
         case isStandby = "standby"
         case allFindings = "findings"
+        case hasUntestedMasterKey = "untested_master_key"
         case failed
     }
 

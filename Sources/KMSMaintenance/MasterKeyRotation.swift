@@ -110,6 +110,7 @@ package struct MasterKeyRotation {
     private func writeSuccessor() throws { try replacement.begin(newText, for: file, in: directory, store.pool) }
 
     private func reseal() throws {
+        try UntestedMasterKey(in: directory).set()
         let old = store.keys.engine
         let new = try CryptoEngine(masterKey: newKey, in: old.context)
         try store.pool.write { db in

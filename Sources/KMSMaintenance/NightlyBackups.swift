@@ -14,6 +14,28 @@ struct NightlyBackups {
 
     let space: BackupSpace
 
+    private static func paths(in folder: String) -> [String] {
+        ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"].map { "\(folder)/kmsd-\($0)" }
+    }
+
+    /// The file that kmsd-backup.service wrote last, even if it is damaged.
+    static func newestPackaged() throws(StartError) -> String {
+        let folder = "/var/lib/kmsd-backup"
+        var files: [(time: Int, path: String)] = []
+        for path in paths(in: folder) {
+            var status = stat()
+            if stat(path, &status) == 0 {
+                files.append((status.st_mtim.tv_sec, path))
+            } else if errno != ENOENT {
+                throw StartError(cannot: "read \(path)", errno)
+            }
+        }
+        guard let newest = files.max(by: <) else {
+            throw StartError("\(folder) has no backup; run systemctl start kmsd-backup, or specify a file", .noInput)
+        }
+        return newest.path
+    }
+
     /// Makes room for a new backup or, failing that, for kmsd alone. If neither is possible, nothing is deleted.
     func prune(toFit bytes: Int, onDelete: (String) -> Void) throws(StartError) {
         let files = expendable()
@@ -29,8 +51,7 @@ struct NightlyBackups {
 
     /// The backups that are older than the newest intact one, the oldest first.
     private func expendable() -> ArraySlice<File> {
-        let days = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"]
-        let files = days.compactMap { backup(at: "\(space.folder)/kmsd-\($0)") }.sorted { $0.time < $1.time }
+        let files = Self.paths(in: space.folder).compactMap(backup).sorted { $0.time < $1.time }
         let newest = files.lastIndex { file in
             test(file.path) { db in try String.fetchOne(db, sql: "PRAGMA integrity_check(1)") == "ok" }
         }

@@ -13,6 +13,7 @@ package struct Restoration: Sendable {
     package var directory: DataDirectory
     package var masterKey: MasterKeySource
     package var keepsRetentionFile: Bool = true
+    var copiesMasterKey: Bool = true
     /// Returns what is wrong with a directory's `retention.conf`.
     package var retentionProblem: @Sendable (DataDirectory) -> String? = { _ in nil }
 
@@ -36,6 +37,7 @@ package struct Restoration: Sendable {
         package var deletions: [DeletionSchedule.Entry] = []
         /// False for the backup of a release without a MAC.
         package var isAuthenticated: Bool
+        let masterKey: MasterKey
     }
 
     /// - Parameters:
@@ -122,7 +124,7 @@ package struct Restoration: Sendable {
         try authenticate(temporary, code: code, found)
         try DatabaseQueue(path: temporary.databaseFile).writeWithoutTransaction(KMSDatabase.makeShrinkable)
         var keyText: Secret?
-        if case .file(let path, _) = found.place { keyText = try MasterKeyFile.content(path) }
+        if copiesMasterKey, case .file(let path, _) = found.place { keyText = try MasterKeyFile.content(path) }
         // The key itself, so that nobody is asked for its passphrase again.
         let store = try DataStore.open(temporary, masterKey: MasterKeySource(variable: found.key.text), tell: progress)
         let verification = try store.pool.read { db in
@@ -162,7 +164,7 @@ package struct Restoration: Sendable {
             time: manifest.time, verification: verification,
             masterKeyFile: keyText == nil ? nil : directory.masterKeyFile,
             archives: link.archived.sequence > link.deleted.sequence ? ArchiveFolder(of: directory).path : nil,
-            deletions: deletions, isAuthenticated: code != nil)
+            deletions: deletions, isAuthenticated: code != nil, masterKey: found.key)
     }
 
     /// The backup may have been restored to recover one of these objects, and it lacks later cancellations.

@@ -9,8 +9,7 @@ struct AllowExport: ParsableCommand {
             discussion: "Adds EXPORT to private keys, secret keys and opaque objects, with an audit record for each.")
     }
 
-    @Option(help: "Data directory created by kmsd init.")
-    var data: String
+    @OptionGroup var data: DataOption
 
     @OptionGroup var masterKey: MasterKeyOptions
 
@@ -36,7 +35,7 @@ struct AllowExport: ParsableCommand {
     }
 
     func run() throws {
-        var change = ExportChange(in: DataDirectory(data), masterKey: masterKey.source())
+        var change = ExportChange(in: data.directory, masterKey: masterKey.source())
         change.groups = group
         change.keys = key
         change.isUndo = undo

@@ -9,8 +9,7 @@ struct ArchiveLog: ParsableCommand {
             abstract: "Move audit records to compressed archives to free up space. The server can keep running.")
     }
 
-    @Option(help: "Data directory created by kmsd init.")
-    var data: String
+    @OptionGroup var data: DataOption
 
     @OptionGroup var masterKey: MasterKeyOptions
 
@@ -24,7 +23,7 @@ struct ArchiveLog: ParsableCommand {
     }
 
     func run() throws {
-        var archiving = LogArchiving(in: DataDirectory(data), masterKey: masterKey.source())
+        var archiving = LogArchiving(in: data.directory, masterKey: masterKey.source())
         archiving.days = olderThan
         let result = try archiving.run(logger: Logger(label: "kmsd"))
         Output.line("archived:       \(result.records) audit records")

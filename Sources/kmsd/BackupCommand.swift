@@ -9,8 +9,7 @@ struct BackupCommand: ParsableCommand {
             commandName: "backup", abstract: "Back up a data directory. The server can keep running.")
     }
 
-    @Option(help: "Data directory created by kmsd init.")
-    var data: String
+    @OptionGroup var data: DataOption
 
     @Flag(help: "Overwrite the backup file if it exists. It must be a regular file outside the data directory.")
     var force = false
@@ -26,7 +25,7 @@ struct BackupCommand: ParsableCommand {
     var file: String
 
     func run() throws {
-        var backup = Backup(of: DataDirectory(data), to: file)
+        var backup = Backup(of: data.directory, to: file)
         backup.overwrites = force
         backup.prunes = prune
         let result = try backup.run { Output.line("deleted:        \($0), to free up space") }

@@ -8,8 +8,7 @@ struct ChangePassphrase: ParsableCommand {
             abstract: "Change the passphrase that protects the master key. The server must be stopped.")
     }
 
-    @Option(help: "Data directory created by kmsd init.")
-    var data: String
+    @OptionGroup var data: DataOption
 
     @OptionGroup var masterKey: MasterKeyOptions
 
@@ -17,7 +16,7 @@ struct ChangePassphrase: ParsableCommand {
     var newPassphraseFile: String?
 
     func run() throws {
-        let file = try MasterKeyRotation.rewrap(DataDirectory(data), from: masterKey.source()) {
+        let file = try MasterKeyRotation.rewrap(data.directory, from: masterKey.source()) {
             try MasterKeyKind.passphrase.make(
                 option: "", variable: "", passphraseFile: ("--new-passphrase-file", newPassphraseFile),
                 passphraseVariable: "KMSD_NEW_PASSPHRASE")

@@ -9,8 +9,7 @@ struct Init: ParsableCommand {
             abstract: "Create a data directory with a master key, database, CA, account and administrator.")
     }
 
-    @Option(help: "Data directory to create. If it exists, it must be empty.")
-    var data: String
+    @OptionGroup var data: DataOption
 
     @Option(help: "Email address of the first administrator.")
     var adminEmail = "admin@localhost"
@@ -61,7 +60,7 @@ struct Init: ParsableCommand {
     }
 
     func run() throws {
-        var initialization = Initialization(directory: DataDirectory(data))
+        var initialization = Initialization(directory: data.directory)
         initialization.account = account
         initialization.adminEmail = adminEmail
         initialization.adminPassword = try NewSecret.password(file: adminPasswordFile, variable: "KMSD_ADMIN_PASSWORD")

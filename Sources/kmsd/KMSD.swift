@@ -13,7 +13,7 @@ struct KMSD: AsyncParsableCommand {
             commandName: "kmsd", abstract: "A small key management server compatible with the Fortanix DSM REST API.",
             version: Server.version + String(cString: version_suffix()),
             subcommands: [
-                Init.self, Serve.self, BackupCommand.self, RestoreCommand.self, VerifyCommand.self,
+                Init.self, Serve.self, BackupCommand.self, TestBackup.self, RestoreCommand.self, VerifyCommand.self,
                 RotateMasterKey.self, ChangePassphrase.self, ResetPassword.self, ResetTOTP.self, ArchiveLog.self,
                 AllowExport.self, RotateTLSKey.self,
             ])

@@ -5,8 +5,7 @@ import KMSStore
 
 /// The data directory and the user of `reset-password` and `reset-totp`.
 struct ResetOptions: ParsableArguments {
-    @Option(help: "Data directory created by kmsd init.")
-    var data: String
+    @OptionGroup var data: DataOption
 
     @OptionGroup var masterKey: MasterKeyOptions
 
@@ -14,6 +13,6 @@ struct ResetOptions: ParsableArguments {
     var user: String?
 
     func reset() -> CredentialReset {
-        CredentialReset(of: user, in: DataDirectory(data), masterKey: masterKey.source())
+        CredentialReset(of: user, in: data.directory, masterKey: masterKey.source())
     }
 }

@@ -10,8 +10,7 @@ struct RestoreCommand: ParsableCommand {
             commandName: "restore", abstract: "Restore a data directory from a backup and the master key.")
     }
 
-    @Option(help: "Data directory to create. If it exists, it must be empty.")
-    var data: String
+    @OptionGroup var data: DataOption
 
     @Flag(help: "Print progress to standard error even when it is not a terminal.")
     var progress = false
@@ -25,7 +24,7 @@ struct RestoreCommand: ParsableCommand {
     var file: String
 
     func run() throws {
-        let directory = DataDirectory(data)
+        let directory = data.directory
         let line = ProgressLine(isWanted: progress)
         defer { line.clear() }
         var restoration = Restoration(of: file, to: directory, masterKey: masterKey.source())

@@ -7,8 +7,7 @@ struct RotateMasterKey: ParsableCommand {
         CommandConfiguration(abstract: "Replace the master key and re-encrypt all secrets. The server must be stopped.")
     }
 
-    @Option(help: "Data directory created by kmsd init.")
-    var data: String
+    @OptionGroup var data: DataOption
 
     @OptionGroup var masterKey: MasterKeyOptions
 
@@ -23,7 +22,7 @@ struct RotateMasterKey: ParsableCommand {
     var newPassphraseFile: String?
 
     func run() throws {
-        let rotation = try MasterKeyRotation(DataDirectory(data), from: masterKey.source()) { place in
+        let rotation = try MasterKeyRotation(data.directory, from: masterKey.source()) { place in
             try (newMasterKey ?? kind(place)).make(
                 option: "--new-master-key", variable: "KMSD_NEW_MASTER_KEY",
                 passphraseFile: ("--new-passphrase-file", newPassphraseFile),
@@ -39,6 +38,8 @@ struct RotateMasterKey: ParsableCommand {
         }
         if let file = result.oldKeyFile { Output.line("old master key: \(file) (move it off this machine)") }
         Output.line("older backups:  need the old master key, so keep it as long as you keep them")
+        Output.line("new backups:    need the new master key; your copy of the old one cannot restore them")
+        Output.line("next:           start kmsd, copy the new master key, take a backup, and run kmsd test-backup")
     }
 
     private func kind(_ place: FoundMasterKey.Place) -> MasterKeyKind {

@@ -10,13 +10,12 @@ struct RotateTLSKey: ParsableCommand {
             abstract: "Replace the key of the built-in server certificate. The server must be stopped.")
     }
 
-    @Option(help: "Data directory created by kmsd init.")
-    var data: String
+    @OptionGroup var data: DataOption
 
     @OptionGroup var masterKey: MasterKeyOptions
 
     func run() throws {
-        let hash = try TLSKeyRotation.run(in: DataDirectory(data), masterKey: masterKey.source())
+        let hash = try TLSKeyRotation.run(in: data.directory, masterKey: masterKey.source())
         Output.line("new public key: sha256//\(hash)")
         Output.line("next step:      update the clients that pin the old key, then start kmsd")
     }

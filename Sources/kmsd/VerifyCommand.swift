@@ -12,8 +12,7 @@ struct VerifyCommand: ParsableCommand {
         )
     }
 
-    @Option(help: "Data directory created by kmsd init.")
-    var data: String
+    @OptionGroup var data: DataOption
 
     @Flag(help: "Print progress to standard error even when it is not a terminal.")
     var progress = false
@@ -27,7 +26,7 @@ struct VerifyCommand: ParsableCommand {
     var allowMissingArchives = false
 
     func run() throws {
-        let directory = DataDirectory(data)
+        let directory = data.directory
         try directory.checkModes()
         for path in archives where !FileManager.default.fileExists(atPath: path) {
             Output.line("--archives: cannot find the directory \(path)")

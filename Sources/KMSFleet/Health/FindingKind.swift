@@ -81,6 +81,7 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
     case standbyResponds = "standby-responds"
     case backupPending = "backup-pending"
     case backupMissing = "backup-missing"
+    case masterKeyUntested = "master-key-untested"
     case backupFailed = "backup-failed"
 
     // A fleet's sites and machines, as their reports show them.
@@ -175,6 +176,7 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
         case .standbyResponds: Row(.renewal, .failure, doctor: .fails(.nginx))
         case .backupPending: Row(.backup, .warning)
         case .backupMissing: Row(.backup, .failure, doctor: .warns(.backup))
+        case .masterKeyUntested: Row(.backup, .warning, doctor: .warns(.backup))
         case .backupFailed: Row(.backup, .failure, doctor: .warns(.backup))
 
         // A fleet's sites and machines, as their reports show them.

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import KMSModel
 
-/// Judges what kmsd says about itself.
+/// Judges what a KMS says about itself.
 package enum KMSRules {
     package typealias Key = (name: String, createdAt: Int64)
 
@@ -9,7 +9,9 @@ package enum KMSRules {
     private static var graceSeconds: Int64 { 36 * 3_600 }
 
     package static func findings(_ state: LastBackup, keys: [Key], at now: Int64) -> [Finding] {
-        guard state.isStandby == true else { return nextStart(state) + backup(state, keys: keys, at: now) }
+        guard state.isStandby == true else {
+            return nextStart(state) + masterKey(state) + backup(state, keys: keys, at: now)
+        }
         return nextStart(state) + [
             Finding(
                 .standbyResponds, "the kmsd that responds is a standby, which accepts no changes",
@@ -44,9 +46,20 @@ package enum KMSRules {
         return found
     }
 
+    private static func masterKey(_ state: LastBackup) -> [Finding] {
+        guard state.hasUntestedMasterKey == true else { return [] }
+        return [
+            Finding(
+                .masterKeyUntested,
+                "the master key was rotated, and no backup was tested with your copy of the new key",
+                remedy: "Copy the new master key off kmsd's machine. Run \(state.instruction), and then"
+                    + " `kmsd test-backup --master-key-file COPY`.")
+        ]
+    }
+
     private static func backup(_ state: LastBackup, keys: [Key], at now: Int64) -> [Finding] {
         guard state.failed != true else {
-            let remedy = "On kmsd's machine, run `systemctl start kmsd-backup`. Its journal has the cause."
+            let remedy = "Run \(state.instruction). The unit's journal has the cause."
             return [Finding(.backupFailed, "the last backup has failed", remedy: remedy)]
         }
         var missing = keys
@@ -59,7 +72,7 @@ package enum KMSRules {
             Finding(
                 key.createdAt < now - graceSeconds ? .backupMissing : .backupPending, of: key.name,
                 "no backup has the key, or any newer one",
-                remedy: "On kmsd's machine, run `systemctl start kmsd-backup`, and keep its timer enabled.")
+                remedy: "Run \(state.instruction), and keep the unit's timer enabled.")
         }
     }
 }

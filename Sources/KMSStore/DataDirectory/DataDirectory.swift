@@ -1,5 +1,5 @@
 internal import FoundationEssentials
-package import Glibc
+internal import Glibc
 package import KMSSupport
 
 /// The directory that holds everything of a kmsd: database, master key, the CA certificate for clients.
@@ -23,7 +23,7 @@ package struct DataDirectory: Sendable {
     ///
     /// - Parameter former: a file that it will take the place of. Elsewhere than in the directory it keeps that one's owner.
     package func write(
-        _ content: Secret, to file: String, mode: mode_t, replacing former: String? = nil
+        _ content: Secret, to file: String, mode: UInt32, replacing former: String? = nil
     ) throws(StartError) {
         let descriptor = open(file, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode)
         guard descriptor >= 0 else { throw StartError(cannot: "write \(file)", errno, otherwise: .cannotCreate) }

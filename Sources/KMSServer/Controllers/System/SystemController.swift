@@ -24,6 +24,7 @@ struct SystemController {
             let isKnown: Bool = start.seconds > 0 && start <= .now
             var backup = LastBackup(
                 startedAt: isKnown ? start : nil, hasFailed: status.hasFailed, lostFiles: startFiles.lost)
+            if UntestedMasterKey(in: core.directory).isSet { backup.hasUntestedMasterKey = true }
             let rehearseStart = core.startRehearsal.withLock { $0 }
             switch try await rehearseStart() {
             case .passes: break

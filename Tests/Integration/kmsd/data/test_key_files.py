@@ -106,6 +106,11 @@ def restore(site):
     site.kmsd("rotate-master-key", data=site.safe / "data")
 
 
+def prove_backup(site):
+    site.kmsd("backup", site.safe / "backup")
+    site.kmsd("test-backup", site.safe / "backup", "--scratch", site.safe, KMSD_MASTER_KEY=site.old_key.strip())
+
+
 def rotate(site):
     text = output_of(site.kmsd("rotate-master-key", *site.options))
     (old,) = site.added("old-*")
@@ -132,6 +137,7 @@ COMMANDS = {
     "serve": serve,
     "backup": backup,
     "restore": restore,
+    "test-backup": prove_backup,
     "verify": lambda site: site.kmsd("verify", *site.options),
     "rotate-master-key": rotate,
     "change-passphrase": change_passphrase,

@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+internal import FoundationEssentials
+internal import GRDB
+internal import Glibc
+package import KMSStore
+internal import KMSSupport
+
+/// `kmsd test-backup`: a whole restore into a temporary directory, with the operator's copy of the master key.
+package struct BackupTest {
+    /// How that copy relates to the live KMS.
+    package enum KeyStanding { case current, other, notCompared }
+
+    package let file: String
+    private let live: DataDirectory
+    private let masterKey: MasterKeySource
+
+    /// - Parameter file: nil for the newest nightly backup.
+    package init(of file: String?, live: DataDirectory, masterKey: MasterKeySource) throws {
+        self.file = try file ?? NightlyBackups.newestPackaged()
+        self.live = live
+        self.masterKey = masterKey
+        if let path = masterKey.file, let copy = FileIdentity(of: path), copy == FileIdentity(of: live.masterKeyFile) {
+            throw StartError(
+                "\(path) is kmsd's own master key file, which would be lost with this machine; specify your copy",
+                .usage)
+        }
+    }
+
+    package func run(
+        in scratch: String, retentionProblem: @escaping @Sendable (DataDirectory) -> String?,
+        progress: @escaping (String) -> Void, tell: @escaping (String) -> Void
+    ) throws -> (restored: Restoration.Result, masterKey: KeyStanding) {
+        try checkSpace(in: scratch)
+        var template = Array((scratch + "/kmsd-test-XXXXXX").utf8CString)
+        guard mkdtemp(&template) != nil else { throw StartError(cannot: "create a directory in \(scratch)", errno) }
+        let folder = String(decoding: template.dropLast().map { UInt8(truncatingIfNeeded: $0) }, as: UTF8.self)
+        defer { try? FileManager.default.removeItem(atPath: folder) }
+        var restoration = Restoration(of: file, to: DataDirectory(folder + "/data"), masterKey: masterKey)
+        restoration.copiesMasterKey = false
+        restoration.retentionProblem = retentionProblem
+        let restored = try restoration.run(progress: progress, tell: tell)
+        let standing = try standing(of: restored.masterKey)
+        if standing == .current { try UntestedMasterKey(in: live).clear() }
+        return (restored, standing)
+    }
+
+    /// A full disk would stop the live KMS from signing.
+    private func checkSpace(in scratch: String) throws(StartError) {
+        var status = stat()
+        guard stat(file, &status) == 0 else { throw StartError(cannot: "read the backup \(file)", errno) }
+        let missing = BackupSpace(in: scratch, for: live).shortfall(for: Int(status.st_size))
+        guard missing == 0 else {
+            throw StartError(
+                "the test needs \(missing / 1_000_000 + 1) MB more in \(scratch); name another disk with --scratch",
+                .inputOutput)
+        }
+    }
+
+    private func standing(of key: MasterKey) throws -> KeyStanding {
+        if access(live.databaseFile, F_OK) != 0, errno == ENOENT { return .notCompared }
+        let database = try KMSDatabase.openWithoutTrace(live.databaseFile)
+        defer { try? database.close() }
+        guard let wanted = try database.read({ db in try SettingStore.value(.masterKeyID, in: db) }) else {
+            return .notCompared
+        }
+        return try wanted == Array(key.id(in: ProcessContext.get()).utf8) ? .current : .other
+    }
+}

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+import ArgumentParser
+import KMSMaintenance
+import KMSServer
+import KMSStore
+
+struct TestBackup: ParsableCommand {
+    static var configuration: CommandConfiguration {
+        CommandConfiguration(
+            abstract: "Test that your copy of the master key restores a backup. The server can keep running.",
+            discussion: """
+                The command restores into a temporary directory, which it then deletes. For example:
+                  kmsd test-backup --master-key-file /safe/master.key
+                """)
+    }
+
+    @OptionGroup var data: DataOption
+
+    @OptionGroup var masterKey: MasterKeyOptions
+
+    @Option(help: ArgumentHelp("Where to create the temporary directory.", valueName: "dir"))
+    var scratch: String = "/var/tmp"
+
+    @Argument(help: "Backup file. Default: the newest nightly backup, which must have the current master key.")
+    var file: String?
+
+    func run() throws {
+        let line = ProgressLine(isWanted: false)
+        defer { line.clear() }
+        let test = try BackupTest(of: file, live: data.directory, masterKey: masterKey.source())
+        let result = try test.run(
+            in: scratch, retentionProblem: { Settings.retentionProblem(in: $0) }, progress: line.show
+        ) {
+            line.clear()
+            Output.line($0)
+        }
+        line.clear()
+        Output.line("backup:         \(test.file), of \(result.restored.time)")
+        Output.line(result.restored.verification.summary)
+        switch result.masterKey {
+        case .current: Output.line("Your copy of the master key restores this backup, and is the current master key.")
+        case .notCompared:
+            Output.line("Your copy of the master key restores this backup. It was not compared with a live KMS.")
+        case .other:
+            let problem =
+                "the KMS in \(data.directory.path) has another master key, so this copy restores no new backup; "
+                + "copy the current master key, take a backup, and test again"
+            guard file != nil else { throw StartError(problem, .data) }
+            Output.line("warning:        \(problem)")
+        }
+    }
+}
