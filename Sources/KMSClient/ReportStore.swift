@@ -19,6 +19,9 @@ package protocol ReportStore: Sendable {
     /// The holders that should report. Only an administrator changes this list.
     func reporters(deadline: Deadline) throws(BackendError) -> [Reporter]
 
+    /// When the cluster's last good snapshot began, and whether a later one failed. Nil if none was recorded.
+    func lastSnapshot(deadline: Deadline) throws(BackendError) -> (start: Int64?, hasFailed: Bool)?
+
     func hosts(of holder: RoleHolder, deadline: Deadline) throws(BackendError) -> [String]
 
     /// Returns nil if it was deleted meanwhile.

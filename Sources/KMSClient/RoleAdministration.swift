@@ -4,7 +4,7 @@ package import KMSModel
 package import KMSSupport
 
 /// A machine for which kmsctl creates roles: a web server, or a group's renewer.
-package struct RoleHolder: Equatable, Sendable {
+package struct RoleHolder: Hashable, Sendable {
     package enum Kind: String, CaseIterable, Sendable { case server, renewer }
 
     package let kind: Kind
@@ -45,6 +45,9 @@ package protocol RoleAdministration: Sendable {
     ///
     /// Later requests see every write that precedes this call.
     func nodes(deadline: Deadline) -> [String]
+
+    /// The number of the cluster's nodes, including stopped ones; nil if its storage has no list of them.
+    func memberCount(deadline: Deadline) throws(BackendError) -> Int?
 
     func groups(deadline: Deadline) throws(BackendError) -> [KeyGroup]
 

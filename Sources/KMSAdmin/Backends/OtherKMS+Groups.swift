@@ -54,13 +54,34 @@ extension OtherKMS {
     func connection(of holder: RoleHolder) throws -> SavedConnection {
         var connection: SavedConnection = SavedConnection(slot)
         connection.backendSettings = try withRoles { $0.settings(of: holder) }
-        let nodes: [String] = try withRoles { $0.nodes(deadline: deadline) }.compactMap(connection.endpoint)
-        let isLocal: Bool = slot.endpoints.allSatisfy(Target.isLoopback) && !nodes.contains(where: Target.isLoopback)
-        if isLocal, !nodes.isEmpty {
-            connection.endpoints = nodes
-        } else if connection.sharesEndpoint(with: nodes) {
-            connection.endpoints = (slot.endpoints + nodes).unique
-        }
+        connection.endpoints = try allEndpoints(among: liveNodes()) ?? slot.endpoints
         return connection
+    }
+
+    package func causeOfMissingNodes() throws -> String? {
+        let nodes = try liveNodes()
+        guard !nodes.isEmpty else { return "this token cannot read sys/ha-status in the root namespace" }
+        guard allEndpoints(among: nodes) != nil else {
+            return "this address is no node's api_addr, which is fine for a load balancer"
+        }
+        do {
+            guard let count = try withRoles({ try $0.memberCount(deadline: deadline) }), count > nodes.count else {
+                return nil
+            }
+            return "only \(nodes.count) of its \(count) nodes are running"
+        } catch let failure as CommandFailure where failure.cause == .denied {
+            return "this token cannot read sys/storage/raft/configuration, which lists stopped nodes"
+        }
+    }
+
+    private func liveNodes() throws -> [String] {
+        try withRoles { $0.nodes(deadline: deadline) }.compactMap(SavedConnection(slot).endpoint)
+    }
+
+    /// Returns nil if this command's address is none of the nodes.
+    private func allEndpoints(among nodes: [String]) -> [String]? {
+        let isLocal = slot.endpoints.allSatisfy(Target.isLoopback) && !nodes.contains(where: Target.isLoopback)
+        if isLocal, !nodes.isEmpty { return nodes }
+        return SavedConnection(slot).sharesEndpoint(with: nodes) ? (slot.endpoints + nodes).unique : nil
     }
 }

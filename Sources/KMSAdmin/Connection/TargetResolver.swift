@@ -192,6 +192,9 @@ package struct TargetResolver {
         }
         guard UserSession.isAccessible, let last = try session.get() else {
             if let variablesFailure { throw variablesFailure }
+            if case .administration = purpose, let cluster = try? Self.loadAdministrator(.nothing) {
+                try check(cluster)
+            }
             throw CommandFailure(
                 .input, "no KMS endpoint is configured",
                 remedy: "Specify --endpoint https://host:port or set KMSCTL_ENDPOINT."
@@ -237,7 +240,9 @@ package struct TargetResolver {
         guard !slot.endpoints.isEmpty else {
             throw CommandFailure(
                 .input, "slot \"\(slot.label)\" has no endpoint, so its token is not present",
-                remedy: "To add one, \(slot.endpointRemedy). On a new web server, `kmsctl nginx adopt` does that.")
+                remedy: "To add one, \(slot.endpointRemedy). On a new web server, `kmsctl nginx adopt` does that."
+                    + (isDiagnosis
+                        ? " Doctor uses no login: to test a KMS, add --endpoint URL --api-key-file FILE." : ""))
         }
         switch purpose {
         case .keys, .fleet, .servers, .diagnosis, .module: return
@@ -249,7 +254,8 @@ package struct TargetResolver {
             remedy:
                 "Use that KMS's own tool, or select a Fortanix DSM or kmsd with --slot or --endpoint. Other"
                 + " backends support doctor, config check, nginx, server, site, renewer, cert, agent deploy,"
-                + " agent keyval, and key (without revoke and --group, and only as the destination of copy).")
+                + " agent keyval, and key (without revoke and --group, and only as the destination of copy)."
+                + (slot.group == nil ? "" : " For credentials and the audit log, see openbao.md."))
     }
 
     // MARK: Trust

@@ -68,6 +68,17 @@ extension OtherKMS {
         return try view(of: inventory)?.servings(ofApp: server.app_id, host: server.host) ?? []
     }
 
+    package func lastBackup() throws -> LastBackup? {
+        guard let store = backend.reportStore,
+            case let snapshot?? = try ifReportsAreKept({ try store.lastSnapshot(deadline: deadline) })
+        else { return nil }
+        // A time in the future would vouch for keys that the snapshot lacks.
+        let start = snapshot.start.map(Timestamp.init(seconds:)).flatMap { $0 <= .now ? $0 : nil }
+        var backup = LastBackup(startedAt: start, hasFailed: snapshot.hasFailed)
+        backup.isSnapshot = true
+        return backup
+    }
+
     package func causeOfMissingReports() throws -> String? {
         guard let store = backend.reportStore else { return nil }
         if let reporters = try ifReportsAreKept({ try store.reporters(deadline: deadline) }) {

@@ -23,7 +23,9 @@ struct RenewerRegistration: RenewerEntry {
         guard case .user = client.identity else {
             throw CommandFailure(
                 .refused, "only a user can change a renewer, because web servers trust no app with that",
-                remedy: "Omit the API key, and run `kmsctl login`.")
+                remedy:
+                    "Omit the API key, and run `kmsctl login`. With Fortanix DSM, this step needs a user without two-factor authentication."
+            )
         }
         let group: GroupResponse
         do {

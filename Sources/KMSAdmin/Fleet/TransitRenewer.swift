@@ -76,7 +76,13 @@ struct TransitRenewer: RenewerEntry {
         }
     }
 
-    func connection() throws -> SavedConnection { try holder.map(kms.connection) ?? SavedConnection(kms.slot) }
+    func connection() throws -> SavedConnection {
+        guard let holder else { return SavedConnection(kms.slot) }
+        if let cause = try kms.causeOfMissingNodes() {
+            Output.noteOnce("warning: the renewer may lack nodes of the cluster: \(cause)")
+        }
+        return try kms.connection(of: holder)
+    }
 
     func publish(_ new: RenewerRecord) throws -> Bool {
         guard new != record else { return false }

@@ -94,6 +94,9 @@ package protocol KeyManager: AnyObject, RenewerDirectory, ServerDirectory {
     /// Returns the key's new state, if the KMS reports it.
     func apply(_ change: KeyChange, to key: KeyTarget) throws -> Sobject?
 
+    /// Fails if the KMS never lets this kind of login sign. A command asks before its first change.
+    func requireSigningLogin() throws
+
     /// Signs a digest, or the message itself if the algorithm has no hash.
     func sign(_ input: [UInt8], with algorithm: SigningAlgorithm, key: Sobject) throws -> [UInt8]
 
@@ -200,6 +203,8 @@ extension KeyManager {
     package var loginReport: LoginReport? { nil }
 
     package func expiry(of key: Sobject) -> Int64? { key.deactivationDate?.seconds }
+
+    package func requireSigningLogin() throws {}
 
     package func forgetResponses() {}
 

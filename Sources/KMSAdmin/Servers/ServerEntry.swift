@@ -47,6 +47,12 @@ package protocol ServerDirectory {
     /// - Parameter others: the names of further machines, such as those that have reported.
     func servers(including others: Set<String>) throws -> [any ServerEntry]
 
+    /// The selected group's servers, in a KMS where a server can lack a place for its reports. Nil if that is denied.
+    func serversWithRoles() throws -> [String]?
+
+    /// Why a new machine may not get all nodes of the cluster; nil if it gets them.
+    func causeOfMissingNodes() throws -> String?
+
     func groupNames() throws -> [String]
 
     /// The ID that the group's objects have; nil if the KMS shows only one group at a time.
@@ -69,6 +75,10 @@ extension ServerDirectory {
     package func server(named name: String) throws -> any ServerEntry { throw Self.lackOfServers }
 
     package func servers(including others: Set<String>) throws -> [any ServerEntry] { throw Self.lackOfServers }
+
+    package func serversWithRoles() throws -> [String]? { [] }
+
+    package func causeOfMissingNodes() throws -> String? { nil }
 
     package func groupNames() throws -> [String] { [] }
 

@@ -91,5 +91,14 @@ extension OtherKMS {
         }.sorted { $0.name < $1.name }
     }
 
+    package func serversWithRoles() throws -> [String]? {
+        do {
+            let holders = try withRoles { try $0.holders(deadline: deadline) }
+            return holders.filter { $0.kind == .server && $0.group == slot.group }.map(\.name)
+        } catch let failure as CommandFailure where failure.cause == .denied {
+            return nil
+        }
+    }
+
     package func endImports() throws { try withRoles { try $0.endOwnSetup(deadline: deadline) } }
 }

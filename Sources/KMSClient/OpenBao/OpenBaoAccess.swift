@@ -35,6 +35,8 @@ struct OpenBaoAccess {
 
     static func reportFolder(ofGroup group: String) -> String { reportMount + "/" + flat(group) }
 
+    static func snapshotPath(ofGroup group: String) -> String { reportFolder(ofGroup: group) + "/snapshot" }
+
     var reportPath: String { Self.reportFolder(ofGroup: holder.group) + "/" + authMount }
 
     static var groupDescription: String { "Created by kmsctl for the keys of a group of web servers" }
@@ -71,6 +73,7 @@ struct OpenBaoAccess {
         switch role {
         case .signing:
             rules += [Self.rule("\(keys)/+", "read"), Self.rule("\(holder.group)/sign/+", "update")]
+            rules.append(Self.rule(Self.snapshotPath(ofGroup: holder.group), "read"))
         case .setup:
             rules += [
                 Self.rule("\(keys)/+", "read"),

@@ -34,6 +34,7 @@ extension OpenBaoTransit {
             // Whoever may export a key of Transit gets it as it is.
             if key.isExportable == true { description.attributes["sensitive"] = Array("false".utf8) }
             let parts = key.versions?["\(version)"]
+            description.creationTime = parts?.creationTime
             do {
                 description.publicKey = try parts?.publicKey.map { try OpenBaoTransit.publicKey($0, type, in: context) }
                 found.append(description)

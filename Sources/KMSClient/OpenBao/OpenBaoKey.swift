@@ -8,14 +8,20 @@ struct OpenBaoKey: Decodable {
         var publicKey: String?
         /// PEM; empty: none.
         var certificateChain: String?
+        var creationTime: String?
 
         private enum CodingKeys: String, CodingKey {
             case publicKey = "public_key"
             case certificateChain = "certificate_chain"
+            case creationTime = "creation_time"
         }
 
         init(from decoder: any Decoder) throws {
-            guard let container = try? decoder.container(keyedBy: CodingKeys.self) else { return }
+            guard let container = try? decoder.container(keyedBy: CodingKeys.self) else {
+                creationTime = (try? UInt32(from: decoder)).map { Timestamp(seconds: Int64($0)).rfc3339 }
+                return
+            }
+            creationTime = try container.decodeIfPresent(String.self, forKey: .creationTime)
             publicKey = try container.decodeIfPresent(String.self, forKey: .publicKey)
             certificateChain = try container.decodeIfPresent(String.self, forKey: .certificateChain)
         }

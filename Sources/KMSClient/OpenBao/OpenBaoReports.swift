@@ -5,12 +5,15 @@ package import KMSSupport
 internal import KMSTransport
 
 /// The reports are in one key-value mount of version 1. `GROUP/HOLDER` lists a holder, and `GROUP/HOLDER/HOST` is a report.
+/// The script pkcs11-conf/cluster/snapshot writes `GROUP/snapshot`.
 extension OpenBaoTransit: ReportStore {
     /// All values are text, as `bao write` stores them.
     private struct Entry: Codable {
         var report: String?
         var since: String?
         var upgraded: String?
+        var started: String?
+        var failed: String?
     }
 
     private var folder: String { OpenBaoAccess.reportFolder(ofGroup: settings.mount) }
@@ -75,6 +78,26 @@ extension OpenBaoTransit: ReportStore {
         for host in try hosts(of: holder, deadline: deadline) {
             try setReport(nil, of: holder, host: host, deadline: deadline)
         }
+    }
+
+    /// The servers of each group whose reports this login can list.
+    func serversWithReports(_ deadline: Deadline) throws(BackendError) -> [RoleHolder] {
+        guard try keepsReports(deadline: deadline) else { return [] }
+        var found: [RoleHolder] = []
+        for group in try groups(deadline: deadline) {
+            let names = try BackendError.ignoring(.forbidden) { () throws(BackendError) in
+                try entries(in: OpenBaoAccess.reportFolder(ofGroup: group.name), deadline)
+            }
+            found += (names ?? []).compactMap { OpenBaoAccess(authMount: $0, group: group.name)?.holder }
+        }
+        return found.filter { $0.kind == .server }
+    }
+
+    package func lastSnapshot(deadline: Deadline) throws(BackendError) -> (start: Int64?, hasFailed: Bool)? {
+        guard let entry = try entry(at: OpenBaoAccess.snapshotPath(ofGroup: settings.mount), deadline) else {
+            return nil
+        }
+        return (entry.started.flatMap { UInt32($0) }.map(Int64.init), entry.failed == "true")
     }
 
     package func reporters(deadline: Deadline) throws(BackendError) -> [Reporter] {

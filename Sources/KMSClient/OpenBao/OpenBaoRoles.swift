@@ -24,6 +24,22 @@ extension OpenBaoTransit: RoleAdministration {
         return (try? WireJSON.decode(Status.self, response, doing: doing))?.nodes?.compactMap(\.api_address) ?? []
     }
 
+    package func memberCount(deadline: Deadline) throws(BackendError) -> Int? {
+        struct Raft: Decodable {
+            struct Members: Decodable { let servers: [Member] }
+            struct Member: Decodable {}
+            let config: Members
+        }
+        do throws(BackendError) {
+            let answer: OpenBaoAnswer<Raft> = try session.get(
+                "/v1/sys/storage/raft/configuration", doing: "read sys/storage/raft/configuration", deadline: deadline)
+            return answer.data.config.servers.count
+        } catch {
+            guard error.kind == .notFound || error.kind == .invalid else { throw error }
+            return nil
+        }
+    }
+
     // MARK: Groups
 
     package func groups(deadline: Deadline) throws(BackendError) -> [KeyGroup] {
@@ -53,9 +69,12 @@ extension OpenBaoTransit: RoleAdministration {
     // MARK: Holders
 
     package func holders(deadline: Deadline) throws(BackendError) -> [RoleHolder] {
-        try mounts("sys/auth", deadline).compactMap {
+        let own = try mounts("sys/auth", deadline).compactMap {
             OpenBaoAccess(authMount: $0.path, description: $0.mount.description ?? "")?.holder
         }
+        // A server of `server add --print` has an auth mount that kmsctl has not created.
+        let known = Set(own)
+        return try own + serversWithReports(deadline).filter { !known.contains($0) }
     }
 
     package func checkNames(of holder: RoleHolder, deadline: Deadline) throws(BackendError) {
@@ -91,11 +110,16 @@ extension OpenBaoTransit: RoleAdministration {
 
     package func delete(_ holder: RoleHolder, deadline: Deadline) throws(BackendError) {
         let access: OpenBaoAccess = OpenBaoAccess(holder)
+        if let mount = try authMount(of: access, deadline), mount.description != access.authDescription {
+            throw BackendError(
+                .conflict,
+                "kmsctl has not created the auth mount \(access.authMount), so it does not disable that mount",
+                remedy: "Run `bao auth disable \(access.authMount)`, and repeat this command.")
+        }
         for name in holder.roles.map(access.policyName)
         where try policy(name, deadline)?.hasPrefix(access.marker) == true {
             try write(.delete, policyPath(name), doing: "delete the policy \(name)", deadline: deadline)
         }
-        guard try authMount(of: access, deadline)?.description == access.authDescription else { return }
         // The revocation comes first, because a stolen credential can have written any number of reports.
         defer {
             do throws(BackendError) {

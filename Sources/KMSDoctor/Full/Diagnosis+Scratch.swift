@@ -12,7 +12,7 @@ import OpenSSLCrypto
 
 extension Diagnosis {
     /// Takes new keys through their life. It changes and deletes only the keys that it has created.
-    package mutating func examineScratch(_ name: String, _ options: ConnectionOptions) {
+    package mutating func examineScratch(_ name: String, group: String?, _ options: ConnectionOptions) {
         guard let slot = (try? options.target(for: .keys))?.slot ?? targets.first?.slot else { return }
         var prepared: (keys: ScratchKeys, requests: [SobjectRequest])?
         attempt(.scratch, "names", in: slot) {
@@ -21,7 +21,9 @@ extension Diagnosis {
                     .input, "the slot's keys setting would hide the new keys", remedy: "Use a configuration without it."
                 )
             }
-            let keys: ScratchKeys = ScratchKeys(kms: try options.connect(for: .keys), timeout: options.timeout)
+            let keys: ScratchKeys = ScratchKeys(
+                kms: try options.connect(for: .keys), timeout: options.timeout, group: group)
+            try keys.kms.requireSigningLogin()
             prepared = (keys, try [name, name + "-import"].map(keys.request))
             return "no usable key has the name \(name) or \(name)-import"
         }

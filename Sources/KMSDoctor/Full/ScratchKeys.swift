@@ -12,6 +12,7 @@ struct ScratchKeys {
     let kms: any KeyManager
     /// In seconds.
     let timeout: Int
+    let group: String?
 
     /// Fails if a usable key has the name.
     func request(for name: String) throws -> SobjectRequest {
@@ -25,7 +26,7 @@ struct ScratchKeys {
         request.objType = .ec
         request.ellipticCurve = .nistP256
         request.keyOps = kms.siteKeyOperations
-        return try kms.request(request, group: nil)
+        return try kms.request(request, group: group)
     }
 
     /// A cloud keeps the names of an earlier run's deleted keys. The new key then gets a random suffix.

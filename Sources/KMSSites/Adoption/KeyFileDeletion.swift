@@ -85,7 +85,7 @@ package final class KeyFileDeletion: SiteChange {
         if !users.gaps.isEmpty {
             caveats.append("The search for other users of the files could not cover \(Output.firstFew(users.gaps)).")
         }
-        var slots: [String: (session: SharedSession, backup: Timestamp?)] = [:]
+        var slots: [String: (session: SharedSession, backup: LastBackup?)] = [:]
         try Progress.each(candidates, "testing keys") { site, files in
             let slot = try slots[site.slot] ?? connect(to: site.slot, connection)
             slots[site.slot] = slot
@@ -102,10 +102,10 @@ package final class KeyFileDeletion: SiteChange {
                         isOverridden: overrides.used)
                 }
                 // Both times are whole seconds, so a key of the same second may be missing.
-                if let backup = slot.backup, key.createdAt ?? backup >= backup {
+                if let backup = slot.backup, let start = backup.startedAt, key.createdAt ?? start >= start {
                     item.add(
-                        "The key \"\(site.key)\" is newer than the KMS's last backup, of \(backup.rfc3339).",
-                        remedy: "On kmsd's machine, run `systemctl start kmsd-backup`, or add --allow-no-backup.",
+                        "The key \"\(site.key)\" is newer than the KMS's last backup, of \(start.rfc3339).",
+                        remedy: "Run \(backup.instruction), or add --allow-no-backup.",
                         isOverridden: overrides.noBackup)
                 }
                 items.append(item)
@@ -114,12 +114,12 @@ package final class KeyFileDeletion: SiteChange {
     }
 
     private func connect(to slot: String, _ connection: ConnectionOptions) throws -> (
-        session: SharedSession, backup: Timestamp?
+        session: SharedSession, backup: LastBackup?
     ) {
         let session: SharedSession = SharedSession(slot: slot, connection)
-        let backup: Timestamp? = try session.get().lastBackup()?.startedAt
+        let backup = try session.get().lastBackup()
         let caveat = "kmsctl knows of no backup of the KMS. Without one, the KMS has the only copy of these keys."
-        if backup == nil, !caveats.contains(caveat) { caveats.append(caveat) }
+        if backup?.startedAt == nil, !caveats.contains(caveat) { caveats.append(caveat) }
         return (session, backup)
     }
 

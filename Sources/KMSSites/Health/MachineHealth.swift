@@ -33,13 +33,17 @@ package struct MachineHealth {
     private var seenServers: Set<[String?]> = []
 
     package init(nginxConfiguration path: String?, state: String?, _ options: ConnectionOptions) throws {
-        try findWebServer(path, options)
+        // --slot selects the administrator's KMS. A web server and a renewer always have all of theirs checked.
+        if options.slot != nil { _ = try options.target(for: .fleet(group: nil)) }
+        var local = options
+        local.slot = nil
+        try findWebServer(path, local)
         let folders = try RenewerFolder.all(in: state)
         if !folders.isEmpty { roles.append(.renewer) }
         if let state, folders.isEmpty {
             findings.append(.unknown(.renewal, "\(state) has no renewer", remedy: "Check --state."))
         }
-        for folder in folders { addRenewer(in: folder, options) }
+        for folder in folders { addRenewer(in: folder, local) }
         try addAdministrator(options)
         if let web { addWebServer(web) }
         var system = MachineFacts()

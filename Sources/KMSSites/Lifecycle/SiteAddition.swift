@@ -53,6 +53,7 @@ package struct SiteAddition {
         try checkNames(key: key, group: group, isNew: existing == nil)
         try checkType(ofKey: key)
         let record: SiteRecord = try record(for: existing, group: group)
+        if record.renewal != .renewer { try fleet.kms().requireSigningLogin() }
         if let existing { noteKeptNames(of: existing) }
         let isChanged: Bool = try existing.map { try update($0, to: record) } ?? create(key, group: group, record)
         let site: StoredSite = StoredSite(

@@ -179,6 +179,7 @@ package final class Renewal {
                     .input, "--new-key with --chain-file needs Azure or Google", remedy: "Omit one of them.")
             }
             current = try store.read(keyName, kms)
+            try kms.requireSigningLogin()
             let key = try kms.signingKey(keyName)
             if store.chainFile == nil { try kms.checkRenewable(key: keyName, rotates: options.rotatesKey) }
             if let file = store.chainFile, let current, options.names.isEmpty,

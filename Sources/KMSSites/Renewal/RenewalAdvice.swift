@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import FoundationEssentials
+import KMSAdmin
 import KMSChains
 import KMSClient
 import KMSModel
@@ -66,14 +67,9 @@ package struct RenewalAdvice {
 
     /// Returns nil for an invalid response.
     package static func window(in body: [UInt8]) -> ClosedRange<Int64>? {
-        func seconds(_ text: String) -> Int64? {
-            guard let time = try? Date(text, strategy: .iso8601).timeIntervalSince1970, (0..<1e12).contains(time) else {
-                return nil
-            }
-            return Int64(time)
-        }
         guard let window = try? JSONDecoder().decode(Information.self, from: Data(body)).suggestedWindow,
-            let start = seconds(window.start), let end = seconds(window.end), start < end
+            let start = Timestamp(inAnyZone: window.start)?.seconds,
+            let end = Timestamp(inAnyZone: window.end)?.seconds, start < end
         else { return nil }
         return start...end
     }

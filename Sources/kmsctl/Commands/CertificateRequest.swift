@@ -27,6 +27,7 @@ struct CertificateRequest: ParsableCommand {
         if let file { try PrivateFile.checkContent(of: file, isOnly: "a CSR", labels: ["CERTIFICATE REQUEST"]) }
         let subject = try CertificateSubject(key: key, site, chainFile: nil, state: nil, options)
         let pem = try subject.withKMS(.read) { kms in
+            try kms.requireSigningLogin()
             let signer = try kms.signingKey(subject.key)
             func current() throws -> CertificateChain? {
                 try subject.source.chainFile == nil

@@ -41,6 +41,9 @@ struct DoctorCommand: ParsableCommand {
     var full: Bool = false
     @Option(help: ArgumentHelp("With --full: create, change and delete keys with this new name.", valueName: "name"))
     var scratch: String?
+
+    @Option(help: ArgumentHelp("With --scratch: the group of those keys, in kmsd or DSM.", valueName: "name"))
+    var group: String?
     @Option(
         help: ArgumentHelp("With --full: write a report without secrets or names to this new file.", valueName: "file"),
         completion: .file())
@@ -51,6 +54,7 @@ struct DoctorCommand: ParsableCommand {
         guard full || (scratch == nil && report == nil) else {
             throw ValidationError("--scratch and --report need --full.")
         }
+        guard group == nil || scratch != nil else { throw ValidationError("--group needs --scratch.") }
         guard let report else { return }
         guard !Path.isTaken(report) else {
             throw ValidationError("--report: \(report) already exists; choose a new name.")
@@ -78,7 +82,7 @@ struct DoctorCommand: ParsableCommand {
         diagnosis.examine(
             options, keys: keys, keyFiles: keyFiles, nginxConfiguration: nginxConfiguration, hasScratch: scratch != nil)
         if full { diagnosis.examineFully(options, keys: keys) }
-        if let scratch { diagnosis.examineScratch(scratch, options) }
+        if let scratch { diagnosis.examineScratch(scratch, group: group, options) }
         if let report {
             try PrivateFile.write(Array((Output.compact(FullReport(diagnosis)) + "\n").utf8), to: report, mode: 0o644)
         }

@@ -21,6 +21,9 @@ struct KeyDelete: ParsableCommand {
             valueName: "duration"))
     var after: DurationOption?
 
+    @Flag(help: "Delete a key for ever although web servers use it, or might.")
+    var force: Bool = false
+
     func validate() throws {
         guard let after, !ScheduledDeletion.delays.contains(after.seconds) else { return }
         throw ValidationError("--after must be between 1s and 365d.")
@@ -37,8 +40,15 @@ struct KeyDelete: ParsableCommand {
         try run(.scheduleDeletion(seconds: seconds), in: client, when: when)
     }
 
+    private func requireUnused(_ target: KeyTarget, in kms: any KeyManager) throws {
+        guard kms.storesChains, let key = try kms.existing(target.id) else { return }
+        // Transit deletes a key by its name, with all versions.
+        try kms.use(of: key, allVersions: key.kid != target.id).permitDeletion(of: target.name, isFinal: true)
+    }
+
     private func run(_ change: KeyChange, in kms: any KeyManager, when: String) throws {
         try versions.run(change, keys: names, in: kms, options) { keys in
+            if change == .delete, !force { try keys.forEach { try requireUnused($0, in: kms) } }
             let things = try keys.map { key in
                 let notice = try kms.deletionNotice(of: key)
                 return Deletion(kind: "key", id: key.id, name: key.name, path: "", idKey: "kid", notice: notice)

@@ -64,6 +64,7 @@ struct ServerCommand: ParsableCommand {
             let import_until: String
             let group: String
             let group_created: Bool
+            let endpoints: [String]
             let keys: [String]
             let other_servers: [String]
             /// The renewer's host.
@@ -108,10 +109,12 @@ struct ServerCommand: ParsableCommand {
             try test(file, at: target)
             if !serverEndpoint.isEmpty {
                 file.connection.endpoints = try serverEndpoint.map { try EndpointURL($0).text }
+            } else if let cause = try kms.causeOfMissingNodes() {
+                Output.note(
+                    "warning: \(name) may lack nodes of the cluster: \(cause). To name the nodes, repeat this command with"
+                        + " --server-endpoint URL for each")
             }
-            if !isNew {
-                Output.note("\"\(name)\" exists and keeps its API key, so use this file only on that machine")
-            }
+            if !isNew { Output.note(noteOnEarlierCredential(at: target)) }
             if serverEndpoint.isEmpty, file.endpoints.allSatisfy(Target.isLoopback) {
                 Output.note("\(target.endpoint) works only on this machine. For another one, add --server-endpoint URL")
             }
@@ -128,16 +131,24 @@ struct ServerCommand: ParsableCommand {
             let expiry = Timestamp(seconds: Timestamp.now.seconds + seconds).rfc3339
             let result: Result = Result(
                 name: name, output: path, import_until: expiry, group: group.name, group_created: group.isNew,
-                keys: group.keys, other_servers: group.servers, renewer: group.renewer?.host, deleted_chains: deleted)
+                endpoints: file.endpoints, keys: group.keys, other_servers: group.servers, renewer: group.renewer?.host,
+                deleted_chains: deleted)
             // A new file for a known server changes nothing that lasts.
             try Output.show(result, changed: !wasServer || !deleted.isEmpty, asJSON: options.json) {
                 let wrote: String = "Wrote \(path). It contains credentials, and can import keys until \(expiry)."
                 let steps: [String] = advice.steps(file: String(path.split(separator: "/").last ?? ""))
-                let nodes: [String] =
-                    file.endpoints.count > 1 ? ["Its endpoints: \(file.endpoints.joined(separator: ", "))."] : []
+                let nodes = ["Its endpoints: \(file.endpoints.joined(separator: ", "))."]
                 let lines: [String] = advice.facts + nodes + [wrote] + steps
                 return lines.map { Output.printable($0) }.joined(separator: "\n")
             }
+        }
+
+        private func noteOnEarlierCredential(at target: Target) -> String {
+            guard !target.slot.hasFortanixAPI else {
+                return "\"\(name)\" exists and keeps its API key, so use this file only on that machine"
+            }
+            return "\"\(name)\" exists, and its earlier credentials stay valid. To end those, follow"
+                + " \"Replace a server's credential\" in openbao.md"
         }
 
         /// Logs in with the file, at the address that this machine is known to reach.

@@ -18,7 +18,7 @@ struct SiteRemove: ParsableCommand {
 
     @OptionGroup var options: ConnectionOptions
     @OptionGroup var subject: SiteArgument
-    @Flag(help: "Remove it although web servers use it, or their reports cannot be read.")
+    @Flag(help: "Remove the site although web servers use it, or might.")
     var force: Bool = false
     @OptionGroup var deletion: DeletionOptions
 
@@ -100,21 +100,16 @@ struct SiteRemove: ParsableCommand {
         }
     }
 
-    private func checkUnused(_ key: String, title: String, _ kms: any KeyManager) throws {
-        guard let servings = try kms.servings(ofKey: key) else {
-            if !force, let cause = try kms.causeOfMissingReports() {
-                throw CommandFailure(
-                    .refused, "servers may still use \(title): \(cause)", remedy: "To remove it anyway, add --force.")
-            }
-            return Output.note("this KMS does not know which servers use the site; their handshakes would fail")
+    private func checkUnused(_ name: String, title: String, _ kms: any KeyManager) throws {
+        guard let key = try kms.existing(name) else { return }
+        let use = try kms.use(of: key, allVersions: true)
+        if !force { try use.permitDeletion(of: title, isFinal: !kms.canScheduleDeletion()) }
+        switch use {
+        case .unused: break
+        case .used(let users): Output.note("handshakes for \(title) will fail on \(Output.firstFew(users))")
+        case .unknown(let cause): Output.note("servers may still use \(title): \(cause)")
+        case .neverReported:
+            Output.note("this KMS does not know which servers use the site; their handshakes would fail")
         }
-        let users: [String] = servings.filter(\.site.isInUse).map(\.server).unique
-        guard !users.isEmpty else { return }
-        guard !force else { return Output.note("handshakes for \(title) will fail on \(Output.firstFew(users))") }
-        throw CommandFailure(
-            .refused, "these servers still use \(title): \(Output.firstFew(users))",
-            remedy:
-                "Remove its server block there, and run `kmsctl nginx sync`. To remove it anyway, add --force."
-        )
     }
 }

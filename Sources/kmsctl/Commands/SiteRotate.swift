@@ -102,6 +102,7 @@ struct SiteRotate: ParsableCommand {
         if !rotation.isManual, order.csr != nil {
             throw CommandFailure(.input, "the renewer orders the certificates of \(site.title)", remedy: "Omit --csr.")
         }
+        if order.csr != nil { try fleet.kms().requireSigningLogin() }
         guard compromised, !rotation.isManual, fleet.localRenewer(of: site) == nil else { return }
         throw CommandFailure(
             .input, "this machine lacks the ACME account that revokes the certificates of \(site.title)",

@@ -67,7 +67,6 @@ struct StatusCommand: ParsableCommand {
     }
 
     func validate() throws {
-        guard options.slot == nil else { throw ValidationError("status covers all slots, so omit --slot.") }
         if alarm, testAlarm { throw ValidationError("Specify either --alarm or --test-alarm.") }
     }
 

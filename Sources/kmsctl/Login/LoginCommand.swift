@@ -60,7 +60,9 @@ struct LoginCommand: ParsableCommand {
             throw CommandFailure(
                 .unauthenticated,
                 "\(user) has two-factor authentication, which kmsctl does not support with Fortanix DSM",
-                remedy: "Use the API key of an administrative app: --api-key-file FILE.")
+                remedy:
+                    "Use the API key of an administrative app: --api-key-file FILE. Only `kmsctl renewer setup` and `renewer remove` need a user who has just a password."
+            )
         }
         let account = try selectAccount(client)
         let saved = UserSession(

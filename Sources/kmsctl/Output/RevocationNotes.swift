@@ -15,7 +15,7 @@ extension KeyManager {
                 "warning: \(access) at \(endpoint). If that is a standby, refresh or stop it. If it is a fallback, \(step)"
             )
         }
-        guard (try? lastBackup())?.startedAt != nil else { return }
-        Output.note("a restore would undo this, so run `systemctl start kmsd-backup` on kmsd's machine")
+        guard let backup = try? lastBackup(), backup.startedAt != nil else { return }
+        Output.note("a restore would undo this, so run \(backup.instruction)")
     }
 }

@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import FortanixAPI
+import KMSChains
+import KMSFleet
+
+/// Whether web servers sign with a key, by their reports.
+package enum KeyUse: Equatable {
+    case unused
+    case used(by: [String])
+    case unknown(cause: String)
+    /// No server of this KMS ever reports.
+    case neverReported
+
+    /// - Parameters:
+    ///   - servers: the machines of the key's group.
+    ///   - listed: further servers that have a credential for that group.
+    package init(users: [String], servers: [FleetTable.Server], listed: [String]) {
+        guard users.isEmpty else {
+            self = .used(by: users.unique)
+            return
+        }
+        let known = Set(servers.map(\.name))
+        let gaps =
+            servers.filter { $0.role == .server }.compactMap(Self.gap)
+            + listed.filter { !known.contains($0) }.map { "\($0) sends no reports" }
+        self = gaps.isEmpty ? .unused : .unknown(cause: Output.firstFew(gaps.unique))
+    }
+
+    private static func gap(inReportOf server: FleetTable.Server) -> String? {
+        guard server.last_report != nil else { return "\(server.name) has never reported" }
+        guard !server.is_silent else { return "\(server.name) has stopped reporting" }
+        return server.problem.map { "\(server.name) reports a problem (\($0))" }
+    }
+
+    /// Refuses a deletion that would stop a site, or a final one that might.
+    package func permitDeletion(of title: String, isFinal: Bool) throws {
+        switch self {
+        case .used(let users):
+            throw CommandFailure(
+                .refused, "these servers still use \(title): \(Output.firstFew(users))",
+                remedy: "Remove its server block there, and run `kmsctl nginx sync`. To delete it anyway, add --force.")
+        case .unknown(let cause) where isFinal:
+            throw CommandFailure(
+                .refused, "servers may still use \(title): \(cause)",
+                remedy: "Check `kmsctl server list`. Run `kmsctl nginx sync` on each server, and"
+                    + " `kmsctl server remove` for a retired one. To delete it for ever without that proof, add --force."
+            )
+        case .unknown, .unused, .neverReported: return
+        }
+    }
+}
+
+extension KeyManager {
+    /// - Parameter allVersions: false for only this version of the key.
+    package func use(of key: Sobject, allVersions: Bool) throws -> KeyUse {
+        guard storesChains, key.isPrivateKey else { return .neverReported }
+        let name = name(of: key)
+        do {
+            guard let servers = try reportedServers(ofGroup: key.groupID), var servings = try servings(ofKey: name)
+            else {
+                return try useWithoutReports(ofKey: name)
+            }
+            if !allVersions {
+                let digest = try key.publicKeyDigest()
+                servings.removeAll { $0.site.publicKey != nil && $0.site.publicKey != digest }
+            }
+            return KeyUse(users: servings.map(\.server), servers: servers, listed: try serversWithRoles() ?? [])
+        } catch let failure as CommandFailure where failure.isRefusal {
+            return try hiddenUse(ofKey: name, cause: failure.message)
+        }
+    }
+
+    private func useWithoutReports(ofKey name: String) throws -> KeyUse {
+        let cause = try causeOfMissingReports()
+        guard let listed = try serversWithRoles() else {
+            return try hiddenUse(
+                ofKey: name, cause: cause ?? "this token can list neither the servers nor their reports")
+        }
+        guard listed.isEmpty else { return .unknown(cause: cause ?? "\(Output.firstFew(listed)) cannot report") }
+        guard let cause else { return .neverReported }
+        return try hiddenUse(ofKey: name, cause: cause)
+    }
+
+    /// Other programs delete their keys with credentials that see no reports. So only a site's key is then in doubt.
+    private func hiddenUse(ofKey name: String, cause: String) throws -> KeyUse {
+        try chain(ofKey: name)?.notes.site == nil ? .neverReported : .unknown(cause: cause)
+    }
+}
