@@ -392,6 +392,8 @@ install-kmsctl: check-kmsctl
 	$(INSTALL) -D -m 0755 -t $(DESTDIR)$(PREFIX)/bin pkcs11-conf/agent/sdkms_get_ephemeral_tls_cert.py
 	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES)/agent pkcs11-conf/agent/agent-hosts.toml
 	$(INSTALL) -D -m 0755 -t $(DESTDIR)$(SAMPLES)/alarms pkcs11-conf/alarms/*
+	$(INSTALL) -D -m 0755 -t $(DESTDIR)$(SAMPLES)/cluster pkcs11-conf/cluster/snapshot
+	$(INSTALL) -m 0644 -t $(DESTDIR)$(SAMPLES)/cluster pkcs11-conf/cluster/snapshot.hcl
 	$(call install-text,$(SAMPLES)/systemd,pkcs11-conf/systemd/kms-*)
 	$(call install-text,$(PREFIX)/share/man/man1,docs/man/*.1)
 	$(call install-completions,kmsctl)

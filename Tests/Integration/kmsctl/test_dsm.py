@@ -51,7 +51,7 @@ key import e --type hmac --no-hex --file {folder}/hex --group shop
 cert import f --file {folder}/ca.pfx --passphrase-file {password} --manageable --group shop --id 02 --description d
 cert import f --file {folder}/ca.pem --replace --allow-downgrade --state {folder}
 cert import c --file {folder}/ca.pem --replace --chain-file {folder}/chain.crt
-cert request b --domain a.example --output {folder}/csr
+cert request p256-key --domain a.example --output {folder}/csr --api-key-file {api_key}
 site list --group shop --state none
 status --quiet --state none
 key disable a --yes --all-versions
@@ -63,7 +63,7 @@ key show a
 key reference a --output {folder}/reference
 key delete a --after 7d --yes
 key restore a --all-versions
-key delete a --yes --all-versions
+key delete a --yes --all-versions --force
 plugin install x509-ca --name second-ca --group web --description d
 plugin list
 plugin invoke ca --input {folder}/input
@@ -96,7 +96,7 @@ ELSEWHERE += ("site caa",)
 # These only select the key.
 ELSEWHERE += tuple(f"cert {verb} {option}" for verb in ("import", "request") for option in ("--site", "--nginx-conf"))
 # backends/test_full_doctor.py has the provider that these need.
-ELSEWHERE += ("doctor --full", "doctor --report", "doctor --scratch")
+ELSEWHERE += ("doctor --full", "doctor --report", "doctor --scratch", "doctor --group")
 # This contacts the web servers, and not the KMS.
 ELSEWHERE += ("site list --connect", "status --nginx-conf")
 # These run the operator's command after the same requests as `status`.
@@ -184,7 +184,7 @@ def test_the_page_lists_the_commands_that_only_kmsd_supports(at_dsm, dsm, kms, t
 
 
 def test_the_manual_lists_the_refused_commands():
-    assert {row[0] for row in rows(FOLDER / "kmsctl.md", "only kmsd supports")} == KMSD_ONLY_COMMANDS
+    assert {row[0] for row in rows(FOLDER / "dsm.md", "only kmsd supports")} == KMSD_ONLY_COMMANDS
 
 
 def test_enrollment_is_refused(at_dsm, kms):

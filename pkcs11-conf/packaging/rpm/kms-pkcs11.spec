@@ -113,7 +113,7 @@ getent passwd kms-renewer >/dev/null ||
     useradd --system --user-group --home-dir /nonexistent --no-create-home --shell /usr/sbin/nologin kms-renewer
 
 %preun -n kmsctl
-if [ "$1" = 0 ] && [ -d /run/systemd/system ]; then systemctl disable --now kms-nginx-sync.timer kms-renewer.timer kms-status.timer; fi
+if [ "$1" = 0 ] && [ -d /run/systemd/system ]; then systemctl disable --now kms-nginx-sync.timer kms-renewer.timer kms-status.timer kms-snapshot.timer; fi
 
 %pre -n kmsd
 # User and folder stay when the package is removed: without the data the keys are lost.

@@ -489,8 +489,13 @@ def test_a_stolen_backup(center):
     typed = "password --current-password-file old --password-file new"
     center.follow(kms, EMERGENCIES, "kmsctl password", password=typed)
     kms.variables = {"KMSCTL_PASSWORD": password}
-    for words in ("rotate-master-key", "kmsd restore", "master.key.old"):
-        center.follow(kms, EMERGENCIES, words)
+    center.follow(kms, "backup.md", "rotate-master-key")
+    center.follow(kms, SITES, "kmsctl login")
+    assert "kmsd test-backup" in kms.shell("kmsctl status || :")
+    for words in ("master.key.old", "kmsd test-backup"):
+        center.follow(kms, "backup.md", words)
+    assert "kmsd test-backup" not in kms.shell("kmsctl status || :")
+    center.follow(kms, EMERGENCIES, "master.key.old")
     assert "master key" in kms.shell(
         "! kmsd restore --data old-data --master-key-file /safe/master.key /backup/*monday"
     )
@@ -499,7 +504,7 @@ def test_a_stolen_backup(center):
 
 
 def test_the_move_to_a_cluster(center):
-    """test_site_life.py starts the nodes as the page does."""
+    """test_cluster_page.py starts the nodes as the page does."""
     kms, first = center.kms, served(center)
     cluster = Cluster(center.folder / "openbao", KMS_ADDRESS)
     center.callback(cluster.stop)
@@ -512,7 +517,7 @@ def test_the_move_to_a_cluster(center):
             "BAO_TOKEN": token,
         }
     kms.machine.write("/etc/bao-ca.pem", cluster.nodes[0].ca_file.read_text())
-    for words in ("data --group web", "kmsctl key copy", "--undo --all", "renewer setup"):
+    for words in ("export --group web", "kmsctl key copy", "--undo --all", "renewer setup"):
         center.follow(kms, CLUSTER, words)
     kms.shell("kmsctl server add web2 --group web --slot openbao")
     for web in center.servers.values():

@@ -176,7 +176,7 @@ def test_backup(reader):
     # test_guides.py has the adopted sites for that section.
     text = reader.follow("backup", without=("After a restore",))
     assert "audit records" in text
-    reader.shell(f"(! cmp {data}/master.key /safe/master.key); kmsctl login --user admin@localhost")
+    reader.shell(f"cmp {data}/master.key /safe/master.key; kmsctl login --user admin@localhost")
     reader.shell("kmsctl key show www-example-com")
 
 

@@ -10,7 +10,7 @@ from clients.tls_client import Traffic, both_versions, connect
 from isolated_host import IsolatedHost
 from pages import FOLDER, blocks, code_block, examples
 from processes import wait_until
-from services.openbao import PROGRAM
+from services.page_cluster import PageCluster
 from services.pebble import Pebble
 
 NODES = {f"bao{number}": f"127.0.0.1{number}" for number in (1, 2, 3)}
@@ -234,37 +234,15 @@ def test_removing_a_site(reader, pebble):
     assert "shop" not in reader.shell("kmsctl key list; systemctl list-timers; kmsctl doctor; nginx -t")
 
 
-def start_nodes(reader, steps):
-    """Provides what OpenBao's package and the reader do, and gives each node its own file, data and unit."""
-    reader.machine.write("/usr/local/bin/bao", PROGRAM.read_bytes(), "755")
-    reader.shell("""
-        mkdir /etc/openbao && cd /etc/openbao
-        openssl req -x509 -newkey rsa:2048 -noenc -subj /CN=bao -addext 'subjectAltName=DNS:*.example.com' \
-            -keyout tls.key -out tls.crt
-        cp tls.crt ca.pem && cp ca.pem /etc/kms-pkcs11/bao-ca.pem
-        openssl rand -out unseal.key 32
-    """)
-    for node, address in NODES.items():
-        unit = f"[Service]\nType=notify\nExecStart=/usr/local/bin/bao server -config=/etc/openbao/{node}.hcl\n"
-        reader.machine.write(f"/etc/systemd/system/{node}.service", unit)
-        reader.shell(f"echo {address} {node}.example.com >>/etc/hosts; mkdir -p /opt/openbao/{node}")
-        changes = {"NODE": node, "openbao.hcl": f"{node}.hcl", "/data": f"/{node}", "now openbao": f"now {node}"}
-        for step in steps:
-            text = step.text
-            for old, new in changes.items():
-                text = text.replace(old, new)
-            reader.do([dataclasses.replace(step, text=text)])
-
-
 def test_migration(reader, pebble):
     """The agent keeps polling every second."""
     page = FOLDER / "migration.md"
-    for_each_node = examples(page, "Start the nodes")
-    start_nodes(reader, for_each_node)
+    cluster = PageCluster(reader, list(NODES.values()))
+    cluster.start()
     certificate = wait_until_served(reader, pebble)
     with constant_handshakes(reader, pebble):
         # delivery/packages/test_fleet.py moves adopted servers.
-        steps = examples(page, "Prepare the cluster") + examples(page, "Copy the keys")
+        steps = examples(page, "Copy the keys")
         text = reader.do(steps + examples(MANUAL, "Move to another KMS") + examples(page, "Retire kmsd"))
         assert "www-example-com: copied: verified by a signature" in text and "www-example-com-cert: copied" in text
         assert reader.machine.property("kmsd", "ActiveState") == "inactive"

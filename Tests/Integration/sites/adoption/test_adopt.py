@@ -219,7 +219,7 @@ def test_killed_at_any_step(web, pebble, call, size):
         is_killed(step, "--undo")
         web.adopt("--undo")
         assert web.snapshot() == before, step
-        web.kms.run_kmsctl("key", "delete", "--yes", *web.keys())
+        web.kms.run_kmsctl("key", "delete", "--yes", "--force", *web.keys())
         if not was_killed:
             break
     assert step > 10

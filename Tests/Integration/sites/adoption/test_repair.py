@@ -82,13 +82,13 @@ def test_from_a_trial_to_production(web, binaries):
 
 
 def test_a_key_that_the_kms_has_lost(web):
-    web.kms.run_kmsctl("key", "delete", "--yes", *web.keys())
+    web.kms.run_kmsctl("key", "delete", "--yes", "--force", *web.keys())
     assert "[key-missing]" in web("sync", code=5)
     assert "kmsctl server add" in web.adopt(web.file, code=4)
     assert "repaired" in web.adopt(web.enroll())
     assert web.uses_kms() and web("sync") == ""
     web("delete-key-files", "--yes")
-    web.kms.run_kmsctl("key", "delete", "--yes", *web.keys())
+    web.kms.run_kmsctl("key", "delete", "--yes", "--force", *web.keys())
     assert f"{HOST}: failed" in web.adopt(web.enroll(), code=5)
 
 
@@ -121,7 +121,7 @@ def test_a_new_key_gets_no_chain_of_a_deleted_one(web):
     web.nginx.reload()
     web.adopt(web.enroll())
     web.adopt("--undo", "--site", name)
-    web.kms.run_kmsctl("key", "delete", "--yes", old := name.replace(".", "-"))
+    web.kms.run_kmsctl("key", "delete", "--yes", "--force", old := name.replace(".", "-"))
     web.pair(name)
     web.nginx.reload()
     web.adopt(web.enroll())

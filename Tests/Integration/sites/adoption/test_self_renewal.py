@@ -25,7 +25,7 @@ def web(web, backend, pebble):
     pebble.resolve(OTHER, None)
     # The next test gets the same names.
     for key in web.kms.json("key", "list", "--group", web.name):
-        web.kms.run_kmsctl("key", "delete", key["kid"], "--yes")
+        web.kms.run_kmsctl("key", "delete", key["kid"], "--yes", "--force")
 
 
 def kmsctl(web, *arguments, code=0):

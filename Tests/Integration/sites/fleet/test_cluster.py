@@ -324,6 +324,57 @@ def test_the_printed_policies(group, admin, tmp_path):
     (site,) = json.loads(admin("site", "list", "--json"))
     assert web.uses_kms() and (site["key"], site["group"]) == (KEY, group.name)
     assert "has not created it" in admin("server", "add", web.name, "--group", group.name, code=1)
+    assert admin.json("server", "list", web.name)[0]["hosts"]
+    advice = re.search("`(bao .*)`", admin("server", "remove", web.name, "--yes", code=1))[1]
+    run("sh", "-ec", advice, env=env)
+    admin("server", "remove", web.name, "--yes")
+    assert web.name not in admin("server", "list") + admin("status", "--slot=openbao")
+
+
+@both
+def test_a_final_deletion_needs_every_servers_report(group, admin, web):
+    node = admin.node = leader_of(admin)
+
+    def refused(cause: str):
+        for command in (("site", "remove", HOST), ("key", "delete", KEY)):
+            output = admin(*command, "--yes", code=1)
+            assert cause in output and "--force" in output
+
+    refused("these servers still use")
+    web.adopt("--undo")
+    admin("server", "add", other := f"{web.name}-2", "--group", group.name)
+    refused(f"{other} has never reported")
+    node.ask("DELETE", f"kms-reports/{group.name}/kms-server-{other}")
+    refused(f"{other} sends no reports")
+    admin("server", "remove", other, "--yes")
+    whole = admin.token
+    admin.token = node.token_for(admin.policy.splitlines()[-1])
+    refused("may still use")
+    admin("key", "generate", "no-site", "--type=ec")
+    admin("key", "delete", "no-site", "--yes")
+    admin.token = whole
+    assert "Removed" in admin("site", "remove", HOST, "--yes")
+
+
+def test_a_server_gets_all_nodes_or_a_warning(admin, cluster):
+    add = ("server", "add", f"{admin.group}-web", "--group", admin.group)
+    admin.node = cluster.leader()
+    assert "warning" not in admin(*add)
+    former = admin.node
+    former.kill9()
+    try:
+        admin.node = cluster.leader()
+        wait_until(lambda: len(admin.node.send("GET", "sys/ha-status")[1].get("nodes", [])) == 2, "the new list")
+        assert "only 2 of its 3 nodes" in admin(*add)
+    finally:
+        former.start()
+        cluster.wait_until_whole()
+    admin.node.ask("POST", "sys/namespaces/team")
+    admin.node.ask("PUT", "team/sys/policies/acl/admin", {"policy": admin.policy})
+    admin.token = admin.node.ask("POST", "team/auth/token/create", {"policies": ["admin"]})["auth"]["client_token"]
+    output = admin(*add, BAO_NAMESPACE="team")
+    assert "--server-endpoint" in output and f"endpoints: {admin.node.url}." in output
+    assert "warning" not in admin(*add, *(f"--server-endpoint={n.url}" for n in cluster.nodes), BAO_NAMESPACE="team")
 
 
 @both

@@ -1,5 +1,6 @@
 """A proxy that makes kmsd look like Fortanix DSM. It refuses every request that the published API does not have."""
 
+import base64
 import http.client
 import json
 import re
@@ -17,6 +18,9 @@ from services.tls_front import Relay
 # The password that an invited user chooses after DSM's email.
 CHOSEN_PASSWORD = "chosen after the invitation"
 KMSD_PAGE = 1000
+# Only ordinary apps perform these (Fortanix's guide "Authorization"). In the Go SDK, a user's `GroupPermissions` have
+# wrap, unwrap, derive and export, but none of these, and `AppRoleAdmin` excludes them too.
+CRYPTOGRAPHY = re.compile(r"POST /crypto/v1/(.+/)?(sign|verify|encrypt|decrypt|mac|macverify|agree)(/|$)")
 KMSD_ONLY_COMMANDS = {
     "audit --no-routine",
     "key delete --after",
@@ -50,6 +54,8 @@ class DSMProxy(Relay):
         self.reveals_kmsd = False
         self.is_transparent = False
         self.api = published_api()
+        self.administrative_apps: set[str] = set()
+        self.administrators_sessions: set[str] = set()
         self._listener = None
 
     def __enter__(self):
@@ -134,6 +140,8 @@ class _Connection(BaseHTTPRequestHandler):
         api.check_request(self.command, self.path, body)
         label = api.label(self.command, self.path)
         self.server.requests.append(f"{self.command} {self.path}")
+        if CRYPTOGRAPHY.match(label) and self.is_administrator():
+            return 403, "text/plain", b"Requested operation is only allowed for cryptographic apps"
         if label == "POST /sys/v1/users/invite":
             body = json.dumps(json.loads(body) | {"user_password": CHOSEN_PASSWORD}).encode()
         if label == "POST /sys/v1/plugins/*" and re.search(rb'"subject_key":\s*\{', body):
@@ -143,10 +151,21 @@ class _Connection(BaseHTTPRequestHandler):
         if status >= 300 or not content or is_kept:
             return status, kind, content
         value = json.loads(content)
+        if label == "POST /sys/v1/session/auth":
+            self.note_session(value)
         if label == "GET /sys/v1/approval_requests":
             value = self.all_pages(value)
         value = in_dsm_form(label, api.pruned(value, api.routes[label].response or "object"))
         return status, kind, json.dumps(self.server.rewrites.get(label, lambda same: same)(value)).encode()
+
+    def note_session(self, login: dict):
+        authorization = f"Bearer {login['access_token']}"
+        name = base64.b64decode(self.headers.get("Authorization", "").removeprefix("Basic ")).partition(b":")[0]
+        if b"@" in name or login["entity_id"] in self.server.administrative_apps:
+            self.server.administrators_sessions.add(authorization)
+
+    def is_administrator(self) -> bool:
+        return self.headers.get("Authorization") in self.server.administrators_sessions
 
     def all_pages(self, items: list) -> list:
         """DSM sends this list in one response."""

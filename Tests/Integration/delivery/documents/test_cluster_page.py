@@ -1,0 +1,127 @@
+"""A reader follows cluster.md, with OpenBao and with Vault. The tests of one product build on each other."""
+
+import re
+from contextlib import contextmanager
+
+import pytest
+
+from certificates import HOST
+from clients.tls_client import Traffic, both_versions
+from guides import Machines
+from pages import code_block
+from processes import wait_until
+from services.data_center import network
+from services.page_cluster import PAGE, PageCluster
+
+pytestmark = pytest.mark.timeout(900)
+ADDRESSES = ["10.73.0.101", "10.73.0.102", "10.73.0.103"]
+
+
+@pytest.fixture(scope="module", params=["bao", "vault"])
+def center(request, binaries, tmp_path_factory):
+    with Machines(tmp_path_factory.mktemp("cluster"), binaries) as center:
+        for address in ADDRESSES:
+            center.kms.shell(f"ip address add {address}/24 dev lan")
+        center.cluster = PageCluster(center.kms, ADDRESSES, request.param)
+        center.cluster.start()
+        center.web = center.add_server()
+        center.web.shell(f"echo '{center.cluster.hosts}' >>/etc/hosts")
+        center.certify(center.web, HOST)
+        center.balance(center.web)
+        with least_privilege(center):
+            ca = {"--acme-email": f"--acme-server {center.directory} --acme-email"}
+            assert "warning" not in center.follow(center.kms, "nginx.md", "renewer setup", **ca)
+            assert "warning" not in center.follow(center.kms, "nginx.md", "server add")
+        center.hand_over(center.web)
+        center.web.shell("kmsctl nginx adopt web1.kms --yes")
+        center.kms.shell("systemctl start kms-renewer")
+        yield center
+
+
+@contextmanager
+def least_privilege(center):
+    kms, program, before = center.kms, center.cluster.program, center.kms.variables
+    kms.machine.write("/root/administrator.hcl", code_block("openbao.md", "# administrator.hcl"))
+    created = kms.shell(f"{program} policy write admin administrator.hcl; {program} token create -policy=admin")
+    kms.variables = before | {f"{program.upper()}_TOKEN": re.search(r"(?m)^token +(\S+)", created)[1]}
+    try:
+        yield
+    finally:
+        kms.variables = before
+
+
+@contextmanager
+def constant_handshakes(center):
+    with network(center.web):
+        traffic = Traffic(443, both_versions(center.pebble.root), threads=4, pause=0.1).__enter__()
+    try:
+        wait_until(lambda: traffic.visits, "the first handshake")
+        yield
+        count = len(traffic.visits)
+        wait_until(lambda: len(traffic.visits) > count + 8, "further handshakes")
+    finally:
+        traffic.__exit__(None, None, None)
+    print(len(traffic.visits), "handshakes")
+    assert [visit for visit in traffic.visits if visit.error] == []
+
+
+def backup_status(machine) -> str:
+    return machine.shell("env -u BAO_ADDR -u VAULT_ADDR kmsctl status || :").partition("\nbackup")[2].strip()
+
+
+def test_five_leaders_fail(center):
+    with constant_handshakes(center):
+        for _ in range(5):
+            center.cluster.replace_leader()
+
+
+def test_a_credential_is_replaced(center):
+    kms, web = center.kms, center.web
+    web.shell("cp -r /etc/kms-pkcs11 old; sed -i s,/etc/kms-pkcs11,/root/old, old/kms-pkcs11.conf")
+    with_old_credential = "KMS_PKCS11_CONF=/root/old/kms-pkcs11.conf kmsctl key list"
+    with least_privilege(center), constant_handshakes(center):
+        for command in ("app reset-key web1", "audit"):
+            assert "openbao.md" in kms.shell(f"! kmsctl {command}")
+        center.follow(kms, "openbao.md", "server add")
+        web.machine.write("/root/web1-b.kms", kms.machine.read("/root/web1-b.kms"), "600")
+        center.follow(web, "openbao.md", "--move")
+        web.shell(with_old_credential)
+        center.follow(kms, "openbao.md", "server remove")
+    web.shell(f"! {with_old_credential}")
+    assert re.findall(r"(?m)^web1\S*", kms.shell("kmsctl server list")) == ["web1-b"]
+
+
+def test_status_knows_the_snapshots(center):
+    kms = center.kms
+    assert re.match(r"(?s)unknown.*cluster.md", backup_status(kms))
+    center.cluster.administer("snapshot.hcl")
+    center.follow(kms, PAGE, "kms-snapshot.timer")
+    kms.shell(f"kmsctl site rotate {HOST}")
+    center.web.shell("kmsctl nginx sync")
+    for machine in (kms, center.web):
+        assert re.match(r"warning +app-aserracorp-com", backup_status(machine))
+    assert "start kms-snapshot" in center.web.shell("! kmsctl nginx delete-key-files --yes")
+    kms.shell("mkdir /var/lib/kms-snapshot/snapshot-$(date +%a).unfinished; ! systemctl start kms-snapshot")
+    assert backup_status(center.web).startswith("failure")
+    kms.shell("rmdir /var/lib/kms-snapshot/*.unfinished; " + re.search("`(.*?)`", backup_status(kms))[1])
+    assert backup_status(kms).startswith("ok")
+
+
+def test_all_nodes_are_lost(center):
+    kms, web = center.kms, center.web
+    saved = center.serial(web, HOST)
+    kms.shell(f"kmsctl site rotate {HOST}")
+    web.shell("kmsctl nginx sync")
+    assert center.serial(web, HOST) != saved
+    kms.shell("systemctl kill --signal=KILL bao1 bao2 bao3; rm -r /opt/openbao /etc/openbao/*.hcl")
+    center.cluster.start_nodes()
+    center.cluster.restore()
+    center.follow(web, PAGE, "nginx sync")
+    assert center.serial(web, HOST) == saved
+    kms.shell(re.search("`(kmsctl site rotate .*?)`", kms.shell("! kmsctl status"))[1])
+    kms.shell("systemctl start kms-snapshot")
+    web.shell("kmsctl nginx sync")
+    rotated = center.serial(web, HOST)
+    kms.shell(f"env -u BAO_ADDR -u VAULT_ADDR kmsctl site renew {HOST}")
+    web.shell("kmsctl nginx sync")
+    assert center.serial(web, HOST) not in (saved, rotated) and backup_status(kms).startswith("ok")
