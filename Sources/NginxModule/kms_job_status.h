@@ -36,4 +36,12 @@ struct kms_worker {
     void (*start)(void);
 };
 
+/* The provider's parameter that points to a `struct kms_nginx_engine`. */
+#define KMS_NGINX_ENGINE "kms-nginx-engine-1"
+
+struct kms_nginx_engine {
+    /* Registers the engine `pkcs11`, unless openssl.cnf has loaded one. */
+    void (*offer)(void);
+};
+
 #endif

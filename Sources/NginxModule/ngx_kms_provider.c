@@ -106,6 +106,8 @@ ngx_int_t ngx_kms_provider_load(ngx_cycle_t *cycle) {
     const struct kms_key_observation *offered = find_interface(provider, KMS_KEY_OBSERVATION);
     ngx_kms_batching = find_interface(provider, KMS_BATCHING);
     worker = find_interface(provider, KMS_WORKER);
+    const struct kms_nginx_engine *engine = find_interface(provider, KMS_NGINX_ENGINE);
+    if (engine != NULL) engine->offer();
     ERR_pop_to_mark();
 
     int may_have_keys = offered != NULL ? offered->is_in_use() : provider != NULL;

@@ -12,10 +12,12 @@
 #include <dlfcn.h>
 #include <openssl/engine.h>
 #include <openssl/store.h>
+#include <openssl/x509.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "activation.h"
+#include "engine.h"
 #include "host_version.h"
 #include "key_generation.h"
 #include "Token/module.h"
@@ -122,6 +124,19 @@ static EVP_PKEY *load_key(ENGINE *engine, const char *key_id, UI_METHOD *method,
     return key;
 }
 
+/* Callers read a public key's numbers with functions such as EVP_PKEY_get0_RSA, which need an ordinary key. */
+static EVP_PKEY *load_public_key(ENGINE *engine, const char *key_id, UI_METHOD *method, void *data) {
+    EVP_PKEY *remote = load_key(engine, key_id, method, data);
+    if (remote == NULL) return NULL;
+    unsigned char *der = NULL;
+    int length = i2d_PUBKEY(remote, &der);
+    const unsigned char *next = der;
+    EVP_PKEY *key = length > 0 ? d2i_PUBKEY_ex(NULL, &next, length, NULL, "provider!=kms") : NULL;
+    OPENSSL_free(der);
+    EVP_PKEY_free(remote);
+    return key;
+}
+
 static EVP_PKEY *generate_key(ENGINE *engine, const char *key_id, UI_METHOD *method, void *data) {
     (void)engine, (void)key_id, (void)method, (void)data;
     return EVP_PKEY_Q_keygen(NULL, "provider!=kms", "EC", "P-256");
@@ -171,7 +186,7 @@ static int prevent_conversion(EVP_PKEY *key) {
     return 1;
 }
 
-static EVP_PKEY *load_private_key(ENGINE *engine, const char *key_id, UI_METHOD *method, void *data) {
+EVP_PKEY *engine_load_private_key(ENGINE *engine, const char *key_id, UI_METHOD *method, void *data) {
     if (!converts_keys()) return load_key(engine, key_id, method, data);
     EVP_PKEY *key = load_key(engine, key_id, method, data);
     if (key == NULL || prevent_conversion(key)) return key;
@@ -200,8 +215,9 @@ static int bind(ENGINE *engine, const char *id) {
     /* Without an id, OpenSSL is still reading openssl.cnf, which may load the provider later. */
     if (id != NULL && is_excluded_by_fips()) fprintf(stderr, "kms-pkcs11: %s\n", fips_advice);
     return ENGINE_set_name(engine, engine_name) && ENGINE_set_cmd_defns(engine, commands) &&
-        ENGINE_set_ctrl_function(engine, control) && ENGINE_set_load_privkey_function(engine, load_private_key) &&
-        ENGINE_set_load_pubkey_function(engine, load_key) &&
+        ENGINE_set_ctrl_function(engine, control) &&
+        ENGINE_set_load_privkey_function(engine, engine_load_private_key) &&
+        ENGINE_set_load_pubkey_function(engine, load_public_key) &&
         (is_libp11 ? take_libp11_id(engine) : ENGINE_set_id(engine, id != NULL ? id : default_id));
 }
 

@@ -9,6 +9,7 @@
 
 #include "Token/observer.h"
 #include "activation.h"
+#include "engine.h"
 #include "host_version.h"
 
 typedef void (*symbol_address)(void);
@@ -20,6 +21,7 @@ __attribute__((used)) static symbol_address list_modules(void) {
     static const void *const no_modules[] = {NULL};
     if (!host_version_check(NULL, host_version_at(NULL)) || !activate_provider()) return NULL;
     if (is_excluded_by_fips()) fprintf(stderr, "kms-pkcs11: %s\n", fips_advice);
+    nginx_engine_offer();
     /* Since 1.27.4, a reload reuses the keys of unchanged files, so nothing else would read a new credential. */
     observer_refresh_unobserved();
     return (symbol_address)no_modules;

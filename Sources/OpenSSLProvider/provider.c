@@ -12,6 +12,7 @@
 #include "Operations/paused_job.h"
 #include "Token/credential.h"
 #include "Token/observer.h"
+#include "engine.h"
 #include "errors.h"
 #include "host_version.h"
 #include "kms_openssl.h"
@@ -77,7 +78,7 @@ static const OSSL_PARAM *gettable(void *provider) {
     static const OSSL_PARAM parameters[] = {
         OSSL_PARAM_utf8_ptr(OSSL_PROV_PARAM_NAME, NULL, 0), OSSL_PARAM_int(OSSL_PROV_PARAM_STATUS, NULL),
         OSSL_PARAM_octet_ptr(KMS_KEY_OBSERVATION, NULL, 0), OSSL_PARAM_octet_ptr(KMS_BATCHING, NULL, 0),
-        OSSL_PARAM_octet_ptr(KMS_WORKER, NULL, 0), OSSL_PARAM_END};
+        OSSL_PARAM_octet_ptr(KMS_WORKER, NULL, 0), OSSL_PARAM_octet_ptr(KMS_NGINX_ENGINE, NULL, 0), OSSL_PARAM_END};
     return parameters;
 }
 
@@ -88,10 +89,13 @@ static int get_parameters(void *provider, OSSL_PARAM parameters[]) {
     OSSL_PARAM *observation = OSSL_PARAM_locate(parameters, KMS_KEY_OBSERVATION);
     OSSL_PARAM *batching = OSSL_PARAM_locate(parameters, KMS_BATCHING);
     OSSL_PARAM *worker = OSSL_PARAM_locate(parameters, KMS_WORKER);
+    OSSL_PARAM *engine = OSSL_PARAM_locate(parameters, KMS_NGINX_ENGINE);
+    static const struct kms_nginx_engine nginx_engine = {nginx_engine_offer};
     return (name == NULL || OSSL_PARAM_set_utf8_ptr(name, "Keys in a KMS, of kms-pkcs11")) &&
         (status == NULL || OSSL_PARAM_set_int(status, 1)) &&
         (batching == NULL || OSSL_PARAM_set_octet_ptr(batching, &paused_job_batching, sizeof paused_job_batching)) &&
         (worker == NULL || OSSL_PARAM_set_octet_ptr(worker, &paused_job_worker, sizeof paused_job_worker)) &&
+        (engine == NULL || OSSL_PARAM_set_octet_ptr(engine, &nginx_engine, sizeof nginx_engine)) &&
         (observation == NULL || OSSL_PARAM_set_octet_ptr(observation, &key_observation, sizeof key_observation));
 }
 

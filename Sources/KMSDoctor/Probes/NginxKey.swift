@@ -33,12 +33,15 @@ enum NginxKey: CaseIterable {
     struct Loaders {
         private let openSSL = OpenSSLConfiguration.defaultPath.flatMap { try? OpenSSLConfiguration(path: $0) }
         private(set) var hasOwnProvider = false
+        /// Whether our engine answers to `pkcs11`, unless openssl.cnf has an engine of that name.
+        private var offersEngine: Bool = false
 
         init(_ nginx: NginxConfiguration, hasModule: Bool) {
             let engines = nginx.values(of: "ssl_engine") + (openSSL?.loaded("engines").map(\.name) ?? [])
             // The NGINX module leaves key references to pkcs11-provider if that is active.
             let isLoadedByModule = hasModule && !hasOtherProvider && OwnProvider.isInstalled
             let isLoadedByNginx = isLoadedByModule || !nginx.kmsProviders.isEmpty
+            offersEngine = isLoadedByNginx && !nginx.values(of: "ssl_engine").contains("pkcs11")
             hasOwnProvider =
                 isLoadedByNginx || openSSL.flatMap(OwnProvider.init) != nil || engines.contains(where: isOwn)
         }
@@ -48,12 +51,15 @@ enum NginxKey: CaseIterable {
             openSSL?.requiresFIPS == true && openSSL.flatMap(OwnProvider.init)?.assumesFIPS != true
         }
 
+        var hasNoEngine: Bool { openSSL?.loaded("engines").isEmpty ?? true }
+
         var hasOtherProvider: Bool { openSSL?.loaded("providers").contains { $0.name == "pkcs11" } ?? false }
 
         func isOwn(engine id: String) -> Bool {
             let section = openSSL?.loaded("engines").first { name, section in
                 name == id || openSSL?.value("engine_id", in: section) == id
             }?.section
+            if id == "pkcs11", section == nil, offersEngine { return true }
             let path = section.flatMap { openSSL?.value("dynamic_path", in: $0) }
             return OwnProvider.isOwn(path ?? "\(OwnProvider.Folder.engine.path ?? "")/\(id).so")
         }
@@ -61,6 +67,13 @@ enum NginxKey: CaseIterable {
 
     /// Returns nil for a key that is neither in a KMS nor in a file that doctor can check.
     init?(_ value: String, in nginx: NginxConfiguration, loaders: Loaders) {
+        // libp11 gets such a URI first, because it may be another token's.
+        if loaders.hasNoEngine, value.hasPrefix("engine:pkcs11:"),
+            value.contains("pin-value=") || value.contains("pin-source=")
+        {
+            self = .otherLoader
+            return
+        }
         guard let kind = Self.kind(of: KeySource(value, in: nginx, read: KeyFiles.kind), loaders) else { return nil }
         self = kind
     }

@@ -28,7 +28,7 @@ extension Diagnosis {
             return []
         case .failed(let output):
             let usesEngine = pairs.contains { $0.key.hasPrefix("engine:") }
-            let hint = usesEngine ? "Check the key's label, and the engine in openssl.cnf (pkcs11.md). " : ""
+            let hint = usesEngine ? "Check the key's label, and that NGINX loads our engine (pkcs11.md). " : ""
             let failure = CommandFailure(
                 .input, "NGINX cannot load its keys: \(output)",
                 remedy: hint
