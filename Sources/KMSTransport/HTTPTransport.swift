@@ -180,8 +180,6 @@ package struct TransportOptions: Sendable {
     /// The proxy for `https://` endpoints; `http://` never uses one. nil: the environment's, read when the transport is
     /// made.
     package var proxy: ProxySettings?
-    /// How long a kept-alive connection may be idle before it is not used again, in seconds.
-    package var maximumIdleSeconds: Int
     /// Largest answer accepted, in bytes.
     package var maximumResponseBytes: Int
     /// The slot's, shared by everything that serves it.
@@ -204,7 +202,6 @@ package struct TransportOptions: Sendable {
 
     package init(endpoints: [String]) {
         self.endpoints = endpoints
-        maximumIdleSeconds = 50
         maximumResponseBytes = 16 << 20
     }
 }

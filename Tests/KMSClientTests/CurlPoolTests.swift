@@ -2,7 +2,7 @@ import KMSTransport
 import Testing
 
 struct CurlPoolTests {
-    private let pool = CurlPool<String>(maximumIdleSeconds: 50, maximumCount: 3)
+    private let pool = CurlPool<String>(maximumCount: 3)
 
     private func put(_ handles: [(handle: String, thread: UInt)]) {
         for (handle, thread) in handles { pool.put(handle, by: thread, now: 1_000) }
@@ -39,8 +39,15 @@ struct CurlPoolTests {
     @Test func whatIsTooOldGoesWhenAnotherIsTaken() {
         put([("a", 1), ("b", 2)])
         pool.put("c", by: 3, now: 50_000_000_000)
-        #expect(pool.take(for: 3, now: 51_000_000_000) == "c")
+        #expect(pool.take(for: 3, now: 281_000_000_000) == "c")
         #expect(pool.count == 0)
+    }
+
+    @Test func aFewStayForFourMinutesAndNoneForFive() {
+        let large = CurlPool<Int>()
+        for handle in 1...9 { large.put(handle, now: 0) }
+        #expect(large.take(now: 240_000_000_000) == 9 && large.count == 4)
+        #expect(large.take(now: 300_000_000_000) == nil)
     }
 
     @Test func whatCameBackMeanwhileStays() {

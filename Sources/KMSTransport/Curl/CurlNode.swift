@@ -3,15 +3,12 @@ internal import KMSSupport
 /// One endpoint as libcurl sees it: its settings and the connections to it.
 final class CurlNode: Sendable {
     let url: EndpointURL
-    private let threadPool: CurlPool<CurlHandle>
+    private let threadPool: CurlPool<CurlHandle> = CurlPool()
     private let taskConnections: TaskConnections = TaskConnections()
     /// Made at the first request.
     let settings = Locked<CurlSettings?>(nil)
 
-    init(_ url: EndpointURL, maximumIdleSeconds: Int) {
-        self.url = url
-        threadPool = CurlPool(maximumIdleSeconds: maximumIdleSeconds)
-    }
+    init(_ url: EndpointURL) { self.url = url }
 
     /// Inside `CurlScope`: ends all idle connections.
     func close() {
@@ -48,7 +45,7 @@ final class CurlNode: Sendable {
             }
         }
         let needsNewConnection: Bool = isFresh || !request.isRepeatable
-        var idle: CurlHandle? = taskConnections.pool.take()
+        var idle: CurlHandle? = taskConnections.takeIdle()
         if idle == nil, !needsNewConnection, settings.options.opensSpareConnections {
             idle = taskConnections.awaitBusy(before: limits.deadline) { [self] in openSpare(settings) }
         }

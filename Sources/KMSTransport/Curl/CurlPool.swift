@@ -26,39 +26,40 @@ package final class CurlPool<Handle: Sendable>: Sendable {
     }
 
     private let state = Locked(State(generation: Gate.generation))
-    private let maximumIdle: UInt64
     private let maximumCount: Int
-    private let spareCount: Int
+
+    /// How long a connection may be idle. kmsd and OpenBao close it after 300 seconds.
+    package static var maxIdleSeconds: Int { 280 }
+    /// So many idle connections stay for overlapping requests. The others are from a burst, and are closed sooner.
+    private static var spareCount: Int { 4 }
+    private static var surplusNanoseconds: UInt64 { 20_000_000_000 }
 
     /// How long a thread's handle is its own, in nanoseconds. A thread that signs less often gains nothing by it, and the
     /// connection that was used last is the least likely to be closed by the server.
     private static var ownNanoseconds: UInt64 { 100_000_000 }
 
-    /// - Parameter spareCount: so many idle handles stay whatever their age.
-    package init(maximumIdleSeconds: Int, maximumCount: Int = 256, spareCount: Int = 0) {
-        self.spareCount = spareCount
-        maximumIdle = UInt64(clamping: maximumIdleSeconds).multipliedReportingOverflow(by: 1_000_000_000).partialValue
-        self.maximumCount = maximumCount
-    }
+    package init(maximumCount: Int = 256) { self.maximumCount = maximumCount }
 
     /// Tells the calling thread from all others that live now.
     package static var currentThread: UInt { thread_number() }
 
     package var count: Int { state.withLock { $0.idle.count } }
 
-    /// Inside `CurlScope`. nil: make a new one. The handle's connection may be too old; libcurl then replaces it.
+    /// Inside `CurlScope`. nil: make a new one.
     package func take(for thread: UInt = CurlPool.currentThread, now: UInt64 = Deadline.now) -> Handle? {
         // Handles are freed outside the lock: that writes to the network.
         var freed: [Idle] = []
         let taken = state.withLock { state -> Handle? in
             forgetParent(&state, into: &freed)
-            let own = state.idle.lastIndex { $0.thread == thread && $0.age(now) < Self.ownNanoseconds }
-            let taken = (own ?? state.idle.indices.last).map { state.idle.remove(at: $0).handle }
             // The oldest are first, so those too old are a prefix.
-            let old = state.idle.dropLast(spareCount).prefix { $0.age(now) > maximumIdle }.count
+            let expired = state.idle.prefix { $0.age(now) / 1_000_000_000 >= Self.maxIdleSeconds }.count
+            let surplus = state.idle.dropLast(Self.spareCount + 1).prefix { $0.age(now) > Self.surplusNanoseconds }
+                .count
+            let old = max(expired, surplus)
             freed += state.idle[..<old]
             state.idle.removeFirst(old)
-            return taken
+            let own = state.idle.lastIndex { $0.thread == thread && $0.age(now) < Self.ownNanoseconds }
+            return (own ?? state.idle.indices.last).map { state.idle.remove(at: $0).handle }
         }
         return taken
     }

@@ -75,7 +75,7 @@ final class CurlSettings: Sendable {
     }
 
     private func setConnection(_ handle: OptionSetter) throws(TransportError) {
-        try handle.set(CURLOPT_MAXAGE_CONN, Gate.isTask ? TaskConnections.maxIdleSeconds : options.maximumIdleSeconds)
+        try handle.set(CURLOPT_MAXAGE_CONN, CurlPool<CurlHandle>.maxIdleSeconds)
         try handle.set(CURLOPT_TCP_NODELAY, 1)
         try handle.set(CURLOPT_TCP_KEEPALIVE, 1)
         try handle.set(CURLOPT_TCP_KEEPIDLE, 30)

@@ -24,7 +24,7 @@ package final class CurlTransport: HTTPTransport {
         options.proxy = options.proxy ?? ProxySettings.fromEnvironment()
         self.options = options
         systemCertificates = options.tls.needsSystemAuthorities ? SystemCertificates.read() : nil
-        nodes = urls.map { CurlNode($0, maximumIdleSeconds: options.maximumIdleSeconds) }
+        nodes = urls.map { CurlNode($0) }
         endpoints = Endpoints(
             options.endpoints, choice: options.endpointChoice, failoverMilliseconds: options.failoverMilliseconds,
             retriesInternalErrors: options.retriesInternalErrors,

@@ -17,15 +17,21 @@ final class TaskConnections: @unchecked Sendable {
         var roundTrip: UInt64?
     }
 
-    /// How long a spare connection may be idle. kmsd and OpenBao close it after 300 seconds.
-    static var maxIdleSeconds: Int { 280 }
     /// A KMS that is closer than this is not worth the wait, in milliseconds.
     private static var minRoundTrip: Int { 5 }
     private static var maxWaitMilliseconds: Int { 500 }
 
-    /// The connections of a burst are closed soon, and a few stay for overlapping requests.
-    let pool: CurlPool<CurlHandle> = CurlPool(maximumIdleSeconds: 20, spareCount: 4)
+    let pool: CurlPool<CurlHandle> = CurlPool()
     @exclusivity(unchecked) private var state: State = State()
+
+    /// Skips spares that the server or a firewall has closed, because a busy connection is free sooner than a new one.
+    func takeIdle() -> CurlHandle? {
+        forgetParent()
+        while let handle = pool.take() {
+            if state.busyCount == 0 || handle.sockets.isConnected { return handle }
+        }
+        return nil
+    }
 
     func put(_ handle: CurlHandle) {
         pool.put(handle)
