@@ -76,19 +76,13 @@ package final class Token: Sendable {
         store = ObjectStore(
             slotID: slotID, backend: backend, settings: settings, context: context, timeouts: timeouts, now: now)
         givenCertificates = GivenCertificates(settings.certificates, slotID: slotID, context: context)
-        serialNumber = Token.serialNumber(endpoint, label: settings.label, context)
+        serialNumber = settings.serialNumber(at: endpoint, in: context)
         login.onOutage.withLock {
             $0 = { error, query in
                 if error.kind == .timedOut { lastHang.withLock { $0 = Deadline.now } }
                 fallback?.noteOutage(error, query: query)
             }
         }
-    }
-
-    /// Sixteen characters that stay the same for the same KMS. Several tokens of one KMS differ by their labels.
-    private static func serialNumber(_ endpoint: String, label: String, _ context: LibraryContext) -> String {
-        let text = label == Configuration.Slot().label ? endpoint : "\(endpoint) \(label)"
-        return Hex.text(((try? Digest.hash(text.utf8, .sha256, in: context)) ?? []).prefix(8))
     }
 
     /// By when the C_ call that has just begun must have answered.

@@ -11,6 +11,7 @@ package struct Configuration: Sendable {
     package struct Slot: Sendable {
         /// The token's label. The default is that of the vendor's module, so that existing pkcs11: URIs keep working.
         package var label: String = "Fortanix Token"
+        package var pinnedSerialNumber: String?
         /// A name of `BackendTable`.
         package var backend: String = "fortanix"
         /// Equivalent nodes, `https://host[:port][/path]` without a trailing slash. Empty: the token is not present.

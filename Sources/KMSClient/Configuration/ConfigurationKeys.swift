@@ -12,6 +12,7 @@ package enum ConfigurationKeys {
     private static var token: [ConfigurationKey<Configuration.Slot>] {
         [
             ConfigurationKey("label", .text(SlotRules.label), standard: "\"Fortanix Token\""),
+            ConfigurationKey("serial_number", .text(SlotRules.serialNumber), standard: "a hash of endpoint and label"),
             ConfigurationKey("backend", .text(SlotRules.backend), standard: "\"fortanix\""),
             ConfigurationKey("keys", .texts(SlotKeyNames.set), standard: "all listed keys", group: .keys),
             ConfigurationKey(

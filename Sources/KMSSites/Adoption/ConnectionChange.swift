@@ -140,7 +140,7 @@ package final class ConnectionChange: SiteChange {
                     ? "NGINX has restarted with the new settings. The restart that `nginx -t` advised is done."
                     : "NGINX is not running. Start it.",
                 kind == .move
-                    ? "The KMS at \(access.endpoint) now signs for this server. Remove the server from the old one."
+                    ? "The KMS at \(access.endpoint) now signs for this server. Revoke the old credential with `kmsctl server remove`."
                     : "The KMS at \(access.endpoint) now signs during outages. Repeat the copy after each new key.",
             ]
         }

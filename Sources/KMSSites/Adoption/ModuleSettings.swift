@@ -33,6 +33,17 @@ struct ModuleSettings {
         "The connection to \(file.endpoints[0]) \(isReplacement ? "replaces the one in" : "is added to") \(Self.path)."
     }
 
+    /// What keeps the token's serial number, which follows the first endpoint; nil if the number stays.
+    private func serialNumberAdvice() -> String? {
+        guard let slot = (try? Self.load())?.slots.first, slot.pinnedSerialNumber == nil,
+            let old = slot.endpoints.first, old != file.endpoints[0], file.settings.allSatisfy(lines.contains),
+            let context = try? ToolContext.get()
+        else { return nil }
+        return
+            "the token's serial number changes with the endpoint. If a program such as OpenVPN has stored that number,"
+            + " add serial_number = \"\(slot.serialNumber(at: old, in: context))\" below api_key in \(Self.path)"
+    }
+
     var identity: String { "This server is \"\(file.name)\"." }
 
     /// The record for `--undo`.
@@ -246,6 +257,7 @@ struct ModuleSettings {
     }
 
     func install(in transaction: Transaction) throws {
+        if let advice = serialNumberAdvice() { Output.note(advice) }
         try transaction.makeDirectory(Path.parent(of: Self.path))
         if writtenFiles.contains(Self.keyFile) {
             try Self.replaceCredential(in: Self.keyFile, by: file.apiKey, transaction)

@@ -25,7 +25,8 @@ struct CertificateCommand: ParsableCommand {
         @OptionGroup var options: ConnectionOptions
         @Argument(
             help: ArgumentHelp(
-                "Name of the new object. With OpenBao, Vault or --chain-file, the name of its key.", valueName: "name"),
+                "Name of the certificate's key, whose label the certificate gets. kmsd and DSM also take a new name.",
+                valueName: "name"),
             transform: ObjectName.parse)
         var givenName: String?
         @OptionGroup var site: CertificateSiteOption
@@ -60,28 +61,14 @@ struct CertificateCommand: ParsableCommand {
             }
             guard site.site == nil, subject.store.chainFile == nil else { return try store(new, for: subject) }
             let (view, isChanged) = try options.withKeyManager { kms -> (KeyView, Bool) in
-                if replace { try checkReplacement(by: new, kms) }
-                let old = try current(kms)
-                let next: CertificateChain = try admitted(new, replacing: old)
-                try refuseOldFile(new, replacing: old, ofKey: ownerName(kms) ?? name, subject, kms)
-                if replace, let same = try storedObject(with: next, kms) { return (kms.view(same), false) }
-                var material = next.material()
-                material.keyOps = management.adding(to: [.verify])
-                // A replacement stays in its group.
-                let keepsGroup = try replace && object.group == nil && kms.existing(name)?.groupID != nil
-                let request =
-                    try keepsGroup
-                    ? object.request(material, name: name)
-                    : kms.request(object.request(material, name: name), group: object.group)
-                let stored = try kms.store(certificate: request, replacing: replace)
-                // A new object can have any name, so a mismatch is no error.
-                if let key = try? mismatchedKey(for: new, kms) {
-                    Output.note(
-                        "warning: \(mismatch(key)). Import the key's certificate with --replace --allow-downgrade")
-                }
-                noteRenewal(of: next)
-                CertificateSubject.warnIfNotServed(next, key: ownerName(kms) ?? name, kms)
-                return (kms.view(stored), true)
+                guard let objectName = kms.certificateName(ofKey: name), objectName != name,
+                    let key = try kms.existing(name), key.isPrivateKey, key.name == name
+                else { return try storeObject(new, labeledLike: nil, subject, kms) }
+                // In kmsd and DSM, names are unique, but labels are not.
+                _ = try version(of: name, for: new, kms)
+                var renamed = self
+                renamed.givenName = objectName
+                return try renamed.storeObject(new, labeledLike: key, subject, kms)
             }
             let facts = CertificateFacts(der: certificate.der)
             if let objection = facts?.objection { Output.note("the certificate \(objection)") }
@@ -95,6 +82,43 @@ struct CertificateCommand: ParsableCommand {
             try Output.show(view, changed: isChanged, asJSON: options.json) {
                 isChanged ? view.text : Output.printable("\(name) is unchanged: it already has this chain.")
             }
+        }
+
+        private func storeObject(
+            _ new: CertificateChain, labeledLike key: Sobject?, _ subject: CertificateSubject, _ kms: any KeyManager
+        ) throws -> (view: KeyView, isChanged: Bool) {
+            if replace { try checkReplacement(by: new, kms) }
+            let old = try current(kms)
+            let next: CertificateChain = try admitted(new, replacing: old)
+            try refuseOldFile(new, replacing: old, ofKey: ownerName(kms) ?? name, subject, kms)
+            let label = key.map {
+                $0.customMetadata?[PKCS11Metadata.label] ?? PercentCoding.encode(($0.name ?? "").utf8)
+            }
+            if replace, let same = try storedObject(with: next, kms),
+                label == nil || label == same.customMetadata?[PKCS11Metadata.label]
+            {
+                return (kms.view(same), false)
+            }
+            var material = next.material()
+            material.keyOps = management.adding(to: [.verify])
+            // A replacement stays in its group.
+            let keepsGroup = try replace && object.group == nil && kms.existing(name)?.groupID != nil
+            var request =
+                try keepsGroup
+                ? object.request(material, name: name)
+                : kms.request(object.request(material, name: name), group: object.group ?? key?.groupID)
+            if let label {
+                request.customMetadata = (request.customMetadata ?? [:]).merging([PKCS11Metadata.label: label]) { $1 }
+            }
+            let stored = try kms.store(certificate: request, replacing: replace)
+            // A new object can have any name, so a mismatch is no error.
+            if let key = try? mismatchedKey(for: new, kms) {
+                Output.note(
+                    "warning: \(mismatch(key)). Import the key's certificate with --replace --allow-downgrade")
+            }
+            noteRenewal(of: next)
+            CertificateSubject.warnIfNotServed(next, key: ownerName(kms) ?? name, kms)
+            return (kms.view(stored), true)
         }
 
         /// The object that already has this chain and the requested properties. Another copy would push the earlier
