@@ -66,6 +66,21 @@ final class SyncPropertyTests {
         #expect(server.loaded?.der == first?.der && server.orders == 1)
     }
 
+    @Test func oneSyncFollowsAnOldTemplateAndARotation() throws {
+        let server = try SimulatedServer(.adopted, isListed: false)
+        func sync(after events: Event...) throws {
+            for event in events { try apply(event, to: server) }
+            _ = try syncTwice(server)
+        }
+        try sync(after: .storeChain)
+        try sync(after: .storeChain)
+        try FileManager.default.removeItem(atPath: server.path("kms/www.pem"))
+        try sync(after: .rejectReloads)
+        try sync(after: .endOutages, .newTemplate, .rotate, .rejectReloads)
+        try sync(after: .endOutages, .newTemplate, .rotate, .storeChain)
+        #expect(try server.status()?.state == .ok)
+    }
+
     @Test func syncDoesNotUndoARollback() throws {
         let server = try SimulatedServer(.adoptedWithRenewal, isListed: true)
         var first = try #require(server.loaded)

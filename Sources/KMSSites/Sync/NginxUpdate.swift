@@ -172,6 +172,8 @@ final class NginxUpdate {
                 try transaction.testAndReload(nginx)
                 try handshakes.verify(nginx)
             }
+            // An unfinished deployment of these files is over now.
+            for (path, _) in files.contents { _ = try PrivateFile.remove(Transaction.backup(of: path)) }
         }
     }
 }
