@@ -106,7 +106,7 @@ package enum Output {
                 remedy: failure.remedy, reason: failure.cause == .refusal(.nameTaken) ? "exists" : nil)
         }
         note(failure.message)
-        if let remedy = failure.remedy { write("        \(printable(remedy))\n") }
+        if let remedy = advice(failure.remedy, after: failure.message) { write("        \(printable(remedy))\n") }
     }
 
     /// Wrong usage under --json; the text is ArgumentParser's.

@@ -25,7 +25,7 @@ enum Failure {
             }
             let text = Redaction.usageError(message(for: error), arguments: Array(KMSD.arguments.dropFirst()))
                 .split(whereSeparator: \.isNewline).joined(separator: " ")
-            Output.complain("\(text); see: \(help)")
+            Output.complain("\(text); \(help)")
             exit(StartError.Cause.usage.rawValue)
         }
     }
@@ -37,10 +37,10 @@ enum Failure {
         return ends.first.map { "The value \(Redaction.hiddenValue)\(text[$0.lowerBound...])" } ?? text
     }
 
-    /// The command whose help fits what was typed.
+    /// The help of the command that was typed, or else all commands.
     private static var help: String {
         let names = KMSD.configuration.subcommands.compactMap { $0._commandName }
-        let name = KMSD.arguments.dropFirst().first.flatMap { names.contains($0) ? $0 + " " : nil } ?? ""
-        return "kmsd \(name)--help"
+        if let name = KMSD.arguments.dropFirst().first, names.contains(name) { return "see: kmsd \(name) --help" }
+        return "the commands are \(names.joined(separator: ", ")); see: kmsd --help"
     }
 }

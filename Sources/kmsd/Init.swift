@@ -79,9 +79,15 @@ struct Init: ParsableCommand {
                 + "\(RetentionFile.archiveMegabytes) MB of archives, then deletes the oldest routine records")
         Output.line("                keeps changes, exports and users' logins for \(RetentionFile.managementDays) days")
         Output.line("audit limits:   \(RetentionFile(in: initialization.directory).path) (kmsd.conf overrides them)")
+        Output.line("console:        https://\(consoleHost):8443/console/ (with the default port)")
         Output.line("account:        \(account) \(result.accountID)")
         Output.line("administrator:  \(adminEmail.lowercased())")
         if let password = result.generatedPassword { Output.line("password:       \(password.text)") }
+    }
+
+    private var consoleHost: String {
+        guard let host = hosts.first(where: { !$0.hasPrefix("*") }) else { return "localhost" }
+        return host.contains(":") ? "[\(host)]" : host
     }
 
     private func masterKeyPlace(_ directory: DataDirectory) -> String {

@@ -81,11 +81,15 @@ package struct Target {
 
     /// No answer: which step failed, and what usually helps.
     package func failure(_ error: TransportError) -> CommandFailure {
-        CommandFailure(
-            .unreachable, "cannot reach the KMS: \(error.message)",
-            remedy: Remedy.of(
-                error, at: endpoint, place: .commandLine, proxy: slot.proxy,
-                hasClientCertificate: slot.tls.clientCertificate != nil))
+        var remedy = Remedy.of(
+            error, at: endpoint, place: .commandLine, proxy: slot.proxy,
+            hasClientCertificate: slot.tls.clientCertificate != nil)
+        if let caFile, error.tlsFailure == .unknownCA {
+            remedy =
+                "The server's certificate is not from the CA in \(caFile). Check that the KMS is running, and that no"
+                + " other server has its port. Otherwise, give --ca-file the KMS's own CA certificate."
+        }
+        return CommandFailure(.unreachable, "cannot reach the KMS: \(error.message)", remedy: remedy)
     }
 
     package static func absolute(_ path: String) -> String {

@@ -22,7 +22,7 @@ package struct KeyView: Encodable {
     var public_only: Bool
     var never_exportable: Bool?
     /// Base64 of the DER SubjectPublicKeyInfo.
-    var pub_key: String?
+    package var pub_key: String?
     /// Base64 of a certificate's DER.
     package var certificate: String?
     /// Of a certificate.
@@ -113,6 +113,14 @@ package struct KeyView: Encodable {
 
     package var isPrivate: Bool { nginx_store != nil }
 
+    private var originText: String? {
+        switch origin {
+        case "FortanixHSM": "generated in the KMS"
+        case "External": "imported"
+        default: origin
+        }
+    }
+
     /// The key reference as PEM; nil if this is no private key.
     package func reference() throws -> String? {
         guard let pkcs11_uri, isPrivate else { return nil }
@@ -161,7 +169,7 @@ package struct KeyView: Encodable {
             ("Algorithm", algorithm),
             ("Operations", key_ops.joined(separator: " ")),
             ("State", stateName),
-            ("Origin", origin),
+            ("Origin", originText),
             ("Exportable", exportName),
             ("Subject", subject),
             ("Valid until", not_after),

@@ -16,7 +16,7 @@ extension SlotRules {
     static func serialNumber(
         _ slot: inout Configuration.Slot, _ number: String, _ entry: ConfigurationEntry
     ) throws(ConfigurationError) {
-        guard (1...16).contains(number.utf8.count), number.utf8.allSatisfy((0x21...0x7E).contains) else {
+        guard (1...16).contains(number.utf8.count), number.utf8.allSatisfy({ $0 > 0x20 && $0 < 0x7F }) else {
             throw entry.error("it must have 1 to 16 ASCII characters, without spaces")
         }
         slot.pinnedSerialNumber = number

@@ -7,20 +7,31 @@ import KMSBackend
 import KMSClient
 import KMSFleet
 import KMSModel
+import KMSTransport
 import OpenSSLCrypto
 
 extension Diagnosis {
+    /// The module reads variables, and no options. A configured credential must not reach another endpoint that way.
+    private static func pointModule(at target: Target, _ options: ConnectionOptions) throws {
+        let slots = try Configuration.load(reading: .nothing, environment: Environment.value).slots
+        guard options.apiKeyFile != nil, target.slot.hasFortanixAPI, slots.count == 1,
+            slots[0].endpoints.allSatisfy(target.slot.endpoints.contains)
+        else {
+            throw CommandFailure(
+                .input, "the module does not read --endpoint and --ca-file",
+                remedy: "Put them into its configuration, or test from a machine on which no KMS is configured.")
+        }
+        setenv("FORTANIX_API_ENDPOINT", target.endpoint.text, 1)
+        if let file = target.caFile { setenv("KMS_PKCS11_CA_CERTS_FILE", file, 1) }
+    }
+
     /// Uses a key as a program does: by its reference, through the installed provider and module.
     mutating func programs(_ key: KeyDescription, _ target: Target, _ options: ConnectionOptions) {
         let slot = target.slot
         let type = key.curve?.rawValue ?? ParameterSet.of(key.type, bits: key.bits)?.name ?? "RSA-\(key.bits ?? 0)"
         var loaded: ProviderKey?
         attempt(.mechanism, type, in: slot) {
-            guard options.endpoint == nil, options.caFile == nil else {
-                throw CommandFailure(
-                    .input, "the module does not read --endpoint and --ca-file",
-                    remedy: "Put them into its configuration.")
-            }
+            if options.endpoint != nil || options.caFile != nil { try Self.pointModule(at: target, options) }
             if let obstacle = try PublicKey(subjectPublicKeyInfo: key.publicKey ?? [], in: ToolContext.get()).obstacle {
                 throw CommandFailure(.refused, "\(key.name): \(obstacle)", cause: .notApplicable)
             }

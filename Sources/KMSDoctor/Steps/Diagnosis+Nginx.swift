@@ -102,7 +102,7 @@ extension Diagnosis {
         let load =
             (hasModule ? "Install kms-openssl" : "Begin nginx.conf with `load_module \(OwnProvider.packagedPath);`")
             + ", or run doctor with the OPENSSL_CONF of NGINX."
-        let verb = hasModule ? "can pause" : "can pause with the module"
+        let verb = hasModule ? "do not block NGINX" : "block NGINX without the NGINX module"
         let create = "`kmsctl key reference NAME --output FILE`"
         let (detail, remedy): (String, String?) =
             switch kind {

@@ -72,14 +72,16 @@ package enum FleetRules {
 
     private static func silence(of machine: FleetTable.Server) -> Finding {
         let kind: FindingKind = machine.role == .server ? .serverSilent : .renewerSilent
-        guard let time = machine.last_report else { return Finding(kind, "it has never reported") }
+        guard let time = machine.last_report else { return Finding(kind, "the machine has never reported") }
         // A survey by handshakes gives an unreachable server this time.
         if time == 0, let problem = machine.problem { return Finding(kind, problem) }
-        return Finding(kind, "its last report is from \(Timestamp(seconds: time).rfc3339)")
+        return Finding(kind, "the machine's last report is from \(Timestamp(seconds: time).rfc3339)")
     }
 
     private static func staleness(of machine: FleetTable.Server) -> [Finding] {
-        if machine.alert == .stale { return [Finding(.serverStuck, "it does not follow the stored certificate")] }
+        if machine.alert == .stale {
+            return [Finding(.serverStuck, "the server does not follow the stored certificate")]
+        }
         if machine.sites.stale > 0 { return [Finding(.serverStale, "a new certificate is not served yet")] }
         return []
     }

@@ -71,7 +71,7 @@ package enum KMSRules {
         return missing.map { key in
             Finding(
                 key.createdAt < now - graceSeconds ? .backupMissing : .backupPending, of: key.name,
-                "no backup has the key, or any newer one",
+                "the key has not been backed up, nor has any newer key",
                 remedy: "Run \(state.instruction), and keep the unit's timer enabled.")
         }
     }

@@ -8,7 +8,7 @@ extension NginxProgram {
     /// How to add the NGINX module. A release has its package only for Debian's own NGINX.
     package static var moduleRemedy: String {
         guard Distribution.current == .debian, NginxProgram()?.prefix == "/usr/share/nginx" else {
-            return "Build and load the NGINX module, as \"Build from source\" in install.md says."
+            return "Build and load the NGINX module, as \"Build from source\" in platforms.md says."
         }
         return "Run `apt install libnginx-mod-kms-pause`, and keep its link in modules-enabled."
     }

@@ -57,7 +57,7 @@ struct LoaderSetup {
                 .input,
                 "\(program.path) does not use a shared OpenSSL 3, so it cannot load the provider for key references",
                 remedy:
-                    "Install the NGINX of your distribution or of nginx.org. For a static OpenSSL, see \"Build from source\" in install.md."
+                    "Install the NGINX of your distribution or of nginx.org. For a static OpenSSL, see \"Build from source\" in platforms.md."
             )
         }
         guard let path = OwnProvider.installedPath?.realPath else {

@@ -153,7 +153,7 @@ package struct MachineRules {
         return all.map { kind, endpoint, state in
             switch state {
             case .ready:
-                return .ok(.failover, of: endpoint, "it accepts this server, and has its keys")
+                return .ok(.failover, of: endpoint, "this endpoint accepts the server's credential, and has its keys")
             case .partlyChecked:
                 return .unknown(.failover, "not every key was seen in the fallback", remedy: "Run `kmsctl doctor`.")
             case .failed(let cause):
@@ -182,14 +182,15 @@ package struct MachineRules {
     private func judge(_ run: FailedRun) -> Finding {
         let isExcused = run.mayBeOver && run.since >= now - Self.outageGrace
         return Finding(
-            isExcused ? .runFailedRecently : .runFailed, of: run.command, "its last run has failed: \(run.cause)",
+            isExcused ? .runFailedRecently : .runFailed, of: run.command, "the last run has failed: \(run.cause)",
             remedy: "Run `\(run.command)`. If that fails again, fix the cause that it prints or logs.")
     }
 
     private var system: [Finding] {
         var found = facts.fullDirectories.map {
             Finding(
-                .diskFull, of: $0, "its disk is full, so no certificate can be saved", remedy: "Free some space there.")
+                .diskFull, of: $0, "the disk is full, so no certificate can be saved",
+                remedy: "Free some space on that disk.")
         }
         found += facts.disabledUnits.map { unit in
             // A cluster manager may start NGINX.

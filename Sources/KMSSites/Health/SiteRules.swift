@@ -92,7 +92,7 @@ struct SiteRules {
                 }
             if let file = seen.strayKeyFile {
                 return finding(
-                    .unused, .input, "its server block names the key file \(file) now, as after certbot --nginx",
+                    .unused, .input, "the server block names the key file \(file) now, as after certbot --nginx",
                     "To keep that file, \(removal). To move its key into the KMS, run \(adoption) with a new server file or --api-key-file, and your renewal options."
                 )
             }
@@ -108,7 +108,7 @@ struct SiteRules {
         case .unusable(let failure)?: (.fileUnusable, failure)
         case .missing? where seen.hasPlaceholder && seen.storedChain?.isPlaceholder == true:
             finding(
-                .awaitingCertificate, .data, "it has only a placeholder certificate yet", newCertificateRemedy)
+                .awaitingCertificate, .data, "the site has only a placeholder certificate yet", newCertificateRemedy)
         case .missing(let file)?:
             // The KMS or the store can explain why nothing writes the file.
             (steps.isEmpty ? key() ?? store() : nil)
@@ -192,7 +192,8 @@ struct SiteRules {
 
     private func records() -> Difference? {
         if site.entry?.isPending == true {
-            return finding(.interrupted, .input, "its adoption was interrupted", "Run `kmsctl nginx adopt` again.")
+            return finding(
+                .interrupted, .input, "the site's adoption was interrupted", "Run `kmsctl nginx adopt` again.")
         }
         guard seen.lacksRecord(of: site) else { return nil }
         let remedy = "Restore that file, or run " + (wasRenewedHere ? renewalAdoption : "\(adoption).")
@@ -250,7 +251,7 @@ struct SiteRules {
                 } else if isComplete {
                     "To serve it, run \(undo), and adopt the site again with a new server file or --api-key-file."
                 } else {
-                    "It is for other names, or the original key file lacks its key. Restore the previous certificate, or add the new key."
+                    "The certificate is for other names, or the original key file lacks its key. Restore the previous certificate, or add the new key."
                 }
             return (.originalReplaced, CommandFailure(.data, cause, remedy: remedy))
         }
@@ -281,7 +282,8 @@ struct SiteRules {
             ? "As the administrator, run `kmsctl key rotate \(keyName.shellWord)`. If the key was stolen, see emergencies.md."
             : "On the renewer, run `kmsctl site rotate \(keyName.shellWord)`. If the key was stolen, add --compromised --again."
         return finding(
-            .formerKey, .data, "it has returned to a replaced key, because the KMS has lost the newer one", remedy)
+            .formerKey, .data, "the site has returned to a replaced key, because the KMS has lost the newer one", remedy
+        )
     }
 
     private func lateness() -> Difference? {

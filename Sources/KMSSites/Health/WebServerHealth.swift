@@ -130,7 +130,7 @@ package struct WebServerHealth {
         guard site.usesKMS else {
             return .unknown(
                 .serving, of: site.title, "NGINX does not use the KMS for it",
-                remedy: "To move its key there, see `kmsctl help nginx adopt`.")
+                remedy: "To move the key into the KMS, see `kmsctl help nginx adopt`.")
         }
         guard status.observation.hasSigned, let chain = status.observation.installed else {
             return .unknown(.serving, of: site.title, "no handshake was made", remedy: "Run `kmsctl nginx check`.")

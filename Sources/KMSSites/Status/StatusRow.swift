@@ -45,7 +45,8 @@ package struct StatusRow: Encodable {
             case .sync: "sync"
             case .unit: "kms-renew@"
             case _ where status.site.followsStore: "elsewhere"
-            case .renewer(nil), .server, .manual, .unknown: client?.name ?? "unknown"
+            case .manual: client?.name ?? "manual"
+            case .renewer(nil), .server, .unknown: client?.name ?? "unknown"
             }
         renews_at = seen.renewalTime.map { Timestamp(seconds: $0).rfc3339 }
         state = status.state.name

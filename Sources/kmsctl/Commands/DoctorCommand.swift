@@ -74,7 +74,9 @@ struct DoctorCommand: ParsableCommand {
             let symbol = step.state.symbol(isUTF8: isUTF8)
             let detail = step.node.map { "\($0): \(step.detail)" } ?? step.detail
             Output.print("\(symbol) \(title) \(Output.printable(detail))")
-            if let remedy = step.remedy, !remedy.isEmpty, shownRemedies.insert(remedy).inserted {
+            if let remedy = Output.advice(step.remedy, after: step.detail), !remedy.isEmpty,
+                shownRemedies.insert(remedy).inserted
+            {
                 Output.print(
                     String(repeating: " ", count: symbol.count + title.count + 2) + "-> " + Output.printable(remedy))
             }

@@ -1,8 +1,10 @@
 import ArgumentParser
 import CommandSupport
+import FoundationEssentials
 import KMSAdmin
 import KMSModel
 import KMSSites
+import OpenSSLCrypto
 
 struct KeyCommand: ParsableCommand {
     static var configuration: CommandConfiguration {
@@ -18,13 +20,16 @@ struct KeyCommand: ParsableCommand {
         static var configuration: CommandConfiguration {
             CommandConfiguration(
                 abstract:
-                    "Show a key's attributes, its PKCS#11 label, ID and URI, and its NGINX lines. With --json, also its public key."
+                    "Show a key's attributes, its PKCS#11 label, ID and URI, and its NGINX lines."
             )
         }
 
         @OptionGroup var options: ConnectionOptions
         @Argument(help: "Name or key ID (kid) of the object, or a site's domain.")
         var name: String
+
+        @Flag(help: "Print only the public key, as PEM.")
+        var publicKey: Bool = false
 
         func run() throws {
             let key: KeyView
@@ -38,7 +43,12 @@ struct KeyCommand: ParsableCommand {
                 guard let site = try CertificateSubject.only(sites, named: name) else { throw failure }
                 key = try site.connect(.read).closing { $0.viewWithSite(try $0.key(site.key)) }
             }
-            try Output.show(key, asJSON: options.json) { key.text }
+            guard publicKey else { return try Output.show(key, asJSON: options.json) { key.text } }
+            guard let der = key.pub_key.flatMap({ Data(base64Encoded: $0) }) else {
+                throw CommandFailure(.refused, "\"\(name)\" has no public key", remedy: "Specify a key pair.")
+            }
+            let pem = try PublicKey.pem(subjectPublicKeyInfo: Array(der))
+            try Output.show(["pem": pem], asJSON: options.json) { String(pem.dropLast()) }
         }
     }
 }

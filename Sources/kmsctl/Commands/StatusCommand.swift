@@ -47,7 +47,7 @@ struct StatusCommand: ParsableCommand {
             let shown = findings.filter { !hasProblem || $0.level != .ok }
             return shown.flatMap { finding in
                 let line = column(question.rawValue) + column(finding.level.rawValue) + finding.text
-                guard let remedy = finding.remedy else { return [line] }
+                guard let remedy = Output.advice(finding.remedy, after: finding.detail) else { return [line] }
                 return [line, column("") + column("") + "-> " + remedy]
             }
         }

@@ -1,41 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
+import CommandSupport
 
 /// Arguments that name no command, and the commands that the user may have meant.
 struct UnknownCommand {
-    /// The words that users of certbot, Caddy, Vault and systemctl try, and the commands that do that here.
+    /// The words that users of certbot, Caddy and Vault try, and the commands that do that here.
     private static var guesses: [(words: String, commands: String)] {
         [
-            ("setup, install, enroll, join, nginx setup, nginx install", "kmsctl server add, kmsctl nginx adopt"),
-            ("certonly, issue, obtain, cert add, cert create, cert new", "kmsctl site add"),
-            ("register, account, acme", "kmsctl renewer setup"),
+            ("setup, install", "kmsctl server add, kmsctl nginx adopt"),
+            ("certonly, issue", "kmsctl site add"),
+            ("register", "kmsctl renewer setup"),
             ("renew", "kmsctl site renew"),
-            ("certificates, list, site show, site info", "kmsctl site list, kmsctl nginx status"),
-            ("cert show, cert info", "kmsctl cert list"),
-            ("check, health, info, show, status", "kmsctl status"),
-            ("test, validate, debug, diagnose", "kmsctl doctor, kmsctl config check"),
-            ("reload, deploy", "kmsctl nginx sync"),
-            ("undo, uninstall, nginx rollback", "kmsctl nginx adopt --undo"),
-            ("rollback", "kmsctl cert rollback, kmsctl nginx adopt --undo"),
-            ("revoke", "kmsctl cert revoke, kmsctl key revoke, kmsctl server remove"),
-            ("server revoke, server disable", "kmsctl server remove"),
-            ("delete, remove", "kmsctl site remove, kmsctl server remove, kmsctl key delete"),
-            ("keygen, genkey", "kmsctl key generate"),
-            ("key export", "kmsctl key copy, kmsctl key reference"),
+            ("certificates", "kmsctl site list, kmsctl nginx status"),
+            ("check, health, status", "kmsctl status"),
+            ("test, validate", "kmsctl doctor, kmsctl config check"),
+            ("reload", "kmsctl nginx sync"),
+            ("undo", "kmsctl nginx adopt --undo"),
             ("log, logs", "kmsctl audit"),
-            ("auth, signin", "kmsctl login"),
-            ("environ, env", "kmsctl help environment"),
-            ("completion", "kmsctl --generate-completion-script SHELL"),
-            ("run", "kmsd serve, kmsctl nginx sync, kmsctl renewer run"),
-            ("start", "systemctl start kmsd"),
-            ("stop", "systemctl stop kmsd"),
-            ("restart", "systemctl restart kmsd"),
         ]
     }
 
     /// kmsctl does not link kmsd, so a test compares this list with its help.
     private static var commandsOfKmsd: [String] {
         [
-            "init", "serve", "backup", "restore", "verify", "rotate-master-key", "change-passphrase", "reset-password",
+            "init", "serve", "backup", "test-backup", "restore", "verify", "rotate-master-key", "change-passphrase",
+            "reset-password",
             "reset-totp", "archive-log", "allow-export", "rotate-tls-key",
         ]
     }
@@ -67,8 +55,10 @@ struct UnknownCommand {
     var message: String {
         let fact = "\((["kmsctl"] + group).joined(separator: " ")) has no command '\(word)'."
         let found = suggestions.map { "`\($0)`" }
-        guard !found.isEmpty else { return "\(fact) See `kmsctl help \(group.first ?? "all")`." }
-        return "\(fact) Try \(found.joined(separator: " or "))."
+        let names = commands.filter { $0.words.starts(with: group) }.map { $0.words[group.count] }.unique
+        let list = "Its commands: \(names.joined(separator: ", "))."
+        guard !found.isEmpty else { return "\(fact) \(list) See `kmsctl help \(group.first ?? "all")`." }
+        return "\(fact) Try \(found.joined(separator: " or ")). \(list)"
     }
 
     /// The results of the most specific rule that has any.
@@ -81,10 +71,8 @@ struct UnknownCommand {
             guessed(typed),
             group.isEmpty ? [] : resembling(typed),
             guessed([word]),
-            ofKmsd + matching { $0.last == word },
-            resembling([word]) + resembling([word, "list"]),
-            matching { Self.resembles(word, $0.last ?? "") },
-            matching { Self.resembles(word, $0.first ?? "") },
+            group.isEmpty ? ofKmsd + matching { $0.last == word } : [],
+            group.isEmpty ? resembling([word]) + resembling([word, "list"]) : [],
         ]
         return rules.first { !$0.isEmpty } ?? []
     }

@@ -19,7 +19,7 @@ struct LoginCommand: ParsableCommand {
                 Use the name by which your web servers reach the KMS. If you have no KMS yet, first run this as root. It \
                 prints the password:
 
-                  kmsd init --data /var/lib/kmsd/data --host kms.example.com
+                  kmsd init --host kms.example.com
                   systemctl enable --now kmsd kmsd-backup.timer
 
                 kmsctl prompts for the password and a second factor, unless an option, KMSCTL_PASSWORD or KMSCTL_CODE has \

@@ -15,7 +15,7 @@ def test_static_module_without_engines(root, binaries, kms, authority, tmp_path)
 
     nginx.configure(http(nginx.site()))
     text = output_of(run(*doctor, env=nginx.environment))
-    assert f"{program} is built with ngx_kms_pause_module" in text and "can pause, and NGINX starts" in text
+    assert f"{program} is built with ngx_kms_pause_module" in text and "do not block NGINX, and NGINX starts" in text
 
     nginx.configure(f"ssl_engine kms;{http(nginx.site())}")
     result = run(*doctor, env=nginx.environment, check=False)

@@ -59,7 +59,7 @@ key enable a --all-versions
 key rotate a --yes
 key revoke d --compromised --yes --all-versions
 key list --group shop
-key show a
+key show a --public-key
 key reference a --output {folder}/reference
 key delete a --after 7d --yes
 key restore a --all-versions

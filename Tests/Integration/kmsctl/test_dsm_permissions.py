@@ -60,6 +60,7 @@ def test_a_command_that_signs_asks_for_an_app_first(shell, kms, dsm, tmp_path):
         "site rotate shop.example.com --csr shop.csr",
         f"doctor --full --scratch trial --group web --key p256-key --endpoint {dsm.url}",
     )
+    shell("openssl req -x509 -newkey rsa:2048 -noenc -subj /CN=CA -keyout ca.key -out ca.crt -days 400")
     for number, command in enumerate(commands):
         before = {key["kid"] for key in kms.json("key", "list")}
         for administrator in ("", "--api-key-file boss.key"):
@@ -67,7 +68,6 @@ def test_a_command_that_signs_asks_for_an_app_first(shell, kms, dsm, tmp_path):
         assert {key["kid"] for key in kms.json("key", "list")} == before
         shell(f"kmsctl {command} --api-key-file signer.key")
         shell(f"""
-            openssl req -x509 -newkey rsa:2048 -noenc -subj /CN=CA -keyout ca.key -out ca.crt -days 400
             openssl x509 -req -in shop.csr -CA ca.crt -CAkey ca.key -copy_extensions copy -days 10{number} -out shop.crt
             {code_block("nginx.md", "cert import")}
         """)
@@ -83,7 +83,7 @@ def test_the_mock_lets_no_user_sign(shell, dsm):
 def test_short_lived_keys(shell, kms, tmp_path):
     shell(code_block("x509-ca.md", "example-ca").partition("shred")[0])
     recipe = code_block("agents.md", "agent ephemeral").replace("/etc/kms-pkcs11/", "").replace("/run/", f"{tmp_path}/")
-    before, plugin, after = re.split("kmsctl (plugin install.*)", recipe.replace("--group www-data", ""))
+    before, plugin, after = re.split("kmsctl (plugin install.*)", recipe.replace("--group www-data", "--allow-disk"))
     shell(before)
     # DSM's owner takes the plugin from DSM's library.
     kms.run_kmsctl(*shlex.split(plugin))

@@ -15,7 +15,6 @@ GUESSES = {
     "certonly -d shop.example.com": "kmsctl site add",
     "certs": "kmsctl cert list",
     "check": "kmsctl status",
-    "delete": "kmsctl site remove",
     "help renew": "kmsctl site renew",
     "import": "kmsctl key import",
     "key create www": "kmsctl key generate",
@@ -25,14 +24,11 @@ GUESSES = {
     "nginx undo": "kmsctl nginx adopt --undo",
     "renew --dry-run": "kmsctl site renew",
     "renew --help": "kmsctl site renew",
-    "revoke": "kmsctl cert revoke",
     "rollback": "kmsctl cert rollback",
-    "server revoke web1": "kmsctl server remove",
     "setup": "kmsctl server add",
     "site delete shop.example.com": "kmsctl site remove",
     "site status": "kmsctl status",
     "sites": "kmsctl site list",
-    "start": "systemctl start kmsd",
     "stauts": "kmsctl status",
     "validate": "kmsctl doctor",
     "--nginx -d shop.example.com": "kmsctl help nginx adopt",
@@ -93,6 +89,12 @@ def test_a_guess(ask, guess):
 def test_the_commands_of_kmsd(ask, binaries):
     for command in commands_of(binaries.kmsd):
         assert f"`kmsd {command['commandName']}`" in ask(command["commandName"], code=64)
+
+
+def test_an_unknown_command_shows_its_group(ask, binaries):
+    assert "Its commands: add, list, remove." in ask("server revoke web1", code=64)
+    result = run(binaries.kmsd, "start", check=False)
+    assert result.returncode == 64 and "init, serve, backup" in output_of(result)
 
 
 def test_doctor_names_the_first_step(ask):

@@ -120,7 +120,7 @@ CONNECTION_SETTINGS = {
 OTHER_SETTINGS = {
     "label", "backend", "cache_ttl", "verify_signatures", "session_keys", "certificates", "retry_timeout_millis",
     "keep_ready_interval",
-    "max_signatures_per_second", "batch_signatures", "fallback", "object_dir", "list_all_key_types",
+    "max_signatures_per_second", "batch_signatures", "fallback", "object_dir", "serial_number", "list_all_key_types",
     "key_lifetime_days", "key_group",
     "max_concurrent_requests_per_slot", "mount", "namespace", "auth", "auth_mount", "region", "profile",
     "auth_role", "jwt_file", "deletion_days", "keys", "read_tags", "sts_endpoint", "tenant_id", "client_id",
