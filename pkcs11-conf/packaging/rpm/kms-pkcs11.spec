@@ -86,6 +86,9 @@ if ! getent group kms-metrics >/dev/null; then
 fi
 if command -v systemd-tmpfiles >/dev/null; then systemd-tmpfiles --create /usr/lib/tmpfiles.d/kms-pkcs11.conf || :; fi
 
+%preun
+if [ "$1" = 0 ]; then /usr/share/kms-pkcs11/name-leftovers || :; fi
+
 %postun
 if [ "$1" = 0 ]; then
     update-alternatives --remove fortanix_pkcs11.so /usr/lib/kms-pkcs11/kms_pkcs11.so
@@ -99,6 +102,9 @@ if [ ! -e $link ] && [ ! -L $link ]; then
     mkdir -p /usr/lib/engines
     ln -s /usr/lib/kms-pkcs11/kms_openssl.so $link
 fi
+
+%preun -n kms-openssl-cloudhsm
+if [ "$1" = 0 ]; then /usr/share/kms-pkcs11/name-leftovers provider || :; fi
 
 %postun -n kms-openssl-cloudhsm
 link=/usr/lib/engines/engine_pkcs11.so
