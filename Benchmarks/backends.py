@@ -33,6 +33,12 @@ class Build:
         if not self.module.exists():
             raise Failure(f"{self.module} is missing. Name a .build folder in which `make products` has run.")
 
+    def relay(self, port: int, milliseconds: int, directory: Path, running: ExitStack) -> int:
+        """Returns the port of a relay that delays what clients send to `port`."""
+        relay = Program([self.programs / "distance", port, milliseconds * 1000], directory / "relay.log")
+        running.callback(relay.stop)
+        return int(relay.wait_for(r"^distance: listening on 127\.0\.0\.1:(\d+)$")[1])
+
     @property
     def products(self) -> Path:
         return self.folder / "release"
@@ -84,10 +90,8 @@ class Kms(ABC):
         """The token of this KMS behind a new relay, or without one for 0 ms."""
         if milliseconds == 0:
             return self.token(**settings)
-        log = Path(tempfile.mkdtemp(dir=self._directory)) / "relay.log"
-        relay = Program([self._build.programs / "distance", self.server.port, milliseconds * 1000], log)
-        running.callback(relay.stop)
-        return self.token(int(relay.wait_for(r"^distance: listening on 127\.0\.0\.1:(\d+)$")[1]), **settings)
+        directory = Path(tempfile.mkdtemp(dir=self._directory))
+        return self.token(self._build.relay(self.server.port, milliseconds, directory, running), **settings)
 
     def token(self, port: int = 0, /, **settings: object) -> Token:
         """The module with further settings, and with the KMS at `port` or at its own port."""

@@ -17,10 +17,10 @@ import pausing
 import round_trips
 from servers import run, sign_body
 from signatures import MESSAGE, KmsdSigns, checked_key
-from sites import P256, RSA
+from sites import P256
 from table import Target, at_most
 from testbed import Subject, Testbed
-from tls_servers import KeyInKMS, OtherServer
+from tls_servers import BlockingKMS, KeyInKMS, OtherServer, RemoteSoftHSM
 
 SIGNATURES = int(os.environ.get("BENCH_SIGNATURES", 200_000))
 
@@ -106,7 +106,7 @@ def round_trip_figures(kms: str, restartable: str) -> list[Figure]:
         row("Round trips a second after a start or reload", round_trips.after_start_and_reloads, 1),
         row("Round trips for the first client of 1,000 sites", round_trips.of_many_sites, 1),
         row("Round trips after idle minutes", round_trips.after_idle_time, 1, is_quiet=True),
-        row("Round trips at the 99th percentile", round_trips.percentile, 1.3, is_quiet=True),
+        row("99th percentile ÷ delayed key file", round_trips.percentile, 1.1, is_quiet=True),
         row("Requests of an idle worker in a minute", round_trips.idle_requests, 3, is_quiet=True),
         Figure(
             f"Round trips a minute after a restart: {kms}",
@@ -121,8 +121,11 @@ FIGURES = [
     *round_trip_figures("kmsd", restartable="kmsd"),
     *round_trip_figures("OpenBao", restartable="stored_openbao"),
     Figure("Worker memory a minute after a burst ÷ before", round_trips.memory_after_burst, at_most(2), is_quiet=True),
-    Figure("Handshakes/s, RSA-2048: blocking NGINX, kmsd", rate(KeyInKMS(RSA, blocks=True))),
-    Figure("Handshakes/s, P-256: blocking NGINX, kmsd at 50 ms", rate(KeyInKMS(P256, 50, blocks=True))),
+    Figure("Round trips after idle minutes: libp11", round_trips.of_idle_libp11, at_most(1), is_quiet=True),
+    Figure("Handshakes/s, P-256: libp11, kmsd", rate(BlockingKMS(P256))),
+    Figure("Handshakes/s, P-256: libp11, SoftHSM by p11-kit", rate(RemoteSoftHSM(P256))),
+    Figure("Handshakes/s, P-256: libp11, kmsd at 50 ms", rate(BlockingKMS(P256, 50))),
+    Figure("Handshakes/s, P-256: libp11, SoftHSM by p11-kit at 50 ms", rate(RemoteSoftHSM(P256, 50))),
     Figure("Handshakes/s, P-256: HAProxy, kmsd at 50 ms", rate(OtherServer(P256, 50, program=pausing.haproxy))),
     Figure(
         "Handshakes/s, P-256: Traffic Server, kmsd at 50 ms",

@@ -21,6 +21,7 @@ worker_processes {workers};
 pid {directory}/nginx.pid;
 error_log {directory}/error.log;
 env SOFTHSM2_CONF;
+env P11_KIT_SERVER_ADDRESS;
 events {{ worker_connections 4096; }}
 http {{
     access_log off;
@@ -130,6 +131,11 @@ def engine() -> Path:
     if not path.exists():
         raise Failure(f"{path} is missing: run `make bench-packages`, which installs libengine-pkcs11-openssl.")
     return path
+
+
+def libp11(token: Token) -> str:
+    """The text of openssl.cnf."""
+    return OPENSSL.format(engine=engine(), module=token.module, pin=token.pin)
 
 
 def version() -> str:

@@ -4,6 +4,7 @@ import statistics
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
+from cold_start import ColdCurl, ColdKMS, ColdSoftHSM
 from signatures import KmsdSigns, LibcurlSigns, ModuleSigns, OpenBaoSigns, OpenSSLSpeed
 from sites import P256, RSA
 from table import Result, Target, at_least, at_most, margin, number
@@ -50,6 +51,12 @@ RATIOS = [
     ),
     Ratio("NGINX, P-256: kmsd ÷ key file", KeyInKMS(P256), KeyFile(P256), at_least(0.72)),
     Ratio("NGINX, P-256: kmsd at 50 ms ÷ key file", KeyInKMS(P256, 50), KeyFile(P256), at_least(0.65)),
+    Ratio(
+        "NGINX, P-256: engine URI at 50 ms ÷ key reference",
+        KeyInKMS(P256, 50, engine_uri=True),
+        KeyInKMS(P256, 50),
+        at_least(0.95),
+    ),
     Ratio("NGINX, P-256: OpenBao at 50 ms ÷ key file", KeyInKMS(P256, 50, openbao=True), KeyFile(P256), at_least(0.6)),
     Ratio("NGINX, P-256: kmsd ÷ SoftHSM", KeyInKMS(P256), SoftHSM(P256)),
     Ratio("HTTP/3, P-256: kmsd at 50 ms ÷ kmsd at 0 ms", HTTP3(P256, 50), HTTP3(P256), at_least(0.9)),
@@ -64,5 +71,8 @@ RATIOS = [
     batches("KMS CPU, P-256 handshake: kmsd", KMSUnderNginx(), at_most(0.65)),
     batches("KMS CPU, P-256 handshake: OpenBao", KMSUnderNginx(openbao=True), at_most(0.35)),
     batches("Time of a lone handshake: kmsd", LoneHandshake(), at_most(1.02)),
+    Ratio("Cold start of pkcs11-tool: kmsd ÷ SoftHSM", ColdKMS(), ColdSoftHSM(), at_most(2), cpu=True),
+    Ratio("Cold start with the system's CAs: kmsd ÷ SoftHSM", ColdKMS(system_cas=True), ColdSoftHSM(), cpu=True),
+    Ratio("Cold start: one request of curl ÷ SoftHSM", ColdCurl(), ColdSoftHSM(), cpu=True),
     Ratio("C_Sign, eight threads, no verification: module ÷ libcurl", ModuleSigns(8), LibcurlSigns(8)),
 ]

@@ -10,8 +10,9 @@ import ssl
 import statistics
 import time
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import ExitStack, suppress
+from dataclasses import replace
 from pathlib import Path
 
 import nginx
@@ -48,7 +49,9 @@ Choice = Callable[[Testbed], Kms]
 class Web:
     """NGINX with a distant KMS. Its default server has a key file, for a handshake without the KMS."""
 
-    def __init__(self, bed: Testbed, kms: Kms, sites: int = 1, workers: int = 1, is_distant: bool = True):
+    def __init__(
+        self, bed: Testbed, kms: Kms, sites: int = 1, workers: int = 1, is_distant: bool = True, libp11: bool = False
+    ):
         self.directory = bed.new_directory()
         self.names = [f"site-{number}" for number in range(sites)]
         self.port = free_port()
@@ -60,11 +63,16 @@ class Web:
         with open(token.environment["KMS_PKCS11_CONF"], "a") as settings:
             settings.write(f'[log]\ncounters_dir = "{self.directory}"\n')
         keys = [f"{self.directory.name}-{name}" for name in self.names]
+        served = kms.sites(P256, keys)
+        if libp11:
+            served = [replace(site, key=Path(f"engine:pkcs11:label_{site.key.stem}")) for site in served]
         servers = "".join(
             f"server {{ listen 127.0.0.1:{self.port}; server_name {name}; {FILES.format(site=site)} }}\n"
-            for name, site in zip(self.names, kms.sites(P256, keys), strict=True)
+            for name, site in zip(self.names, served, strict=True)
         )
         main, environment = nginx.kms_setup(token, self.directory, bed.build.nginx_module)
+        if libp11:
+            main = ""
         files = FILES.format(site=with_private_key(P256, "file", self.directory))
         configuration = self.directory / "nginx.conf"
         configuration.write_text(
@@ -73,7 +81,7 @@ class Web:
             )
         )
         command: list[str | Path] = ["nginx", "-c", configuration, "-p", self.directory]
-        bed.own(nginx.Server(command, self.directory, self.port, None, environment))
+        bed.own(nginx.Server(command, self.directory, self.port, nginx.libp11(token) if libp11 else None, environment))
         self._await_workers(set())
 
     @property
@@ -93,12 +101,12 @@ class Web:
         os.kill(self.master, signal.SIGHUP)
         self._await_workers(old)
 
-    def connect(self, name: str) -> ssl.SSLSocket:
-        plain = socket.create_connection(("127.0.0.1", self.port), timeout=60)
+    def connect(self, name: str, port: int = 0) -> ssl.SSLSocket:
+        plain = socket.create_connection(("127.0.0.1", port or self.port), timeout=60)
         return self.context.wrap_socket(plain, server_hostname=name, do_handshake_on_connect=False)
 
-    def seconds(self, name: str) -> float:
-        with self.connect(name) as client:
+    def seconds(self, name: str, port: int = 0) -> float:
+        with self.connect(name, port) as client:
             begin = time.monotonic()
             client.do_handshake()
             return time.monotonic() - begin
@@ -138,6 +146,13 @@ def after_idle_time(bed: Testbed, choose: Choice) -> list[float]:
     return [web.round_trips()]
 
 
+def of_idle_libp11(bed: Testbed) -> list[float]:
+    web = Web(bed, bed.kmsd, libp11=True)
+    web.round_trips()
+    time.sleep(QUIET_SECONDS)
+    return [web.round_trips()]
+
+
 def after_restart(bed: Testbed, choose: Choice) -> list[float]:
     kms = choose(bed)
     web, values = Web(bed, kms), []
@@ -158,15 +173,20 @@ def idle_requests(bed: Testbed, choose: Choice) -> list[float]:
 
 
 def percentile(bed: Testbed, choose: Choice) -> list[float]:
-    """Clients arrive independently of each other."""
-    web, arrivals, futures = Web(bed, choose(bed), workers=8), random.Random(0), []
+    """Clients arrive independently of each other. Half of them get the key file through a relay."""
+    web, arrivals = Web(bed, choose(bed), workers=8), random.Random(0)
+    # The relay delays a connection's first bytes twice.
+    relay = bed.build.relay(web.port, int(ROUND_TRIP_SECONDS * 1000) // 2, web.directory, bed)
+    series: dict[tuple[str, int], list[Future[float]]] = {("site-0", web.port): [], ("file", relay): []}
     # The other quiet rows start their servers meanwhile.
     time.sleep(15)
     with ThreadPoolExecutor(16) as pool:
-        for _ in range(5 * QUIET_SECONDS):
-            time.sleep(arrivals.expovariate(5))
-            futures.append(pool.submit(web.seconds, "site-0"))
-    return [web.added(statistics.quantiles((future.result() for future in futures), n=100)[-1])]
+        for _ in range(10 * QUIET_SECONDS):
+            time.sleep(arrivals.expovariate(10))
+            target = arrivals.choice(list(series))
+            series[target].append(pool.submit(web.seconds, *target))
+    own, control = (statistics.quantiles((one.result() for one in times), n=100)[-1] for times in series.values())
+    return [own / control]
 
 
 def memory_after_burst(bed: Testbed) -> list[float]:

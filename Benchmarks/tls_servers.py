@@ -7,6 +7,7 @@ from pathlib import Path
 
 import nginx
 from debian_roots import nginx_module_for
+from remote_token import behind_p11_kit
 from sites import P256, Site, with_private_key
 from testbed import Testbed
 from tokens import KEY, Token, softhsm_token
@@ -58,10 +59,33 @@ class SoftHSM(TLSServer):
 
     def serve(self, bed: Testbed, directory: Path) -> nginx.Server:
         site = with_private_key(self.kind, "site", directory)
-        token = softhsm_token(site.key, directory)
-        openssl = nginx.OPENSSL.format(engine=nginx.engine(), module=token.module, pin=token.pin)
-        key = f"engine:pkcs11:label_{KEY}"
-        return nginx.Nginx(directory, self.workers, key, site.certificate, "", openssl, token.environment)
+        return with_libp11(directory, self.workers, softhsm_token(site.key, directory), KEY, site)
+
+
+def with_libp11(directory: Path, workers: int, token: Token, label: str, site: Site) -> nginx.Server:
+    key = f"engine:pkcs11:label_{label}"
+    return nginx.Nginx(directory, workers, key, site.certificate, "", nginx.libp11(token), token.environment)
+
+
+class BlockingKMS(TLSServer):
+    """NGINX with libp11's engine and a key in kmsd."""
+
+    @property
+    def clients(self) -> int:
+        return 4
+
+    def serve(self, bed: Testbed, directory: Path) -> nginx.Server:
+        (site,) = bed.kmsd.sites(self.kind, [f"{directory.name}-key"])
+        return with_libp11(directory, self.workers, bed.kmsd.at_distance(self.latency, bed), site.key.stem, site)
+
+
+class RemoteSoftHSM(BlockingKMS):
+    """The same NGINX with SoftHSM behind p11-kit's server, at the same distance."""
+
+    def serve(self, bed: Testbed, directory: Path) -> nginx.Server:
+        site = with_private_key(self.kind, "site", directory)
+        token = behind_p11_kit(softhsm_token(site.key, directory), self.latency, bed, directory)
+        return with_libp11(directory, self.workers, token, KEY, site)
 
 
 @dataclass(frozen=True)
@@ -69,20 +93,17 @@ class KeyInKMS(TLSServer):
     """NGINX as docs/nginx.md sets it up: the NGINX module and a key reference."""
 
     openbao: bool = False
-    blocks: bool = False
+    # As in docs/pkcs11.md, instead of the key reference.
+    engine_uri: bool = False
     batches: bool = True
-
-    @property
-    def clients(self) -> int:
-        return 4 if self.blocks else super().clients
 
     def serve(self, bed: Testbed, directory: Path) -> nginx.Server:
         kms = bed.openbao if self.openbao else bed.kmsd
         (site,) = kms.sites(self.kind, [f"{directory.name}-key"])
-        module = None if self.blocks else bed.build.nginx_module
+        key = f"engine:pkcs11:label_{site.key.stem}" if self.engine_uri else site.key
         token = kms.at_distance(self.latency, bed, **({} if self.batches else {"batch_signatures": False}))
-        main, environment = nginx.kms_setup(token, directory, module)
-        return nginx.Nginx(directory, self.workers, site.key, site.certificate, main, None, environment)
+        main, environment = nginx.kms_setup(token, directory, bed.build.nginx_module)
+        return nginx.Nginx(directory, self.workers, key, site.certificate, main, None, environment)
 
 
 class KMSUnderNginx(KeyInKMS):
