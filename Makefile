@@ -61,7 +61,7 @@ LIBRARIES ?= $(patsubst %/,%,$(dir $(or $(shell PATH=/usr/bin:$$PATH openssl inf
 IMAGES := pkcs11-conf/container
 AWS := pkcs11-conf/aws
 
-.PHONY: help swift packages test-packages test-all-packages lint-packages products nginx-module provider build lint lint-swift format man pictures venv venv-all \
+.PHONY: help swift packages test-packages test-all-packages lint-packages products nginx-module provider build lint lint-swift format man reference pictures venv venv-all \
 	client conda-programs privileges unit-tests integration-tests roots whole-tests dsm-tests test test-all sanitizer-build \
 	demo image-files image stacks install clean debian13 debian-testing tsan-build asan-build soak bench \
 	bench-packages bench-programs bench-shortcuts growth arm64 reproducible shards-check python quick-products quick-build
@@ -158,6 +158,12 @@ format: venv
 man: venv
 	"$$(.venv/bin/python -c 'import pypandoc; print(pypandoc.get_pandoc_path())')" lua docs/man/pages.lua \
 		docs $(MAN)
+
+# Run this after a change to a command's help.
+reference: quick-products
+	$(PYTHON) docs/man/commands.py $(QUICK)/kmsctl >docs/kmsctl-commands.md
+	$(PYTHON) docs/man/commands.py $(QUICK)/kmsd >docs/kmsd-commands.md
+	@$(MAKE) --no-print-directory man
 
 # The pictures of docs/console.md, from a KMS that is filled for them.
 pictures: test-all-packages products venv-all
@@ -364,6 +370,7 @@ INSTALL_NOTICES = $(INSTALL) -D -m 0644 -t $(DESTDIR)$(PREFIX)/share/doc/$(@:ins
 
 install-kms-pkcs11: check-libkms_pkcs11.so
 	$(INSTALL) -D -m 0644 -s $(BUILT)/libkms_pkcs11.so $(DESTDIR)$(MODULE_DIR)/kms_pkcs11.so
+	$(INSTALL) -D -m 0755 -t $(DESTDIR)$(SAMPLES) pkcs11-conf/packaging/name-leftovers
 	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES) pkcs11-conf/kms-pkcs11.conf
 	$(call install-text,$(SAMPLES),pkcs11-conf/openssl.cnf pkcs11-conf/openssl-provider.cnf pkcs11-conf/openssl-cloudhsm.cnf)
 	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES)/nginx pkcs11-conf/nginx/*.conf
@@ -409,6 +416,7 @@ install-kmsd: check-kmsd
 
 install-kms-openssl-cloudhsm: check-libkms_openssl.so
 	$(INSTALL) -D -m 0644 -s $(BUILT)/libkms_openssl.so $(DESTDIR)$(MODULE_DIR)/kms_openssl.so
+	$(INSTALL) -m 0644 -t $(DESTDIR)$(MODULE_DIR) pkcs11-conf/nginx/provider.nginx
 	$(INSTALL_NOTICES)
 
 # Files that name places: those of PREFIX, and the folder in which OpenSSL has its engines and providers.
@@ -433,6 +441,7 @@ endef
 
 # What `make install` wrote. Configurations, keys and kmsd's data stay.
 uninstall:
+	[ -n '$(DESTDIR)' ] || pkcs11-conf/packaging/name-leftovers
 	rm -rf $(DESTDIR)$(MODULE_DIR) $(DESTDIR)$(SAMPLES)
 	for folder in $(PARTS:%=$(DESTDIR)$(PREFIX)/share/doc/%); do \
 		rm -f $$folder/{libraries.txt,sbom.cdx.json}; [ ! -d $$folder ] || rmdir --ignore-fail-on-non-empty $$folder; \

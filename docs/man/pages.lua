@@ -1,12 +1,13 @@
 -- Writes the manual pages from the pages in docs: `make man`, which runs
 -- `pandoc lua pages.lua FOLDER-OF-DOC FOLDER-OF-MAN`.
 
+-- Name, section and header of each manual page, and a page that continues it.
 local manual = {
   ["configuration.md"] = { "kms-pkcs11.conf", "5", "File Formats" },
-  ["kmsctl.md"] = { "kmsctl", "1", "User Commands" },
+  ["kmsctl.md"] = { "kmsctl", "1", "User Commands", "kmsctl-commands.md" },
   ["agents.md"] = { "kmsctl-agent", "1", "User Commands" },
-  ["kmsd.md"] = { "kmsd", "8", "System Administration" },
-  ["backup.md"] = { "kmsd-data", "8", "System Administration" },
+  ["kmsd.md"] = { "kmsd", "8", "System Administration", "kmsd-commands.md" },
+  ["backup.md"] = { "kmsd-data", "8", "System Administration", "kmsd-data.md" },
 }
 
 local samples = "/usr/share/kms-pkcs11"
@@ -80,7 +81,9 @@ local function read(path)
 end
 
 local function convert(page, entry)
-  local document = pandoc.read(read(arg[1] .. "/" .. page), "gfm")
+  local source = read(arg[1] .. "/" .. page)
+  if entry[4] then source = source .. read(arg[1] .. "/" .. entry[4]):match "\n## .*" end
+  local document = pandoc.read(source, "gfm")
   local title = table.remove(document.blocks, 1)
   local body = document:walk { Table = entries, Link = reference, Header = heading }.blocks
   local blocks = pandoc.Blocks(name(title, entry))

@@ -10,7 +10,7 @@ from platforms.simulation import NGINX_SOURCES
 from reader import reader_of_the_pages
 from services.nginx_source import build_nginx, nginx_source
 
-BUILD = code_block("install.md", "NGINX_SRC=")
+BUILD = code_block("platforms.md", "NGINX_SRC=")
 CHECK = "systemctl restart nginx; kmsctl nginx check; grep ngx_kms_pause /proc/$(cat /run/nginx.pid)/maps"
 
 
@@ -35,7 +35,7 @@ def test_updates(reader):
     install_nginx(reader, "1.22")
     versioned = re.search(r"(?m)^/usr/local/lib/nginx/1.*so$", reader.shell(BUILD))[0]
     assert "blocks a worker" not in reader.adopt_site()
-    line = code_block("install.md", "load_module").strip()
+    line = code_block("platforms.md", "load_module").strip()
     assert line in reader.machine.read("/etc/nginx/nginx.conf")
 
     install_nginx(reader, "1.26")

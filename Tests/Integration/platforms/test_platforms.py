@@ -98,15 +98,10 @@ def test_the_permanent_setup(web, tmp_path):
         kill $!; wait
     """)
     steps = examples(MODULE_PAGE, "Make it permanent")
-    has_engines = (
-        "has engines"
-        in web.machine("sh", "-c", code_block(MODULE_PAGE.name, "ENGINE_by_id"), check=False).stdout.decode()
-    )
-    assert has_engines == web.system.has_engines
-    if not has_engines:
-        engine_step = next(index for index, step in enumerate(steps) if "engine_id" in step.text)
-        steps[engine_step:] = examples(MODULE_PAGE, "Without engines") * 2
-    doctor = web.server.do(steps)
+    if not web.system.has_engines:
+        steps[-2:-2] = examples(MODULE_PAGE, "Without engines")
+    web.server.do(examples(MODULE_PAGE, "Without the NGINX module") * 2 + steps)
+    doctor = web("kmsctl doctor")
     assert "Build from source" in doctor and "apt " not in doctor
     own_ca = written(tmp_path / "www.crt", web.machine.read("/etc/nginx/www.crt").encode())
     serial = signed_serial(web, "localhost", own_ca)

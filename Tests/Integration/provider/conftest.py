@@ -89,8 +89,17 @@ class Site:
         self.ca_file = shutil.copy(kms.ca_file, directory / "kms-ca.pem")
         self.settings = write_configuration(directory / "kms-pkcs11.conf", self.ca_file)
         self.library = openssl.provider
+        self.api_key = kms.api_key
         (directory / "openssl").mkdir()
         self.use(self.library)
+
+    def api_keys(self):
+        """Yields twice, the second time with a new API key. The first one is then revoked."""
+        app = f"recipe-{os.urandom(4).hex()}"
+        self.kms.run_kmsctl("app", "create", app, "--group", f"{self.kms.group}=SIGN")
+        for _ in range(2):
+            self.api_key = self.kms.json("app", "reset-key", app)["api_key"]
+            yield
 
     def use(self, library: Path):
         link = self.directory / "openssl/cloudhsm.so"
@@ -102,7 +111,7 @@ class Site:
         """The environment of a program that is told to use the engine."""
         folder = str(self.directory / "openssl")
         return clean_environment(
-            OPENSSL_ENGINES=folder, OPENSSL_MODULES=folder, CLOUDHSM_PIN=self.kms.api_key,
+            OPENSSL_ENGINES=folder, OPENSSL_MODULES=folder, CLOUDHSM_PIN=self.api_key,
             FORTANIX_API_ENDPOINT=self.kms.url, KMS_PKCS11_CONF=str(self.settings),
         )  # fmt: skip
 

@@ -30,7 +30,7 @@ def origin(site):
 def with_system_files(root, site) -> list:
     """The start of a command that sees a copy of /etc with the provider and the module's settings."""
     etc = site.directory / "etc"
-    run("cp", "-a", "/etc", etc)
+    run("cp", "-aT", "/etc", etc)
     # Squid's user may be unable to enter the build folder.
     provider = shutil.copy(site.library, site.directory / "kms_openssl.so")
     shutil.copy(site.kms.binaries.module, site.directory / "kms_pkcs11.so")
@@ -38,7 +38,7 @@ def with_system_files(root, site) -> list:
     (etc / "ssl/openssl.cnf").write_text(sample.replace("/usr/lib/kms-pkcs11/kms_openssl.so", str(provider)))
     (etc / "kms-pkcs11").mkdir(exist_ok=True)
     settings = etc / "kms-pkcs11/kms-pkcs11.conf"
-    settings.write_text(f'api_endpoint = "{site.kms.url}"\napi_key = "{site.kms.api_key}"\n{site.settings.read_text()}')
+    settings.write_text(f'api_endpoint = "{site.kms.url}"\napi_key = "{site.api_key}"\n{site.settings.read_text()}')
     shutil.chown(settings, "root", "proxy")
     settings.chmod(0o640)
     return [
@@ -76,6 +76,11 @@ access_log none
 cache_log {folder}/log
 pid_filename {folder}/pid
 """)
+    for _ in site.api_keys():
+        serve_with_squid(root, site, authority, folder, port)
+
+
+def serve_with_squid(root, site, authority, folder, port):
     squid = [*with_system_files(root, site), "squid", "-f", folder / "squid.conf"]
     run(*squid, "-k", "parse")
     server = Service([*squid, "--foreground", "-d", "1"], clean_environment(), site.directory / "log")

@@ -49,7 +49,7 @@ def test_cloudhsm(reader):
 
 def test_our_provider(reader):
     """Debian 12 has no pkcs11-provider."""
-    steps = [block for block in examples(FOLDER / "provider.md") if block.section != "pkcs11-provider"]
+    steps = examples(FOLDER / "provider.md", "Setup")
     text = reader.do(steps, "/root/nginx")
     assert "Certificate request self-signature ok" in text
 

@@ -8,7 +8,7 @@ from clients.client_certificate import ask_with_certificate
 from clients.tls_client import Traffic, both_versions, handshakes
 from kms import P256_KEY, RSA_KEY
 from processes import Service, free_port, is_listening, output_of, run, wait_until
-from services.tls_services import Apache, HAProxy
+from services.tls_services import Apache, HAProxy, PythonServer
 
 
 class ApacheWithEngine(Apache):
@@ -85,3 +85,18 @@ def test_the_samples_with_a_further_provider(root, site, authority, sample):
         assert [one.error for one in visits if one.error] == [], service.text()
     finally:
         service.stop()
+
+
+@pytest.mark.parametrize("kind", [Apache, HAProxy, PythonServer])
+def test_a_restart_with_a_new_api_key(site, authority, kind):
+    files = site.certificate(P256_KEY), site.reference(P256_KEY)
+    for number, _ in enumerate(site.api_keys()):
+        directory = site.directory / f"service-{number}"
+        directory.mkdir()
+        service = kind(directory, site.provider, *files)
+        service.start()
+        try:
+            visits = handshakes(4, service.port, both_versions(authority.certificate))
+            assert [one.error for one in visits if one.error] == [], service.text()
+        finally:
+            service.stop()

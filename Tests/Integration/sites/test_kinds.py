@@ -30,7 +30,7 @@ SITE = f"--site {NAME}"
 CA = make_ca()
 RENEWED_BY = {
     "adopted with renewal": "sync",
-    "adopted": "unknown",
+    "adopted": "manual",
     "units": "kms-renew@",
     "container": "elsewhere",
     "fleet": "renewer",

@@ -5,7 +5,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from kms import Binaries
-from pages import FOLDER, SHELL, blocks
+from pages import FOLDER, SHELL, blocks, shown_output, shows
 from processes import wait_until
 from reader import ENVIRONMENT, Operator, reader_of_the_pages
 from services.data_center import KMS_ADDRESS, DataCenter
@@ -50,8 +50,7 @@ class Machines(DataCenter):
             for block in found
             if block.language == SHELL and words in block.text and section in ("", block.section)
         ]
-        after = found[found.index(step) + 1 :][:1]
-        shown = "".join(block.text for block in after if block.is_output_of(step))
+        shown = shown_output(step)
         script = re.sub(ASKS, r"\g<0> --yes", step.text.replace(" --yes", ""))
         for old, new in changes.items():
             script, shown = script.replace(old, new), shown.replace(old, new)
@@ -65,9 +64,8 @@ class Machines(DataCenter):
         )
         output = result.stdout.decode()
         print(f"{step.place} on {machine.name}:\n{script}{output}")
-        pattern = ".*".join(re.escape(" ".join(part.split())) for part in shown.split("…"))
         assert (result.returncode != 0) == fails, f"{step.place} exited with {result.returncode}:\n{output}"
-        assert re.search(pattern, " ".join(output.split())), f"{step.place} printed:\n{output}"
+        assert shows(output, shown), f"{step.place} printed:\n{output}"
         self.followed.add(step.place)
         return output
 

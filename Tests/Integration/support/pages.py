@@ -62,6 +62,17 @@ def examples(page: Path, section: str | None = None) -> list[Block]:
     return [block for block in blocks(page) if block.language and section in (None, block.section)]
 
 
+def shown_output(step: Block) -> str:
+    """The output that the page shows right after a step; empty if there is none."""
+    return "".join(block.text for block in blocks(FOLDER / step.place.partition(":")[0]) if block.is_output_of(step))
+
+
+def shows(output: str, shown: str) -> bool:
+    """Whether the output has a page's text, in which `…` stands for any text."""
+    pattern = ".*".join(re.escape(" ".join(part.split())) for part in shown.split("…") if part.strip())
+    return re.search(pattern, " ".join(output.split())) is not None
+
+
 # The next three functions find code by its content. Tests that only borrow a page's setup use them, so that new wording
 # and new headings do not break those tests.
 

@@ -7,7 +7,7 @@ from any_backend import make_backend
 
 from certificates import Authority
 from kms import Binaries, toml
-from pages import FOLDER, examples, rows
+from pages import FOLDER, examples
 from processes import run
 from reader import Reader, reader_of_the_pages
 from systemd_machine import SystemdMachine
@@ -37,11 +37,10 @@ def commands(section: str) -> str:
 
 
 class BuildMachine:
-    def __init__(self, reader: Reader, directory: Path, environment: dict[str, str], certificate_label: str):
+    def __init__(self, reader: Reader, directory: Path, environment: dict[str, str]):
         self.reader = reader
         self.directory = directory
         self.environment = environment
-        self.certificate_label = certificate_label
         self.ca = Authority(directory / "ca")
         self.certificate = directory / "release.crt"
         reader.machine.write(f"{PROJECT}/ca.crt", self.ca.certificate.read_bytes())
@@ -57,7 +56,7 @@ class BuildMachine:
         return trace
 
     def run_section(self, section: str) -> str:
-        return self.shell(commands(section).replace("release-cert", self.certificate_label))
+        return self.shell(commands(section))
 
     def read(self, name: str) -> bytes:
         return self.reader.machine("cat", Path(PROJECT, name)).stdout
@@ -75,17 +74,12 @@ class BuildMachine:
         self.reader.machine.write(f"{PROJECT}/release.crt", self.certificate.read_bytes())
 
 
-def documented_label(kms: str) -> str:
-    (label,) = (label for names, _, label in rows(PAGE, "KMS") if kms in names.lower())
-    return label
-
-
 @contextmanager
 def with_kmsd(binaries: Binaries, directory: Path):
     """Follows the whole setup as it is written."""
     with reader_of_the_pages(binaries, directory) as reader:
         reader.start_kmsd()
-        build = BuildMachine(reader, directory, {}, documented_label("kmsd"))
+        build = BuildMachine(reader, directory, {})
         reader.shell(commands("Create the keys") + commands("Configure the credential"), PROJECT)
         build.obtain_certificate()
         reader.shell(commands("Store the certificate"), PROJECT)
@@ -102,7 +96,7 @@ def with_backend(name: str, rsa_kind: str, binaries: Binaries, directory: Path):
         backend.make_key("p256", "commits")
         with SystemdMachine(directory / "machine", binaries.kmsctl) as machine:
             reader = Reader(machine, binaries, directory)
-            build = BuildMachine(reader, directory, backend.environment, documented_label(name))
+            build = BuildMachine(reader, directory, backend.environment)
             configure(machine, backend)
             build.obtain_certificate()
             if not backend.certificate_for("release", build.certificate):

@@ -1,7 +1,7 @@
 """The documentation agrees with itself, with the programs and with the benchmarks' results."""
 
-import json
 import re
+import sys
 import tomllib
 
 from pages import FOLDER, README, ROOT, blocks, links, rows
@@ -58,51 +58,10 @@ def test_manual_pages_are_clean():
         assert (result.returncode, result.stderr) == (0, b""), page
 
 
-def test_kmsctl(binaries):
-    """Each command and each option of `kmsctl --help` is on the page of the tool or of the agents."""
-    text = (FOLDER / "kmsctl.md").read_text() + (FOLDER / "agents.md").read_text()
-    top = json.loads(run(binaries.kmsctl, "--experimental-dump-help").stdout)["command"]
-    missing, seen = [], 0
-    remaining = [(command, "") for command in top["subcommands"]]
-    while remaining:
-        command, prefix = remaining.pop()
-        name = f"{prefix}{command['commandName']}"
-        if name == "help":
-            continue
-        inner = command.get("subcommands", [])
-        remaining += [(part, f"{name} ") for part in inner]
-        options = {
-            f"--{label['name']}" for argument in command.get("arguments", []) for label in argument.get("names") or []
-            if label["kind"] == "long" and label["name"] not in ("help", "version")
-        }  # fmt: skip
-        seen += len(options)
-        missing += [f"{name} {option}" for option in options if not re.search(rf"{option}\b(?!-)", text)]
-        if not inner and f"`{name}" not in text and f"kmsctl {name}" not in text:
-            missing.append(name)
-    assert seen > 100 and not missing, missing
-
-
-def test_kmsd(binaries):
-    """Each option of `kmsd` is on one of its pages."""
-    text = (FOLDER / "kmsd.md").read_text() + (FOLDER / "backup.md").read_text()
-    commands = (
-        "init",
-        "serve",
-        "backup",
-        "restore",
-        "verify",
-        "rotate-master-key",
-        "change-passphrase",
-        "reset-password",
-        "reset-totp",
-        "archive-log",
-        "allow-export",
-        "rotate-tls-key",
-    )
-    help_text = "".join(run(binaries.kmsd, "help", command).stdout.decode() for command in commands)
-    options = set(re.findall(r"--[a-z][a-z-]+", help_text)) - {"--help", "--version"}
-    assert len(options) > 20
-    assert [word for word in {*options, *commands} if word not in text] == []
+def test_the_command_reference_is_the_help(binaries):
+    for program in (binaries.kmsctl, binaries.kmsd):
+        generated = run(sys.executable, FOLDER / "man/commands.py", program).stdout.decode()
+        assert generated == (FOLDER / f"{program.name}-commands.md").read_text(), "run `make reference`"
 
 
 def test_settings_of_kmsd(binaries):

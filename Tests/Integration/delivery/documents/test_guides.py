@@ -197,7 +197,7 @@ def test_an_api_key(center):
     web = center.servers["web1"]
     center.follow(center.kms, SITES, "reset-key")
     center.hand_over(web, "api-key")
-    center.follow(web, SITES, "install -m")
+    center.follow(web, SITES, "cp web1.api-key")
 
 
 def test_the_kms_is_down(center):
@@ -492,7 +492,7 @@ def test_a_stolen_backup(center):
     center.follow(kms, "backup.md", "rotate-master-key")
     center.follow(kms, SITES, "kmsctl login")
     assert "kmsd test-backup" in kms.shell("kmsctl status || :")
-    for words in ("master.key.old", "kmsd test-backup"):
+    for words in ("mv /var/lib/kmsd/data/master.key.old", "kmsd test-backup"):
         center.follow(kms, "backup.md", words)
     assert "kmsd test-backup" not in kms.shell("kmsctl status || :")
     center.follow(kms, EMERGENCIES, "master.key.old")

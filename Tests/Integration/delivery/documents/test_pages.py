@@ -126,7 +126,7 @@ def test_a_certificate_from_nothing(reader):
 def test_programs(reader):
     reader.machine.write("/etc/nginx/conf.d/api.conf", API)
     reader.shell("cp /root/nginx/ca.crt /etc/nginx/client-ca.crt; systemctl restart nginx")
-    text = reader.follow("programs")
+    text = reader.follow("programs", without=("LUKS",))
     for seen in (
         "Hello, CN=www.example.com.",
         "ecdsa-sha2-nistp256",
@@ -174,7 +174,7 @@ def test_backup(reader):
     data = "/var/lib/kmsd/data"
     reader.shell("mkdir -p /backup /safe")
     # test_guides.py has the adopted sites for that section.
-    text = reader.follow("backup", without=("After a restore",))
+    text = reader.follow("backup", without=("After a restore",)) + reader.follow("kmsd-data")
     assert "audit records" in text
     reader.shell(f"cmp {data}/master.key /safe/master.key; kmsctl login --user admin@localhost")
     reader.shell("kmsctl key show www-example-com")

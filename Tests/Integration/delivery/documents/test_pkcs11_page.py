@@ -6,11 +6,12 @@ from contextlib import ExitStack
 import pytest
 
 from isolated_host import IsolatedHost
-from pages import FOLDER, SHELL, examples, inline_code
+from pages import FOLDER, examples, inline_code
 from processes import wait_until
 from reader import reader_of_the_pages
 from samples import FORTANIX_OPENSSL_CNF
 from services.pebble import Pebble
+from tutorial import try_the_module
 
 PAGE = FOLDER / "pkcs11.md"
 SERVED = "The private key of this page is in the KMS."
@@ -76,12 +77,6 @@ def assert_survives_maintenance(reader, visit):
     assert "All steps pass." in reader.shell("kmsctl doctor --full")
 
 
-def test_twelve_commands_suffice():
-    script = "".join(block.text for block in examples(PAGE, "Try it") if block.language == SHELL)
-    assert len(script.replace("\\\n", "").splitlines()) <= 12
-    assert not re.search(r"&&|;", script)
-
-
 def test_from_the_build_folder_to_the_permanent_setup(reader, pebble):
     reader.shell(f"""
         mkdir -p {BUILD}
@@ -92,17 +87,10 @@ def test_from_the_build_folder_to_the_permanent_setup(reader, pebble):
         systemctl daemon-reload
         chmod 700 /usr/lib/kms-pkcs11
     """)
-    steps = [block.script for block in examples(PAGE, "Try it")]
-    steps += [inline_code(PAGE.name, "./kmsctl doctor"), inline_code(PAGE.name, "kill"), "wait"]
-    # A reader sees that kmsd listens, before typing the next command.
-    started = (
-        "kmsd.log &\ntrap 'kill $! || :' EXIT; timeout 60 sh -c 'until grep -q started kmsd.log; do sleep 0.1; done'"
-    )
-    text = as_user(reader, "\n".join(steps).replace("kmsd.log &", started))
-    assert "Private Key Object; EC" in text and f"\n{SERVED}" in text
-    reader.shell("test $(wc -c <signature) = 64; chmod 755 /usr/lib/kms-pkcs11", BUILD)
+    try_the_module(lambda script: as_user(reader, script))
+    reader.shell("chmod 755 /usr/lib/kms-pkcs11")
 
-    assert "All steps pass." in reader.do(examples(PAGE, "Make it permanent"), BUILD)
+    assert SERVED in reader.do(examples(PAGE, "Make it permanent"), BUILD)
     visit = "curl --cacert /etc/nginx/www.crt https://localhost/"
     assert_survives_maintenance(reader, visit)
 

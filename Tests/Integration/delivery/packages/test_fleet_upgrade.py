@@ -7,11 +7,13 @@ They have a site of each kind that its manual describes: an adopted one with a r
 import os
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
 
-from clients.tls_client import both_versions, connect
+from certificates import HOST
+from clients.tls_client import Traffic, both_versions, connect
 from pages import ROOT, code_block, inline_code
 from processes import output_of, run, wait_until
 from services.bare_server import add_release, offline
@@ -169,16 +171,16 @@ def renew_both_sites(center):
 
 def test_sites_renew_after_each_machines_upgrade(center, release):
     version = output_of(run(ROOT / ".ci/version")).strip()
-    center.kms.shell(code_block("install.md", "before-upgrade"))
+    center.kms.shell(code_block("upgrade.md", "before-upgrade"))
     for machine in center.order:
         assert LAST_RELEASE in machine.shell("kmsctl --version")
         add_release(machine, release)
-        machine.shell(offline(code_block("install.md", "--only-upgrade")))
+        machine.shell(offline(code_block("upgrade.md", "--only-upgrade")))
         assert machine.shell("kmsctl --version").startswith(version)
         assert LAST_RELEASE not in machine.shell("dpkg-query --show '*kms*'")
         if machine is not center.kms:
-            machine.shell(code_block("install.md", "service nginx upgrade"))
-            machine.shell(code_block("install.md", "sync --dry-run"))
+            machine.shell(code_block("upgrade.md", "service nginx upgrade"))
+            machine.shell(code_block("upgrade.md", "sync --dry-run"))
         renew_both_sites(center)
     center.servers["web1"].shell("systemctl is-active kms-nginx-sync.timer; systemctl is-enabled kms-nginx-files")
     for web in center.servers.values():
@@ -187,12 +189,34 @@ def test_sites_renew_after_each_machines_upgrade(center, release):
 
 
 def test_the_further_steps_leave_no_warning(center):
-    center.kms.shell(inline_code("install.md", "kmsctl renewer setup") + " --imported-keys replace")
+    center.kms.shell(inline_code("upgrade.md", "kmsctl renewer setup") + " --imported-keys replace")
     for web in center.servers.values():
-        web.shell(inline_code("install.md", "kmsctl nginx adopt") + " --yes")
+        web.shell(inline_code("upgrade.md", "kmsctl nginx adopt") + " --yes")
     renew_both_sites(center)
     center.kms.shell("systemctl start kmsd-backup")
     center.run_timers()
     assert "3 current" in center.kms.shell(f"kmsctl site list {WWW}")
     for machine in center.order:
         assert "warning" not in machine.shell("kmsctl status")
+
+
+def test_a_server_that_renews_for_itself(center, release):
+    """The fleet's clients keep running. This server has clients of its own."""
+    web, name = center.add_server(), HOST
+    web.shell("apt-get install kms-nginx python3-certbot-nginx")
+    assert LAST_RELEASE in web.shell("kmsctl --version")
+    center.certify(web, name)
+    center.kms.shell(f"kmsctl server add {web.name}")
+    center.hand_over(web)
+    with center.resolving_to(web), ExitStack() as clients:
+        web.shell(f"kmsctl nginx adopt {web.name}.kms --acme-email admin@example.com --yes; kmsctl site renew {name}")
+        old = center.serial(web, name)
+        with network(web):
+            traffic = clients.enter_context(Traffic(443, both_versions(center.pebble.root), threads=1, pause=0.05))
+        add_release(web, release)
+        web.shell(offline(code_block("upgrade.md", "--only-upgrade")) + code_block("upgrade.md", "nginx upgrade"))
+        start(web, "kms-nginx-sync")
+        assert center.serial(web, name) == old
+        web.shell(f"kmsctl site renew {name}; kmsctl status")
+        assert center.serial(web, name) != old
+    assert traffic.successes() and traffic.failures() == []

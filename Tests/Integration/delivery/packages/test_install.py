@@ -42,8 +42,8 @@ def server(suite, debs, tmp_path_factory):
         yield server
 
 
-def do(server, section: str) -> str:
-    steps = examples(FOLDER / "install.md", section)
+def do(server, section: str, page: str = "install.md") -> str:
+    steps = examples(FOLDER / page, section)
     assert steps, section
     return server.shell(offline("".join(step.script for step in steps)))
 
@@ -120,7 +120,7 @@ def test_upgrade_without_a_failed_handshake(server, release):
     server.machine("systemd-run", "--unit=visits", "sh", "-c", VISITS)
     visits = count_visits(server)
     master = server.machine.read("/run/nginx.pid")
-    do(server, "Upgrade")
+    do(server, "", "upgrade.md")
     assert server.machine.read("/run/nginx.pid") != master
     wait_until(lambda: server.machine("sh", "-c", OLD_MODULE, check=False).returncode == 1, "the old NGINX's end")
     assert server.machine.property("nginx", "ActiveState") == "active"

@@ -39,7 +39,7 @@ def test_recommended_set_up(doctor, nginx):
     nginx.configure(http(nginx.site()))
     assert doctor() == [
         ("ok", f"{nginx.configuration} loads ngx_kms_pause_module.so"),
-        ("ok", f"these keys can pause, and NGINX starts without the KMS: {nginx.kms_key()[0]}"),
+        ("ok", f"these keys do not block NGINX, and NGINX starts without the KMS: {nginx.kms_key()[0]}"),
     ]
     nginx.module = None
     nginx.configure(f"# load_module ngx_kms_pause_module.so;\n{http(nginx.site())}")
@@ -65,7 +65,7 @@ def test_nginx_loads_the_keys_and_the_site_is_untouched(doctor, nginx, kms, auth
     upstream = rf"""proxy_ssl_certificate {certificate.name}; proxy_ssl_certificate_key 'a"; b\\.key';"""
     nginx.configure(http(f"proxy_temp_path {nginx.directory}/temp;", nginx.file_site(upstream)))
     before = set(nginx.directory.iterdir())
-    assert state_of(doctor(), "can pause, and NGINX starts", 'a"; b') == "ok"
+    assert state_of(doctor(), "do not block NGINX, and NGINX starts", 'a"; b') == "ok"
     assert set(nginx.directory.iterdir()) == before
 
     nginx.configure(http(nginx.site()))
@@ -148,8 +148,8 @@ def test_each_spelling(doctor, nginx, canary):
     )
     steps = doctor(code=2)
     assert state_of(steps, "file.key does not match") == "failed"
-    assert state_of(steps, "can pause, but NGINX needs the KMS", old.name) == "warning"
-    assert state_of(steps, "can pause, but NGINX needs the KMS", "label_own, store:kms:b") == "ok"
+    assert state_of(steps, "do not block NGINX, but NGINX needs the KMS", old.name) == "warning"
+    assert state_of(steps, "do not block NGINX, but NGINX needs the KMS", "label_own, store:kms:b") == "ok"
     assert state_of(steps, "block the worker", "object=a;pin-value=<redacted>, store:pkcs11:object=c") == "warning"
     assert state_of(steps, "chosen by a variable", "/keys/${name}.key") == "ok"
     for words in (
@@ -169,7 +169,7 @@ def test_our_engine_under_the_id_of_libp11(doctor, nginx):
     cnf = nginx.directory / "openssl.cnf"
     cnf.write_text(f"openssl_conf=a\n[a]\nengines=b\n[b]\npkcs11=c\n[c]\ndynamic_path={nginx.provider}\n")
     nginx.configure(http(server(443, "engine:pkcs11:label_www", "www.crt")))
-    assert state_of(doctor(OPENSSL_CONF=str(cnf)), "can pause", "label_www") == "ok"
+    assert state_of(doctor(OPENSSL_CONF=str(cnf)), "do not block", "label_www") == "ok"
     assert state_of(doctor(), "block the worker", "label_www") == "warning"
 
 

@@ -178,3 +178,18 @@ def test_beside_the_recommended_set_up(engine, nginx, contexts, ssl_engine):
     nginx.configure_kms()
     nginx.serve(nginx.site(), old, engine=ssl_engine)
     assert visit(nginx.port, contexts[0]).error is visit(nginx.file_port, contexts[0]).error is None
+
+
+FIT = """/dts-v1/;
+/ { description = "test"; images { kernel { data = [00]; type = "kernel"; compression = "none";
+    signature { algo = "sha256,rsa2048"; key-name-hint = "%s"; }; }; }; configurations { }; };
+"""
+
+
+def test_mkimage_reads_the_public_key(engine, kms, tmp_path):
+    (tmp_path / "image.its").write_text(FIT % RSA_KEY)
+    run("dtc", "-p", "4096", "-o", tmp_path / "u-boot.dtb", input=b"/dts-v1/; / { };")
+    command = "mkimage -f image.its -N pkcs11 -k token=Fortanix%20Token -K u-boot.dtb -r image.itb"
+    run(*command.split(), env=engine.nginx.environment, cwd=tmp_path)
+    modulus = output_of(run("openssl", "rsa", "-in", kms.rsa_private_key, "-noout", "-modulus")).partition("=")[2]
+    assert bytes.fromhex(modulus) in (tmp_path / "u-boot.dtb").read_bytes()

@@ -4,15 +4,15 @@ The tests build on each other.
 """
 
 import json
-import os
 import re
 
 import pytest
 
 from isolated_host import IsolatedHost
 from pages import code_block
-from processes import run, wait_until
+from processes import wait_until
 from reader import reader_of_the_pages
+from services.mail_server import install_mail_server
 from services.pebble import Pebble
 
 WWW = "www.example.com"
@@ -162,19 +162,6 @@ def test_an_adopted_site_refuses_its_old_file_and_is_removed_by_one_command(read
     assert "deployed" in reader.shell(f"kmsctl cert import --site {name} {old_file} --allow-downgrade")
     assert "privkey.pem" in reader.shell(f"rm {block}; kmsctl site remove {name} --yes")
     assert "old-example" not in reader.shell("ls /etc/nginx/kms; kmsctl nginx sync; kmsctl status")
-
-
-def install_mail_server(reader, folder):
-    """Only the test's machine gets the packages, because Postfix would replace this one's mail system."""
-    packages = ("postfix", "dovecot-imapd", "ssl-cert")
-    download = ("--download-only", "--reinstall", "--no-install-recommends", "-o", f"Dir::Cache::archives={folder}")
-    run("apt-get", "install", "--yes", "-o", "Debug::NoLocking=1", *download, *packages, env=os.environ)
-    for package in folder.glob("*.deb"):
-        reader.machine.write(f"/root/mail/{package.name}", package.read_bytes())
-    # Postfix and Dovecot enable TLS only if they find this certificate.
-    reader.shell("dpkg --install mail/ssl-cert*; make-ssl-cert generate-default-snakeoil --force-overwrite")
-    reader.shell("rm -r /etc/postfix; dpkg --install mail/*.deb", DEBIAN_FRONTEND="noninteractive")
-    reader.shell("systemctl daemon-reload; systemctl restart postfix postfix@- dovecot")
 
 
 def test_a_mail_server_has_a_certificate_of_its_own(reader, tmp_path):

@@ -112,7 +112,8 @@ class DataCenter(ExitStack):
     def certbot_options(self) -> str:
         return f"-n --agree-tos --register-unsafely-without-email --server {self.directory}"
 
-    def reboot(self, machine: Operator):
+    @staticmethod
+    def reboot(machine: Operator):
         """Stops the services, empties their part of /run, and starts those that a boot would."""
         machine.shell("""
             systemctl stop 'kms*.timer' 'kms*.service' 'nginx*'

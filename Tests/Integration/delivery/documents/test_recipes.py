@@ -1,0 +1,116 @@
+"""The recipes for Postfix, Dovecot and LUKS, the names by which programs find a key, and what a removal leaves."""
+
+import re
+
+import pytest
+
+from pages import FOLDER, ROOT, code_block, examples
+from processes import wait_until
+from reader import reader_of_the_pages
+from samples import FORTANIX_OPENSSL_CNF
+from services.mail_server import install_mail_server
+
+SETTINGS = "/etc/kms-pkcs11/kms-pkcs11.conf"
+MODULE = "/usr/lib/kms-pkcs11/kms_pkcs11.so"
+LOGIN = "kmsctl login --user admin@localhost"
+
+
+@pytest.fixture(scope="module")
+def reader(binaries, tmp_path_factory):
+    with reader_of_the_pages(binaries, tmp_path_factory.mktemp("recipes")) as reader:
+        reader.install_for_nginx()
+        reader.start_kmsd()
+        reader.set_up_nginx()
+        reader.shell("openssl req -x509 -newkey rsa:2048 -noenc -subj /CN=CA -keyout ca.key -out ca.crt")
+        yield reader
+
+
+def issue(name: str, file: str) -> str:
+    return f"openssl x509 -req -in {name}.csr -CA ca.crt -CAkey ca.key -copy_extensions copy -out {file}"
+
+
+def test_postfix_and_dovecot(reader, tmp_path):
+    def check():
+        for port in ("25 -starttls smtp", "993"):
+            for version in ("-tls1_2", "-tls1_3"):
+                client = (
+                    f"openssl s_client -CAfile /root/ca.crt -verify_return_error {version} -connect 127.0.0.1:{port}"
+                )
+                wait_until(lambda c=client: reader.machine(*c.split(), input=b"", check=False).returncode == 0, client)
+
+    install_mail_server(reader, tmp_path)
+    create, settings, configure, replace = examples(FOLDER / "provider.md", "Postfix and Dovecot")
+    reader.do([create])
+    reader.shell(issue("mail", "/etc/kms-mail/mail.crt"))
+    reader.do([settings, configure])
+    check()
+    reader.shell(replace.text.replace(" --keep-old 1h", ""))
+    check()
+    reader.shell(f"systemctl restart kmsd dovecot; {LOGIN}; systemctl stop postfix postfix@-; postfix start")
+    check()
+    reader.shell("postfix stop; systemctl stop dovecot")
+
+
+@pytest.mark.parametrize("can_decrypt", [True, False])
+def test_luks(reader, can_decrypt):
+    name = "disk" if can_decrypt else "signer"
+    create, enroll, finish = (step.text.replace("disk", name) for step in examples(FOLDER / "programs.md", "LUKS"))
+    if not can_decrypt:
+        create = create.replace("--operations ENCRYPT,DECRYPT", "")
+    quickly = "--pbkdf pbkdf2 --pbkdf-force-iterations 1000"
+    reader.shell(f"truncate -s 20M {name}.img; printf secret | cryptsetup luksFormat {quickly} {name}.img -")
+    reader.shell(f"{create}{enroll}{finish}:", PASSWORD="secret")
+    with_password = ("cryptsetup", "open", "--test-passphrase", "--key-file=-", f"/root/{name}.img")
+    assert (reader.machine(*with_password, input=b"secret", check=False).returncode == 0) != can_decrypt
+    if can_decrypt:
+        reader.shell("kmsctl key rotate disk --yes; kmsctl app reset-key disk --output /etc/kms-pkcs11/disk.api-key")
+        reader.shell(f"systemctl restart kmsd; {LOGIN}")
+        moved = {"FORTANIX_API_ENDPOINT": "https://127.0.0.2:8443", "KMS_PKCS11_TLS_SERVER_NAME": "kms.example.com"}
+        reader.shell(enroll.splitlines()[0] + "\n" + finish.partition("&&")[0], **moved)
+
+
+def test_one_label_finds_key_and_certificate(reader):
+    reader.shell("kmsctl key generate both --type ec --group web")
+    assert "not a certificate for" in reader.shell("! kmsctl cert import both --file ca.crt")
+    for options in ("", "--replace"):
+        reader.shell(f"kmsctl cert request both --domain a.example --output both.csr; {issue('both', 'both.crt')}")
+        reader.shell(f"""
+            kmsctl cert import both --file both.crt {options}
+            pkcs11-tool --module {MODULE} --read-object --type cert --label both |
+                openssl x509 -inform DER | cmp - both.crt
+            openssl dgst -engine kms -keyform engine -sign label_both -out both.sig ca.crt
+            openssl dgst -verify <(openssl x509 -in both.crt -pubkey -noout) -signature both.sig ca.crt
+        """)
+        assert "unchanged" in reader.shell(
+            "kmsctl cert import both --file both.crt --replace; kmsctl key rotate both --yes"
+        )
+
+
+def test_a_pinned_serial_number_survives_a_new_address(reader):
+    def serial(**variables) -> str:
+        return re.search(r"serial num +: (\S+)", reader.shell(f"pkcs11-tool --module {MODULE} -L", **variables))[1]
+
+    first, moved = serial(), {"FORTANIX_API_ENDPOINT": "https://kms2.example.com:8443"}
+    assert serial(**moved) != first
+    reader.shell(f"echo 'serial_number = \"{first}\"' >>{SETTINGS}")
+    assert serial(**moved) == first
+    assert "1 to 16" in reader.shell("! kmsctl config check", KMS_PKCS11_SERIAL_NUMBER=first + "0")
+
+
+def test_a_removal(reader):
+    leftovers = "/usr/share/kms-pkcs11/name-leftovers"
+    reader.shell(code_block("pkcs11.md", "1i include"))
+    assert "warning" not in reader.shell(f"{leftovers} provider")
+    system = reader.machine.read("/etc/ssl/openssl.cnf")
+    reader.shell(
+        "mkdir -p /usr/lib/engines; ln -sf /usr/lib/kms-pkcs11/kms_openssl.so /usr/lib/engines/engine_pkcs11.so"
+    )
+    reader.machine.write("/etc/ssl/openssl.cnf", FORTANIX_OPENSSL_CNF)
+    for name in ("Makefile", "pkcs11-conf/packaging/name-leftovers"):
+        reader.machine.write(f"/root/clone/{name}", (ROOT / name).read_text(), "755")
+    warning = reader.shell("make -C clone uninstall")
+    assert re.search(r"/etc/ssl/openssl.cnf:\d+: /usr/lib/engines/", warning) and "API_KEY" not in warning
+    reader.machine.write("/etc/ssl/openssl.cnf", system)
+    site = "server { listen 443 ssl; ssl_certificate api.crt; ssl_certificate_key api.key; return 204; }"
+    reader.shell(f"rm /etc/nginx/conf.d/*; echo '{site}' >/etc/nginx/conf.d/api.conf; systemctl restart nginx")
+    reader.shell("curl --fail --cacert nginx/ca.crt https://api.example.com/; openssl genrsa >/dev/null")
