@@ -82,6 +82,7 @@ paths:
                   failed: { type: boolean, description: Present if the latest attempt has failed }
                   invalid_settings: { type: boolean, description: kmsd's next start would refuse its settings or TLS files }
                   lost_names: { type: array, items: { type: string }, description: The names that kmsd's TLS certificate would lose at the next start }
+                  untested_master_key: { type: boolean, description: No backup has been tested since the master key was rotated }
                   standby: { type: boolean, description: The app has reached a standby }
                   lost_files: { type: array, items: { type: string }, description: The files that kmsd needs for its next start and has lost }
                   findings:

@@ -7,6 +7,7 @@ import socket
 import subprocess
 
 import pytest
+from pages import README, blocks
 from processes import PATIENCE, clean_environment, free_port, is_listening, output_of, run, wait_until
 
 DEMO = "pkcs11-conf/demo/demo"
@@ -69,6 +70,9 @@ def test_the_story(root, environment):
     """The relay's count of concurrent requests proves the NGINX module's gain. The rates depend on the machine."""
     text, log = checked_run(root, environment)
     assert ("through libp11's engine" in text) != ("This libp11 cannot sign" in text)
+    [excerpt] = [block.text for block in blocks(README) if "$ curl" in block.text]
+    parts = re.split(r"\n|…|8443", excerpt)
+    assert re.search(".*?".join(map(re.escape, parts)), text, re.DOTALL), "the README shows other output"
     overlap = dict(re.findall(r"(\w+) the NGINX module: \d+ handshakes per second \(.*KMS: (\d+)\)", log))
     assert int(overlap["Without"]) == 1 and int(overlap["With"]) > 1, log
     assert "\nload_module" in (root / DIRECTORY / "site/nginx.conf").read_text()

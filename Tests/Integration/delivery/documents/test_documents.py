@@ -18,7 +18,7 @@ def test_the_readme_begins_with_the_backends_and_tested_commands():
     for text in ("make client", ".build/release/libkms_pkcs11.so", "PIN", "MODULE_PATH", "docs/pkcs11.md"):
         assert text in first_screen
     # The tests run these lines as part of the pages.
-    for block, page in zip(blocks(README)[1:], ("pkcs11.md", "nginx.md"), strict=True):
+    for block, page in zip(blocks(README)[1:3], ("pkcs11.md", "nginx.md"), strict=True):
         for line in block.text.splitlines():
             assert line.partition("#")[0].strip() in (FOLDER / page).read_text()
 
