@@ -38,6 +38,11 @@ def test_trust(diagnose, authority):
     assert (step, code) == ("tls", 3) and about_trust(remedy)
 
 
+def test_a_ca_file_of_another_server(kmsctl, kms, authority):
+    outcome = kmsctl("key", "list", "--api-key-file", kms.api_key_file, "--ca-file", authority.certificate)
+    assert outcome.code == 3 and f"not from the CA in {authority.certificate}" in outcome.err
+
+
 def test_no_tls(diagnose, kmsctl, kms):
     server = http.server.HTTPServer(("127.0.0.1", 0), http.server.SimpleHTTPRequestHandler)
     threading.Thread(target=server.serve_forever, daemon=True).start()

@@ -52,6 +52,7 @@ def follow(reader, page: str, section: str | None = None, without=(), folder="/r
 
 def test_the_five_pages_and_a_reboot(reader):
     follow(reader, "install.md", "Install on Debian and Ubuntu")
+    assert "Conflicting distribution" not in reader.shell("apt-get update 2>&1")
     reader.shell(inline_code("pkcs11.md", "apt-get install"))
     links = "; ".join(inline_code("pkcs11.md", f"ln -s /usr/{folder}") for folder in ("bin", "lib"))
     try_the_module(lambda script: reader.shell(script.replace("cd .build-quick/debug", f"mkdir try; cd try; {links}")))
@@ -59,6 +60,7 @@ def test_the_five_pages_and_a_reboot(reader):
     follow(reader, "tutorial.md", without=["kmsd init"], **{"--group web": "--group web --reuse-app"})
     follow(reader, "nginx.md", "Start the KMS", without=["kmsd init"])
     follow(reader, "nginx.md", "Setup", without=["nginx adopt"])
+    assert "as root" in reader.shell("runuser -u nobody -- kmsctl nginx adopt /root/web1.kms 2>&1 || :")
     reader.shell("kmsctl nginx adopt web1.kms --yes; " + inline_code("nginx.md", "kmsctl site add www"))
     follow(reader, "nginx.md", without=["Start the KMS", "Setup"])
     follow(reader, "backup.md")

@@ -169,7 +169,9 @@ def left(server) -> set[str]:
 
 
 def test_remove_and_purge(server):
+    server.machine.write("/etc/ssl/mine.cnf", "MODULE_PATH = /usr/lib/kms-pkcs11/kms_pkcs11.so\n")
     do(server, "Remove")
+    assert "/etc/ssl/mine.cnf:1: kms_pkcs11.so" in server.machine.read("/var/log/apt/term.log")
     assert server.machine("systemctl", "is-active", "kmsd", check=False).stdout == b"inactive\n"
     own = {"/etc/kms-pkcs11/api-key", "/etc/kms-pkcs11/ca.pem"}
     conffiles = {"/etc/kms-pkcs11/kms-pkcs11.conf", "/etc/kms-pkcs11/openssl.cnf", "/etc/kmsd/kmsd.conf"}

@@ -59,7 +59,7 @@ def test_a_bare_server_installs_it_and_refuses_changes(release, suite, tmp_path)
         index = f"/srv/kms-packages/{suite}/InRelease"
         server.shell(f"cp {index} index; sed -i 's/^Date: .../Date: Day/' {index}")
         assert "is not signed" in refusal(update)
-        server.shell(f"cp index {index}; {update}")
+        assert "Conflicting distribution" not in server.shell(f"cp index {index}; {update} 2>&1")
 
         package = "/srv/kms-packages/common/kmsctl_*.deb"
         server.shell(f"cp {package} package; printf changed | dd of=$(ls {package}) bs=1 seek=99999 conv=notrunc")

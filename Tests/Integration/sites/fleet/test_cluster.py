@@ -470,7 +470,7 @@ def test_a_fallback_and_a_move_from_kmsd(binaries, nginx_module, backend, admin,
             rotated = group.sync()
 
             group.admin(*takeover, "--sync-wait=0s")
-            web.adopt(new, "--move")
+            assert "add serial_number = " in web.adopt(new, "--move")
             assert "[[slot]]" not in web.settings.read_text() and web.served() == rotated
             kmsd.stop()
             try:
