@@ -2769,6 +2769,7 @@ components:
         problem: { $ref: '#/components/schemas/ReportText' }
         starts: { type: boolean, description: Whether NGINX would start again. Absent if that was not tested. }
         second_kms: { $ref: '#/components/schemas/SecondKMSs' }
+        unmanaged_keys: { $ref: '#/components/schemas/UnmanagedKeys' }
         findings: { $ref: '#/components/schemas/ReportedFindings' }
     Finding:
       type: object
@@ -2785,6 +2786,11 @@ components:
       description: The warnings and failures of the sender's own status. kmsd drops their subjects and remedies.
       maxItems: 32
       items: { $ref: '#/components/schemas/Finding' }
+    UnmanagedKeys:
+      type: array
+      description: SHA-256 of each public key in a KMS that the server's NGINX uses besides its sites. A full list may lack some.
+      maxItems: 64
+      items: { $ref: '#/components/schemas/ReportText' }
     SecondKMSs:
       type: array
       description: A server's standbys, nodes and fallbacks
@@ -2871,6 +2877,7 @@ components:
               problem: { type: string }
               starts: { type: boolean, description: Whether its NGINX would start again }
               second_kms: { $ref: '#/components/schemas/SecondKMSs' }
+              unmanaged_keys: { $ref: '#/components/schemas/UnmanagedKeys' }
               findings: { $ref: '#/components/schemas/ReportedFindings' }
               troubled_sites: { type: array, items: { $ref: '#/components/schemas/ReportedSite' } }
               troubles: { type: array, items: { type: string }, description: IDs from `server_troubles` }

@@ -107,6 +107,7 @@ package struct FleetJudgement: Sendable {
         if machine.groups.allSatisfy(view.isVisible) { row.findings = machine.report?.header.findings }
         row.starts = machine.report?.header.starts
         row.second_kms = machine.report?.header.second_kms
+        row.unmanaged_keys = machine.report?.header.unmanaged_keys
         return row
     }
 

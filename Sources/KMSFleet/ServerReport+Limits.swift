@@ -12,6 +12,7 @@ extension ServerReport {
     package static var maxBodyBytes: Int { 8_388_608 }
     package static var maxNewNames: Int { 10_000 }
     package static var maxSecondKMSs: Int { 16 }
+    package static var maxUnmanagedKeys: Int { 64 }
     /// From 1970 to the end of the year 9999, so that no sum of times overflows.
     private static var validTimes: ClosedRange<Int64> { 0...253_402_300_799 }
 
@@ -40,6 +41,10 @@ extension ServerReport {
         for (index, second) in (second_kms ?? []).enumerated() {
             report.second_kms?[index].endpoint = try clean(second.endpoint, "second_kms.endpoint")
             report.second_kms?[index].problem = try cleanIfAny(second.problem, "second_kms.problem")
+        }
+        try Self.check(count: unmanaged_keys?.count ?? 0, of: "unmanaged_keys", limit: Self.maxUnmanagedKeys)
+        for (index, digest) in (unmanaged_keys ?? []).enumerated() {
+            report.unmanaged_keys?[index] = try clean(digest, "unmanaged_keys")
         }
         try Self.check(count: findings?.count ?? 0, of: "findings", limit: Self.maxFindings)
         for (index, finding) in (findings ?? []).enumerated() {

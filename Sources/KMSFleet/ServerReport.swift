@@ -100,6 +100,8 @@ package struct ServerReport: Codable, Equatable, Sendable {
     package var second_kms: [SecondKMS]?
     /// The problems that `kmsctl status` shows on that machine; nil if its kmsctl does not report them.
     package var findings: [Finding]?
+    /// The public key digests of the KMS keys that NGINX uses besides `sites`. A list of the greatest length may lack some.
+    package var unmanaged_keys: [String]?
 
     /// The route that takes it with PUT.
     package static var path: String { "/sys/v1/fleet/report" }

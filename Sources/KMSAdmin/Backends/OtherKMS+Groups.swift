@@ -74,7 +74,7 @@ extension OtherKMS {
         }
     }
 
-    private func liveNodes() throws -> [String] {
+    package func liveNodes() throws -> [String] {
         try withRoles { $0.nodes(deadline: deadline) }.compactMap(SavedConnection(slot).endpoint)
     }
 

@@ -30,6 +30,9 @@ package enum KeyUse: Equatable {
     private static func gap(inReportOf server: FleetTable.Server) -> String? {
         guard server.last_report != nil else { return "\(server.name) has never reported" }
         guard !server.is_silent else { return "\(server.name) has stopped reporting" }
+        if server.unmanaged_keys?.count == ServerReport.maxUnmanagedKeys {
+            return "\(server.name) uses more keys than a report can list"
+        }
         return server.problem.map { "\(server.name) reports a problem (\($0))" }
     }
 
@@ -65,10 +68,22 @@ extension KeyManager {
                 let digest = try key.publicKeyDigest()
                 servings.removeAll { $0.site.publicKey != nil && $0.site.publicKey != digest }
             }
-            return KeyUse(users: servings.map(\.server), servers: servers, listed: try serversWithRoles() ?? [])
+            let users = try servings.map(\.server) + unmanagedUsers(of: key, allVersions: allVersions, among: servers)
+            return KeyUse(users: users, servers: servers, listed: try serversWithRoles() ?? [])
         } catch let failure as CommandFailure where failure.isRefusal {
             return try hiddenUse(ofKey: name, cause: failure.message)
         }
+    }
+
+    /// The servers that name the key outside their sites, as with an engine URI.
+    private func unmanagedUsers(of key: Sobject, allVersions: Bool, among servers: [FleetTable.Server]) throws
+        -> [String]
+    {
+        guard servers.contains(where: { $0.unmanaged_keys != nil }) else { return [] }
+        var versions = [key]
+        if allVersions { versions += try inventory().filter { $0.isPrivateKey && name(of: $0) == name(of: key) } }
+        let digests = Set(try versions.map { try $0.publicKeyDigest() })
+        return servers.filter { !digests.isDisjoint(with: $0.unmanaged_keys ?? []) }.map(\.name)
     }
 
     private func useWithoutReports(ofKey name: String) throws -> KeyUse {

@@ -50,6 +50,9 @@ package protocol ServerDirectory {
     /// The selected group's servers, in a KMS where a server can lack a place for its reports. Nil if that is denied.
     func serversWithRoles() throws -> [String]?
 
+    /// The endpoints that share this KMS's data, as far as the caller can list them.
+    func liveNodes() throws -> [String]
+
     /// Why a new machine may not get all nodes of the cluster; nil if it gets them.
     func causeOfMissingNodes() throws -> String?
 
@@ -77,6 +80,8 @@ extension ServerDirectory {
     package func servers(including others: Set<String>) throws -> [any ServerEntry] { throw Self.lackOfServers }
 
     package func serversWithRoles() throws -> [String]? { [] }
+
+    package func liveNodes() throws -> [String] { [] }
 
     package func causeOfMissingNodes() throws -> String? { nil }
 

@@ -41,7 +41,10 @@ enum NginxKey: CaseIterable {
             // The NGINX module leaves key references to pkcs11-provider if that is active.
             let isLoadedByModule = hasModule && !hasOtherProvider && OwnProvider.isInstalled
             let isLoadedByNginx = isLoadedByModule || !nginx.kmsProviders.isEmpty
-            offersEngine = isLoadedByNginx && !nginx.values(of: "ssl_engine").contains("pkcs11")
+            // NGINX then has an openssl.cnf that this process does not see, most likely for libp11.
+            let hasUnseenSettings =
+                nginx.values(of: "env").contains("OPENSSL_CONF") && Environment.value("OPENSSL_CONF") == nil
+            offersEngine = isLoadedByNginx && !hasUnseenSettings && !nginx.values(of: "ssl_engine").contains("pkcs11")
             hasOwnProvider =
                 isLoadedByNginx || openSSL.flatMap(OwnProvider.init) != nil || engines.contains(where: isOwn)
         }

@@ -157,6 +157,11 @@ struct ModuleSettings {
         var change = ModuleSettings(file: file, oldLines: installedLines())
         let slot = configuration.slots[0]
         if slot.apiKey == file.apiKey, file.hasBackendSettings(of: slot) { return nil }
+        if !change.isReplacement, (try? GivenFile(path: path).bytes)?.firstRange(of: marker.utf8) != nil {
+            throw CommandFailure(
+                .input, "\(path) has other lines above or among those that kmsctl has written",
+                remedy: "Move your lines below api_key, or follow \"Servers without a server file\" in migration.md.")
+        }
         guard change.ownsEndpoints, FallbackSettings.isOnlyOtherSlot(in: configuration) else {
             throw CommandFailure(
                 .input, "kmsctl did not write the connection in \(configuration.source)",

@@ -101,6 +101,9 @@ package struct FailedRun: Codable {
     /// Whether the cause is an outage, or something that status checks itself.
     let mayBeOver: Bool
 
+    static var backupUnits: [String] { ["kmsd-backup", "kms-snapshot"] }
+    var isBackup: Bool { Self.backupUnits.contains { command.hasSuffix(" \($0).service") } }
+
     package init(command: String, cause: String, since: Int64, mayBeOver: Bool) {
         self.command = command
         self.cause = cause

@@ -181,8 +181,10 @@ package struct MachineRules {
 
     private func judge(_ run: FailedRun) -> Finding {
         let isExcused = run.mayBeOver && run.since >= now - Self.outageGrace
+        var kind: FindingKind = isExcused ? .runFailedRecently : .runFailed
+        if run.isBackup { kind = .backupFailed }
         return Finding(
-            isExcused ? .runFailedRecently : .runFailed, of: run.command, "the last run has failed: \(run.cause)",
+            kind, of: run.command, "the last run has failed: \(run.cause)",
             remedy: "Run `\(run.command)`. If that fails again, fix the cause that it prints or logs.")
     }
 

@@ -14,9 +14,7 @@ extension Renewer {
         var facts = MachineFacts()
         facts.probe(self, isThorough: isThorough)
         if folder.path.hasPrefix(RenewerFolder.defaultDirectory + "/") {
-            // Sync sends a report of its own.
-            let own: [String: Int64] = [RenewerTimer.name: .max, SyncTimer.name: .max]
-            facts.probeUnits(Timers(), hasNginx: false, lastRuns: own, at: rules.now)
+            facts.probeUnits(Timers(), hasNginx: false, lastRuns: MachineFacts.selfReportingJobs, at: rules.now)
         }
         return record.judge(facts, isThorough: isThorough, at: rules.now)
     }

@@ -26,10 +26,6 @@ package struct SentReports: Codable {
 
     mutating func send(_ report: ServerReport, toSlot label: String?, _ kms: Connect) {
         entries.append(Entry(slot: label, report: report))
-        Self.send(report, kms)
-    }
-
-    private static func send(_ report: ServerReport, _ kms: Connect) {
         do {
             try kms().send(report)
         } catch {
@@ -45,7 +41,7 @@ package struct SentReports: Codable {
     /// - Parameter given: the path of NGINX's configuration, if it is not the default one.
     package static func resend(with finding: Finding, nginxConfiguration given: String?, _ options: ConnectionOptions) {
         let paths = LocalNginx.guessPaths(of: given)
-        resend(from: paths.pidFile + suffix, of: paths.configuration, options) { report in
+        _ = resend(from: paths.pidFile + suffix, of: paths.configuration, options) { report in
             report.problem = ServerReport.bounded(finding.detail)
             report.starts = finding.kind == .startFails ? false : nil
             report.setFindings([finding])
@@ -54,23 +50,27 @@ package struct SentReports: Codable {
 
     /// Reports that the server no longer uses these keys. After an undo, no sync may be left to do that.
     static func withdraw(_ keys: Set<String>, of nginx: LocalNginx, _ options: ConnectionOptions) {
-        resend(from: path(of: nginx), of: nginx.path, options) { report in
+        let sent = resend(from: path(of: nginx), of: nginx.path, options) { report in
             report.sites.removeAll { keys.contains($0.key) }
         }
+        sent?.save(for: nginx)
     }
 
     private static func resend(
         from file: String, of configuration: String, _ options: ConnectionOptions,
         _ change: (inout ServerReport) -> Void
-    ) {
+    ) -> SentReports? {
         guard let last = try? JSONDecoder().decode(Self.self, from: Data(GivenFile(path: file, limit: 64 << 20).bytes)),
             last.configuration == configuration.realPath
-        else { return }
+        else { return nil }
+        var sent = last
+        sent.entries = []
         for entry in last.entries {
             var report = entry.report
             change(&report)
             let session = SharedSession(slot: entry.slot, options)
-            withExtendedLifetime(session) { send(report, session.get) }
+            withExtendedLifetime(session) { sent.send(report, toSlot: entry.slot, session.get) }
         }
+        return sent
     }
 }

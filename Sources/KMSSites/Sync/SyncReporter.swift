@@ -45,6 +45,9 @@ struct SyncReporter {
         // The table shows a site's warnings in its own way.
         let findings = health.distinctSites.flatMap(\.findings).filter { $0.level == .failure } + machine
 
+        let unmanaged = all.filter { !$0.site.isManaged && $0.site.usesKMS }
+            .compactMap { $0.observation.installed?.publicKeyDigest }.unique
+
         var sent = SentReports(of: nginx)
         for slot in slots {
             let own = all.filter { $0.site.isManaged && $0.site.key != nil && observer.slot(of: $0.site) === slot }
@@ -52,6 +55,7 @@ struct SyncReporter {
             let renewers = challenges.isEmpty ? nil : try? slot.renewers()
             var report = report(own.map(row), renewers: renewers ?? [:])
             if slot.access != nil { report.second_kms = secondKMSs(of: slot, facts, machine) }
+            if !unmanaged.isEmpty { report.unmanaged_keys = Array(unmanaged.prefix(ServerReport.maxUnmanagedKeys)) }
             report.setFindings(findings)
             sent.send(report, toSlot: slot.label, slot.kms)
         }
@@ -66,9 +70,7 @@ struct SyncReporter {
                 FailedRun(command: SyncTimer.command(for: nginx), cause: failure.message, since: now, mayBeOver: false))
         }
         if nginx.isDefault {
-            // A renewer sends a report of its own.
-            let own: [String: Int64] = [SyncTimer.name: .max, RenewerTimer.name: .max]
-            facts.probeUnits(Timers(), hasNginx: true, lastRuns: own, at: now)
+            facts.probeUnits(Timers(), hasNginx: true, lastRuns: MachineFacts.selfReportingJobs, at: now)
         }
         return facts
     }

@@ -118,7 +118,7 @@ extension DataDirectory {
     func wrongMasterKey(_ place: FoundMasterKey.Place) -> StartError {
         var remedy =
             "restore the correct key, or specify it with --master-key-file; data from before a rotation needs a "
-            + "master.key.old-* file"
+            + "master.key.old-* file, and newer data needs the new key"
         if case .variable(let name) = place {
             let isFileThere = access(masterKeyFile, F_OK) == 0
             remedy = "set the correct key" + (isFileThere ? ", or unset \(name), so that \(masterKeyFile) is used" : "")

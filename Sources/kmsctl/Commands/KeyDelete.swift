@@ -24,6 +24,9 @@ struct KeyDelete: ParsableCommand {
     @Flag(help: "Delete a key for ever although web servers use it, or might.")
     var force: Bool = false
 
+    /// An hour may pass before anybody notices the outage, and undoes the deletion.
+    private var isFinal: Bool { (after?.seconds ?? 0) < 3_600 }
+
     func validate() throws {
         guard let after, !ScheduledDeletion.delays.contains(after.seconds) else { return }
         throw ValidationError("--after must be between 1s and 365d.")
@@ -48,7 +51,7 @@ struct KeyDelete: ParsableCommand {
 
     private func run(_ change: KeyChange, in kms: any KeyManager, when: String) throws {
         try versions.run(change, keys: names, in: kms, options) { keys in
-            if change == .delete, !force { try keys.forEach { try requireUnused($0, in: kms) } }
+            if isFinal, !force { try keys.forEach { try requireUnused($0, in: kms) } }
             let things = try keys.map { key in
                 let notice = try kms.deletionNotice(of: key)
                 return Deletion(kind: "key", id: key.id, name: key.name, path: "", idKey: "kid", notice: notice)

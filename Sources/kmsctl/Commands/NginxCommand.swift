@@ -44,9 +44,12 @@ struct NginxCommand: ParsableCommand {
         @Argument(help: ArgumentHelp("Server names of the sites.", valueName: "name"))
         var names: [String]
         @OptionGroup var change: SiteChangeOptions
-        @Flag(help: "Print results and errors as JSON.")
-        var json: Bool = false
+        @OptionGroup var options: ConnectionOptions
 
-        func run() throws { try change.run(asJSON: json) { try SiteRelease($0, sites: names, for: .removal) } }
+        func run() throws {
+            try change.run(asJSON: options.json) {
+                try SiteRelease($0, sites: names, for: .removal, reportingWith: options)
+            }
+        }
     }
 }

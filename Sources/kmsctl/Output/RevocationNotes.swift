@@ -10,9 +10,11 @@ extension KeyManager {
     ///   - access: what still works there.
     ///   - step: what ends that in a fallback.
     func noteRemaining(_ access: String, for servers: [FleetTable.Server], step: String) {
-        for endpoint in servers.flatMap({ $0.second_kms ?? [] }).map(\.endpoint).unique {
+        let nodes = (try? liveNodes()) ?? []
+        for endpoint in servers.flatMap({ $0.second_kms ?? [] }).map(\.endpoint).unique where !nodes.contains(endpoint)
+        {
             Output.note(
-                "warning: \(access) at \(endpoint). If that is a standby, refresh or stop it. If it is a fallback, \(step)"
+                "warning: \(access) at \(endpoint). If that is a standby kmsd, refresh or stop it. If it is a fallback, \(step)"
             )
         }
         guard let backup = try? lastBackup(), backup.startedAt != nil else { return }

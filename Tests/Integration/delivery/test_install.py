@@ -57,7 +57,8 @@ def test_systemd_units_are_valid(root, tmp_path):
     units = []
     for unit in [*(root / "pkcs11-conf/systemd").glob("*.service"), *(root / "pkcs11-conf/systemd").glob("*.timer")]:
         units.append(tmp_path / unit.name)
-        units[-1].write_text(unit.read_text().replace("/usr/bin/kmsd", "/bin/true").replace("/usr/bin/kmsctl", "/bin/true"))
+        text = unit.read_text().replace("/usr/share/kms-pkcs11/cluster", str(root / "pkcs11-conf/cluster"))
+        units[-1].write_text(text.replace("/usr/bin/kmsd", "/bin/true").replace("/usr/bin/kmsctl", "/bin/true"))
     assert len(units) >= 6
     if run("sh", "-c", "command -v systemd-analyze", check=False).returncode == 0:
         result = run("systemd-analyze", "verify", "--man=no", *units, check=False)

@@ -66,6 +66,8 @@ def test_a_command_that_signs_asks_for_an_app_first(shell, kms, dsm, tmp_path):
         for administrator in ("", "--api-key-file boss.key"):
             assert "--api-key-file signer.key" in shell(f"kmsctl {command} {administrator}", fails=True)
         assert {key["kid"] for key in kms.json("key", "list")} == before
+        if "--scratch" in command:
+            shell("kmsctl app create all --group web; rm signer.key; kmsctl app show-key all --output signer.key")
         shell(f"kmsctl {command} --api-key-file signer.key")
         shell(f"""
             openssl x509 -req -in shop.csr -CA ca.crt -CAkey ca.key -copy_extensions copy -days 10{number} -out shop.crt

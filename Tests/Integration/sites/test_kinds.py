@@ -482,7 +482,8 @@ def test_doctor_reports_an_ending_api_key_and_replaced_libraries(server):
     assert f"have been replaced: {module}" in output
     if not server.cluster:
         server.admin("kmsctl app show-key web1 --output /root/new.api-key")
-        server("cat /root/new.api-key >/etc/kms-pkcs11/api-key; systemctl restart nginx")
+        load = "nginx -s reload" if server.kind == "container" else "systemctl restart nginx"
+        server(f"cat /root/new.api-key >/etc/kms-pkcs11/api-key; {load}")
 
 
 def test_an_outage(server):

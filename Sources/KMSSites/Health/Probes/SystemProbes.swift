@@ -22,6 +22,12 @@ extension MachineFacts {
         if lacksBlocks || lacksFiles { fullDirectories.append(directory) }
     }
 
+    /// As `lastRuns`, this leaves out the jobs that tell the KMS their own result. A copy in a report would outlive a repair.
+    static var selfReportingJobs: [String: Int64] {
+        let timers = [SyncTimer.name, RenewerTimer.name] + FailedRun.backupUnits.map { $0 + ".timer" }
+        return Dictionary(uniqueKeysWithValues: timers.map { ($0, .max) })
+    }
+
     /// Asks systemd what a reboot would not start, and which timer's job has failed.
     ///
     /// - Parameter lastRuns: when a run last recorded its own result, by its timer.

@@ -91,6 +91,16 @@ def test_a_credential_is_replaced(center):
     assert re.findall(r"(?m)^web1\S*", kms.shell("kmsctl server list")) == ["web1-b"]
 
 
+def test_a_leaked_credential_is_revoked_first(center):
+    kms, web = center.kms, center.web
+    assert "can still sign" not in kms.shell("kmsctl server remove web1-b --yes 2>&1")
+    kms.shell("kmsctl server add web1-c --group web")
+    web.machine.write("/root/web1-c.kms", kms.machine.read("/root/web1-c.kms"), "600")
+    move, settings = "kmsctl nginx adopt web1-c.kms --move --yes", "/etc/kms-pkcs11/kms-pkcs11.conf"
+    assert "below api_key" in web.shell(f"""sed -i '1i serial_number = "1"' {settings}; ! {move}""")
+    web.shell(f"""sed -i -e 1d -e '/^api_key/a serial_number = "1"' {settings}; {move}; kmsctl nginx check""")
+
+
 def test_status_knows_the_snapshots(center):
     kms = center.kms
     assert re.match(r"(?s)unknown.*cluster.md", backup_status(kms))
@@ -103,6 +113,7 @@ def test_status_knows_the_snapshots(center):
     assert "start kms-snapshot" in center.web.shell("kmsctl nginx delete-key-files --yes")
     kms.shell("mkdir /var/lib/kms-snapshot/snapshot-$(date +%a).unfinished; ! systemctl start kms-snapshot")
     assert backup_status(center.web).startswith("failure")
+    assert "renewal   failure" not in kms.shell("kmsctl renewer run; ! kmsctl status")
     kms.shell("rmdir /var/lib/kms-snapshot/*.unfinished; " + re.search("`(.*?)`", backup_status(kms))[1])
     assert backup_status(kms).startswith("ok")
 
@@ -118,7 +129,8 @@ def test_all_nodes_are_lost(center):
     center.cluster.restore()
     center.follow(web, PAGE, "nginx sync")
     assert center.serial(web, HOST) == saved
-    kms.shell(re.search("`(kmsctl site rotate .*?)`", kms.shell("! kmsctl status"))[1])
+    assert "returned to a replaced key" in kms.shell("! kmsctl status")
+    kms.shell(re.search("`(kmsctl site rotate .*?)`", web.shell("! kmsctl status"))[1])
     kms.shell("systemctl start kms-snapshot")
     web.shell("kmsctl nginx sync")
     rotated = center.serial(web, HOST)

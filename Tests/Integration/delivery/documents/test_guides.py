@@ -69,7 +69,6 @@ def back_up(center):
 
 
 def restore(center):
-    center.kms.shell(f"rm -rf {DATA}-before")
     center.follow(center.kms, "backup.md", "kmsd restore")
     center.follow(center.kms, "backup.md", "Restore: kmsctl login")
 

@@ -45,7 +45,8 @@ def add_renewal(reader, pebble, key="www"):
     (steps,) = examples(PAGE, "Add renewal")
     script = steps.text.replace("--acme-email", f"--acme-server https://127.0.0.1:{pebble.port}/dir --acme-email")
     output = reader.shell(script.replace("--key www", f"--key {key}"))
-    assert "NGINX on this machine serves the certificate" in output and "waiting" not in output
+    assert "NGINX on this machine serves the certificate" in output
+    assert not re.search("waiting (?!for another run)", output)
 
 
 def assert_renews_and_returns(reader, before):

@@ -50,7 +50,7 @@ def test_a_standby(center):
 
     def refresh():
         second.machine("tar", "-x", input=take_copies(center))
-        second.shell("rm -rf /var/lib/kmsd/data-before\n" + code_block("backup.md", "kmsd restore"))
+        second.shell(code_block("backup.md", "kmsd restore"))
         second.shell("systemctl enable --now kmsd")
 
     second.shell("apt-get install kmsd kmsctl")

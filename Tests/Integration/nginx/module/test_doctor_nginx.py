@@ -170,7 +170,10 @@ def test_our_engine_under_the_id_of_libp11(doctor, nginx):
     cnf.write_text(f"openssl_conf=a\n[a]\nengines=b\n[b]\npkcs11=c\n[c]\ndynamic_path={nginx.provider}\n")
     nginx.configure(http(server(443, "engine:pkcs11:label_www", "www.crt")))
     assert state_of(doctor(OPENSSL_CONF=str(cnf)), "do not block", "label_www") == "ok"
-    assert state_of(doctor(), "block the worker", "label_www") == "warning"
+    assert state_of(doctor(), "do not block", "label_www") == "ok"
+    for line in ("ssl_engine pkcs11;", "env OPENSSL_CONF;"):
+        nginx.configure(line + http(server(443, "engine:pkcs11:label_www", "www.crt")))
+        assert state_of(doctor(OPENSSL_CONF=""), "block the worker", "label_www") == "warning"
 
 
 @pytest.mark.slow
@@ -180,7 +183,7 @@ def test_bad_files(doctor, nginx):
     nginx.configuration.write_text("ssl_engine kms;", encoding="utf-16")
     assert state_of(doctor(), "UTF-8") == "warning"
     nginx.configuration.write_text("include absent.conf;")
-    assert state_of(doctor(), "absent.conf") == "warning"
+    assert state_of(doctor(code=2), "absent.conf") == "failed"
     nginx.configuration.write_text("")
     assert state_of(doctor(), "has no NGINX directive") == "warning"
     nginx.configuration.write_text("events {}")

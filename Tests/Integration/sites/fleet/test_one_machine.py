@@ -240,7 +240,7 @@ FULL = "mount -t tmpfs -o size=64k none {0}; cp -a /root/saved/. {0}; ! cat /dev
         ("echo x >/etc/nginx/kms/former-keys.json", "delete that file", "rm /etc/nginx/kms/former-keys.json"),
         (
             f"cp -a /etc/nginx/kms /root/saved; {FULL.format('/etc/nginx/kms')}; {FULL.format('/tmp')}",
-            "its disk is full",
+            "the disk is full",
             "umount /tmp /etc/nginx/kms",
         ),
         (

@@ -1,0 +1,27 @@
+"""A final deletion also respects the keys that NGINX uses outside its adopted sites."""
+
+from fleet import backends
+from managed import pem
+
+from certificates import HOST
+from processes import output_of
+from tls_material import key_der, make_key, written
+
+pytestmark = backends("fortanix")
+
+
+def test_a_key_behind_an_engine_uri(web):
+    key = make_key()
+    chain = written(web.root / "own.crt", pem(web.ca.issue(HOST, key)))
+    web.add_site("adopted.test")
+    web.start()
+    web.adopt(web.enroll())
+    web.kms.json("key", "import", web.name, "--file", written(web.folder / "key", key_der(key)), "--group", web.name)
+    web.add_site(files=(f"engine:pkcs11:label_{web.name}", chain))
+    web.nginx.reload()
+    web.sync()
+    for delay in ([], ["--after=1s"]):
+        refusal = web.kms.run_kmsctl("key", "delete", web.name, "--yes", *delay, check=False)
+        assert refusal.returncode == 1 and "these servers still use" in output_of(refusal)
+    web.kms.json("key", "generate", other := f"{web.name}-unused", "--type=ec", "--group", web.name)
+    web.kms.json("key", "delete", other, "--yes")
