@@ -86,7 +86,7 @@ def serve_with_squid(root, site, authority, folder, port):
     server = Service([*squid, "--foreground", "-d", "1"], clean_environment(), site.directory / "log")
     server.start()
     try:
-        wait_until(lambda: not server.is_running() or "Accepting reverse-proxy" in server.text(), "Squid's start")
+        wait_until(lambda: not server.is_running() or is_listening(port), "Squid's start")
         assert is_listening(port), server.text()
         visits = handshakes(4, port, both_versions(authority.certificate))
         assert [one.error for one in visits if one.error] == [], server.text()

@@ -2,6 +2,8 @@
 
 import os
 
+import shutil
+
 import pytest
 
 from clients.client_certificate import ask_with_certificate
@@ -93,7 +95,11 @@ def test_a_restart_with_a_new_api_key(site, authority, kind):
     for number, _ in enumerate(site.api_keys()):
         directory = site.directory / f"service-{number}"
         directory.mkdir()
-        service = kind(directory, site.provider, *files)
+        environment = site.provider
+        if kind is PythonServer:
+            for file in (environment["KMS_PKCS11_CONF"], *files):
+                shutil.chown(file, kind.user)
+        service = kind(directory, environment, *files)
         service.start()
         try:
             visits = handshakes(4, service.port, both_versions(authority.certificate))

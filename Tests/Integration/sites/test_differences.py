@@ -235,9 +235,8 @@ def test_a_bought_certificate_is_followed_and_undone(web):
     for begin, is_newer in ((NOW - 2 * DAY, False), (NOW, True)):
         new = web.ca.issue(HOST, key, begin=begin)
         options = ("--file", written(web.folder / "new.crt", pem(new)), "--replace", "--group", web.name)
-        if not is_newer:
-            options += ("--allow-downgrade",)
-        web.kms.run_kmsctl("cert", "import", f"{web.sites()[0]['key']}-cert", *options)
+        result = web.kms.run_kmsctl("cert", "import", f"{web.sites()[0]['key']}-cert", *options, check=is_newer)
+        assert is_newer or (result.returncode != 0 and b"--allow-downgrade" in result.stderr)
         with web.traffic():
             assert ("deployed" in web("sync")) == is_newer
         assert web.served() == (new if is_newer else first)

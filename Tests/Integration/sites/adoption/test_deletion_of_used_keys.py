@@ -19,7 +19,7 @@ def test_a_key_behind_an_engine_uri(web):
     web.kms.json("key", "import", web.name, "--file", written(web.folder / "key", key_der(key)), "--group", web.name)
     web.add_site(files=(f"engine:pkcs11:label_{web.name}", chain))
     web.nginx.reload()
-    web.sync()
+    web("sync")
     for delay in ([], ["--after=1s"]):
         refusal = web.kms.run_kmsctl("key", "delete", web.name, "--yes", *delay, check=False)
         assert refusal.returncode == 1 and "these servers still use" in output_of(refusal)
