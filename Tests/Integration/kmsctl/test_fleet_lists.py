@@ -83,6 +83,7 @@ def test_rotating_a_sites_key(admin, group, renewal, step):
     assert "kmsctl key reference" in admin.done("key", "rotate", group.add_site("other")).out
 
 
+@pytest.mark.kmsd_only("signatures by a user")
 def test_the_steps_for_a_bought_certificate(admin, group):
     key = group.add_site("www", renewal="manual")
     request, store, show = map(shlex.split, re.findall(r"`kmsctl (.*?)`", admin.done("key", "rotate", key).err))

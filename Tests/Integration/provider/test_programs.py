@@ -1,7 +1,6 @@
 """Apache, HAProxy and curl with key files that only name a key."""
 
 import os
-
 import shutil
 
 import pytest

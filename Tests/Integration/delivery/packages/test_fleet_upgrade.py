@@ -173,7 +173,7 @@ def test_sites_renew_after_each_machines_upgrade(center, release):
     version = output_of(run(ROOT / ".ci/version")).strip()
     center.kms.shell(code_block("upgrade.md", "before-upgrade"))
     for machine in center.order:
-        assert LAST_RELEASE in machine.shell("kmsctl --version")
+        assert LAST_RELEASE in machine.shell("dpkg-query --show kmsctl")
         add_release(machine, release)
         machine.shell(offline(code_block("upgrade.md", "--only-upgrade")))
         assert machine.shell("kmsctl --version").startswith(version)
@@ -204,7 +204,7 @@ def test_a_server_that_renews_for_itself(center, release):
     """The fleet's clients keep running. This server has clients of its own."""
     web, name = center.add_server(), HOST
     web.shell("apt-get install kms-nginx python3-certbot-nginx")
-    assert LAST_RELEASE in web.shell("kmsctl --version")
+    assert LAST_RELEASE in web.shell("dpkg-query --show kmsctl")
     center.certify(web, name)
     center.kms.shell(f"kmsctl server add {web.name}")
     center.hand_over(web)
