@@ -90,7 +90,7 @@ def test_table_compares_reports_with_stored_chains(fleet):
     }  # fmt: skip
     assert sites[blog.key]["servers"] == counts(current=1, failing=1)
     assert "serial" not in sites[unstored.key] and sites[unstored.key]["effective_not_after"] == expiry(own)
-    assert alerts(fleet) == {"web1": None, "web2": "failing", "web3": None, renewer.name: None}
+    assert alerts(fleet) == {"web1": "failing", "web2": "failing", "web3": None, renewer.name: None}
     assert "last_report" not in fleet.server_rows(web3)[0]
     by_key = fleet.admin("GET", f"{SERVINGS}?key={blog.key}")
     assert [(row["server"], row["standing"], row["site"].get("cause")) for row in by_key] == [

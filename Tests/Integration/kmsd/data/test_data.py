@@ -101,8 +101,8 @@ def test_backup_under_load(new_kms, rest_client, tmp_path):
     kms.start()
     rest = rest_client(kms, rest.authorization)
     sign(rest, "key")
-    found = {item["name"] for item in rest.expect(200, "GET", KEYS).json()}
-    assert before <= found
+    pages = (rest.expect(200, "GET", f"{KEYS}?limit=100&offset={start}") for start in range(0, len(imported) + 2, 100))
+    assert before <= {item["name"] for page in pages for item in page.json()}
     kms.admin_session().close()
     rest.close()
 
