@@ -224,9 +224,10 @@ def test_a_long_chain_is_stored_in_order_without_its_root(kmsctl, name, tmp_path
     kmsctl.store(name, written(tmp_path / "reversed.pem", pem(*certificates)))
     deploy(kmsctl, name, tmp_path / "site.pem")
     assert x509.load_pem_x509_certificates((tmp_path / "site.pem").read_bytes()) == certificates[:0:-1]
-    assert "not a certificate" in kmsctl(
-        "cert", "import", name, "--file", tmp_path / "reversed.pem", "--replace", code=1
-    )
+    # The key's name stands for its certificate, and the key stays.
+    assert f"{name}-cert" in kmsctl("cert", "import", name, "--file", tmp_path / "reversed.pem", "--replace")
+    deploy(kmsctl, name, tmp_path / "again.pem")
+    assert x509.load_pem_x509_certificates((tmp_path / "again.pem").read_bytes()) == certificates[:0:-1]
 
 
 @kmsd

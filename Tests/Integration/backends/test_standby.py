@@ -86,4 +86,4 @@ def test_a_server_that_sends_no_index(binaries, cluster, tmp_path, request):
     admin("server", "add", "web1", "--group", admin.group, **variables)
     for number in range(5):
         admin("key", "generate", f"key{number}", "--type", "ec", **variables)
-        admin("key", "delete", f"key{number}", "--yes", **variables)
+        admin("key", "delete", f"key{number}", "--yes", "--force", **variables)

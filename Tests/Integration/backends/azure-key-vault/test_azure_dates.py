@@ -22,7 +22,7 @@ def by_id(host, key) -> int:
 
 
 def test_an_expiry_is_visible_before_and_after(slot, www):
-    expire(www, 15)
+    expire(www, 21)
     assert "www expires at" not in slot.kmsctl("doctor")
     expire(www, 2)
     date = slot.json("key show www")["deactivation_date"]

@@ -107,7 +107,7 @@ def test_a_lost_machine(center):
     center.reboot(web)
     for machine in (web, center.kms):
         newer = machine.shell("! kmsctl status")
-        assert f"{WWW}: it has returned" in newer and f"{SHOP}: the KMS does not show" in newer
+        assert f"{WWW}: the site has returned" in newer and f"{SHOP}: the KMS does not show" in newer
 
     center.kms.shell(f"kmsctl site rotate {WWW}; ! kmsctl site add {SHOP} --wait 0s")
     for _ in range(2):
