@@ -105,10 +105,10 @@ class Simulation(ExitStack):
         put_packages(self.server, self.packages)
         if self.system.layout.packages == "deb":
             self.machine.write("/etc/apt/sources.list.d/kms.list", "deb [trusted=yes] file:/root common/\n")
-            self(offline("apt-get update; apt-get install kms-nginx kmsd openssl"))
+            self(offline("apt-get update; apt-get install kms-nginx kmsd openssl curl"))
         else:
             # Debian's packages are not in the database of rpm.
-            self("apt-get install --no-install-recommends rpm lego libcurl4 ca-certificates")
+            self("apt-get install --no-install-recommends rpm lego curl ca-certificates")
             self("rpm --install --nodeps *.rpm")
             self("rm /usr/bin/apt /usr/bin/apt-get /etc/ssl/openssl.cnf")
         own, _, relatives = self.system.ids.partition(" ")
@@ -119,6 +119,9 @@ class Simulation(ExitStack):
         prefix = prefix_of("openssl", system.openssl)
         files = [prefix / "lib/libssl.so.3", prefix / "lib/libcrypto.so.3"]
         files += (prefix_of("libcurl", system.libcurl) / "alone").iterdir()
+        # Debian's curl does not run with an older libcurl.
+        self("mkdir /opt/curl; cp /usr/lib/*-linux-gnu/libcurl.so.4 /opt/curl")
+        self.machine.write("/usr/local/bin/curl", '#!/bin/sh\nLD_LIBRARY_PATH=/opt/curl /usr/bin/curl "$@"\n', "755")
         self.machine.write("/usr/bin/openssl", (prefix / "bin/openssl").read_bytes(), "755")
         # These paths are compiled into that OpenSSL.
         self(f"mkdir -p {prefix}; ln -s {system.layout.openssl_folder} {prefix}/ssl")
