@@ -21,7 +21,7 @@ extension Diagnosis {
                     .input, "the slot's keys setting would hide the new keys", remedy: "Use a configuration without it."
                 )
             }
-            let keys: ScratchKeys = ScratchKeys(
+            let keys = ScratchKeys(
                 kms: try options.connect(for: .keys), timeout: options.timeout, group: group)
             try keys.kms.requireSigningLogin()
             prepared = (keys, try [name, name + "-import"].map(keys.request))
