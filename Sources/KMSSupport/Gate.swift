@@ -1,5 +1,5 @@
 public import CForkSupport
-package import CTaskScheduler
+internal import CTaskScheduler
 package import Glibc
 
 /// The fork gate: who runs inside the library holds it, who waits steps out (`fork_support.h` says why).

@@ -10,6 +10,8 @@ extension SecretText {
         var isWord = true
         let isDamaged = PlainText.utf8(content).withBytes { bytes in
             transcode(bytes.makeIterator(), from: UTF8.self, to: UTF32.self, stoppingOnError: true) { unit in
+                // Visible ASCII needs none of Unicode's slow tables.
+                if (0x21...0x7E).contains(unit) { return word.append(UInt8(unit)) }
                 guard let scalar = Unicode.Scalar(unit), !isInvisible(scalar) else { return }
                 if scalar.properties.generalCategory == .control { isWord = false }
                 // Pages and word processors have other quotation marks at the two ends.

@@ -26,7 +26,7 @@ private struct Interface {
     /// Our own interfaces only grow, so each also serves its earlier minor versions.
     func serves(_ wanted: CK_VERSION) -> Bool {
         wanted.major == version.major
-            && ("\(name)".hasPrefix("Vendor") ? wanted.minor <= version.minor : wanted.minor == version.minor)
+            && (name.description.hasPrefix("Vendor") ? wanted.minor <= version.minor : wanted.minor == version.minor)
     }
 
     /// `Include/kms_tasks.h`.
@@ -80,7 +80,7 @@ public func C_GetInterface(
         let name = pInterfaceName.map { String(cString: $0) }
         let known = name == nil ? Interface.listed : Interface.listed + [Interface.tasks, Interface.loading]
         let match = known.first { interface in
-            (name == nil || name == "\(interface.name)")
+            (name == nil || name == interface.name.description)
                 && pVersion.map { interface.serves($0.pointee) } ?? true
                 && flags & ~CKF_INTERFACE_FORK_SAFE == 0
         }

@@ -1,4 +1,5 @@
 package import CPKCS11
+internal import Glibc
 package import KMSBackend
 internal import KMSClient
 internal import KMSModel
@@ -328,9 +329,13 @@ package final class Login: Sendable {
         }
     }
 
+    /// From the kernel, because OpenSSL's generator takes a millisecond to start.
     private func randomSalt() throws(CKError) -> [UInt8] {
+        var salt = [UInt8](repeating: 0, count: 16)
+        if getentropy(&salt, salt.count) == 0 { return salt }
+        // A sandbox can deny that system call, and OpenSSL has other sources.
         do throws(CryptoError) {
-            return try Random.bytes(16, in: context)
+            return try Random.bytes(salt.count, in: context)
         } catch {
             throw CKError(CKR_FUNCTION_FAILED)
         }

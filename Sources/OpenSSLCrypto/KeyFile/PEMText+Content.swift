@@ -1,4 +1,5 @@
 internal import COpenSSL
+internal import Glibc
 internal import KMSSupport
 
 extension PEMText.Block {
@@ -16,7 +17,7 @@ extension PEMText.Block {
                     CRYPTO_free(header, "", 0)
                     CRYPTO_clear_free(bytes, count, "", 0)
                 }
-                let isEncrypted = header.map { String(cString: $0).contains("ENCRYPTED") } ?? false
+                let isEncrypted = header.flatMap { strstr($0, "ENCRYPTED") } != nil
                 return (Secret(UnsafeRawBufferPointer(start: bytes, count: count)), isEncrypted)
             }
         }
