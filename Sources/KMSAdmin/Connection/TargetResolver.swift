@@ -58,7 +58,7 @@ package struct TargetResolver {
             }
         var slots: [Configuration.Slot]
         do {
-            let configuration = try Self.load(.nothing)
+            let configuration = try Self.load(.nothing, for: purpose)
             slots = configuration.slots
             if case .diagnosis = purpose {} else { configuration.warnings.forEach(Output.noteOnce) }
         } catch {
@@ -110,8 +110,29 @@ package struct TargetResolver {
         return hasToken && options.apiKeyFile == nil ? configured : nil
     }
 
-    private static func load(_ secrets: Configuration.Secrets) throws(ConfigurationError) -> Configuration {
-        try Configuration.load(reading: secrets, in: try? ToolContext.get(), environment: Environment.value)
+    private static func load(
+        _ secrets: Configuration.Secrets, for purpose: Purpose
+    ) throws(ConfigurationError) -> Configuration {
+        var ignored: [String] = []
+        if case .module = purpose, shellNamesConfiguredNode { ignored = Configuration.Slot.clusterVariables }
+        return try load(secrets, ignoring: ignored)
+    }
+
+    private static func load(
+        _ secrets: Configuration.Secrets, ignoring variables: [String]
+    ) throws(ConfigurationError) -> Configuration {
+        try Configuration.load(reading: secrets, in: try? ToolContext.get()) {
+            variables.contains($0) ? nil : Environment.value($0)
+        }
+    }
+
+    /// An administrator's shell names one node of the cluster, while NGINX and the timers use all configured nodes.
+    private static var shellNamesConfiguredNode: Bool {
+        let variables = Configuration.Slot.clusterVariables
+        guard let address = variables.compactMap(Environment.value).first, let node = try? url(address),
+            let slot = try? load(.nothing, ignoring: variables).slots.first
+        else { return false }
+        return slot.endpoints.contains(node.text)
     }
 
     /// Whether a configuration that cannot be loaded has settings without which a command would trust more servers.
@@ -342,7 +363,7 @@ package struct TargetResolver {
         let current: [Configuration.Slot]
         do throws(ConfigurationError) {
             if choice.index < configuredSlotCount {
-                current = try Self.load(secrets).slots
+                current = try Self.load(secrets, for: purpose).slots
             } else {
                 let own = try Self.loadAdministrator(
                     secrets == .all(ofSlot: choice.index) ? .everything : .clientCertificate(ofSlot: 0))

@@ -7,6 +7,9 @@ extension Configuration.Slot {
     /// The settings that a server file can have beside endpoints, trust and credentials.
     package static var backendSettingNames: [String] { ["backend", "mount", "namespace", "auth", "auth_mount"] }
 
+    /// The variables that give `bao` and `vault` their address, in the order of precedence.
+    package static var clusterVariables: [String] { ["BAO_ADDR", "VAULT_ADDR"] }
+
     /// - Parameter backendSettings: values of `backendSettingNames`.
     package init(backendSettings: [String: String]) throws(ConfigurationError) {
         let variables = Dictionary(backendSettings.map { (SettingVariables.name(of: $0.key), $0.value) }) { a, _ in a }
@@ -17,7 +20,7 @@ extension Configuration.Slot {
     package static func ofAdministrator(
         reading secrets: Configuration.Secrets, in context: LibraryContext?, environment: @escaping (String) -> String?
     ) throws(ConfigurationError) -> Configuration.Slot? {
-        guard ["BAO_ADDR", "VAULT_ADDR"].contains(where: { environment($0) != nil }) else { return nil }
+        guard clusterVariables.contains(where: { environment($0) != nil }) else { return nil }
         var own: [String: String] = ["KMS_PKCS11_BACKEND": OpenBao.name, "KMS_PKCS11_LABEL": OpenBao.name]
         // `bao login` and `vault login` write this file. A token in a variable takes precedence.
         let file: String? = environment("BAO_TOKEN_PATH") ?? environment("HOME").map { $0 + "/.vault-token" }

@@ -522,6 +522,7 @@ def test_an_election_is_no_failure_but_a_node_that_stays_dead_is(group, admin, c
     dead.kill9()
     try:
         assert web("sync") == ""
+        run(*web.command("sync"), env=web.env | {"BAO_ADDR": dead.url})
         assert re.search(f"failover +warning .*{dead.url}", group.admin("status", group.state))
         file = web.root / "nginx.pid.kms-run"
         record = json.loads(file.read_text())
