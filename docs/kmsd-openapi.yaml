@@ -2788,7 +2788,7 @@ components:
       items: { $ref: '#/components/schemas/Finding' }
     UnmanagedKeys:
       type: array
-      description: SHA-256 of each public key in a KMS that the server's NGINX uses besides its sites. A full list may lack some.
+      description: SHA-256 of each public key in a KMS that the server's NGINX uses besides its sites, or `unknown`. A full list may lack some.
       maxItems: 64
       items: { $ref: '#/components/schemas/ReportText' }
     SecondKMSs:

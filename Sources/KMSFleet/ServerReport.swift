@@ -102,6 +102,8 @@ package struct ServerReport: Codable, Equatable, Sendable {
     package var findings: [Finding]?
     /// The public key digests of the KMS keys that NGINX uses besides `sites`. A list of the greatest length may lack some.
     package var unmanaged_keys: [String]?
+    /// The entry of `unmanaged_keys` for keys whose certificate sync cannot read, such as a path with a variable.
+    package static var unidentifiedKey: String { "unknown" }
 
     /// The route that takes it with PUT.
     package static var path: String { "/sys/v1/fleet/report" }

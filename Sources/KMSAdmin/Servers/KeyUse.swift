@@ -33,6 +33,9 @@ package enum KeyUse: Equatable {
         if server.unmanaged_keys?.count == ServerReport.maxUnmanagedKeys {
             return "\(server.name) uses more keys than a report can list"
         }
+        if server.unmanaged_keys?.contains(ServerReport.unidentifiedKey) == true {
+            return "\(server.name) has a server block whose key kmsctl cannot identify"
+        }
         return server.problem.map { "\(server.name) reports a problem (\($0))" }
     }
 

@@ -46,7 +46,7 @@ struct SyncReporter {
         let findings = health.distinctSites.flatMap(\.findings).filter { $0.level == .failure } + machine
 
         let unmanaged = all.filter { !$0.site.isManaged && $0.site.usesKMS }
-            .compactMap { $0.observation.installed?.publicKeyDigest }.unique
+            .map { $0.observation.installed?.publicKeyDigest ?? ServerReport.unidentifiedKey }.unique
 
         var sent = SentReports(of: nginx)
         for slot in slots {

@@ -25,3 +25,16 @@ def test_a_key_behind_an_engine_uri(web):
         assert refusal.returncode == 1 and "these servers still use" in output_of(refusal)
     web.kms.json("key", "generate", other := f"{web.name}-unused", "--type=ec", "--group", web.name)
     web.kms.json("key", "delete", other, "--yes")
+
+
+def test_a_key_behind_a_variable(web):
+    web.add_site("adopted.test")
+    web.start()
+    web.adopt(web.enroll())
+    web.add_site(files=("/srv/$ssl_server_name.key", "/srv/$ssl_server_name.crt"))
+    web.nginx.reload()
+    web("sync")
+    web.kms.json("key", "generate", web.name, "--type=ec", "--group", web.name)
+    refusal = web.kms.run_kmsctl("key", "delete", web.name, "--yes", check=False)
+    assert refusal.returncode == 1 and "cannot identify" in output_of(refusal)
+    web.kms.json("key", "delete", web.name, "--yes", "--force")
