@@ -338,6 +338,9 @@ struct SiteRules {
         }
         // Otherwise the step repairs a file or a handshake, which has its own difference.
         if steps.contains(where: { $0 != .renew }), seen.defect == nil, seen.served.cause == nil {
+            if let stored = seen.storedChain, stored.der == seen.servedChain?.der {
+                return finding(.outdated, .input, "the certificate is current, but the site's files are not", nil)
+            }
             let chain = seen.storedChain.map { " (\($0.summary))" } ?? ""
             return finding(.outdated, .input, "the stored chain\(chain) waits for its deployment", nil)
         }

@@ -211,7 +211,8 @@ struct ServerCommand: ParsableCommand {
                     remedy: "See `kmsctl server list`. For a renewer, use `kmsctl renewer remove`.")
             }
             let notice =
-                "the handshakes of \(name) will fail immediately" + (server.lastUse.map { ". Last use: \($0)" } ?? "")
+                "handshakes that still use the credential of \(name) will fail immediately"
+                + (server.lastUse.map { ". Last use: \($0)" } ?? "")
             try deletion.confirm(
                 [Deletion(kind: "server", id: id, name: name, path: "", idKey: "", notice: notice)], when: "", options)
             let hosts = (try? kms.allReportedServers())?.filter { $0.name == name } ?? []

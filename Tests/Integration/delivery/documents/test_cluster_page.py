@@ -1,6 +1,7 @@
 """A reader follows cluster.md, with OpenBao and with Vault. The tests of one product build on each other."""
 
 import re
+import tomllib
 from contextlib import contextmanager
 
 import pytest
@@ -101,9 +102,22 @@ def test_a_leaked_credential_is_revoked_first(center):
     web.shell(f"""sed -i -e 1d -e '/^api_key/a serial_number = "1"' {settings}; {move}; kmsctl nginx check""")
 
 
+def test_a_credential_is_replaced_by_hand(center):
+    kms, web = center.kms, center.web
+    kms.shell("kmsctl server add web1-d --group web")
+    new = tomllib.loads(kms.machine.read("/root/web1-d.kms"))
+    with constant_handshakes(center):
+        web.shell(f"""sed -i 's/^auth_mount.*/auth_mount = "{new["auth_mount"]}"/' /etc/kms-pkcs11/kms-pkcs11.conf""")
+        web.shell(f"echo {new['api_key']} >/etc/kms-pkcs11/api-key; service nginx upgrade")
+        kms.shell("kmsctl server remove web1-c --yes")
+    web.shell("kmsctl nginx sync; kmsctl nginx check")
+
+
 def test_status_knows_the_snapshots(center):
     kms = center.kms
     assert re.match(r"(?s)unknown.*cluster.md", backup_status(kms))
+    kms.shell("! systemctl start kms-snapshot")
+    wait_until(lambda: "Write /etc/kms-pkcs11/snapshot.conf" in kms.shell("journalctl -u kms-snapshot"), "the remedy")
     center.cluster.administer("snapshot.hcl")
     center.follow(kms, PAGE, "kms-snapshot.timer")
     kms.shell(f"kmsctl site rotate {HOST}")
@@ -137,3 +151,22 @@ def test_all_nodes_are_lost(center):
     kms.shell(f"env -u BAO_ADDR -u VAULT_ADDR kmsctl site renew {HOST}")
     web.shell("kmsctl nginx sync")
     assert center.serial(web, HOST) not in (saved, rotated) and backup_status(kms).startswith("ok")
+
+
+def test_a_group_in_a_namespace_learns_of_the_snapshot(center):
+    kms = center.kms
+    if center.cluster.program == "vault":
+        assert "enterprise-only" in kms.shell("! vault namespace create team")
+        return
+    kms.shell("bao namespace create team")
+    kms.shell(f"""
+        export BAO_NAMESPACE=team
+        kmsctl renewer setup --group shop --acme-server {center.directory} --acme-email admin@example.com \\
+            --state team --no-timer
+    """)
+    kms.shell("""
+        sed s,kms-reports,team/kms-reports, /usr/share/kms-pkcs11/cluster/snapshot.hcl | bao policy write kms-snapshot -
+        echo REPORT_MOUNTS=team/kms-reports >>/etc/kms-pkcs11/snapshot.conf
+        systemctl start kms-snapshot
+    """)
+    assert "started" in kms.shell("bao read -namespace=team kms-reports/shop/snapshot")

@@ -1,4 +1,4 @@
-"""The recipes for Postfix, Dovecot and LUKS, the names by which programs find a key, and what a removal leaves."""
+"""The recipes for Postfix, Dovecot, Squid and LUKS, how programs find a key, and what a removal leaves."""
 
 import re
 
@@ -49,6 +49,23 @@ def test_postfix_and_dovecot(reader, tmp_path):
     reader.shell(f"systemctl restart kmsd dovecot; {LOGIN}; systemctl stop postfix postfix@-; postfix start")
     check()
     reader.shell("postfix stop; systemctl stop dovecot")
+
+
+def test_squids_unit(reader):
+    reader.shell(f"""
+        mkdir -p /etc/squid /etc/systemd/system/squid.service.d /var/spool/squid
+        kmsctl key generate squid --type ec --group web
+        kmsctl key reference squid --output /etc/squid/www-kms.key
+        kmsctl cert request squid --domain www.example.com --output squid.csr
+        {issue("squid", "/etc/squid/www.crt")}
+        chgrp proxy /etc/kms-pkcs11/api-key; chmod 0640 /etc/kms-pkcs11/api-key
+    """)
+    quiet = "dns_nameservers 127.0.0.1\naccess_log none\ncache_log /dev/null\nshutdown_lifetime 0 seconds\n"
+    reader.machine.write("/etc/squid/squid.conf", code_block("provider.md", "https_port").replace("443", "444") + quiet)
+    reader.machine.write("/etc/systemd/system/squid.service.d/override.conf", code_block("provider.md", "BindReadOnly"))
+    reader.shell("systemctl daemon-reload; systemctl start squid || ! journalctl -u squid")
+    assert "Server: squid" in reader.shell("curl --head --cacert ca.crt https://www.example.com:444/")
+    reader.shell("systemctl stop squid; chgrp root /etc/kms-pkcs11/api-key; chmod 0600 /etc/kms-pkcs11/api-key")
 
 
 @pytest.mark.parametrize("can_decrypt", [True, False])
