@@ -116,8 +116,8 @@ def test_a_credential_is_replaced_by_hand(center):
 def test_status_knows_the_snapshots(center):
     kms = center.kms
     assert re.match(r"(?s)unknown.*cluster.md", backup_status(kms))
-    kms.shell("! systemctl start kms-snapshot")
-    wait_until(lambda: "Write /etc/kms-pkcs11/snapshot.conf" in kms.shell("journalctl -u kms-snapshot"), "the remedy")
+    assert "exited with error code" in kms.shell("! systemctl start kms-snapshot")
+    assert "Write /etc/kms-pkcs11/snapshot.conf" in kms.shell("! /usr/share/kms-pkcs11/cluster/snapshot")
     center.cluster.administer("snapshot.hcl")
     center.follow(kms, PAGE, "kms-snapshot.timer")
     kms.shell(f"kmsctl site rotate {HOST}")
