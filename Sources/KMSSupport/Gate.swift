@@ -1,5 +1,5 @@
 public import CForkSupport
-internal import CTaskScheduler
+package import CTaskScheduler  // A build in batches attributes `pollfd` to this module.
 package import Glibc
 
 /// The fork gate: who runs inside the library holds it, who waits steps out (`fork_support.h` says why).
