@@ -8,7 +8,8 @@ extension AdminClient {
         guard try !isKmsd(), try isAdministrator() else { return }
         throw CommandFailure(
             .refused, "this command signs, and Fortanix DSM lets only an ordinary app sign; nothing was changed",
-            remedy: "Run `kmsctl app create signer --group GROUP` and `kmsctl app show-key signer --output signer.key`."
+            remedy: "Run `kmsctl app create signer --group GROUP=SIGN,CREATE_SOBJECTS,ROTATE_SOBJECTS,REVOKE_SOBJECTS`"
+                + " and `kmsctl app show-key signer --output signer.key`."
                 + " Then repeat this command with --api-key-file signer.key.")
     }
 

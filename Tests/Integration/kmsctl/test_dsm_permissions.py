@@ -53,7 +53,8 @@ def test_the_proof(shell, tmp_path):
 def test_a_command_that_signs_asks_for_an_app_first(shell, kms, dsm, tmp_path):
     app = kms.ask("POST", "/sys/v1/apps", {"name": "boss", "role": "admin"})
     dsm.administrative_apps.add(app["app_id"])
-    shell("kmsctl app show-key boss --output boss.key\n" + code_block("dsm.md", "app create signer"))
+    signer = code_block("dsm.md", "app create signer")
+    shell("kmsctl app show-key boss --output boss.key\n" + signer)
     commands = (
         "site add shop.example.com --group web --csr shop.csr",
         "cert request --site shop.example.com --output shop.csr",
@@ -64,11 +65,15 @@ def test_a_command_that_signs_asks_for_an_app_first(shell, kms, dsm, tmp_path):
     for number, command in enumerate(commands):
         before = {key["kid"] for key in kms.json("key", "list")}
         for administrator in ("", "--api-key-file boss.key"):
-            assert "--api-key-file signer.key" in shell(f"kmsctl {command} {administrator}", fails=True)
+            refusal = shell(f"kmsctl {command} {administrator}", fails=True)
+            assert "--api-key-file " in refusal
         assert {key["kid"] for key in kms.json("key", "list")} == before
+        advice = re.findall("`(kmsctl app .*?)`", refusal.replace("GROUP", "web"))
         if "--scratch" in command:
-            shell("kmsctl app create all --group web; rm signer.key; kmsctl app show-key all --output signer.key")
-        shell(f"kmsctl {command} --api-key-file signer.key")
+            shell("\n".join(advice))
+        else:
+            assert advice == signer.strip().splitlines()
+        shell(f"kmsctl {command} --api-key-file {advice[-1].split()[-1]}")
         shell(f"""
             openssl x509 -req -in shop.csr -CA ca.crt -CAkey ca.key -copy_extensions copy -days 10{number} -out shop.crt
             {code_block("nginx.md", "cert import")}
