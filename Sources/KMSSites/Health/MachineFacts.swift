@@ -100,9 +100,11 @@ package struct FailedRun: Codable {
     let since: Int64
     /// Whether the cause is an outage, or something that status checks itself.
     let mayBeOver: Bool
+    /// The systemd service that ran the job, if systemd is the source of this fact.
+    var service: String?
 
     static var backupUnits: [String] { ["kmsd-backup", "kms-snapshot"] }
-    var isBackup: Bool { Self.backupUnits.contains { command.hasSuffix(" \($0).service") } }
+    var isBackup: Bool { Self.backupUnits.contains { service == $0 + ".service" } }
 
     package init(command: String, cause: String, since: Int64, mayBeOver: Bool) {
         self.command = command

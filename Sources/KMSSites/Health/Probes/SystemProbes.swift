@@ -86,9 +86,11 @@ extension MachineFacts {
         let status = try Int32(clamping: number("ExecMainStatus"))
         let outage = CommandFailure.Code.unreachable.exit
         // Both clocks were rounded, so the run can have begun a second earlier.
-        return FailedRun(
+        var run = FailedRun(
             command: "systemctl start \(service.shellWord)", cause: "see `journalctl -u \(service.shellWord)`",
             since: now - age - 1, mayBeOver: [outage.command.status, outage.agent.status].contains(status))
+        run.service = service
+        return run
     }
 
     package mutating func addLastSync(of nginx: LocalNginx) { add(RunRecord(path: RunRecord.path(of: nginx))) }
