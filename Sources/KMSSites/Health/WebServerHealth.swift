@@ -132,6 +132,11 @@ package struct WebServerHealth {
                 .serving, of: site.title, "NGINX does not use the KMS for it",
                 remedy: "To move the key into the KMS, see `kmsctl help nginx adopt`.")
         }
+        guard !status.observation.isUnselectable else {
+            return .unknown(
+                .serving, of: site.title, "no local handshake can select its server block",
+                remedy: "Give the block a server_name of its own, and a listen address of this machine.")
+        }
         guard status.observation.hasSigned, let chain = status.observation.installed else {
             return .unknown(.serving, of: site.title, "no handshake was made", remedy: "Run `kmsctl nginx check`.")
         }

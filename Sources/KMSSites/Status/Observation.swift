@@ -90,6 +90,8 @@ package struct Observation {
     package var served: Served = .unknown("no handshake was made")
     /// The target of the handshake, if there was one.
     package var probe: TLSProbe?
+    /// Whether its `server` blocks lack the name or the local address that a handshake needs.
+    var isUnselectable: Bool = false
     /// What NGINX still serves from a file that is lost, if no store has that certificate.
     var survivor: (chain: CertificateChain, reference: String)?
     /// Whether NGINX may still serve a lost file, but no handshake from this machine reaches the site.

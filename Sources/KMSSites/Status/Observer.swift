@@ -217,6 +217,7 @@ package final class Observer {
         let check = ServedCheck(
             file: site.certificateFile, chain: chain, server: host.nginx.server, uses: inventory.uses, maxProbes: 1)
         seen.probe = check.probes.first
+        seen.isUnselectable = check.probes.isEmpty && blocks.contains(where: \.acceptsTLS)
         seen.served = check.now()
         guard !blocks.isEmpty, !chain.isPlaceholder else { return }
         seen.flaw = Replacement(of: nil, by: chain, rules: host.rules).flaw

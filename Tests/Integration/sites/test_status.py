@@ -59,6 +59,19 @@ def test_a_bought_certificate_and_its_backup(web):
     assert levels(web)["serving"] == "unknown"
 
 
+def test_a_block_that_no_handshake_selects(web):
+    web.add_site("a-default.test")
+    adopt(web)
+    block = web.root / "sites" / HOST
+    named = block.read_text()
+    block.write_text(named.replace(f"server_name {HOST};", ""))
+    web.nginx.reload()
+    assert "Give the block a server_name" in output_of(status(web))
+    block.write_text(named)
+    web.nginx.reload()
+    assert levels(web)["serving"] == "ok"
+
+
 def test_two_of_ninety_days(web):
     key = make_key()
     files = web.pair(HOST, key=key)
