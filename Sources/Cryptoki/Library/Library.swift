@@ -39,6 +39,8 @@ final class Library: Sendable {
         } catch {
             throw CKError(CKR_HOST_MEMORY)
         }
+        // libcurl's TLS then uses this context too. A second one would load OpenSSL's algorithms again.
+        _ = process_library_context(UnsafeMutableRawPointer(context.pointer))
     }
 
     /// nil before the first C_Initialize.
