@@ -49,15 +49,18 @@ package struct Alarm {
     package static func send(_ findings: [Finding], text: String) throws {
         try deliver { alarm, history in
             guard let alarm else { return }
-            try alarm.run(history.announce(findings, at: Timestamp.now.seconds), text)
+            let verdict = history.announce(findings, at: Timestamp.now.seconds)
+            try alarm.run(verdict, text, &history)
+            // Only a message can show that the command works again.
+            if history.hasLostMessage { try alarm.runTest(&history) }
         }
     }
 
     package static func sendTest() throws {
         var isConfigured = false
-        try deliver { alarm, _ in
+        try deliver { alarm, history in
             isConfigured = alarm != nil
-            try alarm?.run(.test, "This is a test of the alarm of `kmsctl status` on \(ServerReport.hostName).")
+            try alarm?.runTest(&history)
         }
         guard isConfigured else { throw lackOfCommand }
     }
@@ -69,23 +72,30 @@ package struct Alarm {
         }
         var history = AlarmHistory.load()
         defer { history.save() }
+        var next = history
         do {
-            var next = history
             try body(Alarm(), &next)
             history = next
             history.deliveryFailure = nil
         } catch {
             history.deliveryFailure = CommandFailure(error).message
+            history.hasLostMessage = next.hasLostMessage
             throw error
         }
     }
 
-    private func run(_ verdict: AlarmHistory.Verdict, _ text: String) throws {
+    private func runTest(_ history: inout AlarmHistory) throws {
+        try run(.test, "This is a test of the alarm of `kmsctl status` on \(ServerReport.hostName).", &history)
+    }
+
+    private func run(_ verdict: AlarmHistory.Verdict, _ text: String, _ history: inout AlarmHistory) throws {
         do {
             try Subprocess.run(
                 command + [verdict.rawValue], environment: .only(variables), seconds: Self.timeoutSeconds,
                 input: MemoryFile(text + "\n"), directory: "/")
+            if verdict.isMessage { history.hasLostMessage = false }
         } catch let failure as Subprocess.Failure {
+            if verdict.isMessage { history.hasLostMessage = true }
             // The command can have a secret URL.
             let remedy =
                 failure.hasStarted

@@ -14,13 +14,20 @@ package struct AlarmHistory: Codable, Equatable {
         case stillFailing = "still-failing"
         case recovered
         case test
+
+        /// Whether the operator gets a message. The mail command ignores the other verdicts.
+        var isMessage: Bool { self != .ok && self != .stillFailing }
     }
 
     /// The failures that were announced since all was last well.
     private var announced: Set<String> = []
     private var announcedAt: Int64 = 0
+    /// When each announced failure was first found to have ended.
+    private var endedAt: [String: Int64] = [:]
     /// Why the alarm command last failed.
     var deliveryFailure: String?
+    /// Whether the command has failed to send the last message.
+    var hasLostMessage: Bool = false
 
     /// The first copy survives a full disk, and the second a reboot.
     private static var files: [String] { ["/run/kms-status/alarm.json", "/var/lib/kms-status/alarm.json"] }
@@ -57,14 +64,23 @@ package struct AlarmHistory: Codable, Equatable {
         let failures = findings.filter { $0.level == .failure && $0.kind != .alarmFailed }
         let current = Set(failures.flatMap(Self.identities))
         guard !current.isEmpty else {
-            defer { announced = [] }
-            return announced.isEmpty ? .ok : .recovered
+            let verdict: Verdict = announced.isEmpty ? .ok : .recovered
+            announced = []
+            endedAt = [:]
+            return verdict
         }
+        forgetFailures(otherThan: current, at: now)
         let isRecent = (now - 86_399...now).contains(announcedAt)
         if isRecent, current.isSubset(of: announced) { return .stillFailing }
         announced = isRecent ? announced.union(current) : current
         announcedAt = now
         return .failure
+    }
+
+    /// A failure that returns within an hour counts as the same, because another failure can hide it from some checks.
+    private mutating func forgetFailures(otherThan current: Set<String>, at now: Int64) {
+        announced.subtract(endedAt.filter { $0.value <= now - 3_600 }.keys)
+        endedAt = Dictionary(uniqueKeysWithValues: announced.subtracting(current).map { ($0, endedAt[$0] ?? now) })
     }
 
     /// A detail can have a time or a count, which changes although the failure is the same.

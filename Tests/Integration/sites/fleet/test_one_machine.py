@@ -203,6 +203,15 @@ def test_the_alarm_by_mail(reader):
     assert sorted(subjects()) == ["action needed", "recovered", "test alarm", "test alarm"]
     assert "a reboot would not start kmsd" in reader.shell("cat /var/mail/*")
 
+    # A check that has nothing to mail does not show that mail works.
+    reader.shell("mkdir -p /usr/local/sbin; ln -s /bin/false /usr/local/sbin/sendmail; ! kmsctl status --test-alarm")
+    run_status_timer(reader)
+    assert "the alarm has failed" in reader.shell("! kmsctl status")
+    reader.shell("rm /usr/local/sbin/sendmail")
+    run_status_timer(reader)
+    reader.shell("kmsctl status")
+    assert subjects().count("test alarm") == 3
+
 
 def test_the_heartbeat(reader):
     monitor = "server { listen 127.0.0.1:81; access_log /var/log/nginx/beats; return 200; }"
@@ -216,7 +225,10 @@ def test_the_heartbeat(reader):
     reader.shell("kmsctl status --test-alarm; systemctl stop kms-status.timer")
     reader.shell(re.search("`(.*kms-status.timer)`", reader.shell("kmsctl status"))[1])
     requests = re.findall(r'"(\w+ /\S+)', reader.machine.read("/var/log/nginx/beats"))
-    assert requests == ["GET /TOKEN"] * 2 + ["POST /TOKEN/fail"] * 2 + ["GET /TOKEN", "POST /TOKEN/fail", "GET /TOKEN"]
+    beat, failure = ["GET /TOKEN"], ["POST /TOKEN/fail"]
+    test = failure + beat
+    # The first check repeats the test that has failed.
+    assert requests == beat + test + beat + failure * 2 + beat + test
     reader.machine.write("/etc/kms-pkcs11/status.conf", f"{line}\n{line}")
     assert "more than once" in reader.shell("! kmsctl status")
     reader.shell("rm /etc/kms-pkcs11/status.conf /etc/nginx/conf.d/monitor.conf; kmsctl status")
