@@ -61,7 +61,7 @@ package struct MachineRules {
                     remedy: "Restart NGINX. A reload rereads credential files, but not the settings."))
         }
         if let file = facts.changedCredentialFile {
-            let detail = "\(file) has changed, and NGINX keeps using the earlier credential until that ends"
+            let detail = "\(file) or its mode has changed, and NGINX keeps the earlier credential until that expires"
             found.append(Finding(.credentialNotLoaded, detail, remedy: "Run `systemctl reload nginx`."))
         }
         for (path, worker) in facts.unreadableTokenFiles {

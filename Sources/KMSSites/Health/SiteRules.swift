@@ -70,7 +70,7 @@ struct SiteRules {
             "Renew it on the server that publishes \(site.store?.chainFile ?? "its chain"), and check that URL."
         case _ where site.followsStore:
             "Run `kmsctl cert renew` on the machine that renews it, or `kmsctl cert import --replace`."
-        case _ where site.isManaged: "See \"Renew a certificate\" in nginx.md."
+        case _ where site.isManaged: "Get a new certificate, as \"Use a bought certificate\" in nginx.md says."
         default: "Install a new certificate, and reload NGINX."
         }
     }
