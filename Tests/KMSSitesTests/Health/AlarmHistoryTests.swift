@@ -21,7 +21,7 @@ struct AlarmHistoryTests {
         }
     }
 
-    @Test(arguments: [(45, AlarmHistory.Verdict.stillFailing), (60, .failure)])
+    @Test(arguments: [(Int64(45), AlarmHistory.Verdict.stillFailing), (60, .failure)])
     func aFailureReturnsBesideAnother(minutes: Int64, expected: AlarmHistory.Verdict) {
         let lasting = Finding(.overdue, of: "a", "a detail")
         let outage = Finding(.keyDisabled, of: "b", "a detail")
