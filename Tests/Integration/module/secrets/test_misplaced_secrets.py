@@ -125,7 +125,7 @@ OTHERS = """
     audit.management_days console.enabled
     console.idle_seconds console.listen data listen metrics.listen metrics.public standby tls.certificate tls.names
     --chain-file --csr --hosts-file --metrics-file --nginx-ca-file --output MODULE_PATH OPENSSL_CONF KMSCTL_OPTIONS_FILE
-    ACME_DNS_STORAGE_PATH EXEC_PATH BAO_TOKEN_PATH
+    ACME_DNS_STORAGE_PATH EXEC_PATH BAO_TOKEN_PATH LEGO_PATH KMS_PKCS11_CA_CERTS_FILE serial_number
 """.split()
 
 
