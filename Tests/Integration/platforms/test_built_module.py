@@ -13,6 +13,9 @@ from services.nginx_source import build_nginx, nginx_source
 BUILD = code_block("platforms.md", "NGINX_SRC=")
 CHECK = "systemctl restart nginx; kmsctl nginx check; grep ngx_kms_pause /proc/$(cat /run/nginx.pid)/maps"
 
+# The first run compiles two versions of NGINX.
+pytestmark = pytest.mark.timeout(1200)
+
 
 @pytest.fixture
 def reader(binaries, tmp_path):

@@ -153,6 +153,8 @@ def test_seven_commands_for_three_servers(center):
 
 
 def test_a_renewal_is_one_order(center):
+    # The timer's first run places a test order, for which this CA issues a certificate too.
+    center.run_timers()
     (old,), issued, down = serials(center), center.pebble.issued(), center.servers["web3"]
     center.balance(down, "maint")
     down.shell("systemctl stop kms-nginx-sync.timer kms-nginx-sync; nginx -s quit; systemctl stop nginx")

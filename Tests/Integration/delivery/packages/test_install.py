@@ -112,6 +112,8 @@ def test_the_vendors_path(server):
     assert module == b"/usr/lib/kms-pkcs11/kms_pkcs11.so\n"
 
 
+# The timeout includes the fixture, which packs a whole release.
+@pytest.mark.timeout(1800)
 @pytest.mark.soak
 def test_upgrade_without_a_failed_handshake(server, release):
     before = server.machine.read("/etc/kms-pkcs11/kms-pkcs11.conf")
