@@ -68,7 +68,8 @@ def test_a_command_that_signs_asks_for_an_app_first(shell, kms, dsm, tmp_path):
             refusal = shell(f"kmsctl {command} {administrator}", fails=True)
             assert "--api-key-file " in refusal
         assert {key["kid"] for key in kms.json("key", "list")} == before
-        advice = re.findall("`(kmsctl app .*?)`", refusal.replace("GROUP", "web"))
+        # Another test has an app named probe.
+        advice = re.findall("`(kmsctl app .*?)`", refusal.replace("GROUP", "web").replace("probe", "tester"))
         if "--scratch" in command:
             shell("\n".join(advice))
         else:
