@@ -35,10 +35,11 @@ def test_the_pages_are_written_for_packages():
 
 def test_the_readme_has_the_benchmarks_figures():
     results = {row[0]: row[1:] for row in rows(ROOT / "Benchmarks/RESULTS.md", "")}
-    text = " ".join(README.read_text().split())
-    for name in ("RSA-2048: kmsd", "RSA-2048: kmsd at 50 ms", "P-256: kmsd", "P-256: kmsd at 50 ms"):
-        assert results[f"NGINX, {name} ÷ key file"][0] in text, name
-    assert results["Signatures, P-256: kmsd ÷ OpenBao"][0] in text
+    paused, blocking = rows(README, "setup")
+    for column, kms in enumerate(("kmsd", "kmsd at 50 ms"), 1):
+        ratio, *_, absolute = results[f"NGINX, P-256: {kms} ÷ key file"]
+        assert paused[column].startswith(f"{absolute.split()[0]}, or {ratio} ")
+        assert int(blocking[column]) == round(float(results[f"Handshakes/s, P-256: libp11, {kms}"][0]))
 
 
 def test_manual_pages_are_made_from_the_pages(tmp_path):
