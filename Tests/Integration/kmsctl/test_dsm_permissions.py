@@ -64,9 +64,10 @@ def test_a_command_that_signs_asks_for_an_app_first(shell, kms, dsm, tmp_path):
     shell("openssl req -x509 -newkey rsa:2048 -noenc -subj /CN=CA -keyout ca.key -out ca.crt -days 400")
     for number, command in enumerate(commands):
         before = {key["kid"] for key in kms.json("key", "list")}
+        key_file = "probe.key" if "--scratch" in command else "signer.key"
         for administrator in ("", "--api-key-file boss.key"):
             refusal = shell(f"kmsctl {command} {administrator}", fails=True)
-            assert "--api-key-file " in refusal
+            assert f"--api-key-file {key_file}" in refusal
         assert {key["kid"] for key in kms.json("key", "list")} == before
         # Another test has an app named probe.
         advice = re.findall("`(kmsctl app .*?)`", refusal.replace("GROUP", "web").replace("probe", "tester"))
