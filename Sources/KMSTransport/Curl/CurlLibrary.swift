@@ -15,6 +15,9 @@ package enum CurlLibrary {
     /// Since 8.9 libcurl keeps the socket of a connection that it has ended until the other end says goodbye too. Set once.
     @exclusivity(unchecked) nonisolated(unsafe) private(set) static var keepsEndedSockets = true
 
+    /// libcurl 8.21 reads its default CA file if none is set, and 8.14 does not. The versions between are untested. Set once.
+    @exclusivity(unchecked) nonisolated(unsafe) private(set) static var mayReadDefaultCAs: Bool = true
+
     /// Starts libcurl; every transport does, before its first request, inside `CurlScope`.
     ///
     /// Not in C_Initialize: `curl_global_init` loads openssl.cnf, which may name an engine that initialises this very
@@ -38,6 +41,7 @@ package enum CurlLibrary {
         mayRaisePipe = number < 0x07_58_00
         signsAllHeaders = number >= 0x07_56_00
         keepsEndedSockets = number >= 0x08_09_00
+        mayReadDefaultCAs = number >= 0x08_0F_00
         let result = host_engines_keep { Int32(bitPattern: curl_global_init(Int(CURL_GLOBAL_SSL)).rawValue) }
         let code = CURLcode(rawValue: UInt32(bitPattern: result))
         guard code == CURLE_OK else {

@@ -103,13 +103,11 @@ final class CurlSettings: Sendable {
         try handle.set(CURLOPT_CAPATH, pointer: nil)
         try handle.set(CURLOPT_PROXY_CAINFO, pointer: nil)
         try handle.set(CURLOPT_PROXY_CAPATH, pointer: nil)
-        // From 8.21 on, null means the default file, which may be missing and takes long to read; one certificate does not.
-        // Before 7.77 there was no such option.
-        if let certificate = trust.example {
-            for option in [CCURLOPT_CAINFO_BLOB, CCURLOPT_PROXY_CAINFO_BLOB] {
-                let code = certificate.withBytes { CCurl_setopt_blob(handle.easy, option, $0.baseAddress, $0.count) }
-                if code != CURLE_UNKNOWN_OPTION { try handle.check(code, option) }
-            }
+        // The default file may be missing, and is slow to read. One certificate takes its place, but libcurl parses that
+        // certificate for each connection.
+        if CurlLibrary.mayReadDefaultCAs, let certificate = trust.example {
+            try handle.set(CCURLOPT_CAINFO_BLOB, blob: certificate)
+            try handle.set(CCURLOPT_PROXY_CAINFO_BLOB, blob: certificate)
         }
         // Nothing to cache; from 7.87 on.
         _ = CCurl_setopt_long(handle.easy, CCURLOPT_CA_CACHE_TIMEOUT, 0)

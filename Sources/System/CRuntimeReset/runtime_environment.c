@@ -19,3 +19,13 @@ static char *variables[] = {no_crash_handlers, NULL};
 char **environ = variables;
 extern char **__environ __attribute__((alias("environ")));
 #pragma GCC visibility pop
+
+/*
+ * The runtime sees no command line either. Its own function comes with a constructor that parses /proc/self/maps, which
+ * takes longer the more libraries the host has. Weak, so that a runtime that needs its own still links.
+ */
+__attribute__((weak, visibility("hidden"))) char **_swift_stdlib_getUnsafeArgvArgc(int *count) {
+    static char *none[] = {NULL};
+    *count = 0;
+    return none;
+}
