@@ -17,12 +17,8 @@ package final class FortanixDestination: CopyDestination {
 
     package init(_ target: Target, _ options: ConnectionOptions, group: String?) throws {
         client = try AdminClient.connect(to: target, options)
-        do {
-            try client.requireSigningLogin()
-        } catch var failure as CommandFailure where failure.code == .refused {
-            failure.remedy = "Give the destination's slot the api_key of an app, with the permissions of migration.md."
-            throw failure
-        }
+        try client.requireSigningLogin(
+            remedy: "Give the destination's slot the api_key of an app, with the permissions of migration.md.")
         self.group = try client.group(group, option: "--to-group")
     }
 

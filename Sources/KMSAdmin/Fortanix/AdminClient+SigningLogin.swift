@@ -4,13 +4,11 @@ import FortanixAPI
 
 extension AdminClient {
     /// In DSM, neither users nor administrative apps perform cryptographic operations.
-    package func requireSigningLogin() throws {
+    package func requireSigningLogin(remedy: String) throws {
         guard try !isKmsd(), try isAdministrator() else { return }
         throw CommandFailure(
             .refused, "this command signs, and Fortanix DSM lets only an ordinary app sign; nothing was changed",
-            remedy: "Run `kmsctl app create signer --group GROUP=SIGN,CREATE_SOBJECTS,ROTATE_SOBJECTS,REVOKE_SOBJECTS`"
-                + " and `kmsctl app show-key signer --output signer.key`."
-                + " Then repeat this command with --api-key-file signer.key.")
+            remedy: remedy)
     }
 
     private func isAdministrator() throws -> Bool {

@@ -95,7 +95,7 @@ package protocol KeyManager: AnyObject, RenewerDirectory, ServerDirectory {
     func apply(_ change: KeyChange, to key: KeyTarget) throws -> Sobject?
 
     /// Fails if the KMS never lets this kind of login sign. A command asks before its first change.
-    func requireSigningLogin() throws
+    func requireSigningLogin(remedy: String) throws
 
     /// Signs a digest, or the message itself if the algorithm has no hash.
     func sign(_ input: [UInt8], with algorithm: SigningAlgorithm, key: Sobject) throws -> [UInt8]
@@ -204,7 +204,14 @@ extension KeyManager {
 
     package func expiry(of key: Sobject) -> Int64? { key.deactivationDate?.seconds }
 
-    package func requireSigningLogin() throws {}
+    package func requireSigningLogin(remedy: String) throws {}
+
+    package func requireSigningLogin() throws {
+        try requireSigningLogin(
+            remedy: "Run `kmsctl app create signer --group GROUP=SIGN,CREATE_SOBJECTS,ROTATE_SOBJECTS,REVOKE_SOBJECTS`"
+                + " and `kmsctl app show-key signer --output signer.key`."
+                + " Then repeat this command with --api-key-file signer.key.")
+    }
 
     package func forgetResponses() {}
 

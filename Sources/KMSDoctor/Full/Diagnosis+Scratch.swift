@@ -23,15 +23,11 @@ extension Diagnosis {
             }
             let keys = ScratchKeys(
                 kms: try options.connect(for: .keys), timeout: options.timeout, group: group)
-            do {
-                try keys.kms.requireSigningLogin()
-            } catch var failure as CommandFailure where failure.code == .refused {
-                failure.remedy =
+            try keys.kms.requireSigningLogin(
+                remedy:
                     "Scratch keys need all permissions in a group for tests. Run `kmsctl app create probe --group GROUP`"
                     + " and `kmsctl app show-key probe --output probe.key`."
-                    + " Then repeat this command with --api-key-file probe.key."
-                throw failure
-            }
+                    + " Then repeat this command with --api-key-file probe.key.")
             prepared = (keys, try [name, name + "-import"].map(keys.request))
             return "no usable key has the name \(name) or \(name)-import"
         }
