@@ -12,9 +12,8 @@ extension Diagnosis {
         guard isRequested || error.isSyntax || error.path != NginxSetup.defaultPath else { return }
         let failure = error.described(
             remedy: "Run doctor as root, and specify NGINX's main configuration file with --nginx-conf.")
-        let isStrict = isRequested || NginxSetup.usesModuleSettings(options)
-        reportProblem(
-            .nginx, subject: error.path, failure, isError: (error.isSyntax || error.isMissingInclude) && isStrict)
+        let stopsOurNginx = (error.isSyntax || error.isMissingInclude) && NginxSetup.usesModuleSettings(options)
+        reportProblem(.nginx, subject: error.path, failure, isError: isRequested || stopsOurNginx)
     }
 
     /// Whether NGINX's keys are in the KMS, and whether it serves other clients while it waits for the KMS.

@@ -178,10 +178,10 @@ def test_our_engine_under_the_id_of_libp11(doctor, nginx):
 
 @pytest.mark.slow
 def test_bad_files(doctor, nginx):
-    assert state_of(doctor(nginx.directory / "missing.conf"), "No such file") == "warning"
-    assert state_of(doctor(nginx.directory), "is a directory") == "warning"
+    assert state_of(doctor(nginx.directory / "missing.conf", code=2), "No such file") == "failed"
+    assert state_of(doctor(nginx.directory, code=2), "is a directory") == "failed"
     nginx.configuration.write_text("ssl_engine kms;", encoding="utf-16")
-    assert state_of(doctor(), "UTF-8") == "warning"
+    assert state_of(doctor(code=2), "UTF-8") == "failed"
     nginx.configuration.write_text("include absent.conf;")
     assert state_of(doctor(code=2), "absent.conf") == "failed"
     nginx.configuration.write_text("")
