@@ -39,7 +39,7 @@ enum Failure {
 
     /// The help of the command that was typed, or else all commands.
     private static var help: String {
-        let names = KMSD.configuration.subcommands.compactMap { $0._commandName }
+        let names = KMSD.commandNames
         if let name = KMSD.arguments.dropFirst().first, names.contains(name) { return "see: kmsd \(name) --help" }
         return "the commands are \(names.joined(separator: ", ")); see: kmsd --help"
     }

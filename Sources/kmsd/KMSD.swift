@@ -26,6 +26,7 @@ struct KMSD: AsyncParsableCommand {
         // Unless kmsd runs as root, libdispatch logs to syslog that it cannot raise the priority of its threads.
         setenv("LIBDISPATCH_LOG", "NO", 0)
         do {
+            try refuseUnknownCommand()
             var command = try parseAsRoot(Array(arguments.dropFirst()))
             try KMSDatabase.requireSupportedSQLite()
             if var asynchronous = command as? any AsyncParsableCommand {
@@ -36,6 +37,14 @@ struct KMSD: AsyncParsableCommand {
         } catch {
             Failure.end(with: error)
         }
+    }
+
+    static var commandNames: [String] { configuration.subcommands.compactMap { $0._commandName } }
+
+    /// For `kmsd help WORD` and `kmsd WORD --help`, the parser would show the general help, and succeed.
+    private static func refuseUnknownCommand() throws {
+        guard let word = arguments.dropFirst().first(where: { $0 != "help" }), !word.hasPrefix("-") else { return }
+        guard commandNames.contains(word) else { throw ValidationError("Unexpected argument '\(word)'") }
     }
 
     /// What the program was started with, its name first. `CommandLine` knows nothing where there is no /proc.

@@ -248,6 +248,8 @@ def test_bad_arguments(new_kms, arguments):
     [
         ([], ["no command", "kmsd init", "kmsd serve", "kmsd --help"]),
         (["nonsense"], ["nonsense", "kmsd --help"]),
+        (["help", "nonsense"], ["nonsense", "the commands are init, serve"]),
+        (["nonsense", "--help"], ["nonsense", "the commands are init, serve"]),
         (["--nonsense"], ["--nonsense", "kmsd --help"]),
         (["serve"], ["--data", "kmsd serve --help"]),
         (["verify", "--data", "x", "more"], ["more", "kmsd verify --help"]),
@@ -261,7 +263,7 @@ def test_one_sentence_about_usage(binaries, arguments, parts):
 
 
 def test_help_is_no_error(binaries):
-    for arguments in (["--help"], ["--version"], ["help", "verify"], ["backup", "--help"]):
+    for arguments in (["--help"], ["--version"], ["help"], ["help", "verify"], ["backup", "--help"]):
         result = run(binaries.kmsd, *arguments)
         assert result.stdout and not result.stderr
 
