@@ -33,13 +33,15 @@ final class SignatureBatcher: @unchecked Sendable {
     private static var requestsPerRoundTrip: Int { 8 }
     private static var maxDelayNanoseconds: UInt64 { 10_000_000 }
 
-    private let backend: any Backend & BatchSigner
+    private let backend: any Backend
+    /// The cast searches all of the module's conformances, so a program without tasks skips it.
+    private lazy var signer: (any BatchSigner)? = backend as? any BatchSigner
     private let label: String
     @exclusivity(unchecked) private var state: State = State()
 
-    /// Returns nil if the slot has no batches.
+    /// Returns nil if the slot's settings turn batches off.
     init?(_ backend: any Backend, _ settings: Configuration.Slot) {
-        guard settings.batchesSignatures, let backend = backend as? any Backend & BatchSigner else { return nil }
+        guard settings.batchesSignatures else { return nil }
         (self.backend, label) = (backend, settings.label)
     }
 
@@ -48,14 +50,16 @@ final class SignatureBatcher: @unchecked Sendable {
         _ request: SignatureRequest, keyBits: Int, deadline: Deadline, isValid: ([UInt8]) -> Bool
     ) throws(BackendError) -> [UInt8] {
         if state.generation != Gate.generation { state = State() }
-        guard !state.isRefused, !deadline.isOver, let group = backend.batchGroup(of: request, keyBits: keyBits) else {
+        guard let signer, !state.isRefused, !deadline.isOver,
+            let group = signer.batchGroup(of: request, keyBits: keyBits)
+        else {
             return try backend.sign(request, deadline: deadline)
         }
         state.signaturesInProgress += 1
         defer { state.signaturesInProgress -= 1 }
         let item = SignatureBatch.Item(request, deadline: deadline)
         let lane = Lane(group: group, allowsRetries: deadline.allowsRetries, isHedge: deadline.hedgeDelay > 0)
-        let sent = submit(item, to: lane)
+        let sent = submit(item, to: lane, of: signer)
         defer { if let sent { state.latency = Deadline.now &- sent } }
         switch item.wait() {
         case .result(let result): return try result.get()
@@ -77,7 +81,7 @@ final class SignatureBatcher: @unchecked Sendable {
     }
 
     /// Adds the item to the open batch. If there is none, it opens and sends one, and returns when the request began.
-    private func submit(_ item: SignatureBatch.Item, to lane: Lane) -> UInt64? {
+    private func submit(_ item: SignatureBatch.Item, to lane: Lane, of signer: any BatchSigner) -> UInt64? {
         if let batch = state.open[lane] {
             batch.items.append(item)
             if batch.items.count >= lane.group.limit {
@@ -93,7 +97,7 @@ final class SignatureBatcher: @unchecked Sendable {
         if state.open[lane] === batch { state.open[lane] = nil }
         let now = Deadline.now
         state.lastSent = now
-        batch.send(with: backend, deadline: item.deadline)
+        batch.send(with: signer, deadline: item.deadline)
         return now
     }
 
