@@ -185,7 +185,7 @@ def test_bad_files(doctor, nginx):
     nginx.configuration.write_text("include absent.conf;")
     assert state_of(doctor(code=2), "absent.conf") == "failed"
     nginx.configuration.write_text("")
-    assert state_of(doctor(), "has no NGINX directive") == "warning"
+    assert state_of(doctor(code=2), "has no NGINX directive") == "failed"
     nginx.configuration.write_text("events {}")
     assert state_of(doctor(), "has no ssl_certificate_key") == "skipped"
     # The words after the first directive are random, so the file is unbalanced.
