@@ -117,7 +117,7 @@ extension KeyStore {
     package static func forEach(_ query: KeyQuery, in db: Database, _ body: (ListedObject) throws -> Bool) throws {
         if let folded = query.folded { return try folded.forEach(query, in: db, body) }
         let (sql, arguments) = try statement(query)
-        let rows = try Row.fetchCursor(db, sql: sql, arguments: arguments)
+        let rows = try Row.fetchCursor(db.listStatement(sql: sql), arguments: arguments)
         while let row = try rows.next(), try body(ListedObject(kid: row[0], name: row[1], json: row[2])) {}
     }
 
