@@ -39,7 +39,8 @@ struct KeyCommand: ParsableCommand {
                     return kms.viewWithSite(try kms.key(name))
                 }
             } catch let failure as CommandFailure where name.contains(".") && failure.code != .unreachable {
-                guard let site = try CertificateSubject.only(sites(after: failure), named: name) else { throw failure }
+                let sites = CertificateSubject.search(domain: name, try .parse([]), state: nil, options)
+                guard let site = try CertificateSubject.only(sites, named: name) else { throw failure }
                 key = try site.connect(.read).closing { $0.viewWithSite(try $0.key(site.key)) }
             }
             guard publicKey else { return try Output.show(key, asJSON: options.json) { key.text } }
@@ -48,19 +49,6 @@ struct KeyCommand: ParsableCommand {
             }
             let pem = try PublicKey.pem(subjectPublicKeyInfo: Array(der))
             try Output.show(["pem": pem], asJSON: options.json) { String(pem.dropLast()) }
-        }
-
-        /// - Parameter keyFailure: why the name did not lead to a key.
-        private func sites(after keyFailure: CommandFailure) throws -> [CertificateSubject] {
-            do {
-                return try CertificateSubject.all(named: name, .parse([]), state: nil, options)
-            } catch let cause as CommandFailure where cause.code != .notFound && keyFailure.code == .notFound {
-                var failure = keyFailure
-                failure.remedy = "The sites were not searched for this name. \(cause.sentence)"
-                throw failure
-            } catch {
-                throw keyFailure
-            }
         }
     }
 }

@@ -108,10 +108,27 @@ struct CertificateSubject {
         if let name = choice.site {
             found = try all(named: name, choice.nginx, chainFile: chainFile, state: state, options)
         } else if let domain, chainFile == nil, try isDomain(domain, options) {
-            found = (try? all(named: domain, choice.nginx, state: state, options)) ?? []
+            found = search(domain: domain, choice.nginx, state: state, options)
         }
         for subject in found { try subject.checkServed() }
         return found
+    }
+
+    /// The certificates of the site with this domain; none if there is no such site.
+    ///
+    /// A failed search only warns, because the command can still take the domain as the name of a key or a chain.
+    static func search(
+        domain: String, _ option: NginxOption, state: String?, _ options: ConnectionOptions
+    ) -> [CertificateSubject] {
+        do {
+            return try all(named: domain, option, state: state, options)
+        } catch {
+            let cause = CommandFailure(error)
+            if cause.code != .notFound {
+                Output.noteOnce("warning: the sites were not searched for \(domain). \(cause.sentence)")
+            }
+            return []
+        }
     }
 
     /// The certificates of the site with this name, on this machine or else in the KMS. There is at least one.

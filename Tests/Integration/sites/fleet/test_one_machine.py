@@ -112,11 +112,12 @@ def test_a_new_original_file_is_no_failure_if_another_program_uses_it(reader):
     reader.shell("mv /root/main.cf /etc/postfix; kmsctl nginx sync")
 
 
-def test_key_show_says_that_it_could_not_look_for_the_site(reader):
-    output = reader.shell("""mv /etc/nginx/nginx.conf /root
+@pytest.mark.parametrize("command", ["key show", "cert export", "cert list"])
+def test_a_command_says_that_it_could_not_look_for_the_site(reader, command):
+    output = reader.shell(f"""mv /etc/nginx/nginx.conf /root
         trap 'mv /root/nginx.conf /etc/nginx' EXIT
-        ! kmsctl key show other.example.com""")
-    assert "The sites were not searched" in output and "/etc/nginx/nginx.conf" in output
+        ! kmsctl {command} other.example.com""")
+    assert "the sites were not searched" in output and "/etc/nginx/nginx.conf" in output
 
 
 def test_site_add_syncs_this_machine_and_the_tls_block_answers_too(reader):
