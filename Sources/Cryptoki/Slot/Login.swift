@@ -296,7 +296,7 @@ package final class Login: Sendable {
             case .unauthenticated, .forbidden, .invalid:
                 let hint =
                     isPIN && configured != nil
-                    ? ". The PIN \"\(CredentialSource.configuredPIN)\" selects the slot's own credential." : ""
+                    ? " (the PIN \"\(CredentialSource.configuredPIN)\" selects the slot's own credential)" : ""
                 Log.error("C_Login: \(CredentialSource.pathMistake(in: new) ?? error.message)\(hint)")
                 var backoff: LoginBackoff = earlier ?? LoginBackoff()
                 backoff.recordRefusal()

@@ -15,8 +15,8 @@ package enum MasterKeyFile {
         guard let content = try content(file) else { return nil }
         guard let key = try parse(content) else {
             throw StartError(
-                "the master key \(file) is damaged: expected 64 hexadecimal digits, or a line beginning scrypt$; "
-                    + "restore it from a copy", .data)
+                "\(file) is not a master key, or is damaged: expected 64 hexadecimal digits, or a line beginning "
+                    + "scrypt$; specify the right file, or restore the master key from a copy", .data)
         }
         return key
     }

@@ -126,6 +126,9 @@ def test_backup_and_restore_refuse(new_kms, tmp_path):
     text = tmp_path / "text"
     text.write_text("nothing\n" * 100)
     text.chmod(0o644)
+    password = tmp_path / "password"
+    password.write_text("not a master key\n")
+    password.chmod(0o600)
     foreign = tmp_path / "foreign"
     with closing(sqlite3.connect(foreign)) as database:
         database.execute("CREATE TABLE a (b)")
@@ -145,7 +148,8 @@ def test_backup_and_restore_refuse(new_kms, tmp_path):
         ((backup,), NO_INPUT, "--master-key-file"),
         (("--master-key-file", tmp_path / "no key", backup), NO_INPUT, "no key does not exist"),
         (("--master-key-file", other.data / "master.key", backup), CONFIGURATION, "does not belong"),
-        (("--master-key-file", text, backup), PERMISSION, "chmod 600"),
+        (("--master-key-file", text, backup), PERMISSION, "if the file holds the master key, run: chmod 600"),
+        (("--master-key-file", password, backup), DATA, "specify the right file"),
     ]:
         assert part in kmsd(kms, "restore", *arguments, data=new, code=code)
         assert not new.exists()
