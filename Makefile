@@ -226,15 +226,15 @@ privileges:
 	@unshare --mount --net --pid --fork true || { echo 'The slow tests need namespaces and mounts. Run them as root,' \
 		'on a machine or in a privileged container. `make test` needs neither.' >&2; exit 1; }
 
-# Tests/quick.toml lists the quick tier. TEST replaces that list.
+# The quick tier has every test that is not declared slow. TEST runs slow tests, too.
 # The shard `unit` has more seeds.
 unit-tests: export SITE_EVENT_SEEDS ?= 1
 unit-tests: quick-build
-	@.ci/unit-tests quick $(if $(TEST),--filter '$(TEST)',--skip "$$($(PYTHON) -B Tests/Integration/support/quick_list.py)")
+	@$(if $(TEST),.ci/unit-tests quick --filter '$(TEST)',KMS_QUICK_TESTS=1 .ci/unit-tests quick)
 
 integration-tests: test-packages quick-products nginx-module venv
 	@mkdir -p .build-test
-	@.ci/confined env KMS_PKCS11_BUILD=$(QUICK) .venv/bin/pytest --junitxml=.build-test/$@.xml $(if $(TEST),'$(TEST)',$(PARALLEL) --no-loadscope-reorder --quick)
+	@.ci/confined env KMS_PKCS11_BUILD=$(QUICK) .venv/bin/pytest --junitxml=.build-test/$@.xml $(if $(TEST),'$(TEST)',$(PARALLEL) --quick)
 
 # Tests/Integration/shards.toml defines the shards.
 shard-%: privileges test-all-packages products venv-all conda-programs

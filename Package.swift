@@ -122,6 +122,7 @@ let package = Package(
             swiftSettings: Compile.withoutFoundation, linkerSettings: Link.program),
 
         // Unit tests. The tests with real programs are in Tests/Integration.
+        .target(name: "TestTiers", path: "Tests/TestTiers", swiftSettings: Compile.tests),
         .target(
             name: "TestSupport", dependencies: Layer.admin, path: "Tests/TestSupport", swiftSettings: Compile.tests),
         .testTarget(
@@ -130,9 +131,12 @@ let package = Package(
         .testTarget(name: "KMSChainsTests", dependencies: Layer.testSupport, swiftSettings: Compile.tests),
         .testTarget(name: "KMSClientTests", dependencies: Layer.testSupport, swiftSettings: Compile.tests),
         .testTarget(
-            name: "KMSServerTests", dependencies: Layer.server + [.product(name: "NIOEmbedded", package: "swift-nio")],
+            name: "KMSServerTests",
+            dependencies: Layer.server + ["TestTiers", .product(name: "NIOEmbedded", package: "swift-nio")],
             swiftSettings: Compile.tests),
-        .testTarget(name: "KMSSitesTests", dependencies: Layer.sites + ["TestSupport"], swiftSettings: Compile.tests),
+        .testTarget(
+            name: "KMSSitesTests", dependencies: Layer.sites + ["TestSupport", "TestTiers"],
+            swiftSettings: Compile.tests),
         .testTarget(name: "KMSSupportTests", dependencies: ["KMSSupport"], swiftSettings: Compile.tests),
         // These tests load the module at run time.
         .testTarget(name: "LibraryTests", dependencies: ["CPKCS11"], swiftSettings: Compile.tests),
@@ -152,7 +156,7 @@ enum Layer {
     static let commands: [Target.Dependency] = client + ["CommandSupport", "KMSChains", "KMSFleet"]
     static let admin: [Target.Dependency] = commands + ["KMSAdmin"]
     static let sites: [Target.Dependency] = admin + ["KMSNginx", "KMSSites"]
-    static let testSupport: [Target.Dependency] = admin + ["TestSupport"]
+    static let testSupport: [Target.Dependency] = admin + ["TestSupport", "TestTiers"]
     static let store: [Target.Dependency] = base + ["KMSStore"]
     static let server: [Target.Dependency] =
         store + ["KMSChains", "KMSConfiguration", "KMSFleet", "KMSMaintenance", "KMSServer"] + IndirectPackages.uses

@@ -4,9 +4,10 @@ import GRDB
 import KMSMaintenance
 import KMSStore
 import KMSSupport
+import TestTiers
 import Testing
 
-@Suite("Master key")
+@Suite("Master key", .slow)
 struct MasterKeyTests {
     private static let digits = String(repeating: "5a", count: 32)
     private static let passphrase = Secret("a rather long passphrase")

@@ -1,9 +1,10 @@
 import FortanixAPI
 import FoundationEssentials
 import KMSModel
+import TestTiers
 import Testing
 
-@Suite("Policies of RSA keys")
+@Suite("Policies of RSA keys", .slow)
 struct RSAPolicyTests {
     private static func oaep(_ hash: String) -> String { #"{"OAEP":{"mgf":{"mgf1":{"hash":"\#(hash)"}}}}"# }
     private static func pss(_ hash: String) -> String { #"{"PSS":{"mgf":{"mgf1":{"hash":"\#(hash)"}}}}"# }

@@ -7,6 +7,7 @@ import KMSSites
 import KMSSupport
 import OpenSSLCrypto
 import TestSupport
+import TestTiers
 import Testing
 
 /// A renewer and three servers over a year.
@@ -32,7 +33,7 @@ final class FleetPropertyTests {
         renewer = try SimulatedRenewer(of: first)
     }
 
-    @Test(arguments: seeds)
+    @Test(.slow, arguments: seeds)
     func aYearOfRandomEvents(seed: UInt64) throws {
         chance.state = seed
         let end = clock.time.seconds + 365 * 86_400
@@ -51,7 +52,7 @@ final class FleetPropertyTests {
         #expect(kms.stored?.publicKeyInfo != imported)
     }
 
-    @Test func aQuietYearHasOneTestAndOneNewKey() throws {
+    @Test(.slow) func aQuietYearHasOneTestAndOneNewKey() throws {
         for _ in 0..<73 {
             try renewer.run()
             clock.advance(days: 5)

@@ -8,6 +8,7 @@ import KMSSites
 import KMSSupport
 import OpenSSLCrypto
 import TestSupport
+import TestTiers
 import Testing
 
 private let hour: Int64 = 3_600
@@ -85,7 +86,7 @@ final class RenewalTests: ACMEClient {
     }
 
     /// The CA suggests nothing for four months, then an early window, and then one that is too late.
-    @Test(arguments: lifetimes) func aYearWithoutAnAlert(lifetime: Int64) throws {
+    @Test(.slow, arguments: lifetimes) func aYearWithoutAnAlert(lifetime: Int64) throws {
         self.lifetime = lifetime
         // Checking less often than hourly only makes it harder.
         let (threshold, step) = (try alertThreshold(), max(hour, lifetime / 40))
@@ -99,7 +100,8 @@ final class RenewalTests: ACMEClient {
         #expect(zip(orders, orders.dropFirst()).allSatisfy { $1 - $0 > lifetime * 45 / 100 })
     }
 
-    @Test(arguments: lifetimes.prefix(3), Fault.allCases) func aBrokenCA(lifetime: Int64, fault: Fault) throws {
+    @Test(.slow, arguments: lifetimes.prefix(3), Fault.allCases)
+    func aBrokenCA(lifetime: Int64, fault: Fault) throws {
         (self.lifetime, options.rotatesKey) = (lifetime, true)
         try renew()
         let first = kms.stored?.der

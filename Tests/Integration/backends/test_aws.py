@@ -52,6 +52,7 @@ def signs(host: ModuleHost) -> bool:
     return len(bytes.fromhex(host.sign(key=key))) == 64
 
 
+@pytest.mark.slow
 def test_variables(program):
     host = program(**KEYS)
     host.login()
@@ -69,6 +70,7 @@ def test_a_newer_libcurl_signs_the_requests(aws, binaries, tmp_path, system):
     assert b"www-key" in run(*tool, "--pin", PIN, "--list-objects", env=environment).stdout
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("version", OLD_LIBCURLS)
 def test_an_old_libcurl_signs_exactly_the_body(aws, program, tmp_path, monkeypatch, version):
     """These versions cannot sign X-Amz-Target. Whether AWS KMS insists on that is unknown, so both cases are tested."""
@@ -88,6 +90,7 @@ def test_an_old_libcurl_signs_exactly_the_body(aws, program, tmp_path, monkeypat
     assert re.search(rf"calling init: .*libcurl-{version}", (tmp_path / "log").read_text())
 
 
+@pytest.mark.slow
 def test_a_profile(program, tmp_path):
     (tmp_path / ".aws").mkdir()
     file = tmp_path / ".aws/credentials"
@@ -98,6 +101,7 @@ def test_a_profile(program, tmp_path):
     assert signs(host)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("place", ["instance", "container"])
 def test_a_role_is_renewed(program, place):
     """The first credentials live for two seconds, and a child renews them as its parent does."""
@@ -126,6 +130,7 @@ def test_a_role_is_renewed(program, place):
 ROLE = "arn:aws:iam::111122223333:role/web"
 
 
+@pytest.mark.slow
 def test_a_web_identity(program, tmp_path):
     """As on EKS. The token's file is read again for each renewal."""
     token = tmp_path / "token"
@@ -145,6 +150,7 @@ def test_a_web_identity(program, tmp_path):
         wait_until(lambda: signs(host) and sts.renewals > before, "the renewal")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("place", ["proxy", "HTTPS_PROXY", "ALL_PROXY", "http_proxy"])
 def test_no_proxy_gets_the_web_identity(program, tmp_path, place):
     """A proxy could read the token in a request to an http:// address."""
@@ -163,6 +169,7 @@ def test_no_proxy_gets_the_web_identity(program, tmp_path, place):
     assert bool(proxy.targets) == (place != "http_proxy"), "the KMS is reached through the proxy"
 
 
+@pytest.mark.slow
 def test_a_profile_with_a_role(program, tmp_path):
     (tmp_path / ".aws").mkdir()
     file = tmp_path / ".aws/config"
@@ -177,6 +184,7 @@ def test_a_profile_with_a_role(program, tmp_path):
         assert signs(host) and sts.requests == [f"AssumeRole {ROLE} kms-pkcs11"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("settings", [{}, {"keys": ["absent"]}])
 def test_a_missing_key_names_the_region(aws, program, binaries, tmp_path, settings):
     host = program(settings, **KEYS)
@@ -190,12 +198,14 @@ def test_a_missing_key_names_the_region(aws, program, binaries, tmp_path, settin
         assert result.returncode == 5 and f"in region {aws.region}" in output_of(result), output_of(result)
 
 
+@pytest.mark.slow
 def test_no_credentials(program):
     host = program()
     with pytest.raises(ck.Refused, match="CKR_ARGUMENTS_BAD"):
         host.login()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "kind, message, remedy",
     [
@@ -224,6 +234,7 @@ def test_a_wrong_secret(program):
     assert "secret access key of the PIN or api_key" in host.log() and "canary" not in host.log()
 
 
+@pytest.mark.slow
 def test_throttling(aws, program):
     host = program(**KEYS)
     host.login()
@@ -244,6 +255,7 @@ def test_throttling(aws, program):
     assert len(refused) > 3 and "Service Quotas" in host.log()
 
 
+@pytest.mark.slow
 def test_each_alias_is_a_label(aws, program):
     host = program(**KEYS)
     host.login()
@@ -257,6 +269,7 @@ def test_each_alias_is_a_label(aws, program):
     assert len(host.find(id=host.attributes(key=key)[1], kind=PRIVATE)) == 1
 
 
+@pytest.mark.slow
 def test_a_disabled_key(aws, program):
     identifier = aws.make_key("ECC_NIST_P256", "disabled")
     aws.ask("DisableKey", KeyId=identifier)
@@ -289,6 +302,7 @@ def test_a_key_is_made_used_and_deleted(aws, tool, tmp_path):
     assert aws.ask("DescribeKey", KeyId="alias/made")["KeyMetadata"]["KeyId"] != key
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_enabled", [True, False], ids=["enabled", "disabled"])
 def test_a_key_keeps_its_alias(aws, tool, program, is_enabled):
     """Neither a new key nor a renamed one takes it."""
@@ -306,6 +320,7 @@ def test_a_key_keeps_its_alias(aws, tool, program, is_enabled):
     assert aws.ask("DescribeKey", KeyId=f"alias/{label}")["KeyMetadata"]["KeyId"] == owner
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("algorithm", ["RSA", "EC"])
 def test_a_key_is_imported(aws, tool, tmp_path, algorithm):
     options = {"RSA": "rsa_keygen_bits:2048", "EC": "ec_paramgen_curve:P-384"}[algorithm]
@@ -317,6 +332,7 @@ def test_a_key_is_imported(aws, tool, tmp_path, algorithm):
     assert key["Origin"] == "EXTERNAL" and aws.public_key_file(key["KeyId"]).read_bytes() == public
 
 
+@pytest.mark.slow
 def test_the_documented_policy(aws):
     """What a server asks for is what the page allows."""
     policies = [json.loads(block.text) for block in blocks(FOLDER / "aws-kms.md") if "Statement" in block.text]
@@ -328,6 +344,7 @@ def test_the_documented_policy(aws):
     assert {"kms:ListKeys", "kms:Sign"} <= allowed
 
 
+@pytest.mark.slow
 def test_config_check_shows_the_address(aws, binaries, tmp_path):
     file = tmp_path / "kms-pkcs11.conf"
     file.write_text('backend = "aws"\n')

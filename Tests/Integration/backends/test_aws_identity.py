@@ -22,6 +22,8 @@ from services.aws_identities import CONTAINER_ROLE, Identities, secret_of
 from services.aws_kms import ACCESS_KEY, AWSKMS, NO_METADATA, REGION
 from services.aws_sts import error_xml
 
+pytestmark = pytest.mark.slow
+
 ARN = "arn:aws:iam::111122223333:role/"
 LOADER = botocore.loaders.create_loader()
 REFUSED = "refused"
@@ -301,10 +303,10 @@ def generated_setup(seed):
     return setup
 
 
-SLOW_SEEDS = [pytest.param(range(first, first + 60), marks=pytest.mark.slow) for first in range(8, 308, 60)]
+MORE_SEEDS = [range(first, first + 60) for first in range(8, 308, 60)]
 
 
-@pytest.mark.parametrize("seeds", [range(8), *SLOW_SEEDS], ids=str)
+@pytest.mark.parametrize("seeds", [range(8), *MORE_SEEDS], ids=str)
 def test_generated_files(machine, seeds, size):
     identities = set()
     for seed in seeds[: size(short=15, whole=None)]:
@@ -350,7 +352,6 @@ def test_the_same_endpoints(machine, case):
     assert_the_same_endpoints(machine, **ENDPOINTS[case])
 
 
-@pytest.mark.slow
 def test_the_endpoints_of_all_partitions(machine):
     compared = 0
     for partition in LOADER.load_data("partitions")["partitions"]:
@@ -374,7 +375,6 @@ def test_an_ignored_variable_is_an_error(machine):
 SIGNED = {"credentials": BASE, "config": WEB_ROLE} | WEB
 
 
-@pytest.mark.slow
 def test_the_sts_of_ministack(machine, tmp_path):
     with AWSKMS(tmp_path / "ministack") as stack:
         credentials = "[base]\naws_access_key_id = {}\naws_secret_access_key = {}\n".format(*ACCESS_KEY)
@@ -531,7 +531,6 @@ def test_a_transient_failure_is_retried(machine, setup, failure):
     assert machine.aws.failures == []
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "setup, remedy", [(POD, "can reach STS at http://127.0.0.1"), ({}, "service at http://127.0.0.1")]
 )
@@ -541,7 +540,6 @@ def test_an_outage_names_its_service(machine, setup, remedy):
     assert remedy in machine.doctor()[-1]["remedy"]
 
 
-@pytest.mark.slow
 def test_an_unresponsive_metadata_service(machine):
     machine.set_up(**NO_CONTAINER)
     machine.aws.is_responding.clear()
@@ -580,7 +578,6 @@ def test_doctor_warns_of_exported_credentials(machine, setup, expiry):
     assert f"{expiry}, and the module cannot renew it" in machine.patient_doctor()[-1]["detail"]
 
 
-@pytest.mark.slow
 def test_a_service_without_home_warns_of_unread_files(machine, binaries):
     """botocore would read root's files here. A private mount hides the real ones."""
     machine.set_up(credentials="[default]\n" + keys("ROOT"), HOME=None)

@@ -18,6 +18,8 @@ from services.aws_account import OTHER_ACCOUNT, OWN_ACCOUNT, refusal
 from services.aws_kms import ACCESS_KEY, AWSKMS, NO_METADATA, REGION
 from services.custom_nginx import CustomNginx, http, server
 
+pytestmark = pytest.mark.slow
+
 PIN = ":".join(ACCESS_KEY)
 # Each policy is the page's first one with this action.
 ONE_KEY = "kms:Sign"

@@ -44,6 +44,7 @@ def all_roles(binaries, tmp_path_factory) -> set[str]:
         return roles(host.mechanisms())
 
 
+@pytest.mark.slow
 def test_what_the_kms_cannot_do(backend, host, all_roles):
     """The table of the backend has what is missing of the module's list, and nothing else."""
     missing = all_roles - roles(host.mechanisms())
@@ -77,6 +78,7 @@ def test_signatures(backend, public_keys, tool, tmp_path, mechanism, kind, optio
         verify_message(public_keys[kind], digest, tmp_path / "data", signature, *(PSS if "PSS" in mechanism else ()))
 
 
+@pytest.mark.slow
 def test_search_and_attributes(host):
     (key,) = host.find(label="p256", kind=PRIVATE)
     label, identifier, key_type = host.attributes(key=key)
@@ -88,6 +90,7 @@ def test_search_and_attributes(host):
     assert {key, public_key} < set(host.find())
 
 
+@pytest.mark.slow
 def test_a_child_signs_beside_its_parent(host, public_keys):
     (key,) = host.find(label="p256", kind=PRIVATE)
     child = host.fork()
@@ -96,12 +99,14 @@ def test_a_child_signs_beside_its_parent(host, public_keys):
     assert all(is_valid(public_keys["p256"], one) for one in [*signatures, host.sign(key=key)])
 
 
+@pytest.mark.slow
 def test_threads(host, public_keys):
     (key,) = host.find(label="p256", kind=PRIVATE)
     signatures = host.sign_in_threads(key=key, count=8)
     assert len(signatures) == 8 and all(is_valid(public_keys["p256"], one) for one in signatures)
 
 
+@pytest.mark.slow
 def test_one_request_for_each_signature(backend, host):
     (key,) = host.find(label="p256", kind=PRIVATE)
     before = backend.signatures(), backend.searches()
@@ -111,6 +116,7 @@ def test_one_request_for_each_signature(backend, host):
     assert (backend.signatures(), backend.searches()) == (before[0] + 10, before[1])
 
 
+@pytest.mark.slow
 def test_the_kms_goes_and_comes_back(backend, host, public_keys):
     (key,) = host.find(label="p256", kind=PRIVATE)
     backend.stop()
@@ -130,6 +136,7 @@ def test_a_wrong_credential(backend, host):
     host.login(pin=backend.pin)
 
 
+@pytest.mark.slow
 def test_kmsctl(binaries, backend, env, tmp_path):
     hiding = [backend.make_key(kind, "hides-others") for kind in supported(backend, "ed25519")]
     credential = tmp_path / "credential"
@@ -144,6 +151,7 @@ def test_kmsctl(binaries, backend, env, tmp_path):
     assert "ECDSA" in result
 
 
+@pytest.mark.slow
 def test_a_key_file(binaries, backend, public_keys, env, tmp_path):
     file, signature = tmp_path / "p256.key", tmp_path / "signature"
     words = ["p256", "--api-key-file", "-", "--output", file]

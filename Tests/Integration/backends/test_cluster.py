@@ -14,6 +14,8 @@ from processes import clean_environment, wait_until
 from samples import render_openssl_cnf
 from services.openbao import Cluster
 
+pytestmark = pytest.mark.slow
+
 SECONDS = float(os.environ.get("CLUSTER_SECONDS", "60"))
 # Handshakes while a node is away, and after it has come back.
 ENOUGH = 40

@@ -16,6 +16,8 @@ from processes import clean_environment, output_of, run
 from services.recording_server import RecordingServer
 from tls_material import key_der, make_ca, make_key, written
 
+pytestmark = pytest.mark.slow
+
 AWS = {"backend": "aws", "region": "eu-central-1", "sts_endpoint": "SERVICE"}
 AZURE = {"backend": "azure", "managed_identity": False}
 APPLICATION = AZURE | {"tenant_id": "t", "client_id": "c", "authority_host": "SERVICE"}

@@ -3,8 +3,9 @@
 import pytest
 from test_full_doctor import doctor  # noqa: F401
 
+pytestmark = pytest.mark.slow
 
-@pytest.mark.slow
+
 def test_doctor_tests_the_scratch_key(doctor):  # noqa: F811
     assert doctor.keys() == set()
     assert any("sees no signing key" in step["detail"] for step in doctor(fails=True))

@@ -54,6 +54,7 @@ def test_outages_under_constant_handshakes(two, rounds, bound):
     bound(max(visit.seconds for visit in traffic.visits), 2.3, "seconds for a handshake")
 
 
+@pytest.mark.slow
 @each_pair
 @pytest.mark.parametrize("state", ["killed", pytest.param("hanging", marks=pytest.mark.slow)])
 def test_start_and_reload_during_an_outage(two, state):
@@ -70,6 +71,7 @@ def test_start_and_reload_during_an_outage(two, state):
     assert two.works() and two.second.signatures() == before
 
 
+@pytest.mark.slow
 def test_a_reload_with_a_wrong_credential_keeps_the_fallback(two):
     two.add_key()
     two.start()
@@ -81,12 +83,14 @@ def test_a_reload_with_a_wrong_credential_keeps_the_fallback(two):
     assert 'cannot use the fallback "Second"' in two.doctor(code=3)
 
 
+@pytest.mark.slow
 def test_a_fallback_without_a_credential_is_reported(two):
     two.credentials[1].write_text("")
     two.configure()
     assert 'the fallback "Second" has no credential' in two.kmsctl("config", "check")
 
 
+@pytest.mark.slow
 def test_disabling_a_key_names_its_copy(two):
     two.add_key()
     assert 'the fallback "Second" has its own copy' in two.kmsctl("key", "disable", two.key, "--slot=Backend")
@@ -124,6 +128,7 @@ def test_a_refusal_is_final(two, change):
     assert not two.works() and two.second.signatures() == before
 
 
+@pytest.mark.slow
 def test_a_rejected_credential_is_final_even_when_kmsd_throttles_it(two):
     two.kms.run_kmsctl("app", "create", two.name, "--group", "web=SIGN")
     two.kms.run_kmsctl("app", "show-key", two.name, "--output", two.credentials[0])
@@ -136,6 +141,7 @@ def test_a_rejected_credential_is_final_even_when_kmsd_throttles_it(two):
     assert not two.works() and two.second.signatures() == before
 
 
+@pytest.mark.slow
 def test_another_key_with_the_same_name_is_never_used(two):
     two.add_key()
     two.start()
@@ -159,6 +165,7 @@ def test_doctor_fails_for_a_fixed_padding(two):
     assert "allows only PSS with SHA256" in two.doctor(code=1)
 
 
+@pytest.mark.slow
 def test_a_rotation_that_leaves_the_fallback_behind(two, pebble):
     two.add_key()
     two.start()
@@ -193,6 +200,7 @@ def check(binaries, tmp_path, text: str):
     return run(binaries.kmsctl, "config", "check", file, env=clean_environment(**NO_METADATA), check=False)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("top", "fallbacks", "cause"),
     [
@@ -211,6 +219,7 @@ def test_configuration_errors(binaries, tmp_path, top, fallbacks, cause):
     assert result.returncode == 78 and cause in output_of(result)
 
 
+@pytest.mark.slow
 def test_the_examples_of_the_manual(binaries, two, tmp_path):
     examples = [block.text for block in blocks(FOLDER / "failover.md") if block.section == "Fallback"]
     assert len(examples) == 2

@@ -15,6 +15,8 @@ from services.azure_identity import TENANT, Principal, Response, encode
 from services.azure_key_vault import generate
 from services.dsm_proxy import DSMProxy
 
+pytestmark = pytest.mark.slow
+
 azure = pytest.mark.parametrize("backend", ["azure"], indirect=True)
 
 
@@ -62,7 +64,6 @@ def test_it_passes_and_its_report_names_nothing(doctor, backend, tmp_path):
     assert len({exchange["status"] for exchange in json.loads(text)["exchanges"]}) > 1
 
 
-@pytest.mark.slow
 def test_scratch_keys(doctor, backend, public_keys):
     before = doctor.keys()
     steps = [step for step in doctor("--scratch", "trial") if step["step"] == "scratch"]
@@ -76,7 +77,6 @@ def test_scratch_keys(doctor, backend, public_keys):
     assert doctor.keys() == before
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("backend", ["google"], indirect=True)
 def test_a_late_stop_at_google_is_awaited_and_then_only_a_warning(doctor, backend, public_keys, monkeypatch):
     def warnings(late_signatures: float, *options) -> list[dict]:
@@ -90,7 +90,6 @@ def test_a_late_stop_at_google_is_awaited_and_then_only_a_warning(doctor, backen
     assert all("still signs after 6 s" in step["detail"] for step in late)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("backend", ["fortanix"], indirect=True)
 def test_it_stays_within_the_api_of_dsm(doctor, backend, public_keys, tmp_path):
     with DSMProxy(backend.server) as proxy:
@@ -138,7 +137,6 @@ FAULTS = {
 
 
 @azure
-@pytest.mark.slow
 @pytest.mark.parametrize("name", FAULTS)
 def test_it_finds_a_planted_fault(doctor, backend, public_keys, name, monkeypatch):
     backend.server.api.calls.clear()
@@ -147,7 +145,6 @@ def test_it_finds_a_planted_fault(doctor, backend, public_keys, name, monkeypatc
     assert {step["step"] for step in steps if step["state"] == "failed"} == {FAULTS[name]}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("backend", ["azure", "google"], indirect=True)
 def test_the_refusals_of_reports_are_replayed(doctor, backend, public_keys, tmp_path, monkeypatch):
     """It takes a fresh report, and those that users have sent for the folder `reports`."""

@@ -18,6 +18,8 @@ from clients.reference_pem import write_reference
 from processes import output_of, run, wait_until
 from tls_material import DAY, NOW, key_der, make_ca, make_key, written
 
+pytestmark = pytest.mark.slow
+
 kmsd = pytest.mark.parametrize("backend", ["fortanix"], indirect=True)
 
 
@@ -43,7 +45,6 @@ def deploy(kmsctl, key: str, file, *options, code: int = 0) -> str:
     return kmsctl("agent", "deploy", key, "--output", file, *commands, *options, code=code)
 
 
-@pytest.mark.slow
 def test_generate_request_and_delete(kmsctl, backend, name):
     for kind in supported(backend, "rsa", "ec", "ec --curve P-384", "ec --curve P-521", "ed25519"):
         kmsctl.generate(name, "--type", *kind.split())
@@ -57,7 +58,6 @@ def test_generate_request_and_delete(kmsctl, backend, name):
             name += "x"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("backend", ["fortanix", "openbao"], indirect=True)
 def test_a_serial_finds_a_chain_beyond_the_history(kmsctl, name):
     kmsctl.generate(name)
@@ -79,7 +79,6 @@ def follow(kmsctl, output: str) -> str:
 
 
 @kmsd
-@pytest.mark.slow
 @pytest.mark.kmsd_only("DSM does not schedule deletions")
 def test_the_advice_for_a_stopped_key(kmsctl, name):
     kmsctl.generate(name)
@@ -89,7 +88,6 @@ def test_the_advice_for_a_stopped_key(kmsctl, name):
         request(kmsctl, name)
 
 
-@pytest.mark.slow
 def test_the_advice_runs_with_this_backend(kmsctl, name):
     kmsctl.generate(name)
     chain = ["--chain-file", kmsctl.issue(name, make_ca(), HOST)]
@@ -101,7 +99,6 @@ def test_the_advice_runs_with_this_backend(kmsctl, name):
         request(kmsctl, name)
 
 
-@pytest.mark.slow
 def test_doctor_names_reset_key_only_for_apps(kmsctl, name):
     kmsctl.generate(name)
     with tempfile.NamedTemporaryFile(dir="/tmp") as file:

@@ -17,6 +17,8 @@ from kmsd_api import sum_metric
 from processes import clean_environment, output_of, run
 from tls_material import key_der, make_ca, make_key, written
 
+pytestmark = pytest.mark.slow
+
 
 class Move:
     """A new group in kmsd, whose name is also the prefix of its objects."""
@@ -61,7 +63,6 @@ def move(kms, backend, tmp_path):
     return Move(kms, backend, tmp_path)
 
 
-@pytest.mark.slow
 def test_a_group_moves_only_after_allow_export(move, kms, backend, tmp_path):
     key, ca = make_key(), make_ca().intermediate("Issuer")
     chain = written(tmp_path / "chain.pem", pem(ca.issue(HOST, key), ca.certificate))
@@ -100,7 +101,6 @@ def test_a_group_moves_only_after_allow_export(move, kms, backend, tmp_path):
     assert "EXPORT" not in kms.json("key", "show", move.name("www"))["key_ops"]
 
 
-@pytest.mark.slow
 def test_another_key_with_the_name_stays(move, backend):
     types = supported(backend, "ec", "hmac", "aes")
     for name in types:
@@ -116,7 +116,6 @@ def test_another_key_with_the_name_stays(move, backend):
     assert move.copy(move.name("ec"), "--to-name", move.name("other")) == {"ec": ("copied", "verified by a signature")}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("backend", ["fortanix"], indirect=True)
 def test_dsm_gets_every_type_wrapped(move, kms, backend):
     # The quick tier lacks the packages of the proxy.
@@ -143,7 +142,6 @@ def test_dsm_gets_every_type_wrapped(move, kms, backend):
         assert (old["value"], old["key_ops"]) == (new["value"], new["key_ops"])
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("backend", ["openbao"], indirect=True)
 def test_many_keys_move_with_a_fixed_number_of_requests_each_and_survive_a_kill(move, kms, backend, size):
     count = size(short=200, whole=1000)
@@ -174,7 +172,6 @@ def test_a_copy_with_another_padding_is_not_accepted(move):
     assert "only PSS" in move.copy_group("--padding", "pkcs1", code=1)["rsa"][1]
 
 
-@pytest.mark.slow
 def test_a_key_that_needs_approval(move, kms, backend):
     move.add("key generate", "ca", "--type", "ec", "--exportable")
     kms.run_kmsctl("group", "update", move.group, "--approver", kms.admin)
@@ -191,8 +188,7 @@ def test_a_key_that_needs_approval(move, kms, backend):
     assert move.copy_group() == {"ca": ("copied", "verified by a signature")}
 
 
-@pytest.mark.parametrize("selection", ["group", pytest.param("key", marks=pytest.mark.slow)])
-@pytest.mark.slow
+@pytest.mark.parametrize("selection", ["group", "key"])
 def test_the_version_that_the_site_serves_moves_too(move, kms, backend, tmp_path, selection):
     key, name = make_key(), move.name("www")
     chain = written(tmp_path / "chain.pem", pem(make_ca().issue(HOST, key)))

@@ -18,6 +18,8 @@ from processes import clean_environment, output_of, run, wait_until
 from samples import render_openssl_cnf
 from services.custom_nginx import CustomNginx, http, server
 
+pytestmark = pytest.mark.slow
+
 VISITS = 12
 WORKERS = 2
 # How nginx.conf names the key, and whether the slot has the setting `keys`.

@@ -4,12 +4,15 @@ import os
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+import pytest
 from any_backend import environment
 from backend_openbao import Backend
 
 from certificates import Authority
 from nginx import Nginx
 from samples import render_openssl_cnf
+
+pytestmark = pytest.mark.slow
 
 # `make soak TEST=cluster` has 1,000.
 KEYS = int(os.environ.get("OPENBAO_KEYS", "200"))

@@ -7,6 +7,8 @@ from clients.tls_client import both_versions, visit
 from processes import free_port, output_of, run
 from services.custom_nginx import CustomNginx, http, server
 
+pytestmark = pytest.mark.slow
+
 FEW, MANY = 10, 16
 
 

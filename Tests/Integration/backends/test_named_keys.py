@@ -5,6 +5,8 @@ from any_backend import environment
 
 from processes import output_of, run
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def kmsctl(binaries, backend, public_keys, tmp_path):

@@ -6,6 +6,8 @@ from clients.tls_client import both_versions, handshakes
 from nginx import Nginx
 from samples import render_openssl_cnf
 
+pytestmark = pytest.mark.slow
+
 VISITS = 24
 
 

@@ -16,6 +16,8 @@ from module_host import PRIVATE, SECRET, ModuleHost
 from processes import output_of, run
 from services.openbao import Transit
 
+pytestmark = pytest.mark.slow
+
 OAEP = ("rsa_padding_mode:oaep", "rsa_oaep_md:sha256", "rsa_mgf1_md:sha256")
 
 
@@ -205,7 +207,6 @@ def test_a_user_logs_in_by_name(binaries, server, tmp_path):
         host.sign(key=key)
 
 
-@pytest.mark.slow
 def test_a_node_that_lacks_a_key_is_passed_over(binaries, server, tmp_path):
     """A second server that accepts the same token plays a node that lags behind."""
     server.ask("POST", "transit/keys/recent", {"type": "ecdsa-p256"})

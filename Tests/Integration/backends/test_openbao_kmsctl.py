@@ -18,6 +18,8 @@ from pages import inline_code
 from processes import Service, output_of, run, wait_until
 from tls_material import make_ca
 
+pytestmark = pytest.mark.slow
+
 ROOT = make_ca()
 ISSUER = ROOT.intermediate("Issuer")
 

@@ -24,6 +24,8 @@ from samples import render_openssl_cnf
 from services.jwt_issuer import AUDIENCE, SUBJECT, Issuer, TokenReview
 from services.recording_server import RecordingServer
 
+pytestmark = pytest.mark.slow
+
 INVALID = "the token has expired, was revoked or is wrong"
 KEY = "www-example-com"
 ROLE = {"token_policies": "kms-pkcs11", "token_no_default_policy": True, "token_ttl": "1h"}

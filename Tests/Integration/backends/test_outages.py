@@ -16,6 +16,8 @@ from processes import NEVER, open_files, output_of, run, wait_until
 from services.custom_nginx import PAGE
 from tls_material import DAY, NOW, make_key, written
 
+pytestmark = pytest.mark.slow
+
 FAILURES = ["killed", "hanging", *PAGES, "stalled", "expired", "without DNS"]
 WORKERS = 3
 

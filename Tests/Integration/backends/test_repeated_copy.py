@@ -11,7 +11,7 @@ from processes import clean_environment, output_of, run
 from stored_sites import SiteGroup
 from tls_material import DAY, NOW, written
 
-pytestmark = pytest.mark.parametrize("backend", ["fortanix", "openbao"], indirect=True)
+pytestmark = [pytest.mark.slow, pytest.mark.parametrize("backend", ["fortanix", "openbao"], indirect=True)]
 
 
 class Copies(SiteGroup):

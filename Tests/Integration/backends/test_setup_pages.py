@@ -13,6 +13,8 @@ from services.aws_kms import ACCESS_KEY, AWSKMS, NO_METADATA, REGION
 from services.openbao import PROGRAM, OpenBao
 from tls_material import written
 
+pytestmark = pytest.mark.slow
+
 KEY = "www-example-com"
 REFERENCE_AND_CSR = ("manual-setup.md", "--domain www.example.com --output")
 

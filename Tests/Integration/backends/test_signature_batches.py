@@ -20,9 +20,9 @@ from processes import PATIENCE
 from services.dsm_proxy import DSMProxy
 from tls_material import make_key
 
-each_backend = pytest.mark.parametrize(
-    "backend", ["fortanix", "openbao", pytest.param("vault", marks=pytest.mark.slow)], indirect=True
-)
+pytestmark = pytest.mark.slow
+
+each_backend = pytest.mark.parametrize("backend", ["fortanix", "openbao", "vault"], indirect=True)
 KEYS = {"one": "ec", "two": "ec", "rsa": "rsa", "denied": "ec"}
 ROUNDS = int(os.environ.get("BATCH_ROUNDS", 40))
 
@@ -153,14 +153,12 @@ def test_after_a_refused_batch_signatures_go_alone(server, backend):
     assert server.nginx.error_log().count("refuses batches") == 1
 
 
-@pytest.mark.slow
 @each_backend
 def test_the_setting_turns_batches_off(server):
     server.serve(batch_signatures=False)
     assert all(server.burst(["one"] * 20)) and server.sizes == []
 
 
-@pytest.mark.slow
 @each_backend
 def test_batches_continue_after_an_outage(server):
     server.serve(retry_timeout_millis=2000)
@@ -171,7 +169,6 @@ def test_batches_continue_after_an_outage(server):
     server.serve_batches()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("backend", ["fortanix"], indirect=True)
 def test_through_the_dsm_proxy(server, backend):
     with DSMProxy(backend.server) as proxy:

@@ -11,6 +11,8 @@ from nginx import Nginx
 from processes import clean_environment
 from samples import render_openssl_cnf
 
+pytestmark = pytest.mark.slow
+
 VISITS = 8
 
 

@@ -9,6 +9,8 @@ from kms import toml
 from processes import Service, clean_environment, free_port, is_listening, output_of, run, wait_until
 from services.openbao import Cluster
 
+pytestmark = pytest.mark.slow
+
 WITHOUT_INDEX = """
 listen standby
  mode http

@@ -10,6 +10,8 @@ from clients.pkcs11_tool import PKCS11Tool
 from processes import output_of, run
 from tls_material import make_ca
 
+pytestmark = pytest.mark.slow
+
 KEYS = {"first": "rsa", "second": "ec", "third": "ec"}
 
 

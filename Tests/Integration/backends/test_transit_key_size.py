@@ -14,7 +14,7 @@ from processes import clean_environment, output_of, run
 from services.openbao import PROGRAM
 from tls_material import make_ca
 
-pytestmark = pytest.mark.parametrize("backend", ["openbao"], indirect=True)
+pytestmark = [pytest.mark.slow, pytest.mark.parametrize("backend", ["openbao"], indirect=True)]
 KEY = "www-example-com"
 
 

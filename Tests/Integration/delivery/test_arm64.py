@@ -9,7 +9,7 @@ import pytest
 from kms import KMS, Binaries
 from processes import run
 
-pytestmark = pytest.mark.arm64
+pytestmark = [pytest.mark.slow, pytest.mark.arm64]
 
 
 @pytest.fixture

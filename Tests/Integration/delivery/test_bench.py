@@ -9,6 +9,8 @@ from debian_roots import root_folder
 from pages import ROOT, rows
 from processes import clean_environment, output_of, run
 
+pytestmark = pytest.mark.slow
+
 
 def python(*arguments, check=True):
     """Another process, because the benchmark and the tests have modules of the same name."""
@@ -54,7 +56,6 @@ def test_bad_options(option, message):
     assert message in output_of(result) and "Traceback" not in output_of(result)
 
 
-@pytest.mark.slow
 def test_partial_runs_print_their_rows_and_write_no_page(tmp_path):
     run("make", "bench-programs", cwd=ROOT)
     page, output = tmp_path / "RESULTS.md", tmp_path / "output"

@@ -39,6 +39,7 @@ def test_the_manifest_names_every_import(root):
     assert imports - set(re.findall(r'"(\w+)"', (root / "Package.swift").read_text())) == TOOLCHAIN
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", PRODUCTS)
 def test_nothing_is_installed_if_a_product_is_no_release_build(root, binaries, built, name):
     (built / name).unlink()
@@ -58,6 +59,7 @@ def test_only_an_optimized_build_is_installed(root, binaries, tmp_path, part):
     assert ("is not a release build" in output_of(result)) != is_optimized
 
 
+@pytest.mark.slow
 def test_without_apt_the_build_names_what_is_missing(root, tmp_path):
     for name in "bash dirname gcc g++ git ld.bfd readelf strip openssl pkg-config python3".split():
         (tmp_path / name).symlink_to(f"/usr/bin/{name}")
@@ -70,6 +72,7 @@ def test_without_apt_the_build_names_what_is_missing(root, tmp_path):
     assert result.returncode == 1 and re.findall(r"  the \w+ (\S+)", output_of(result)) == ["g++", "sqlite3.h"]
 
 
+@pytest.mark.slow
 def test_the_client_is_installed_without_kmsd(root, built):
     (built / "kmsd").unlink()
     assert "make install-client" in output_of(install(root, built, built / "tree"))
@@ -89,6 +92,7 @@ def test_the_manifest_fixes_the_version_of_every_package(root):
     assert len(pins) > 20 and loose == []
 
 
+@pytest.mark.slow
 def test_programs_and_sboms_have_the_same_version(root, binaries):
     version = output_of(run(root / ".ci/version")).strip()
     sboms = [json.loads(file.read_text()) for file in binaries.kmsd.with_name("about").glob("*/sbom.cdx.json")]
@@ -97,12 +101,14 @@ def test_programs_and_sboms_have_the_same_version(root, binaries):
     assert [text.partition("+")[0] for text in found] == [version] * 6
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("target", ["demo", "test", "deb", "client"])
 def test_without_swift_make_names_both_ways(root, target):
     result = run("make", target, "SWIFT=no-swift", cwd=root, env=clean_environment(), check=False)
     assert result.returncode != 0 and "swift.org" in output_of(result) and "make container-release" in output_of(result)
 
 
+@pytest.mark.slow
 @pytest.mark.soak
 @pytest.mark.timeout(0)
 @pytest.mark.parametrize("system", ["native", "swiftbuild"])
@@ -114,6 +120,7 @@ def test_swift_build_and_swift_test(clone, tmp_path, system):
     assert re.search(rb"Test run with \d{3,} tests.* passed", swift("test", *choice, cwd=clone))
 
 
+@pytest.mark.slow
 @pytest.mark.soak
 @pytest.mark.timeout(0)
 def test_another_package_depends_on_a_version(clone, tmp_path):

@@ -7,6 +7,8 @@ from processes import output_of, run
 from services.bare_server import bare_server
 from systemd_machine import SystemdMachine
 
+pytestmark = pytest.mark.slow
+
 # An upload of this size goes through NGINX's temporary directory.
 UPLOAD = "head -c 100000 /dev/zero | curl --silent --data-binary @- http://127.0.0.1:8443/"
 OTHER_NGINX = """user daemon;

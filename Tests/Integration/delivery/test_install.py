@@ -3,8 +3,12 @@
 import os
 from pathlib import Path
 
+import pytest
+
 from clients.pkcs11_tool import PKCS11Tool
 from processes import clean_environment, output_of, run
+
+pytestmark = pytest.mark.slow
 
 
 def test_install(root, binaries, module_env, kms, tmp_path):

@@ -8,6 +8,8 @@ import pytest
 
 from processes import output_of, run
 
+pytestmark = pytest.mark.slow
+
 BINARIES = {
     "kms-pkcs11": "libkms_pkcs11.so",
     "kmsctl": "kmsctl",
@@ -64,7 +66,6 @@ def test_an_unknown_library_is_noticed(root, tmp_path):
     assert "links libnew.a" in output_of(result) and "NOASSERTION" in (tmp_path / "libraries.txt").read_text()
 
 
-@pytest.mark.slow
 def test_the_cyclonedx_validator_accepts_it(about):
     from cyclonedx.schema import SchemaVersion
     from cyclonedx.validation.json import JsonStrictValidator

@@ -4,6 +4,8 @@ import pytest
 
 from kms import P256_KEY
 
+pytestmark = pytest.mark.slow
+
 DIGEST = {"key": {"name": P256_KEY}, "hash_alg": "SHA256", "hash": "A" * 43 + "="}
 
 

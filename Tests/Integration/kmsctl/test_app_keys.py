@@ -6,6 +6,8 @@ import stat
 
 import pytest
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def app(admin, kms, name):

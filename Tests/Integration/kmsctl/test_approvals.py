@@ -7,6 +7,8 @@ import shlex
 import pytest
 from kms import running_kms
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def people(admin, kms, name, tmp_path):
@@ -75,7 +77,6 @@ def test_a_key_is_deleted_by_three_people(admin, people, name):
     assert asker.done("approval", "result", request, "--json").json == {"status": 204}
 
 
-@pytest.mark.slow
 def test_a_signature_and_a_denial(people, name, tmp_path):
     asker, first, second = people.values()
     body = {"key": {"name": f"{name}-key"}, "hash_alg": "SHA256", "data": base64.b64encode(b"data").decode()}
@@ -95,7 +96,6 @@ def test_a_signature_and_a_denial(people, name, tmp_path):
     assert [view["request_id"] for view in denied] == [request]
 
 
-@pytest.mark.slow
 def test_what_is_approved_and_fails(people, name):
     """The answer of the KMS to the approved request is not that of kmsctl's own."""
     asker, first, second = people.values()
@@ -132,7 +132,6 @@ def test_wrong_usage(admin, kms, tmp_path):
     assert admin.done("group", "update", kms.group, "--description", "of the tests", "--json").json["description"]
 
 
-@pytest.mark.slow
 @pytest.mark.kmsd_only("DSM does not suspend votes")
 def test_a_revoked_approvers_key_file_is_kept(binaries, tmp_path):
     with running_kms(binaries, tmp_path / "kms") as kms:
@@ -164,7 +163,6 @@ def test_an_approver_sees_the_change_with_names(admin, kms, people, name):
     assert '{"user_password":"<redacted>"}' in hint and "a secret password" not in hint
 
 
-@pytest.mark.slow
 @pytest.mark.kmsd_only("DSM keeps every result")
 def test_a_mistake_does_not_lose_a_secret_result(people, name, tmp_path):
     asker, *approvers = people.values()

@@ -6,6 +6,8 @@ import pytest
 
 from kmsd_checks.audit_archives import archive_log
 
+pytestmark = pytest.mark.slow
+
 NOTE = "Older routine entries are in the archives of the KMS"
 
 

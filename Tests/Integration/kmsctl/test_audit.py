@@ -14,6 +14,8 @@ from kmsd_checks.audit_archives import archive_log
 from kmsd_checks.fake_clock import Clock
 from processes import PATIENCE, clean_environment, wait_until, wait_until_settled
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def own_kms(binaries, tmp_path_factory):

@@ -5,6 +5,8 @@ import base64
 import pytest
 from processes import run
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def certificate(kms, authority, name):

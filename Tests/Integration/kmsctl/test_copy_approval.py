@@ -12,6 +12,8 @@ from kms import running_kms, toml
 from processes import clean_environment, run
 from tls_material import key_der, make_key, written
 
+pytestmark = pytest.mark.slow
+
 REQUESTS = "/sys/v1/approval_requests"
 PERMISSIONS = "CREATE_SOBJECTS,UNWRAPKEY,SIGN,MACGENERATE"
 
@@ -95,7 +97,6 @@ def test_the_key_reaches_neither_terminal_nor_disk(move, destination):
     assert move.requests() == []
 
 
-@pytest.mark.slow
 def test_several_keys_and_a_denial(move):
     move.add("generate", f"{move.name}-aes", "--type", "aes")
     move.add("generate", f"{move.name}-hmac", "--type", "hmac")
@@ -112,7 +113,6 @@ def test_several_keys_and_a_denial(move):
     move.copy("copied", "needs_approval", "present")
 
 
-@pytest.mark.slow
 def test_an_approval_is_not_spent_on_another_copy_or_a_closed_destination(move, destination):
     request = move.approved()
     assert move.copy("needs_approval", options=["--exportable"])[0]["request_id"] != request
@@ -121,7 +121,6 @@ def test_an_approval_is_not_spent_on_another_copy_or_a_closed_destination(move, 
         move.copy(status)
 
 
-@pytest.mark.slow
 def test_a_destination_that_needs_approval(move, destination):
     destination.run_kmsctl("group", "update", move.name, "--approver", destination.admin)
     move.approved()
@@ -129,7 +128,6 @@ def test_a_destination_that_needs_approval(move, destination):
         assert "a test signature would need approval" in move.copy(status)[0]["detail"]
 
 
-@pytest.mark.slow
 def test_a_result_that_was_already_read(move):
     request = move.approved()
     refused = move.tool("approval", "result", request, *move.as_app)
@@ -144,7 +142,6 @@ def test_a_result_that_was_already_read(move):
     move.copy("copied")
 
 
-@pytest.mark.slow
 def test_a_failed_import_can_be_retried_on_a_terminal(move, destination):
     """The app cannot see the key that has the name."""
     destination.run_kmsctl("group", "create", "hidden")
@@ -159,7 +156,6 @@ def test_a_failed_import_can_be_retried_on_a_terminal(move, destination):
     assert "verified by a signature" in session.finish()
 
 
-@pytest.mark.slow
 def test_an_expired_request_is_replaced(move, kms, monkeypatch):
     # The quick tier lacks the packages of the proxy.
     from services.dsm_proxy import DSMProxy

@@ -5,6 +5,8 @@ import socket
 import pytest
 from processes import clean_environment, run
 
+pytestmark = pytest.mark.slow
+
 
 def functions(root, line: str, **environment: str):
     script = f"set -euo pipefail; build=/nowhere; cd pkcs11-conf/demo; . ./output; . ./preflight; {line}"

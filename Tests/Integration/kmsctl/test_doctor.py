@@ -62,6 +62,7 @@ def test_all_steps(doctor, kms):
     assert doctor("--key", "p256-key", environment={"LC_ALL": "C"}).out.isascii()
 
 
+@pytest.mark.slow
 def test_json(doctor):
     outcome = doctor("--json", "--key", "p256-key")
     assert outcome.code == 0 and outcome.json["ok"] and outcome.json["exit_code"] == 0
@@ -69,11 +70,13 @@ def test_json(doctor):
     assert all(step["state"] == "ok" and step["milliseconds"] >= 0 for step in outcome.json["steps"])
 
 
+@pytest.mark.slow
 def test_every_key_by_default(doctor):
     subjects = {step.get("subject") for step in doctor("--json").json["steps"] if step["step"] == "signature"}
     assert {"app.aserracorp.com-key", "p256-key", "p384-key", "p521-key", "rsa3072-key", "rsa4096-key"} <= subjects
 
 
+@pytest.mark.slow
 def test_environment_of_the_published_recipe(doctor, kms):
     outcome = doctor(
         "--key", "p256-key", environment={"FORTANIX_API_ENDPOINT": kms.url, "FORTANIX_API_KEY": kms.api_key},
@@ -82,6 +85,7 @@ def test_environment_of_the_published_recipe(doctor, kms):
     assert outcome.code == 0, outcome.all
 
 
+@pytest.mark.slow
 def test_configuration(doctor, tmp_path):
     failed(doctor("--json", colour=1), "configuration", 2, "kms-pkcs11.conf:4: unknown key", "colour")
     failed(doctor("--json", ca_certs_file=tmp_path / "missing"), "configuration", 2, "kms-pkcs11.conf:1", "No such file")
@@ -93,10 +97,12 @@ def test_configuration(doctor, tmp_path):
     failed(outcome, "configuration", 2, "FORTANIX_API_ENDPOINT")
 
 
+@pytest.mark.slow
 def test_dns(doctor):
     failed(doctor("--json", api_endpoint="https://kms.invalid"), "dns", 3, "kms.invalid")
 
 
+@pytest.mark.slow
 def test_tcp(doctor):
     port = free_port()
     failed(doctor("--json", api_endpoint=f"https://127.0.0.1:{port}"), "tcp", 3, str(port), "refused")
@@ -125,6 +131,7 @@ def test_authentication(doctor, kms, canary):
     assert canary not in outcome.all
 
 
+@pytest.mark.slow
 def test_no_credential(kmsctl, kms, tmp_path):
     configuration = write_configuration(tmp_path / "kms-pkcs11.conf", kms.ca_file, api_endpoint=kms.url)
     outcome = kmsctl("doctor", "--json", KMS_PKCS11_CONF=configuration)
@@ -132,6 +139,7 @@ def test_no_credential(kmsctl, kms, tmp_path):
     assert kmsctl("doctor", "--key", "p256-key", "--api-key-file", kms.api_key_file, KMS_PKCS11_CONF=configuration).code == 0
 
 
+@pytest.mark.slow
 def test_variables_that_programs_do_not_know(doctor, kms, tmp_path):
     """The test passes with kmsctl's own endpoint or authority, but says that programs have another one."""
     named_key = ("--api-key-file", kms.api_key_file)
@@ -150,6 +158,7 @@ def test_variables_that_programs_do_not_know(doctor, kms, tmp_path):
     assert "All steps pass." in doctor("--key", "p256-key", environment=with_endpoint).out
 
 
+@pytest.mark.slow
 def test_variables_before_there_is_a_configuration(kmsctl, kms, tmp_path):
     """To unset the variables would leave nothing to test."""
     configuration = tmp_path / "empty.conf"
@@ -160,6 +169,7 @@ def test_variables_before_there_is_a_configuration(kmsctl, kms, tmp_path):
     assert "set ca_certs_file in the configuration file" in outcome.out
 
 
+@pytest.mark.slow
 def test_signature(doctor, admin, kms, name):
     failed(doctor("--json", "--key", "no-such-key"), "signature", 5, "no-such-key")
     admin.done("group", "create", name)
@@ -170,6 +180,7 @@ def test_signature(doctor, admin, kms, name):
     failed(doctor("--json", "--key", name + "-public"), "signature", 1, "permits signing")
 
 
+@pytest.mark.slow
 def test_app_without_keys(doctor, admin, name, tmp_path):
     admin.done("group", "create", name)
     admin.done("app", "create", name, "--group", name)
@@ -177,6 +188,7 @@ def test_app_without_keys(doctor, admin, name, tmp_path):
     failed(doctor("--json", api_key=f"file:{tmp_path / 'key'}"), "signature", 5, "key import")
 
 
+@pytest.mark.slow
 def test_a_key_that_hides_all_others_from_the_engine(doctor, kms):
     """With it `openssl pkey -engine pkcs11` finds no key, and NGINX does not start."""
     kms.run_kmsctl("key", "generate", "of-ed25519", "--type", "ed25519", "--group", kms.group)
@@ -187,6 +199,7 @@ def test_a_key_that_hides_all_others_from_the_engine(doctor, kms):
         kms.run_kmsctl("key", "delete", "of-ed25519", "--yes")
 
 
+@pytest.mark.slow
 def test_human_failure(doctor):
     outcome = doctor(api_endpoint="https://kms.invalid")
     assert outcome.code == 3
@@ -196,6 +209,7 @@ def test_human_failure(doctor):
     assert "All steps pass" not in outcome.out
 
 
+@pytest.mark.slow
 def test_world_readable_key(doctor, kms, tmp_path):
     configuration = write_configuration(
         tmp_path / "open.conf", kms.ca_file, api_endpoint=kms.url, api_key=kms.api_key)
@@ -205,6 +219,7 @@ def test_world_readable_key(doctor, kms, tmp_path):
     assert kms.api_key not in outcome.all
 
 
+@pytest.mark.slow
 def test_the_certificate_is_described(doctor, kms, authority):
     detail = next(step["detail"] for step in doctor("--json").json["steps"] if step["step"] == "tls")
     assert "trusted by the configured CA" in detail and "DNS:localhost" in detail and "IP Address:127.0.0.1" in detail
@@ -214,6 +229,7 @@ def test_the_certificate_is_described(doctor, kms, authority):
     failed(outcome, "tls", 3, "ca_certs_file", "DNS:localhost", "its pin is sha256//")
 
 
+@pytest.mark.slow
 def test_pins(doctor):
     detail = next(step["detail"] for step in doctor("--json").json["steps"] if step["step"] == "tls")
     pin = detail.rpartition("its pin is ")[2]
@@ -222,6 +238,7 @@ def test_pins(doctor):
     failed(doctor("--json", pinned_public_keys=[other]), "tls", 3, "pinned_public_keys", pin)
 
 
+@pytest.mark.slow
 def test_clock(doctor, authority, tmp_path):
     """The KMS's clock is an hour ahead."""
     steps = {step["step"]: step for step in doctor("--json").json["steps"]}
@@ -257,6 +274,7 @@ def test_clock(doctor, authority, tmp_path):
     assert outcome.json["failed_step"] == "authentication"
 
 
+@pytest.mark.slow
 def test_a_certificate_that_ends_soon(doctor, kms, tmp_path):
     ca, private = make_ca(), make_key()
     key = written(tmp_path / "soon.key", key_der(private, Encoding.PEM))
@@ -270,6 +288,7 @@ def test_a_certificate_that_ends_soon(doctor, kms, tmp_path):
     assert f"{NOW + 5 * DAY:%Y-%m-%d}" in warning["detail"]
 
 
+@pytest.mark.slow
 def test_proxy(doctor, kms):
     with ConnectProxy() as proxy:
         outcome = doctor("--json", "--key", "p256-key", proxy=proxy.url)
@@ -282,6 +301,7 @@ def test_proxy(doctor, kms):
         assert outcome.code == 3 and outcome.json["failed_step"] == "tls"
 
 
+@pytest.mark.slow
 def test_counters(doctor, kms, binaries, tmp_path):
     folder = tmp_path / "counters"
     settings = {"log.counters_dir": str(folder)}
@@ -298,6 +318,7 @@ def test_counters(doctor, kms, binaries, tmp_path):
     assert "connects 1" in detail and "half of the requests within 0." in detail
 
 
+@pytest.mark.slow
 def test_openssl_cnf(doctor, binaries, kms, tmp_path):
     """How programs that use OpenSSL come to the module; where nothing says that any does, the step is left out."""
 

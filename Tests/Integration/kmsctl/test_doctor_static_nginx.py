@@ -1,10 +1,14 @@
 """Doctor with an NGINX that has the NGINX module built in, and no engines."""
 
+import pytest
+
 from kms import P256_KEY
 from processes import output_of, run
 from services.custom_nginx import http
 from services.nginx_source import build_nginx
 from services.pausing_nginx import PausingNginx
+
+pytestmark = pytest.mark.slow
 
 
 def test_static_module_without_engines(root, binaries, kms, authority, tmp_path):

@@ -14,6 +14,8 @@ from processes import run
 from services.dsm_api import Violation, published_api
 from services.dsm_proxy import CHOSEN_PASSWORD, KMSD_ONLY_COMMANDS, DSMProxy, is_use_of
 
+pytestmark = pytest.mark.slow
+
 # Every command and option that decides what is sent, in an order in which each succeeds.
 TOUR = """
 login --user admin@localhost --password-file {admin_password} --account Test --code-file {password}

@@ -10,6 +10,8 @@ from pages import code_block
 from processes import clean_environment, output_of, run
 from services.dsm_proxy import DSMProxy
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def dsm(kms):

@@ -16,6 +16,8 @@ from reported_fleet import ReportedFleet, serial
 from processes import free_port
 from tls_material import DAY, NOW, key_der, make_key, written
 
+pytestmark = pytest.mark.slow
+
 reports = pytest.mark.kmsd_only("reports")
 
 
@@ -183,7 +185,6 @@ def test_without_a_stored_chain_the_servers_are_compared(admin, group, servers):
     assert standings(rows) == {(host, new): "current", (host, old): "stale", (host, other): "failing"}
 
 
-@pytest.mark.slow
 def test_a_hanging_server_gets_one_connection(admin, group, servers):
     sites = [group.add_site(name, 90) for name in "abc"]
     hanging = servers.start(None)

@@ -6,6 +6,8 @@ import json
 import pytest
 from processes import run
 
+pytestmark = pytest.mark.slow
+
 PASSPHRASE = "correct horse"
 
 

@@ -8,6 +8,8 @@ import urllib.request
 import pytest
 from processes import PATIENCE, run
 
+pytestmark = pytest.mark.slow
+
 SIGN = {"SIGN", "VERIFY"}
 ENCRYPT = {"ENCRYPT", "DECRYPT"}
 MAC = {"MACGENERATE", "MACVERIFY"}

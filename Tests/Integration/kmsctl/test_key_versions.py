@@ -7,6 +7,8 @@ from cryptography.hazmat.primitives.serialization import Encoding
 
 from tls_material import key_der, make_key, written
 
+pytestmark = pytest.mark.slow
+
 KEYS = "/crypto/v1/keys"
 STOPS = ["revoke --compromised", "revoke", "disable", "delete", "delete --after 7d"]
 

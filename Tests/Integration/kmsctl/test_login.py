@@ -9,7 +9,11 @@ import subprocess
 import time
 from pathlib import Path
 
+import pytest
+
 from processes import PATIENCE, clean_environment, free_port
+
+pytestmark = pytest.mark.slow
 
 
 def mode(path) -> int:

@@ -10,6 +10,8 @@ from kms import running_kms
 from kmsd_checks.copied_rows import copy_row
 from processes import PATIENCE
 
+pytestmark = pytest.mark.slow
+
 COUNT = 1_100
 
 

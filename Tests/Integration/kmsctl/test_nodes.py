@@ -6,6 +6,8 @@ import pytest
 
 from kms import P256_KEY, write_configuration
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def nodes(populated_kms, tmp_path):

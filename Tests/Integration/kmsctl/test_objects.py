@@ -12,6 +12,8 @@ from managed import pem
 from tls_material import DAY, NOW, make_ca, make_key
 from processes import run
 
+pytestmark = pytest.mark.slow
+
 UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 
 

@@ -4,6 +4,8 @@ import pytest
 from kms import KMS
 from processes import wait_until
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize(
     "command",

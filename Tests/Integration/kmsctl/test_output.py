@@ -12,6 +12,8 @@ import threading
 import pytest
 from processes import PATIENCE, as_root, clean_environment, output_of, run
 
+pytestmark = pytest.mark.slow
+
 
 def mode(path) -> int:
     return stat.S_IMODE(os.stat(path).st_mode)
@@ -43,7 +45,6 @@ def test_pipe_stays_a_pipe(admin, kms, tmp_path):
     assert sorted(entry.name for entry in tmp_path.iterdir() if entry.name != "kmsctl") == ["link", "pipe"]
 
 
-@pytest.mark.slow
 def test_device_stays_a_device(admin, kms, tmp_path):
     device = tmp_path / "null"
     os.mknod(device, 0o666 | stat.S_IFCHR, os.makedev(1, 3))
@@ -146,7 +147,6 @@ def test_tables_fit_the_terminal(admin, kms):
     assert [line.split()[-1] for line in narrow if line.startswith("NAME ")] == [row.split()[0] for row in wide[1:]]
 
 
-@pytest.mark.slow
 def test_arguments_without_proc(binaries):
     """As in a chroot."""
     for program, words in ((binaries.kmsctl, "key list"), (binaries.kmsd, "verify --data none")):

@@ -2,6 +2,8 @@
 
 import pytest
 
+pytestmark = pytest.mark.slow
+
 OLD, NEW, NEXT = "the first password\n", "a second password\n", "one password more\n"
 
 

@@ -7,6 +7,8 @@ import subprocess
 import pytest
 from processes import PATIENCE, clean_environment
 
+pytestmark = pytest.mark.slow
+
 
 def test_default_operations(admin, kms, authority, name):
     for suffix, kind in (("-rsa", "rsa"), ("-ec", "ec")):

@@ -5,6 +5,8 @@ import json
 import pytest
 from processes import run
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def plugin(admin, kms, name):

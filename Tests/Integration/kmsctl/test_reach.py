@@ -9,6 +9,8 @@ import pytest
 from certificates import Authority
 from processes import free_port, run
 
+pytestmark = pytest.mark.slow
+
 
 def test_nobody_listens(kmsctl, kms):
     url = f"https://127.0.0.1:{free_port()}"

@@ -11,6 +11,8 @@ import pytest
 from kms import KMS, write_configuration
 from processes import Service, clean_environment, free_port, run, wait_until
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def diagnose(kmsctl, kms, tmp_path):

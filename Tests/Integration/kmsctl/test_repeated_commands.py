@@ -4,6 +4,8 @@ import pytest
 
 from tls_material import key_der, make_key, written
 
+pytestmark = pytest.mark.slow
+
 
 def changes(admin, *command) -> list[bool]:
     return [admin.done(*command, "--json").json["changed"] for _ in range(2)]

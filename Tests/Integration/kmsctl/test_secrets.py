@@ -3,6 +3,10 @@
 import json
 from pathlib import Path
 
+import pytest
+
+pytestmark = pytest.mark.slow
+
 
 def test_nothing_secret_is_printed(kmsctl, kms, tmp_path, name):
     kmsctl.environment["KMS_PKCS11_LOG"] = "debug"

@@ -6,6 +6,8 @@ import tomllib
 
 import pytest
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def add(admin, tmp_path):

@@ -5,6 +5,8 @@ import pytest
 from kms import P256_KEY, running_kms, toml
 from processes import output_of
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def second(binaries, authority, tmp_path_factory):

@@ -9,6 +9,8 @@ from kms import running_kms
 from processes import output_of, wait_until
 from tls_material import DAY, NOW, key_der, make_ca, make_key, written
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def kms(binaries, tmp_path):

@@ -24,6 +24,8 @@ from services.recording_server import RecordingServer
 from services.tls_front import ConnectProxy
 from tls_material import key_der, make_ca, make_key, written
 
+pytestmark = pytest.mark.slow
+
 ID = "00000000-0000-4000-8000-000000000000"
 AGENT = "--output {folder}/agent --allow-disk"
 # The arguments of each command. The last two are kmsctl under other names.
@@ -109,7 +111,7 @@ NEED_A_LOGIN = {"logout", "password", "status"}
 BACKENDS = {"fortanix": {}, "openbao": {}, "aws": {"region": "eu-central-1"}}
 BACKENDS["azure"] = {"managed_identity": False}
 BACKENDS["google"] = {"key_ring": "projects/p/locations/l/keyRings/r", "metadata_server": False}
-QUICK = {("login", "fortanix"), ("doctor", "fortanix"), ("agent keyval", "openbao"), ("key list", "aws")}
+IN_FULL = {("login", "fortanix"), ("doctor", "fortanix"), ("agent keyval", "openbao"), ("key list", "aws")}
 
 CONNECTION_SETTINGS = {
     "api_endpoint", "endpoints", "endpoint_choice", "failover_timeout_millis", "proxy", "no_proxy", "ca_certs_file",
@@ -131,11 +133,7 @@ OTHER_SETTINGS = {
 
 
 def cases(wanted=lambda command, backend: True):
-    return [
-        pytest.param(*case, marks=() if case in QUICK else pytest.mark.slow)
-        for case in itertools.product(COMMANDS, BACKENDS)
-        if wanted(*case)
-    ]
+    return [pytest.param(*case) for case in itertools.product(COMMANDS, BACKENDS) if wanted(*case)]
 
 
 @dataclass(frozen=True)
@@ -280,7 +278,7 @@ def test_a_credential_reaches_only_its_own_kms(world, command, backend, size):
     owners |= {server.token: name for name, server in world.servers.items()}
     delivered = set()
     pairs = list(itertools.product(endpoints, credentials))
-    if (command, backend) not in QUICK:
+    if (command, backend) not in IN_FULL:
         # The short table has every endpoint and every credential. It pairs the login with A, and no option with B.
         none, login, in_variable, in_file = credentials
         pairs = size(short=zip(endpoints, [login, none, in_file, in_variable] * 2, strict=True), whole=pairs)
@@ -318,9 +316,8 @@ def one_of_each_group(table: list) -> list:
     """The commands of a group, such as `key`, connect alike. `make soak` runs the other cases."""
     chosen = {case.values[0].split()[0]: case for case in table if case.values[1] == "fortanix"}
     chosen |= {case.values[1]: case for case in table}
-    soak = [pytest.mark.slow, pytest.mark.soak]
-    kept = [case for case in table if case in chosen.values() or case.values in QUICK]
-    return [case if case in kept else pytest.param(*case.values, marks=soak) for case in table]
+    kept = [case for case in table if case in chosen.values() or case.values in IN_FULL]
+    return [case if case in kept else pytest.param(*case.values, marks=pytest.mark.soak) for case in table]
 
 
 @pytest.mark.parametrize(

@@ -12,6 +12,8 @@ import pytest
 from processes import wait_until
 from kmsd_checks.wire import client_context, connect, connect_many, connect_plain, read_all, request, statuses
 
+pytestmark = pytest.mark.slow
+
 MIB = 1_048_576
 VERSION = "/sys/v1/version"
 SIGN = "/crypto/v1/sign"

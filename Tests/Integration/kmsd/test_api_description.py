@@ -7,6 +7,8 @@ import yaml
 from kmsd_checks.api_fuzzer import APIFuzzer
 from openapi_spec_validator import validate
 
+pytestmark = pytest.mark.slow
+
 # A run of `make test-all` sends so many requests to each operation for each caller; `make soak TEST=fuzz-api` more.
 PER_OPERATION = int(os.environ.get("FUZZ_API_REQUESTS", "2"))
 SEED = int(os.environ.get("FUZZ_API_SEED", "1"))

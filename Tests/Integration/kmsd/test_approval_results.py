@@ -13,6 +13,8 @@ from interface import routes
 from kmsd_api import basic
 from processes import wait_until
 
+pytestmark = pytest.mark.slow
+
 REQUESTS = "/sys/v1/approval_requests"
 KEYS = "/crypto/v1/keys"
 BLOCK = base64.b64encode(b"a secret block..").decode()
@@ -203,8 +205,7 @@ def test_the_table_has_every_route(root):
 
 def cases(rows, is_secret):
     for route, body in rows:
-        marks = [pytest.mark.slow] if "/sys/" in route and not is_secret else []
-        yield pytest.param(route, body, is_secret, id=f"{route} {'once' if is_secret else 'stored'}", marks=marks)
+        yield pytest.param(route, body, is_secret, id=f"{route} {'once' if is_secret else 'stored'}")
 
 
 @pytest.mark.parametrize("route,body,is_secret", [*cases(SECRET, True), *cases(STORED, False)])
@@ -257,7 +258,6 @@ def test_deliveries_are_in_the_history_of_the_key(scene):
         assert log.count(f"{verb} result of approval request {path[-36:]}") == 1
 
 
-@pytest.mark.slow
 def test_a_plaintext_is_shown_to_reviewers_and_then_erased(server, scene):
     scene.add_keys()
     scene.guard()

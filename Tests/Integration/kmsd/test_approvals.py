@@ -12,6 +12,8 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from processes import run
 
+pytestmark = pytest.mark.slow
+
 NEEDED = "This operation requires approval"
 REQUESTS = "/sys/v1/approval_requests"
 DIGEST = hashlib.sha256(b"data").digest()

@@ -9,6 +9,8 @@ import pytest
 from kmsd_checks.audit_archives import archives, make_signer, records, sign
 from processes import wait_until
 
+pytestmark = pytest.mark.slow
+
 REMOVABLE = "SELECT ifnull((SELECT archived - removed FROM audit_link), 0)"
 
 

@@ -6,6 +6,8 @@ import pytest
 
 from processes import run, wait_until
 
+pytestmark = pytest.mark.slow
+
 
 def messages(kms, beginning: str) -> list[str]:
     """Oldest first, as the administrator sees them."""
@@ -15,7 +17,6 @@ def messages(kms, beginning: str) -> list[str]:
     return [text for hit in reversed(hits) if (text := hit["_source"]["message"]).startswith(beginning)]
 
 
-@pytest.mark.slow
 def test_changed_limits(new_kms):
     kms = new_kms()
     configuration = kms.directory / "kmsd.conf"
@@ -42,7 +43,6 @@ def test_changed_limits(new_kms):
     assert kms.verify().endswith("all is well")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("pattern", ["audit.journal-*", "audit.journal-1"])
 def test_a_start_without_the_journal(new_kms, tmp_path, pattern):
     """The first start after init or restore is not such a start."""

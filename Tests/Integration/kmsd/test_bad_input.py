@@ -8,6 +8,8 @@ import ssl
 
 import pytest
 
+pytestmark = pytest.mark.slow
+
 HASH = base64.b64encode(bytes(32)).decode()
 NO_KID = "00000000-0000-4000-8000-000000000000"
 KEYS = "/crypto/v1/keys"

@@ -15,6 +15,8 @@ from certificates import make_rsa_key, public_half
 from kmsd_checks.fake_clock import Clock
 from processes import clean_environment, free_port, output_of, run, wait_until
 
+pytestmark = pytest.mark.slow
+
 LOCAL = {"localhost", "127.0.0.1", "0:0:0:0:0:0:0:1"}
 DAY = 86_400
 

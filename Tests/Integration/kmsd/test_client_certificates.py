@@ -8,6 +8,8 @@ import ssl
 import pytest
 from processes import PATIENCE, run
 
+pytestmark = pytest.mark.slow
+
 AUTH = "/sys/v1/session/auth"
 
 

@@ -11,6 +11,8 @@ from kmsd_api import sum_metric
 from kmsd_checks.fake_clock import Clock
 from processes import clean_environment, run, wait_until
 
+pytestmark = pytest.mark.slow
+
 MINUTE = 60
 PASSWORD = "correct horse battery staple"
 
@@ -173,7 +175,6 @@ def test_report_is_bounded_text_and_no_audit_record(fleet):
     assert metric(fleet, "kmsd_audit_records") == records
 
 
-@pytest.mark.slow
 def test_one_app_cannot_use_up_the_memory(timed, clock):
     site, greedy, pods = timed.add_site("shop.example.com"), timed.add_server("greedy"), timed.add_server("pods")
 
@@ -228,7 +229,6 @@ def test_site_problems(fleet):
     assert problem(single) == "first renews it only for itself, but other servers serve it too"
 
 
-@pytest.mark.slow
 def test_stale_and_silent_servers_raise_alerts(timed, clock):
     site = timed.add_site("shop.example.com")
     wait_for_states(timed, "renewers", missing=1)
@@ -280,7 +280,6 @@ def test_hosts_that_have_gone_disappear(timed, clock):
     assert alerts(timed) == {"only": "silent", "c": "silent", "d": "silent"}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("end", ["stop", "kill9"])
 def test_restart_raises_no_alert_and_hides_none(timed, clock, end):
     kms, site = timed.kms, timed.add_site("shop.example.com")
@@ -351,7 +350,6 @@ def test_key_list_shows_the_served_expiry(fleet, quiet_server, binaries, tmp_pat
     }
 
 
-@pytest.mark.slow
 def test_outdated_chain_raises_no_false_expiry_alert(timed, clock):
     def wait_for_expiry(time: int, is_expiring: int):
         names = ("kmsd_stored_certificate_expiry_timestamp_seconds", "kmsd_stored_certificate_expiring")

@@ -5,6 +5,8 @@ import base64
 import pytest
 from processes import run
 
+pytestmark = pytest.mark.slow
+
 KEYS = "/crypto/v1/keys"
 DATA = b"to be signed"
 

@@ -6,6 +6,10 @@ from contextlib import ExitStack
 from http.client import HTTPSConnection
 from ssl import create_default_context
 
+import pytest
+
+pytestmark = pytest.mark.slow
+
 AUTH = "/sys/v1/session/auth"
 
 

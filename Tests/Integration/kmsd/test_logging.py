@@ -2,7 +2,11 @@
 
 import base64
 
+import pytest
+
 from processes import run
+
+pytestmark = pytest.mark.slow
 
 KEYS = "/crypto/v1/keys"
 

@@ -10,6 +10,8 @@ import pytest
 from processes import PATIENCE, wait_until
 from kmsd_checks.wire import client_context, connect, read_all, request, statuses
 
+pytestmark = pytest.mark.slow
+
 KEYS = "/crypto/v1/keys"
 MIB = 1 << 20
 # The most that an object may have, and so many of them that one list is far longer than what a request may cost.

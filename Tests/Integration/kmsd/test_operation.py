@@ -16,6 +16,8 @@ from certificates import make_rsa_key, public_half
 from processes import NEVER, PATIENCE, free_port, is_listening, wait_until
 from prometheus_client.parser import text_string_to_metric_families
 
+pytestmark = pytest.mark.slow
+
 READY = "/sys/v1/health/ready"
 KEYS = "/crypto/v1/keys"
 
@@ -292,7 +294,6 @@ def test_stop_finishes_requests(start):
     assert " notice kmsd: stopped" in log
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("how", ["second signal", "deadline"])
 def test_stop_does_not_wait_for_ever(start, rest_client, how):
     kms = start(limits_stop_seconds=2 if how == "deadline" else NEVER, limits_body_seconds=NEVER)

@@ -11,6 +11,8 @@ from certificates import make_rsa_key, public_half
 from certificates import make_rsa_key
 from processes import clean_environment, output_of, run, wait_until
 
+pytestmark = pytest.mark.slow
+
 USAGE, DATA, NO_INPUT, UNAVAILABLE, CANNOT_CREATE, PERMISSION, CONFIGURATION = 64, 65, 66, 69, 73, 77, 78
 PASSWORD = "a good password"
 

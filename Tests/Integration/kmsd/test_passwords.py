@@ -9,6 +9,8 @@ import pytest
 
 from processes import clean_environment, output_of, run
 
+pytestmark = pytest.mark.slow
+
 USAGE, DATA, NO_INPUT, UNAVAILABLE = 64, 65, 66, 69
 WORD = "Grüße aus Köln"
 OLD = "correct horse battery staple"

@@ -4,6 +4,8 @@ import pytest
 
 from kmsd_checks.steady_work import KEYS
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def admin(new_module_kms):

@@ -14,6 +14,8 @@ from cryptography.hazmat.primitives.asymmetric import ec, padding
 from processes import PATIENCE, wait_until
 from kmsd_checks.wire import client_context, connect, exchange, request, statuses
 
+pytestmark = pytest.mark.slow
+
 SIGN = "/crypto/v1/sign"
 CLOSE = "Connection: close"
 

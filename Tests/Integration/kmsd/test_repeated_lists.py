@@ -4,6 +4,10 @@
 import json
 from urllib.parse import urlencode
 
+import pytest
+
+pytestmark = pytest.mark.slow
+
 KEYS = "/crypto/v1/keys"
 
 

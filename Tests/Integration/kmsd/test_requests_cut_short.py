@@ -9,6 +9,8 @@ import pytest
 from processes import wait_until
 from kmsd_checks.wire import connect, request, statuses
 
+pytestmark = pytest.mark.slow
+
 SIGN = "/crypto/v1/sign"
 KEYS = "/crypto/v1/keys"
 EC = {"obj_type": "EC", "elliptic_curve": "NistP256"}

@@ -8,6 +8,8 @@ import pytest
 from certificates import make_rsa_key, public_half
 from processes import clean_environment, output_of, run
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def check(binaries):

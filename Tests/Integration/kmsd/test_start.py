@@ -16,6 +16,8 @@ import pytest
 from certificates import make_rsa_key, public_half
 from processes import NEVER, PATIENCE, clean_environment, output_of, run
 
+pytestmark = pytest.mark.slow
+
 
 # Exit codes of sysexits.h.
 USAGE, DATA, NO_INPUT, UNAVAILABLE, CANNOT_CREATE, PERMISSION, CONFIGURATION = 64, 65, 66, 69, 73, 77, 78
@@ -349,7 +351,6 @@ def test_other_names_and_certificate(binaries, authority, new_kms, tmp_path):
     assert run(kms.program, "serve", "--check", "--tls-certificate", certificate, "--tls-key", key).stdout
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("command", "name", "remedy"),
     [("serve", "", "run this as the file's owner"), ("init", "new", "run this as root, or choose a path")],

@@ -8,6 +8,8 @@ import pytest
 from processes import clean_environment, wait_until
 from systemd_machine import SystemdMachine
 
+pytestmark = pytest.mark.slow
+
 UNIT = "kmsd.service"
 DROP_IN = f"/etc/systemd/system/{UNIT}.d/address.conf"
 CONFIGURATION = "/etc/kmsd/kmsd.conf"

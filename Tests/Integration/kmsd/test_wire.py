@@ -9,6 +9,8 @@ import pytest
 from processes import PATIENCE
 from kmsd_checks.wire import client_context, connect, exchange, read_all, request, statuses
 
+pytestmark = pytest.mark.slow
+
 VERSION = "/sys/v1/version"
 DIGEST = "/crypto/v1/digest"
 BODY = b'{"alg":"SHA256","data":"AAAA"}'

@@ -22,6 +22,8 @@ from pathlib import Path
 
 import pytest
 
+pytestmark = pytest.mark.slow
+
 INCLUDE = Path(__file__).resolve().parents[3] / "Include"
 
 # ---- What is known to differ ----------------------------------------------------------------------

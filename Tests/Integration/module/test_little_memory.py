@@ -5,6 +5,8 @@ import pytest
 from kms import P256_KEY
 from module_host import PRIVATE, SECRET, ModuleHost
 
+pytestmark = pytest.mark.slow
+
 CAP = 400 << 20
 GIB = 1 << 30
 

@@ -15,6 +15,8 @@ from module_host import PRIVATE, SECRET, ModuleHost
 from processes import PATIENCE, clean_environment
 from services.web_server import recipe, rsa_by_label
 
+pytestmark = pytest.mark.slow
+
 KEYS = 10_000
 LIST = "GET /crypto/v1/keys"
 KNOWN, KNOWN_ID = "known-key", b"\xca\xfe"

@@ -9,6 +9,8 @@ from pages import procedure
 from processes import clean_environment, output_of, wait_until
 from reader import reader_of_the_pages
 
+pytestmark = pytest.mark.slow
+
 # What the documentation promises after a start.
 SECONDS = 15
 UNITS = ("kmsd", "nginx", "kms-agent-files")

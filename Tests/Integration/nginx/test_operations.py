@@ -7,6 +7,8 @@ from kms import RSA_KEY
 from clients.tls_client import both_versions, handshakes
 from services.web_server import ec_by_label, recipe, rsa_by_label
 
+pytestmark = pytest.mark.slow
+
 # The module believes a listing of all keys for two seconds (functions.md); a lower bound, so sleeping is sound.
 LISTING_SECONDS = 2.5
 

@@ -14,6 +14,8 @@ from processes import free_port, open_files, own_kib, wait_until
 from clients.tls_client import Traffic, both_versions, handshakes
 from services.web_server import ec_by_label, recipe, rsa_by_label
 
+pytestmark = pytest.mark.slow
+
 WORKERS = 24
 # The order of what happens; traffic between, and for three times as long after the last one.
 EVENTS = ["reload", "restart", "reload", "restart", "reload", "restart", "reload"]

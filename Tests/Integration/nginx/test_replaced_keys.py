@@ -11,6 +11,8 @@ from kms import P256_KEY
 from processes import NEVER, wait_until
 from services.web_server import ec_by_label, recipe
 
+pytestmark = pytest.mark.slow
+
 # How long clients go on coming after the old key has ended.
 SECONDS = float(os.environ.get("REPLACEMENT_SECONDS", "2"))
 

@@ -9,6 +9,8 @@ from clients.tls_client import client_context, handshakes
 from kms import RSA_KEY, toml
 from services.web_server import by_uri, recipe
 
+pytestmark = pytest.mark.slow
+
 NAME = "second-site"
 
 

@@ -14,7 +14,7 @@ BUILD = code_block("platforms.md", "NGINX_SRC=")
 CHECK = "systemctl restart nginx; kmsctl nginx check; grep ngx_kms_pause /proc/$(cat /run/nginx.pid)/maps"
 
 # The first run compiles two versions of NGINX.
-pytestmark = pytest.mark.timeout(1200)
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(1200)]
 
 
 @pytest.fixture

@@ -7,6 +7,8 @@ import pytest
 from platforms.libraries import OLD_LIBCURLS, prefix_of
 from processes import run
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize("version", OLD_LIBCURLS)
 def test_the_transport_compiles(root, tmp_path, version):

@@ -39,7 +39,7 @@ SITE = f"""server {{
 MARKERS = "/var/lib/kms-challenges-nginx"
 FILES = "find /etc/nginx /etc/ssl/*.cnf /etc/pki /var/lib/kms-challenges* -type f | sort | xargs md5sum || :"
 
-pytestmark = pytest.mark.timeout(1200)
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(1200)]
 
 
 @pytest.fixture(params=SYSTEMS, ids=lambda system: system.name)

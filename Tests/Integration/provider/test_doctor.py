@@ -2,7 +2,11 @@
 
 import json
 
+import pytest
+
 from kms import P256_KEY, wrong_secret
+
+pytestmark = pytest.mark.slow
 
 
 def openssl_steps(site, *providers: str) -> list[dict]:

@@ -9,6 +9,8 @@ from clients.reference_pem import write_reference
 from kms import P256_KEY, RSA_KEY
 from processes import output_of, run
 
+pytestmark = pytest.mark.slow
+
 # Not in the format of an API key, so only the name of its setting reveals it.
 PIN = "hvs.CanaryOfThisTest"
 
@@ -118,7 +120,6 @@ def test_credentials_in_openssl_and_nginx(site):
     assert places() == []
 
 
-@pytest.mark.slow
 def test_credentials_in_units_and_environment_files(site):
     """In a mount namespace, with files of this test on top of /etc."""
     etc, key = site.directory / "etc", site.kms.api_key

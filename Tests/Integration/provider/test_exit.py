@@ -7,7 +7,7 @@ import pytest
 from kms import P256_KEY
 from processes import output_of, run
 
-pytestmark = pytest.mark.every_openssl
+pytestmark = [pytest.mark.slow, pytest.mark.every_openssl]
 
 
 def end(site, mode: str, **environment: str) -> str:
@@ -20,7 +20,6 @@ def test_end(site, mode, keys):
     assert end(site, mode) == "freed\n" * keys
 
 
-@pytest.mark.slow
 @pytest.mark.system_openssl
 def test_contexts_under_the_address_sanitizer(site, sanitized):
     assert end(site, "contexts", **sanitized) == "freed\n" * 3

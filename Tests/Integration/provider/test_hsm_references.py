@@ -8,7 +8,7 @@ from kmsd_checks.verification import verify_message
 from nginx import Nginx
 from processes import output_of, run
 
-pytestmark = pytest.mark.every_openssl
+pytestmark = [pytest.mark.slow, pytest.mark.every_openssl]
 
 ENCRYPTED = "-passout pass:secret"
 FORMS = {
@@ -29,9 +29,7 @@ def converted(site, key: str, form: str):
 
 
 @pytest.mark.parametrize("key", KEYS)
-@pytest.mark.parametrize(
-    "form", [form if form == "pkcs8" else pytest.param(form, marks=pytest.mark.slow) for form in FORMS]
-)
+@pytest.mark.parametrize("form", [form if form == "pkcs8" else form for form in FORMS])
 def test_openssl(site, way, tmp_path, key, form):
     signature = tmp_path / "signature"
     words = ["-sha256", "-sign", converted(site, key, form), "-passin", "pass:secret", "-out", signature, site.settings]
@@ -42,7 +40,6 @@ def test_openssl(site, way, tmp_path, key, form):
     assert result.returncode != 0 and "set CLOUDHSM_PIN" in output_of(result), output_of(result)
 
 
-@pytest.mark.slow
 @pytest.mark.system_openssl
 @pytest.mark.parametrize("key", KEYS)
 @pytest.mark.parametrize("form", [form for form in FORMS if not form.endswith("der")])
@@ -69,7 +66,6 @@ def test_nginx(site, authority, key, form):
         server.stop()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "options",
     [

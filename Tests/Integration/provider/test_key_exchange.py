@@ -3,11 +3,15 @@
 import re
 import ssl
 
+import pytest
+
 from clients.tls_client import client_context, visit
 from kms import RSA_KEY
 from pages import inline_code
 from processes import wait_until
 from services.custom_nginx import CustomNginx, http, server
+
+pytestmark = pytest.mark.slow
 
 # A line with which NGINX, HAProxy or Squid serves TLS.
 TLS_SERVER = re.compile(r"^ *(listen .* ssl\b|bind .* ssl |https_port )", re.MULTILINE)

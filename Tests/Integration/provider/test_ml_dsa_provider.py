@@ -7,7 +7,7 @@ from cryptography.hazmat.primitives.serialization import load_pem_public_key
 
 from processes import output_of, run
 
-pytestmark = pytest.mark.provider
+pytestmark = [pytest.mark.slow, pytest.mark.provider]
 
 every_set = pytest.mark.parametrize("kind", ["ml-dsa-44", "ml-dsa-65", "ml-dsa-87"])
 

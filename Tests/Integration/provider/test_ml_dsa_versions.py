@@ -12,6 +12,8 @@ from kms import write_configuration
 from processes import output_of, run
 from services.openbao import OpenBao
 
+pytestmark = pytest.mark.slow
+
 TOO_OLD = "ML-DSA-87 needs OpenSSL 3.5 or newer"
 
 
@@ -47,7 +49,6 @@ def openbao(site, tmp_path):
         server.stop()
 
 
-@pytest.mark.slow
 def test_key_of_openbao_in_the_systems_openssl_and_in_openssl4(site, openbao, openssl4, tmp_path):
     certificate = tmp_path / "certificate"
     request = ["req", "-x509", "-key", "kms:signer", "-subj", "/CN=signer", "-out", certificate]

@@ -10,7 +10,7 @@ from kmsd_checks.verification import verify_message
 from processes import output_of, run
 from services.tls_services import Apache, HAProxy
 
-pytestmark = pytest.mark.provider
+pytestmark = [pytest.mark.slow, pytest.mark.provider]
 
 MODULES = Path(run("openssl", "info", "-modulesdir").stdout.decode().strip())
 

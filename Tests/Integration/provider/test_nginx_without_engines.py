@@ -13,7 +13,7 @@ from services.overlap import assert_handshakes_overlap
 from services.pausing_nginx import PausingNginx
 from services.reloading import api_key_file, check, failures, install_new_app
 
-pytestmark = pytest.mark.timeout(900)
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 
 
 def test_nginx_with_openssl4(root, binaries, kms, authority, site, openssl4, tmp_path):

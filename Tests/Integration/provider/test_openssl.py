@@ -44,6 +44,7 @@ def test_published_commands(site, way, authority, message, tmp_path, key):
     assert run("openssl", "cms", "-verify", *words).stdout == MESSAGE
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("key", [*KEYS, "p384-key", "p521-key", "rsa4096-key"])
 @pytest.mark.parametrize("digest", ["sha1", "sha256", "sha512", "sha3-256"])
 def test_digests(site, message, tmp_path, key, digest):
@@ -65,11 +66,13 @@ def assert_pss(site, key, tmp_path, *settings):
     assert "verify OK" in output_of(run("openssl", "req", "-verify", "-noout", "-in", request))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("settings", [(), ("rsa_pss_saltlen:digest",)], ids=str)
 def test_pss(site, tmp_path, settings):
     assert_pss(site, RSA_KEY, tmp_path, *settings)
 
 
+@pytest.mark.slow
 def test_pss_with_other_parameters(site, tmp_path):
     """The module pads for them, which needs a key that may also decrypt."""
     policy = {"padding": {"RAW_DECRYPT": {}}}
@@ -82,6 +85,7 @@ def test_pss_with_other_parameters(site, tmp_path):
         assert_pss(site, name, tmp_path, *settings)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["ed25519", "ed448"])
 def test_edwards_curves(site, tmp_path, kind):
     certificate = tmp_path / "certificate"
@@ -90,6 +94,7 @@ def test_edwards_curves(site, tmp_path, kind):
     assert output_of(run("openssl", "verify", "-check_ss_sig", "-CAfile", certificate, certificate)).endswith(": OK\n")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("key", KEYS)
 def test_key_by_its_name(site, tmp_path, key):
     """Where a program takes the address of a key: `kms:NAME`."""
@@ -99,6 +104,7 @@ def test_key_by_its_name(site, tmp_path, key):
     verify_message(site.kms.public_key_file(key), "sha256", message, signature)
 
 
+@pytest.mark.slow
 def test_key_with_an_arn_as_its_name(site, way, tmp_path):
     """The longest ARN of an alias. A file name cannot be that long, and OpenSSL first tries `kms:…` as one."""
     name = f"arn:aws-us-gov:kms:us-gov-west-1:111122223333:alias/{site.directory.name}/".ljust(330, "x")
@@ -123,6 +129,7 @@ def test_key_with_an_arn_as_its_name(site, way, tmp_path):
     assert f'no private key "{name}y"; `kmsctl key list`' in output_of(missing)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("sample", ["openssl-cloudhsm.cnf", "haproxy/openssl.cnf"])
 def test_commands_of_the_page_with_the_samples(root, site, tmp_path, sample):
     text = (root / "pkcs11-conf" / sample).read_text().replace("/usr/lib/kms-pkcs11/kms_openssl.so", str(site.library))
@@ -134,6 +141,7 @@ def test_commands_of_the_page_with_the_samples(root, site, tmp_path, sample):
     assert output_of(run("openssl", "verify", "-check_ss_sig", "-CAfile", certificate, certificate)).endswith(": OK\n")
 
 
+@pytest.mark.slow
 @pytest.mark.system_openssl
 def test_engine_is_what_the_link_is_called(site):
     shown = run("openssl", "engine", "-t", "cloudhsm", env=site.engine)
@@ -145,6 +153,7 @@ def test_engine_is_what_the_link_is_called(site):
 # MARK: Forms of the file, and the order of providers
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("key", KEYS)
 @pytest.mark.parametrize("form", ["ours", "hardware", "both"])
 def test_forms_of_the_file(site, way, tmp_path, key, form):
@@ -156,6 +165,7 @@ def test_forms_of_the_file(site, way, tmp_path, key, form):
     verify_message(site.kms.public_key_file(key), "sha256", message, signature)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("key", KEYS)
 def test_our_form_with_the_provider_before_the_default_one(site, tmp_path, key):
     environment = site.provider | {"OPENSSL_CONF": str(site.openssl_cnf("cloudhsm", "default"))}
@@ -163,12 +173,14 @@ def test_our_form_with_the_provider_before_the_default_one(site, tmp_path, key):
     verify_message(site.kms.public_key_file(key), "sha256", message, signature)
 
 
+@pytest.mark.slow
 def test_our_form_without_the_provider(site):
     """So a server without it says that it cannot read the file, and does not start."""
     result = run("openssl", "pkey", "-in", site.reference(RSA_KEY), "-pubout", check=False, env=clean_environment())
     assert result.returncode != 0 and b"PUBLIC KEY" not in result.stdout
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("options", [("-algorithm", "RSA"), ("-algorithm", "EC", "-pkeyopt", "group:P-256")], ids=str)
 def test_real_private_keys_are_left_alone(site, tmp_path, options):
     """In the formats of the references, and encrypted."""

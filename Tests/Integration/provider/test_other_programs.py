@@ -14,6 +14,8 @@ from pages import code_block
 from processes import Service, clean_environment, free_port, is_listening, output_of, run, wait_until
 from services.tls_services import PAGE, PLAIN_SERVER
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def origin(site):

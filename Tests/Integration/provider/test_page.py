@@ -9,6 +9,8 @@ from processes import run, wait_until
 from reader import reader_of_the_pages
 from samples import engines_directory
 
+pytestmark = pytest.mark.slow
+
 PAGE = "The private key of this page is in the KMS."
 SETTINGS = "/etc/kms-pkcs11/kms-pkcs11.conf"
 PUBLISHED = Path(__file__).with_name("published.conf")

@@ -17,6 +17,8 @@ from services.overlap import assert_handshakes_overlap
 from services.tls_services import HAProxy
 from services.traffic_server import TrafficServer
 
+pytestmark = pytest.mark.slow
+
 # `make soak TEST=pauses` has 100,000.
 HANDSHAKES = int(os.environ.get("PAUSED_HANDSHAKES", "1600"))
 
@@ -99,7 +101,6 @@ def test_haproxy(server, distant, authority):
     make_many_handshakes_at_once(server, distant, authority)
 
 
-@pytest.mark.slow
 def test_traffic_server(site, authority, distant):
     directory = site.directory / "service"
     directory.mkdir()
@@ -126,7 +127,6 @@ def test_a_hanging_kms_does_not_slow_other_certificates(server, distant, authori
     assert [one.error for one in others + waiting.visits if one.error] == [], server.text()
 
 
-@pytest.mark.slow
 def test_handshakes_end_at_the_deadline(site, authority, distant):
     write_configuration(site.settings, site.ca_file, retry_timeout_millis=1000)
     service = start_server(site, authority, distant, OPENSSL_CONF=str(early_thread(site)))
@@ -148,7 +148,6 @@ def test_handshakes_end_at_the_deadline(site, authority, distant):
         service.stop()
 
 
-@pytest.mark.slow
 def test_without_a_thread_the_server_waits(site, authority, distant):
     """It serves all the same, and the log names the remedy."""
     log = site.directory / "module.log"
@@ -164,7 +163,6 @@ def test_without_a_thread_the_server_waits(site, authority, distant):
         service.stop()
 
 
-@pytest.mark.slow
 def test_reloads_and_restarts_of_the_kms(server, distant, authority, kms):
     """Nobody is turned away."""
     distant.latency = 0.01
@@ -189,14 +187,12 @@ def begin_handshake(port: int, context: ssl.SSLContext) -> socket.socket:
     return visitor
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("is_reset", [False, True], ids=["close", "reset"])
 def test_visitors_who_leave_during_the_pause(server, distant, authority, is_reset):
     """Their descriptors go, and everybody else is served."""
     leave_during_pauses(server, distant, authority, is_reset)
 
 
-@pytest.mark.slow
 def test_pauses_under_the_address_sanitizer(site, sanitized, distant, authority):
     """Job, connection and the module's thread each own a part, and end in any order."""
     server = start_server(site, authority, distant, OPENSSL_CONF=str(early_thread(site)), **sanitized)
@@ -209,7 +205,6 @@ def test_pauses_under_the_address_sanitizer(site, sanitized, distant, authority)
         server.stop()
 
 
-@pytest.mark.slow
 def test_pauses_under_the_thread_sanitizer(site, thread_sanitized, distant, authority):
     """The server's thread and the module's hand requests, results and descriptors to each other."""
     environment = thread_sanitized | {"OPENSSL_CONF": str(early_thread(site))}
@@ -265,7 +260,6 @@ def server_of_two_nodes(site, authority, distant, second_node):
     service.stop()
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(600 + HANDSHAKES / 20)
 def test_many_handshakes_while_everything_happens(server_of_two_nodes, distant, second_node, authority, kms, bound):
     """Reloads come first, so that one process then lives through all rounds."""

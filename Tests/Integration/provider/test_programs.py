@@ -11,6 +11,8 @@ from kms import P256_KEY, RSA_KEY
 from processes import Service, free_port, is_listening, output_of, run, wait_until
 from services.tls_services import Apache, HAProxy, PythonServer
 
+pytestmark = pytest.mark.slow
+
 
 class ApacheWithEngine(Apache):
     """As the vendor's documentation has it."""

@@ -8,7 +8,7 @@ from kms import P256_KEY, RSA_KEY
 from kmsd_checks.verification import verify_message
 from processes import output_of, run
 
-pytestmark = pytest.mark.every_openssl
+pytestmark = [pytest.mark.slow, pytest.mark.every_openssl]
 
 MESSAGE = b"Only the public key is needed.\n"
 

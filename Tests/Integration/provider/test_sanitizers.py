@@ -13,6 +13,8 @@ from kms import P256_KEY, RSA_KEY, wrong_secret
 from kmsd_checks.verification import verify_message
 from processes import output_of, run
 
+pytestmark = pytest.mark.slow
+
 SOURCES = Path(__file__).resolve().parents[3] / "Sources/OpenSSLProvider/References"
 SECONDS = int(os.environ.get("FUZZ_SECONDS", "5"))
 

@@ -8,7 +8,7 @@ from clients.client_token import make_token
 from clients.token_tool import TokenTool
 from processes import output_of, run
 
-pytestmark = pytest.mark.every_openssl
+pytestmark = [pytest.mark.slow, pytest.mark.every_openssl]
 
 
 @pytest.mark.parametrize(("type", "size"), [("rsa:2048", 294), ("EC:prime256v1", 91)])

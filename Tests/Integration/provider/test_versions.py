@@ -8,6 +8,8 @@ from clients.openssl_program import make_key, public_key
 from kms import P256_KEY
 from processes import clean_environment, output_of, run
 
+pytestmark = pytest.mark.slow
+
 
 def assert_refused(site, words: str, *command, env):
     result = run(*command, "-in", site.reference(P256_KEY), "-pubout", env=env, check=False)
@@ -15,13 +17,11 @@ def assert_refused(site, words: str, *command, env):
     assert "make provider OPENSSL_PREFIX=" in output_of(result) and not result.stdout
 
 
-@pytest.mark.slow
 def test_provider_for_version_3_in_openssl4(site, openssl4):
     words = "is built for OpenSSL 3, but this program uses OpenSSL 4"
     assert_refused(site, words, openssl4.prefix / "bin/openssl", "pkey", env=site.provider)
 
 
-@pytest.mark.slow
 def test_provider_and_engine_for_openssl4_in_version_3(site, openssl4):
     site.use(openssl4.provider)
     words = "is built for OpenSSL 4, but this program uses OpenSSL 3"
@@ -30,7 +30,6 @@ def test_provider_and_engine_for_openssl4_in_version_3(site, openssl4):
     assert_refused(site, words, "openssl", "pkey", "-engine", "cloudhsm", env=site.engine)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("openssl", ["openssl4"], indirect=True)
 def test_the_modules_own_openssl_is_no_mismatch(site):
     """The module brings OpenSSL 3 into the process, which reads the same openssl.cnf."""
@@ -48,7 +47,6 @@ def test_engine_in_version_1(site, tmp_path):
     assert result.returncode == 1 and "built for OpenSSL 3, but this program uses OpenSSL 1" in output_of(result)
 
 
-@pytest.mark.slow
 def test_nginx_module_for_openssl4(root, openssl4, tmp_path):
     prefix = openssl4.prefix
     environment = clean_environment(CFLAGS=f"-I{prefix}/include", LDFLAGS=f"-L{prefix}/lib -Wl,-rpath,{prefix}/lib")
@@ -66,7 +64,6 @@ def test_build_without_openssl(root, tmp_path):
     assert result.returncode != 0 and "must have include/openssl/core.h" in output_of(result)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("openssl", ["openssl4"], indirect=True)
 @pytest.mark.parametrize("kind", ["ed25519", "ed448"])
 def test_eddsa_in_cms_without_attributes(site, authority, tmp_path, kind):

@@ -13,8 +13,7 @@ from processes import run
 from services.pebble import Pebble
 from tls_material import written
 
-pytestmark = backends("fortanix")
-slow = pytest.mark.slow
+pytestmark = [pytest.mark.slow, backends("fortanix")]
 
 
 def use_lego(site, version: str):
@@ -34,7 +33,7 @@ def revoke(site, *options, state="acme", code=0) -> str:
     return site.cert("revoke", "--state", site.folder / state, *options, *site.lego_options(), code=code)
 
 
-@pytest.mark.parametrize("version", ["debian", "5.3.1", *(pytest.param(one, marks=slow) for one in ("newest", "dev"))])
+@pytest.mark.parametrize("version", ["debian", "5.3.1", *(one for one in ("newest", "dev"))])
 def test_renew_and_revoke(site, version):
     use_lego(site, version)
     site.renew()
@@ -49,7 +48,6 @@ def test_renew_and_revoke(site, version):
     assert "is revoked" in site.store(pem(first), "--state", site.folder / "acme", code=1)
 
 
-@slow
 def test_an_upgrade_of_lego_keeps_the_account(site):
     site.renew()
     key = site.admin.public_key(site.key)
@@ -63,7 +61,6 @@ def test_an_upgrade_of_lego_keeps_the_account(site):
     revoke(site, "--yes", "--previous")
 
 
-@slow
 def test_the_files_of_a_site_that_runs_lego_stay(site):
     state = site.folder / "acme"
     run("lego", "--path", state, "-d", HOST, *site.lego_options()[1:], "run", env=site.renewer.env)
@@ -79,7 +76,6 @@ def test_the_files_of_a_site_that_runs_lego_stay(site):
     assert site.pebble.issued() == issued + 3 and {file: file.read_bytes() for file in before} == before
 
 
-@slow
 def test_a_staging_ca(site):
     production, staging = site.to_ca, start_ca(site)
     site.renew()
@@ -96,7 +92,6 @@ def test_a_staging_ca(site):
     assert "renewed" in site.renew() and site.stored().issuer == before[0].issuer
 
 
-@slow
 def test_names(site):
     site.names = []
     assert "Specify --domain" in site.renew(code=2)
@@ -126,7 +121,6 @@ def test_the_units_file_supplies_the_options(site):
     assert "is revoked" in site.cert("revoke", "--yes")
 
 
-@slow
 @pytest.mark.parametrize("lifetime", [12 * 3600, 90 * 86_400])
 def test_renewal_information_replaces_a_revoked_certificate(site, lifetime):
     use_lego(site, "newest")
@@ -143,7 +137,6 @@ def test_renewal_information_replaces_a_revoked_certificate(site, lifetime):
     assert "renewed" in site.renew() and site.stored() != first
 
 
-@slow
 @pytest.mark.parametrize(("days", "code"), [(20, 0), (70, 2)])
 def test_a_fast_clock_causes_no_order(site, days, code):
     """After 30 days, the CA's own TLS certificate seems expired, and only the KMS can tell the time."""

@@ -15,6 +15,8 @@ from processes import clean_environment, output_of, run
 from services.custom_nginx import PAGE
 from tls_material import DAY, NOW, key_der, make_ca, make_key, written
 
+pytestmark = pytest.mark.slow
+
 OLD, NEW = make_ca("Old root"), make_ca("New root")
 CA = OLD.intermediate("Issuer")
 CROSS = pem(NEW.issue("Issuer", CA.key, san=False, authority=True))

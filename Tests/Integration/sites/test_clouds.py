@@ -8,6 +8,7 @@ import tomllib
 from contextlib import ExitStack
 from types import SimpleNamespace
 
+import pytest
 from any_backend import environment
 from cloud_access import credential, printed
 from cryptography import x509
@@ -24,6 +25,8 @@ from services.aws_account import OWN_ACCOUNT
 from services.aws_kms import REGION
 from services.custom_nginx import CustomNginx, http, server
 from tls_material import DAY, NOW, key_der, make_ca, make_key, written
+
+pytestmark = pytest.mark.slow
 
 SHOP = "shop.example.com"
 KEY = "app-aserracorp-com"

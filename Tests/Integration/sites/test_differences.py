@@ -18,8 +18,9 @@ from processes import output_of, run, wait_until
 from services.custom_nginx import server
 from tls_material import DAY, NOW, make_key, written
 
+pytestmark = pytest.mark.slow
+
 kmsd = backends("fortanix")
-slow = pytest.mark.slow
 KEY = "app-aserracorp-com"
 
 
@@ -72,7 +73,6 @@ def test_a_site_stays_until_it_is_removed(web):
 
 
 @kmsd
-@slow
 def test_lost_files_are_written_again_without_an_order(renewed, pebble):
     web, issued, first = renewed, pebble.issued(), renewed.served()
     for suffix in ("pem", "crt"):
@@ -94,7 +94,6 @@ def test_lost_files_are_written_again_without_an_order(renewed, pebble):
 
 
 @kmsd
-@slow
 def test_a_duplicate_name_causes_no_reload(web, pebble):
     web.add_site()
     second = server(web.port, *web.pair("both", f"{HOST} b.test"), f"server_name {HOST} b.test;")
@@ -129,7 +128,6 @@ def test_a_reference_that_nginx_has_not_loaded(web, backend, binaries, command):
     assert web.uses_kms() and web("sync") == "" and web.reloads() == 2
 
 
-@slow
 @backends("openbao", "vault", *VERSIONED)
 def test_a_rotation_is_acted_on_in_the_same_run(web, backend, binaries, pebble):
     environment(backend, web.settings.parent, **full_access(backend))
@@ -146,7 +144,6 @@ def test_a_rotation_is_acted_on_in_the_same_run(web, backend, binaries, pebble):
     assert web("sync") == ""
 
 
-@slow
 @backends("aws")
 def test_a_moved_alias_gets_a_certificate(web, backend, pebble):
     environment(backend, web.settings.parent, **full_access(backend))
@@ -160,7 +157,6 @@ def test_a_moved_alias_gets_a_certificate(web, backend, pebble):
 
 
 @kmsd
-@slow
 @pytest.mark.parametrize("has_same_ca", [True, False])
 def test_sync_returns_to_the_key_of_a_restored_backup(renewed, pebble, has_same_ca):
     """The old certificate saves an order, unless it would be a downgrade."""
@@ -179,7 +175,6 @@ def test_sync_returns_to_the_key_of_a_restored_backup(renewed, pebble, has_same_
 
 
 @kmsd
-@slow
 def test_undo_refuses_a_revoked_certificate_and_keeps_the_chain(renewed):
     web, original = renewed, renewed.root / f"{HOST}.crt"
     valid = original.read_bytes()
@@ -199,7 +194,6 @@ def test_undo_refuses_a_revoked_certificate_and_keeps_the_chain(renewed):
 
 
 @kmsd
-@slow
 def test_no_order_uses_a_key_that_another_account_reported_as_stolen(renewed, pebble):
     web = renewed
     web.cert("renew", "--force")
@@ -214,7 +208,6 @@ def test_no_order_uses_a_key_that_another_account_reported_as_stolen(renewed, pe
 
 
 @kmsd
-@slow
 def test_a_rollback_offers_no_return_to_a_revoked_certificate(renewed):
     web = renewed
     web.cert("renew", "--force")
@@ -246,7 +239,6 @@ def test_a_bought_certificate_is_followed_and_undone(web):
 
 
 @kmsd
-@slow
 def test_the_proxy_of_the_adoption_is_kept_for_the_ca_alone(web, pebble):
     web.add_site()
     web.start()
@@ -311,7 +303,6 @@ class Events:
         yield
 
 
-@slow
 @kmsd
 def test_a_seeded_sequence_of_events(renewed, pebble):
     web, chance = renewed, random.Random(1)

@@ -15,7 +15,8 @@ from certificates import HOST
 from processes import output_of, run
 from tls_material import DAY, NOW, key_der, make_ca, written
 
-slow = pytest.mark.slow
+pytestmark = pytest.mark.slow
+
 ROOT = make_ca("Root")
 CA = ROOT.intermediate("Issuer")
 NAMES = f"{HOST} example.test"
@@ -23,11 +24,7 @@ ALLOW = "--allow-downgrade"
 
 
 def stores(test):
-    cases = [
-        ("fortanix", False),
-        pytest.param("openbao", False, marks=slow),
-        pytest.param("fortanix", True, marks=slow),
-    ]
+    cases = [("fortanix", False), ("openbao", False), ("fortanix", True)]
     return pytest.mark.parametrize(
         ("backend", "uses_file"), cases, indirect=["backend"], ids=["kmsd", "openbao", "file"]
     )(test)
@@ -107,9 +104,7 @@ def by_another_tool(site, chain):
 
 
 @stores
-@pytest.mark.parametrize(
-    "way", [by_import, by_renewal, pytest.param(by_rollback, marks=slow), pytest.param(by_another_tool, marks=slow)]
-)
+@pytest.mark.parametrize("way", [by_import, by_renewal, by_rollback, by_another_tool])
 def test_a_worse_chain_reaches_no_client(site, nginx, way):
     """The console's rows are in kmsd/console/test_chains.py."""
     with site.traffic():
@@ -135,7 +130,6 @@ def test_the_decision_reaches_a_server_that_missed_it(site, nginx):
 
 
 @stores
-@slow
 def test_chains_that_clients_accept(site, nginx, tmp_path, size):
     old_root = make_ca("Old root")
     expired = old_root.issue("Root", ROOT.key, NOW - 3 * DAY, NOW - DAY, san=False, authority=True)
@@ -193,7 +187,6 @@ def roll_back_and_forth(site, nginx, rotates: bool):
 
 
 @stores
-@slow
 def test_rollback(site, nginx, uses_file):
     roll_back_and_forth(site, nginx, rotates=not uses_file)
 
@@ -234,7 +227,6 @@ def test_the_token_shows_the_intermediates(site, nginx, binaries):
     assert x509.load_der_x509_certificate(found) == new.certificate
 
 
-@slow
 @backends("fortanix", "openbao")
 def test_java_gets_the_whole_chain(site, binaries, tmp_path):
     site.store(site.issue(ROOT.intermediate(site.key), NAMES))

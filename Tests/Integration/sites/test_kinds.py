@@ -24,6 +24,8 @@ from services.openbao import Cluster
 from services.pebble import Pebble
 from tls_material import DAY, NOW, key_der, make_ca, make_key, written
 
+pytestmark = pytest.mark.slow
+
 NAME = "www.example.com"
 KEY = "www-example-com"
 SITE = f"--site {NAME}"

@@ -21,7 +21,7 @@ from services.custom_nginx import CustomNginx, http
 from services.pebble import Pebble, PebbleFront
 from tls_material import written
 
-pytestmark = backends("fortanix")
+pytestmark = [pytest.mark.slow, backends("fortanix")]
 
 SHOP = "shop.example.com"
 EAB = {"kid-1": base64.urlsafe_b64encode(bytes(range(33))).decode()}

@@ -15,7 +15,8 @@ from pages import FOLDER
 from processes import output_of, run
 from tls_material import DAY, NOW, make_ca
 
-slow = pytest.mark.slow
+pytestmark = pytest.mark.slow
+
 both, kmsd = backends("fortanix", "openbao"), backends("fortanix")
 
 
@@ -49,7 +50,6 @@ def test_the_manual_lists_the_metrics(site):
     assert set(values) == set(documented)
 
 
-@slow
 @both
 def test_a_reload_finds_a_key_that_is_newer_than_the_cache(site):
     """Without ACME, each rotation follows the last reload within the lifetime of a cached "not found"."""
@@ -63,7 +63,6 @@ def test_a_reload_finds_a_key_that_is_newer_than_the_cache(site):
         assert site.follow().public_key() == site.admin.public_key(site.key)
 
 
-@slow
 @both
 def test_when_a_certificate_is_due(site):
     ca = make_ca()
@@ -86,7 +85,6 @@ def test_when_a_certificate_is_due(site):
     assert "is disabled" in site.renew("--force", "--new-key", code=1)
 
 
-@slow
 @kmsd
 def test_kmsd_deactivates_the_old_key_30_days_after_its_certificate(site):
     site.renew()
@@ -107,7 +105,6 @@ def test_transit_retires_a_version_30_days_after_its_certificate(site):
     assert (key["min_encryption_version"], key["latest_version"]) == (2, 3)
 
 
-@slow
 @kmsd
 def test_only_the_published_api_of_dsm_is_used(site):
     # The quick tier lacks the packages of the proxy.
@@ -126,7 +123,6 @@ def test_only_the_published_api_of_dsm_is_used(site):
     assert dsm.violations == []
 
 
-@slow
 @kmsd
 def test_a_certificate_that_apps_cannot_replace_is_reported_before_it_is_due(site):
     command = ["cert", "import", f"{site.key}-cert", "--file", site.admin.issue(site.key, make_ca(), HOST)]
@@ -150,7 +146,6 @@ def test_a_chain_file_replaces_the_kms(fleet):
     assert "Specify --chain-file" in fleet.renew(code=2)
 
 
-@slow
 @kmsd
 def test_a_wildcard_by_dns_challenge(site):
     provider = site.folder / "dns-provider"
@@ -165,7 +160,6 @@ def test_a_wildcard_by_dns_challenge(site):
     assert set(names.get_values_for_type(x509.DNSName)) == {HOST, "*.example.test"}
 
 
-@slow
 @kmsd
 def test_an_unusable_certificate_is_not_stored(site):
     site.renew()
@@ -183,7 +177,6 @@ def test_an_unusable_certificate_is_not_stored(site):
     assert site.admin.json("key", "show", f"{site.key}-cert")["kid"] == stored
 
 
-@slow
 @kmsd
 def test_concurrent_runs_order_once_and_an_empty_account_is_replaced(site):
     before = site.pebble.issued()
@@ -195,7 +188,6 @@ def test_concurrent_runs_order_once_and_an_empty_account_is_replaced(site):
     assert "certificate renewed" in site.renew("--force")
 
 
-@slow
 @kmsd
 def test_the_agent_rolls_back_and_completes_an_interrupted_run(site):
     site.renew()

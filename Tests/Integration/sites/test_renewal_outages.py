@@ -5,7 +5,7 @@ import itertools
 import pytest
 from fleet import backends, metrics
 
-pytestmark = backends("fortanix", "openbao")
+pytestmark = [pytest.mark.slow, backends("fortanix", "openbao")]
 
 
 def test_the_site_survives_outages_of_the_ca_and_the_kms(fleet):

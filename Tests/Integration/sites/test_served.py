@@ -13,8 +13,7 @@ from processes import free_port, output_of, run
 from services.custom_nginx import http, server
 from tls_material import DAY, NOW, key_der, make_ca, make_key, written
 
-pytestmark = backends("fortanix")
-slow = pytest.mark.slow
+pytestmark = [pytest.mark.slow, backends("fortanix")]
 CA = make_ca()
 EXPIRY = "kms_deploy_certificate_expiry_timestamp_seconds"
 
@@ -41,7 +40,6 @@ def doctor(nginx, code: int) -> str:
     return output_of(result)
 
 
-@slow
 def test_a_rejected_reload_fails_until_the_certificate_is_served(site, nginx):
     old = nginx.served()
     with site.traffic():
@@ -109,7 +107,6 @@ LAYOUTS = {
 }
 
 
-@slow
 @pytest.mark.parametrize("layout", LAYOUTS)
 def test_layouts(nginx, layout, tmp_path):
     text = LAYOUTS[layout]
@@ -121,7 +118,6 @@ def test_layouts(nginx, layout, tmp_path):
     assert ("serves its certificate" in doctor(nginx, 0)) == (layout != "upstream")
 
 
-@slow
 def test_another_server_is_confirmed_only_with_connect(nginx):
     unknown = ["--test-command", "true", "--reload-command"]
     text = nginx.deploy(*unknown, "true", "--json")

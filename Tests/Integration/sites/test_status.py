@@ -12,7 +12,7 @@ from certificates import HOST
 from processes import free_port, output_of, run, wait_until
 from tls_material import DAY, NOW, make_key
 
-pytestmark = backends("fortanix")
+pytestmark = [pytest.mark.slow, backends("fortanix")]
 
 
 @pytest.fixture

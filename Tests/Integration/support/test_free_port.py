@@ -7,8 +7,12 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from types import SimpleNamespace
 
+import pytest
+
 import processes
 from processes import clean_environment, free_port, is_listening, own_ports, run
+
+pytestmark = pytest.mark.slow
 
 
 def test_a_copy_of_the_probe_does_not_keep_the_port(monkeypatch):

@@ -7,6 +7,8 @@ import pytest
 
 from processes import clean_environment, output_of, run
 
+pytestmark = pytest.mark.slow
+
 TABLES = """
 @pytest.mark.parametrize("key", [{"bits": bits} for bits in range(20)], ids=str)
 @pytest.mark.parametrize(("hash", "padding"), [("sha1", 1), ("sha1", 2), ("sha2", 1), ("sha2", 2)])
@@ -26,7 +28,6 @@ def project(root, tmp_path):
     (tmp_path / "pytest.ini").write_text("[pytest]\nexpected_skips = Tests/Integration/skips.txt\n")
     folder = tmp_path / "Tests/Integration"
     folder.mkdir(parents=True)
-    (tmp_path / "Tests/quick.toml").write_text('integration = ["test_a.py", "test_b.py::test_chosen"]')
     (folder / "skips.txt").write_text("# A comment.\ntest_a.py::test_listed: a reason\n")
     support = str(root / "Tests/Integration/support")
     environment = clean_environment(PYTHONPATH=support, PYTEST_DISABLE_PLUGIN_AUTOLOAD="1")
@@ -60,18 +61,18 @@ def test_a_short_table_keeps_each_value(project, option):
     assert len(whole) == 80 + 8
 
 
-def test_the_quick_tier_runs_and_imports_only_what_is_listed(project):
+def test_the_quick_tier_has_all_that_is_not_declared_slow(project):
     run_pytest = project(
         {
             "test_a.py": "def test_quick(): pass\n@pytest.mark.slow\ndef test_slow(): pass",
-            "test_b.py": "def test_chosen(): pass\ndef test_chosen_not(): pass",
-            "test_c.py": "import not_installed",
+            "new/test_b.py": "pytestmark = []  # not pytest.mark.slow\ndef test_new(): pass",
+            "test_c.py": "import not_installed\npytestmark = pytest.mark.slow",
             "browser/conftest.py": "import not_installed",
-            "browser/test_d.py": "",
+            "browser/test_d.py": "pytestmark = [pytest.mark.root, pytest.mark.slow]",
         }
     )
     code, output = run_pytest("--quick")
-    assert (code, names("PASSED", output)) == (0, {"test_quick", "test_chosen"}), output
+    assert (code, names("PASSED", output)) == (0, {"test_quick", "test_new"}), output
     assert names("PASSED", run_pytest("test_a.py", "--short-tables")[1]) == {"test_quick", "test_slow"}
 
 

@@ -7,8 +7,7 @@ import sys
 import pytest
 
 from processes import clean_environment, output_of, run, wait_until
-from quick_list import quick_list
-from shards import TESTS, exists, table_errors
+from shards import TESTS, table_errors
 
 TABLE = """
 [[first]]
@@ -67,14 +66,6 @@ def test_every_file_is_in_a_shard(root):
     assert table_errors(root) == []
 
 
-def test_the_quick_list_names_existing_tests(root):
-    listed = quick_list(root)
-    assert [place for place in listed["integration"] if not exists(root, place)] == []
-    swift = "".join(file.read_text() for file in root.glob("Tests/*Tests/**/*.swift"))
-    names = {name for place in listed["slow_unit"] for name in place.split("/")}
-    assert names - set(re.findall(r"(?:struct|class|func) (\w+)", swift)) == set()
-
-
 @pytest.mark.slow
 def test_a_failure_stops_nothing_and_the_run_resumes_on_the_same_tree(project):
     assert project.summary(BROKEN="1", code=1) == [("FAILED", "1 failed, 1 passed"), ("ok", "1 passed")]
@@ -90,12 +81,14 @@ def test_a_failure_stops_nothing_and_the_run_resumes_on_the_same_tree(project):
     assert "set RESUME=1" in project(".ci/test", "shard-second", RESUME="yes", code=64)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("target", ["conda-programs", "shards-check", "build", "products", "quick-build"])
 def test_no_shard_runs_without_its_prerequisites(project, target):
     project.write("Makefile", f"{target}:\n\tfalse\n")
     assert "shard first" not in project(".ci/test", target, "shard-first", code=1)
 
 
+@pytest.mark.slow
 def test_a_second_run_waits_for_the_first(project):
     second = "{ .ci/test second >output 2>&1 & }; until grep -sq Waiting output; do sleep 0.1; done; touch ended"
     project.write("Makefile", f"first:\n\t{second}\nsecond:\n\ttest -e ended\n")
@@ -105,6 +98,7 @@ def test_a_second_run_waits_for_the_first(project):
     assert re.search(r"second +ok", output.read_text())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "file, text, error",
     [
@@ -119,24 +113,28 @@ def test_a_test_without_a_shard_is_an_error(project, file, text, error):
     assert error in project("make", "shard-first", code=2)
 
 
+@pytest.mark.slow
 def test_an_unknown_shard_is_refused_before_the_build(root):
     result = run("make", "test-all", "SHARD=ngnix", cwd=root, check=False)
     assert result.returncode == 2 and result.stdout == b""
     assert re.search(r"no shard ngnix.* nginx ", output_of(result))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["nginx/test_nginx.py", "Tests/Integration/test_none.py", ""])
 def test_an_unknown_test_is_refused_before_the_build(root, name):
     result = run("make", "test", f"TEST={name}", cwd=root, check=False)
     assert result.returncode == 2 and result.stdout == b"" and "is neither a Swift suite" in output_of(result)
 
 
+@pytest.mark.slow
 def test_a_variable_in_lower_case_is_refused(root):
     result = run("make", "--dry-run", "test-all", "shard=nginx", cwd=root, check=False)
     assert result.returncode == 2 and result.stdout == b""
     assert re.search(r"no variable shard.* SHARD", output_of(result))
 
 
+@pytest.mark.slow
 def test_the_demo_checks_before_it_builds_and_prints_only_the_errors(project):
     for script in (".ci/packages", "pkcs11-conf/demo/demo"):
         project.write(script, '#!/bin/sh\necho "${1:-packages}"; test "$BROKEN" != "${1:-packages}"\n')

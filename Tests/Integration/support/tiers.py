@@ -1,19 +1,21 @@
-"""A pytest plugin for the quick tier: `--quick` runs what Tests/quick.toml lists, without the `slow` cases.
+"""A pytest plugin for the quick tier: `--quick` runs every test without the mark `slow`.
 It also shortens long tables. `--short-tables` does only that.
 
-`--quick` imports no other file, so those may need packages that `make test` lacks.
+`--quick` does not import a file that is slow as a whole, so such a file may need packages that `make test` lacks.
 """
 
+import ast
 import os
 from collections import Counter
+from functools import cache
 from pathlib import Path
 
 import pytest
 
 from expected_skips import NEEDS_ROOT
-from quick_list import quick_list
-from shards import TESTS, is_within, position
 from short_tables import surplus
+
+TEST_FILES = "test_*.py"
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -23,20 +25,29 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line("markers", "slow: never runs in `make test`, even if Tests/quick.toml lists its file")
+    config.addinivalue_line("markers", "slow: runs in its shard, but not in `make test`")
     config.addinivalue_line("markers", "root: `make test` leaves it out, and names it, unless root runs the tests")
 
 
-def listed(config: pytest.Config) -> list[str]:
-    return quick_list(config.rootpath)["integration"]
+@cache
+def is_declared_slow(file: Path) -> bool:
+    """Whether the file's `pytestmark` has the mark. This reads the file without importing it."""
+    assignments = (node for node in ast.parse(file.read_text()).body if isinstance(node, ast.Assign))
+    marks = [ast.unparse(node.value) for node in assignments if ast.unparse(node.targets[0]) == "pytestmark"]
+    return any("pytest.mark.slow" in text for text in marks)
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
-    """A folder without a listed file is left out with its conftest.py."""
+    """A folder that has only slow files is left out with its conftest.py."""
     if not config.getoption("quick"):
         return None
-    path = os.path.relpath(collection_path, config.rootpath)
-    return None if any(is_within(f"{TESTS}/{place}", path) for place in listed(config)) else True
+    if collection_path.is_dir():
+        files = collection_path.rglob(TEST_FILES)
+    elif collection_path.match(TEST_FILES):
+        files = [collection_path]
+    else:
+        return None
+    return True if all(is_declared_slow(file) for file in files) else None
 
 
 @pytest.hookimpl(trylast=True)
@@ -44,9 +55,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     """Runs after the selection by `-k` and `-m`."""
     left_out = set()
     if config.getoption("quick"):
-        places = listed(config)
-        items.sort(key=lambda item: position(item, places))
-        left_out = {item for item in items if position(item, places) == len(places) or item.get_closest_marker("slow")}
+        left_out = {item for item in items if item.get_closest_marker("slow")}
     elif not config.getoption("short_tables"):
         return
     left_out |= surplus([item for item in items if item not in left_out])

@@ -3,6 +3,7 @@ import FoundationEssentials
 import KMSModel
 import KMSSupport
 import OpenSSLCrypto
+import TestTiers
 import Testing
 
 @Suite("Encryption through the API")
@@ -113,6 +114,7 @@ struct CipherAPITests {
 
     @Test(
         "parameters that do not belong or do not fit are 400",
+        .slow,
         arguments: [
             ("encrypt", #""plain":"AAAA""#, "mode"), ("encrypt", #""mode":"CFB","plain":"AAAA""#, "mode"),
             ("encrypt", #""mode":"CBC""#, "plain"), ("encrypt", #""mode":"OAEP_MGF1_SHA1","plain":"AAAA""#, "AES"),
@@ -220,7 +222,7 @@ extension CipherMode {
     }
 }
 
-@Suite("RSA encryption through the API")
+@Suite("RSA encryption through the API", .slow)
 struct RSACipherAPITests {
     static let everything = #","rsa":{"encryption_policy":[{"padding":null}]}"#
 

@@ -4,10 +4,11 @@ import GRDB
 import KMSModel
 import KMSStore
 import KMSSupport
+import TestTiers
 import Testing
 
 /// Queries of the audit log find what a look at each record finds, whatever the index has of the log.
-@Suite("Searching the audit log")
+@Suite("Searching the audit log", .slow)
 struct AuditSearchTests {
     private static let accounts = ["account 1", "account 2"]
     private static let groups = ["group 1", "group 2", "group 3"]

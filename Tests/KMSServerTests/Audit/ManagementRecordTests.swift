@@ -4,6 +4,7 @@ import FoundationEssentials
 import GRDB
 import KMSModel
 import KMSStore
+import TestTiers
 import Testing
 
 @Suite("Management records")
@@ -54,7 +55,7 @@ struct ManagementRecordTests {
         try kms.core.pool.read { db in try Int64.fetchAll(db, sql: "SELECT sequence FROM audit_management") }
     }
 
-    @Test("searches and totals are the same after the records have left the table", arguments: [true, false])
+    @Test("searches and totals are the same after the records have left the table", .slow, arguments: [true, false])
     func search(copiesFirst: Bool) async throws {
         try await TestKMS.run { kms in
             try await Self.fill(kms, count: 4_000)

@@ -4,6 +4,7 @@ import GRDB
 import KMSServer
 import KMSStore
 import NIOPosix
+import TestTiers
 import Testing
 
 @Suite("Limits on logins")
@@ -60,7 +61,7 @@ struct LoginLimitTests {
         }
     }
 
-    @Test("10,000 unknown names write 51 records, and apps and users at the same address still log in")
+    @Test("10,000 unknown names write 51 records, and apps and users at the same address still log in", .slow)
     func unknownNames() async throws {
         try await TestKMS.run { kms in
             let app = try await kms.app("web")

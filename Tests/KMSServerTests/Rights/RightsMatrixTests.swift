@@ -3,11 +3,12 @@ import FoundationEssentials
 import HTTPTypes
 import KMSServer
 import KMSStore
+import TestTiers
 import Testing
 
 /// Every route, asked by everybody, about objects in every condition. The statuses that are expected come from
 /// `RightsTable`.
-@Suite("The matrix of rights")
+@Suite("The matrix of rights", .slow)
 struct RightsMatrixTests {
     @Test("no route is without a row")
     func complete() async throws {

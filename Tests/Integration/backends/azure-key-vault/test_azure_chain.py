@@ -9,8 +9,9 @@ from clients.client_token import ClientToken
 from clients.java_token import JavaToken
 from tls_material import make_ca, written
 
+pytestmark = pytest.mark.slow
 
-@pytest.mark.slow
+
 def test_a_jar_gets_the_intermediate(slot, vault, rsa_key, tmp_path):
     issuer = make_ca().intermediate("intermediate")
     leaf = vault.add("release", rsa_key).certificate = issuer.issue("release", rsa_key)

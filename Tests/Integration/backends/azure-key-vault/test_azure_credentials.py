@@ -15,8 +15,7 @@ from services.azure_key_vault import KeyVault, generate
 from services.tls_front import ConnectProxy
 from tls_material import key_der, make_ca, written
 
-slow = pytest.mark.slow
-pytestmark = pytest.mark.usefixtures("www")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("www")]
 
 
 def logins(vault) -> int:
@@ -36,7 +35,6 @@ def test_one_token_until_the_vault_rejects_it(vault, slot, www, flow):
     assert logins(vault) == 2
 
 
-@slow
 @pytest.mark.parametrize("flow", ["secret", "vm", "app-service"])
 def test_a_token_is_renewed_before_it_expires(vault, slot, flow):
     slot.use(flow)
@@ -48,7 +46,6 @@ def test_a_token_is_renewed_before_it_expires(vault, slot, flow):
     assert 401 not in [call.status for call in vault.api.calls]
 
 
-@slow
 @pytest.mark.parametrize("flow", ["secret", "pem", "workload"])
 def test_a_file_is_reread_and_its_last_content_kept(vault, slot, www, flow):
     principal, host = slot.use(flow), slot.host()
@@ -58,7 +55,6 @@ def test_a_file_is_reread_and_its_last_content_kept(vault, slot, www, flow):
         assert_signs(host, www)
 
 
-@slow
 @pytest.mark.parametrize("flow", ["secret", "pem", "pfx", "workload"])
 def test_only_a_short_lived_credential_can_be_world_readable(vault, slot, www, flow):
     slot.use(flow)
@@ -69,7 +65,6 @@ def test_only_a_short_lived_credential_can_be_world_readable(vault, slot, www, f
         assert "chmod" in slot.diagnosis() and logins(vault) == 0
 
 
-@slow
 @pytest.mark.parametrize("flow, setting", [("secret", "client_secret"), ("pfx", "client_certificate_password")])
 def test_forms_of_a_secret(slot, tmp_path, flow, setting):
     principal = slot.use(flow)
@@ -81,7 +76,6 @@ def test_forms_of_a_secret(slot, tmp_path, flow, setting):
         slot.kmsctl("key show www")
 
 
-@slow
 def test_certificate_files(vault, slot):
     certificate = slot.use("pem").certificate.public_bytes(Encoding.PEM)
     key, ca = key_der(client_key(), Encoding.PEM), make_ca()
@@ -105,7 +99,6 @@ def test_certificate_files(vault, slot):
         slot.kmsctl("key show www", client_certificate_password=PASSWORD)
 
 
-@slow
 @pytest.mark.parametrize("options", [(), ("-legacy",), ("-nomac",)])
 @pytest.mark.parametrize("password", [PASSWORD, ""])
 def test_pfx_files(slot, www, options, password):
@@ -145,14 +138,12 @@ def test_an_access_token(vault, slot, www, tmp_path):
     assert logins(vault) == 0
 
 
-@slow
 def test_a_credential_setting_hides_the_variables(vault, slot, www):
     slot.use("workload")
     slot.variables |= {"AZURE_CLIENT_SECRET": "other", "AZURE_CLIENT_ID": "other", "AZURE_TENANT_ID": "other"}
     assert_signs(slot.host(), www)
 
 
-@slow
 @pytest.mark.parametrize(
     "flow, change, words",
     [
@@ -179,7 +170,6 @@ def test_doctor_explains_a_wrong_setting(vault, slot, flow, change, words):
     assert bool(vault.metadata.calls) == ("Identity not found" in words)
 
 
-@slow
 @pytest.mark.parametrize("variable, name", [("IMDS_ENDPOINT", "Arc"), ("IDENTITY_SERVER_THUMBPRINT", "Service Fabric")])
 def test_unsupported_managed_identities(vault, slot, variable, name):
     slot.use("app-service")
@@ -189,7 +179,6 @@ def test_unsupported_managed_identities(vault, slot, variable, name):
     assert name in slot.diagnosis() and logins(vault) == 0
 
 
-@slow
 @pytest.mark.parametrize(
     "flow, status", [("secret", 429), ("pem", 503), *(("vm", one) for one in (404, 410, 429, 500))]
 )
@@ -212,7 +201,6 @@ def test_a_challenge_is_not_followed(vault, slot, bystander):
     assert logins(vault) == len(vault.api.matching("/sign")) == 2
 
 
-@slow
 @pytest.mark.parametrize("flow, service", [("secret", "api"), ("secret", "authority"), ("app-service", "metadata")])
 def test_a_redirect_is_not_followed(vault, slot, bystander, flow, service):
     slot.use(flow)
@@ -221,7 +209,6 @@ def test_a_redirect_is_not_followed(vault, slot, bystander, flow, service):
         assert str(status) in slot.kmsctl("key show www", fails=True)
 
 
-@slow
 def test_a_secret_needs_verified_tls(vault, slot, tmp_path):
     slot.use("secret")
     assert "https" in slot.diagnosis(authority_host=vault.metadata.url)
@@ -231,7 +218,6 @@ def test_a_secret_needs_verified_tls(vault, slot, tmp_path):
     assert logins(vault) == 0
 
 
-@slow
 def test_forms_of_the_authority(vault, slot):
     """AKS sets it with a trailing slash, and the SDK's constants have no scheme."""
     slot.use("workload")
@@ -239,7 +225,6 @@ def test_forms_of_the_authority(vault, slot):
         slot.kmsctl("key show www", authority_host=authority, api_endpoint=f"{vault.url}/")
 
 
-@slow
 def test_an_echoed_secret_is_not_printed(vault, slot):
     principal = slot.use("secret")
     vault.authority.fail(login_error(401, "invalid_client", 7000215, f"'{principal.secret}' is invalid."))
@@ -247,7 +232,6 @@ def test_an_echoed_secret_is_not_printed(vault, slot):
     assert slot.leaked_secrets() == []
 
 
-@slow
 @pytest.mark.parametrize("flow", ["secret", "vm", "app-service"])
 def test_only_managed_identity_bypasses_the_proxy(vault, slot, flow):
     slot.use(flow)
@@ -258,7 +242,6 @@ def test_only_managed_identity_bypasses_the_proxy(vault, slot, flow):
     assert set(proxy.targets) == {f"127.0.0.1:{one.port}" for one in proxied}
 
 
-@slow
 def test_pins_apply_only_to_the_vault(vault, slot, tmp_path):
     slot.use("secret")
     key = x509.load_pem_x509_certificate((vault.directory / "server.pem").read_bytes()).public_key()

@@ -11,6 +11,8 @@ from services.azure_identity import Response, login_error
 from services.azure_key_vault import error
 from tls_material import make_ca
 
+pytestmark = pytest.mark.slow
+
 
 def expire(key, days: int):
     key.attributes["exp"] = int(time.time()) + days * 86400
@@ -84,7 +86,6 @@ def test_one_internal_error_is_retried(slot, vault, www):
     assert_signs(slot.host(), www)
 
 
-@pytest.mark.slow
 def test_a_long_timeout_outlasts_a_throttling(slot, vault, www):
     host = slot.host(retry_timeout_millis=60000)
     end = time.monotonic() + 4
@@ -93,7 +94,6 @@ def test_a_long_timeout_outlasts_a_throttling(slot, vault, www):
     assert len(vault.api.calls) < 25
 
 
-@pytest.mark.slow
 @pytest.mark.soak
 def test_a_refused_renewal_is_logged_once(slot, vault, www):
     slot.use("secret")
@@ -128,7 +128,6 @@ def test_doctor_finds_a_reference_to_a_disabled_version(slot, vault, www, tmp_pa
     assert "regenerate the file" in slot.kmsctl("doctor --key-file", file, fails=True, **settings)
 
 
-@pytest.mark.slow
 def test_doctor_reads_ends_from_nginx_conf(slot, vault, www, authority, tmp_path):
     slot.use("workload")
     www.attributes["exp"] = int(time.time()) + 3600

@@ -12,7 +12,7 @@ from services.azure_identity import Response, encode
 from services.azure_key_vault import ACTIONS, THROTTLED, error
 from tls_material import make_ca
 
-pytestmark = pytest.mark.usefixtures("www")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("www")]
 
 
 @pytest.mark.parametrize(

@@ -32,6 +32,7 @@ def generate_pair(host, label: str, more: dict | None = None) -> int:
     return host.call("generate_pair", mechanism("EC_KEY_PAIR_GEN"), both | P256, both | {ck.CKA_SIGN: True})[1]
 
 
+@slow
 def test_ecdsa_with_every_curve_and_hash(vault, slot):
     keys, host = [vault.make_key(curve, curve) for curve in CURVES], slot.host()
     for key, name in itertools.product(keys, ["SHA1", "SHA224", "SHA256", "SHA384", "SHA512"]):
@@ -55,6 +56,7 @@ def test_rsa_signatures(vault, slot, rsa_key):
         assert public.recover_data_from_signature(signature, padding.PKCS1v15(), None) == data
 
 
+@slow
 def test_rsa_decryption(vault, slot, rsa_key):
     vault.add("rsa", rsa_key).attributes["exp"] = 1
     host = slot.host()
@@ -84,6 +86,7 @@ def test_unsupported_parameters_send_nothing(vault, slot, rsa_key):
     assert not vault.api.matching("POST")
 
 
+@slow
 def test_unusual_json_web_keys(vault, slot, rsa_key, tmp_path):
     candidates = (ec.derive_private_key(number, ec.SECP256R1()) for number in itertools.count(1))
     short = next(key for key in candidates if key.public_key().public_numbers().x < 2**248)
@@ -103,6 +106,7 @@ def test_unusual_json_web_keys(vault, slot, rsa_key, tmp_path):
     assert host.call("get", host.key("rsa"), ck.CKA_PUBLIC_EXPONENT) == b"\1\0\1"
 
 
+@slow
 def test_a_name_shows_the_newest_enabled_versions(vault, slot):
     *older, disabled, newest = history(vault, 30)
     disabled.attributes["enabled"] = False
@@ -111,6 +115,7 @@ def test_a_name_shows_the_newest_enabled_versions(vault, slot):
     assert_signs(slot.host(), older[0], older[0].id)
 
 
+@slow
 def test_the_vault_decides_between_versions_of_the_same_second(vault, slot):
     for digit in "f08":
         newest = vault.make_key("www")
@@ -118,6 +123,7 @@ def test_the_vault_decides_between_versions_of_the_same_second(vault, slot):
     assert_signs(slot.host(), newest)
 
 
+@slow
 def test_a_handle_keeps_its_version(vault, slot, www):
     host = slot.host(cache_ttl=0)
     old = host.key("www")
@@ -136,6 +142,7 @@ def test_names_in_keys_and_kmsctl(vault, slot, name):
     assert not vault.api.matching("/keys$|other")
 
 
+@slow
 @pytest.mark.parametrize("form", ["id", "url", "missing"])
 def test_a_search_by_id_lists_nothing(vault, slot, form):
     old, _ = history(vault, 2)
@@ -144,6 +151,7 @@ def test_a_search_by_id_lists_nothing(vault, slot, form):
     assert vault.listings() == 0
 
 
+@slow
 def test_invalid_names_do_not_reach_the_vault(vault, slot, www, bystander):
     host = slot.host()
     for name in (
@@ -163,6 +171,7 @@ def test_invalid_names_do_not_reach_the_vault(vault, slot, www, bystander):
     assert not vault.api.matching(CHANGES)
 
 
+@slow
 def test_certificates(vault, slot):
     old, new = history(vault, 2)
     for key in (old, new):
@@ -196,6 +205,7 @@ def test_a_listing_skips_a_key_that_was_just_deleted(vault, slot, www):
     assert slot.host().ids() == {"www": www.id}
 
 
+@slow
 def test_generate_and_destroy(vault, slot):
     host = slot.host()
     host.sign(key=generate_pair(host, "session", {ck.CKA_TOKEN: False}))

@@ -17,6 +17,8 @@ from services.custom_nginx import CustomNginx, http
 from services.pebble import Pebble
 from tls_material import key_der, make_ca, written
 
+pytestmark = pytest.mark.slow
+
 PAGE = FOLDER / "azure.md"
 
 

@@ -16,6 +16,8 @@ from services.azure_identity import TENANT, Call, Principal, decode
 from services.azure_key_vault import API_VERSION, CURVES, ECDSA, THROTTLED, generate, octets
 from tls_material import key_der, make_ca, written
 
+pytestmark = pytest.mark.slow
+
 OPTIONS = {"api_version": API_VERSION, "verify_challenge_resource": False}
 SIGNING = ["sign", "verify"]
 

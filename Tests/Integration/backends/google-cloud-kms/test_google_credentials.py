@@ -15,7 +15,7 @@ from services.google_keys import RING
 from services.google_kms import SIGNER_VERIFIER
 from tls_material import written
 
-slow = pytest.mark.slow
+pytestmark = pytest.mark.slow
 
 
 def bearers(google) -> set[str]:
@@ -26,9 +26,7 @@ def assert_mentions(text: str, *patterns: str):
     assert [pattern for pattern in patterns if not re.search(pattern, text)] == [], text
 
 
-@pytest.mark.parametrize(
-    "flow", [pytest.param(one, marks=() if one in ("service-account", "file-impersonation") else slow) for one in FLOWS]
-)
+@pytest.mark.parametrize("flow", FLOWS)
 def test_a_token_is_reused_until_it_is_rejected(google, slot, flow):
     """The new token comes from the credential that is in the file by then."""
     slot.use(flow, old := Principal())
@@ -60,7 +58,6 @@ def test_only_401_gets_a_new_token_and_only_once(google, slot):
         assert len(google.oauth.calls) == logins
 
 
-@slow
 @pytest.mark.parametrize("flow", ["user", "metadata", "file-impersonation"])
 def test_a_token_is_renewed_by_its_lifetime(google, slot, flow):
     """The mock keeps accepting the first token, so no 401 causes the renewal. The file is no longer readable."""
@@ -74,7 +71,6 @@ def test_a_token_is_renewed_by_its_lifetime(google, slot, flow):
     assert time.monotonic() - start > 1
 
 
-@slow
 def test_the_order_of_sources(google, slot):
     """Each source is added to those that it overrides."""
 
@@ -100,7 +96,6 @@ def test_the_order_of_sources(google, slot):
     assert_is_used(google.tokens[google.pin].principal, google.pin)
 
 
-@slow
 def test_key_ring_and_quota_project_from_variables(google, slot):
     slot.use("user", quota_project_id="from-file")
     slot.configure(key_ring=None)
@@ -109,7 +104,6 @@ def test_key_ring_and_quota_project_from_variables(google, slot):
     assert {call.headers.get("x-goog-user-project") for call in google.api.calls} == {"from-variable"}
 
 
-@slow
 @pytest.mark.parametrize("flow", ["service-account", "file", "file-json"])
 def test_files_as_editors_save_them(slot, flow):
     slot.use(flow)
@@ -132,7 +126,6 @@ def bystander(google):
         assert server.opened == 0
 
 
-@slow
 @pytest.mark.parametrize(
     "flow, name", [("user", "api"), ("user", "oauth"), ("metadata", "metadata"), ("url", "metadata")]
 )
@@ -142,7 +135,6 @@ def test_redirects_are_not_followed(google, slot, bystander, flow, name):
     assert_mentions(slot.kmsctl("key", "show", "www", fails=True), "307|redirect")
 
 
-@slow
 def test_the_metadata_server_is_not_reached_through_a_proxy(slot, bystander):
     slot.use("metadata")
     proxy = f"http://127.0.0.1:{bystander.port}"
@@ -150,7 +142,6 @@ def test_the_metadata_server_is_not_reached_through_a_proxy(slot, bystander):
     slot.host().ecdsa()
 
 
-@slow
 @pytest.mark.parametrize(
     "flow, field", [("user", "token_uri"), ("file", "token_url"), ("file", "service_account_impersonation_url")]
 )
@@ -162,7 +153,6 @@ def test_token_endpoints_need_verified_tls(google, slot, bystander, flow, field)
     assert_mentions(slot.kmsctl("key", "show", "www", fails=True), "certificate")
 
 
-@slow
 @pytest.mark.parametrize("flow", ["user", "service-account"])
 def test_a_world_readable_secret_is_refused(google, slot, flow):
     slot.use(flow)
@@ -171,7 +161,6 @@ def test_a_world_readable_secret_is_refused(google, slot, flow):
     assert google.oauth.calls == google.api.calls == []
 
 
-@slow
 def test_an_external_account_can_be_world_readable(slot):
     """Kubernetes mounts both files so."""
     slot.use("file")
@@ -180,7 +169,6 @@ def test_an_external_account_can_be_world_readable(slot):
     slot.show("www")
 
 
-@slow
 @pytest.mark.parametrize(
     "flow, fields", [("user", "access_token expires_in"), ("file-impersonation", "accessToken expireTime")]
 )
@@ -197,7 +185,6 @@ def test_malformed_tokens_do_not_crash(google, slot, flow, fields):
     assert not any("x-injected" in call.headers for call in google.api.calls)
 
 
-@slow
 @pytest.mark.parametrize("flow, name", [("user", "oauth"), ("metadata", "metadata")])
 def test_a_busy_token_endpoint_is_retried(google, slot, flow, name):
     slot.use(flow)
@@ -258,7 +245,6 @@ MISTAKES = {
 }
 
 
-@slow
 @pytest.mark.parametrize("name", MISTAKES)
 def test_doctor_explains(google, slot, name):
     make_mistake, *patterns = MISTAKES[name]

@@ -11,7 +11,8 @@ import cryptoki as ck
 from services.google_keys import RING, pkcs8, resource_name
 from services.google_kms import SIGNER_VERIFIER
 
-slow = pytest.mark.slow
+pytestmark = pytest.mark.slow
+
 KMSP11_ALGORITHM = 0x8001E101
 
 
@@ -32,7 +33,6 @@ def test_a_listing_follows_short_and_empty_pages(google, slot):
     assert google.api.calls[-1].message.name == resource_name("www/1")
 
 
-@slow
 @pytest.mark.parametrize("step", [0, 1], ids=["repeated", "endless"])
 def test_paging_without_an_end_is_an_error(google, slot, step):
     pages = itertools.count(step=step)
@@ -74,7 +74,6 @@ def test_invalid_names_are_not_sent(google, slot):
             assert google.api.calls == [], (name, attribute)
 
 
-@slow
 @pytest.mark.parametrize("spell", [str, resource_name])
 def test_commands_on_versions(google, slot, spell):
     on, off, deleted = "ENABLED", "DISABLED", "DESTROY_SCHEDULED"
@@ -95,7 +94,6 @@ def test_commands_on_versions(google, slot, spell):
     assert "already exists" in slot.kmsctl("key", "generate", "www", "--type", "ec", fails=True)
 
 
-@slow
 def test_destroy_object_deletes_one_version(google, slot):
     google.rotate("www")
     host = slot.host()
@@ -105,7 +103,6 @@ def test_destroy_object_deletes_one_version(google, slot):
     assert host.get(host.key(), ck.CKA_ID) == b"www/1"
 
 
-@slow
 def test_generation_waits_for_the_key(google, slot):
     google.ring.pending_polls = 1
     slot.configure(protection_level="hsm")
@@ -127,7 +124,6 @@ def test_generation_waits_for_the_key(google, slot):
     assert slot.show(PKCS1)["algorithm"] == PKCS1
 
 
-@slow
 @pytest.mark.parametrize(
     "arguments, cause",
     [
@@ -147,7 +143,6 @@ def test_a_refused_key_is_not_created(google, slot, arguments, cause):
     assert list(google.ring.collections[f"{RING}/cryptoKeys"]) == ["www"] and states(google) == ["ENABLED"]
 
 
-@slow
 def test_a_template_selects_the_rsa_algorithm(google, slot):
     host = slot.host()
 
@@ -182,7 +177,6 @@ def test_a_template_selects_the_rsa_algorithm(google, slot):
         assert google.versions(f"k{number}")[0].fields["algorithm"] == algorithm, attributes
 
 
-@slow
 def test_a_refused_padding_names_the_key_and_the_setting(google, slot):
     def generate(host, label: str = "", more: dict | None = None) -> int:
         common = {ck.CKA_TOKEN: True} | ({ck.CKA_LABEL: label} if label else {})
@@ -214,7 +208,6 @@ def test_only_a_stop_warns_of_its_delay(google, slot):
     assert "about a minute" not in slot.kmsctl("key", "enable", "www")
 
 
-@slow
 def test_imports_share_a_job(google, slot):
     google.ring.pending_polls = 1
     for algorithm in (P256, "EC_SIGN_P384_SHA384", "EC_SIGN_ED25519", PSS, PKCS1, HMAC):
@@ -227,7 +220,6 @@ def test_imports_share_a_job(google, slot):
     assert len(jobs) == len({(job["protectionLevel"], job["createTime"][:10]) for job in jobs})
 
 
-@slow
 def test_only_a_failed_import_can_be_repeated(google, slot):
     google.ring.add_key("k", P256)
     google.ring.import_failure = "The key could not be unwrapped"
@@ -240,7 +232,6 @@ def test_only_a_failed_import_can_be_repeated(google, slot):
     assert (states(google, "k"), states(google)) == (["IMPORT_FAILED", "ENABLED"], ["DISABLED"])
 
 
-@slow
 def test_a_lost_response_does_not_rotate_twice(google, slot):
     def lose_response(call, _):
         if call.operation == "CreateCryptoKeyVersion":

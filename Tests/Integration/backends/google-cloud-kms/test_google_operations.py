@@ -49,6 +49,7 @@ def test_each_signature_is_one_request(google, slot, algorithm):
         verify(public_key, algorithm, signature, digest and getattr(hashes, digest)())
 
 
+@slow
 def test_another_padding_or_hash_is_refused_locally(google, slot):
     for algorithm in (PSS, PKCS1, RAW, OAEP, HMAC):
         google.make_key(algorithm.lower(), algorithm, cached_key(algorithm))
@@ -79,6 +80,7 @@ def test_another_padding_or_hash_is_refused_locally(google, slot):
     assert host.query(host.key(PSS.lower()), ck.CKA_ALLOWED_MECHANISMS)[1] in ([0], [ck.UNAVAILABLE])
 
 
+@slow
 @pytest.mark.parametrize("size, digest", [(2048, "SHA1"), (2048, "SHA256"), pytest.param(4096, "SHA512", marks=slow)])
 def test_decryption(google, slot, size, digest):
     """For an empty plaintext, the response has no `plaintext` field."""
@@ -92,6 +94,7 @@ def test_decryption(google, slot, size, digest):
         host.sign(("SHA256_RSA_PKCS",), host.key("k"), MESSAGE)
 
 
+@slow
 def test_hmac(google, slot):
     host = slot.host()
     for digest in ("SHA1", "SHA224", "SHA256", "SHA384", "SHA512"):
@@ -151,6 +154,7 @@ INTEGRITY_FIELDS = {
 }
 
 
+@slow
 @pytest.mark.parametrize(
     "operation", ["AsymmetricSign", *(pytest.param(one, marks=slow) for one in list(INTEGRITY_FIELDS)[1:])]
 )

@@ -22,6 +22,8 @@ from services.google_kms import SIGNER_VERIFIER
 from services.pebble import Pebble
 from tls_material import written
 
+pytestmark = pytest.mark.slow
+
 PAGE = FOLDER / "google.md"
 KEY = "www-example-com"
 ROLES = {"roles/cloudkms.signerVerifier": SIGNER_VERIFIER}

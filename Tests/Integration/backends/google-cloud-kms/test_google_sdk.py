@@ -18,6 +18,8 @@ from services.google_identity import KMS_SCOPE, Call, Principal, jwt_parts
 from services.google_keys import RING, crc32c, padding_of, pkcs8, resource_name
 from services.google_kms import SIGNER_VERIFIER
 
+pytestmark = pytest.mark.slow
+
 KEY, VERSION, WWW = resource_name("k"), resource_name("k/1"), resource_name("www/1")
 SHA256 = hashlib.sha256(MESSAGE).digest()
 DIGEST = {"digest": {"sha256": SHA256}, "digest_crc32c": crc32c(SHA256)}

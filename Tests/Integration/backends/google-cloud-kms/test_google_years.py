@@ -9,6 +9,8 @@ from services.google_identity import APIError, Principal
 from services.google_kms import SIGNER_VERIFIER
 from tls_material import written
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize("kept", [[3], [5, 6], [1, 3], [1, 2, 3, 5], [10, 20, 21], [12]], ids=str)
 def test_deleted_versions(slot, google, kept):

@@ -11,6 +11,8 @@ from module_host import PRIVATE, PUBLIC, ModuleHost
 from pages import FOLDER, rows
 from processes import run
 
+pytestmark = pytest.mark.slow
+
 COLUMNS = {"fortanix": 1, "openbao": 2, "vault": 2, "aws": 3, "azure": 4, "google": 5}
 
 
@@ -50,7 +52,6 @@ def test_attributes_outlive_the_process(start, token, tmp_path):
     assert start(token).find(label="second label", kind=PRIVATE) == [private]
 
 
-@pytest.mark.slow
 def test_doctor_finds_the_label_of_a_program(binaries, start, token):
     private = (host := start(token)).generate_pair(label="doctor's key", id="d0c0")[1]
     for label in ("doctor's key", "renamed"):

@@ -15,7 +15,7 @@ from clients.pin_prompt import with_pin
 from processes import free_port, output_of, run, wait_until
 from tls_material import written
 
-pytestmark = pytest.mark.usefixtures("leaves_nothing")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("leaves_nothing")]
 
 NEW_PAIR = "-genkeypair -alias java -keyalg EC -groupname secp256r1 -dname CN=java".split()
 

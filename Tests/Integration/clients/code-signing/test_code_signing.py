@@ -12,6 +12,8 @@ from signature_verifiers import MODULE_MAGIC, Verifier, split_git_object
 from pages import blocks, examples
 from processes import run
 
+pytestmark = pytest.mark.slow
+
 # The other backends, each with the `make_key` kind of an RSA key that signs with PKCS#1 v1.5 and SHA-256.
 BACKENDS = {"aws": "rsa", "azure": "rsa", "google": "rsa-pkcs1", "openbao": "rsa"}
 OPENPGP_SHA256 = b"8"

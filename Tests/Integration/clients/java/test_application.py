@@ -5,6 +5,8 @@ from pathlib import Path
 import pytest
 from processes import run
 
+pytestmark = pytest.mark.slow
+
 TOUR = Path(__file__).with_name("TokenTour.java")
 SEAL = Path(__file__).with_name("SealByDefault.java")
 

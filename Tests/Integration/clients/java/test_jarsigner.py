@@ -5,6 +5,8 @@ import zipfile
 import pytest
 from processes import output_of, run
 
+pytestmark = pytest.mark.slow
+
 KINDS = ["rsa:2048", "rsa:3072", "EC:prime256v1", "EC:secp384r1"]
 
 

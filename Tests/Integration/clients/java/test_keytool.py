@@ -5,6 +5,8 @@ import re
 import pytest
 from processes import output_of, run
 
+pytestmark = pytest.mark.slow
+
 KINDS = {
     "rsa": ["-keyalg", "RSA", "-keysize", "2048"],
     "p256": ["-keyalg", "EC", "-groupname", "secp256r1"],

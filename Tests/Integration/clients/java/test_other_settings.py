@@ -11,6 +11,8 @@ from pages import code_block
 from processes import clean_environment
 from services.aws_kms import ACCESS_KEY, AWSKMS, NO_METADATA
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize("settings", [{}, {"keys": ["www", "second"]}])
 def test_an_aws_key_with_two_aliases_signs(binaries, authority, tmp_path, settings):

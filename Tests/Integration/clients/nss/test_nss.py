@@ -6,6 +6,8 @@ from clients import openssl_program as openssl
 import pytest
 from processes import output_of, run
 
+pytestmark = pytest.mark.slow
+
 KINDS = {"rsa": ["-k", "rsa", "-g", "2048"], "ec": ["-k", "ec", "-q", "nistp256"]}
 
 

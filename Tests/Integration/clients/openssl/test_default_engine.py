@@ -10,6 +10,8 @@ from clients.tls_client import both_versions, handshakes
 from kmsd_checks.verification import verify_message
 from services.web_server import ec_by_label, recipe, rsa_by_label
 
+pytestmark = pytest.mark.slow
+
 ENGINE = ("-engine", "pkcs11", "-keyform", "engine")
 
 

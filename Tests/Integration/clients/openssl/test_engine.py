@@ -28,6 +28,7 @@ def message(tmp_path):
     return path
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("key", [RSA_KEY, "rsa4096-key", P256_KEY, "p384-key", "p521-key"])
 @pytest.mark.parametrize("digest", ["sha256", "sha512"])
 def test_dgst(kms, engine_env, message, tmp_path, key, digest):
@@ -36,6 +37,7 @@ def test_dgst(kms, engine_env, message, tmp_path, key, digest):
     verify_message(kms.public_key_file(key), digest, message, signature)
 
 
+@pytest.mark.slow
 def test_dgst_with_pss(kms, engine_env, message, tmp_path):
     signature = tmp_path / "signature"
     pss = ("rsa_padding_mode:pss", "rsa_pss_saltlen:digest")
@@ -46,6 +48,7 @@ def test_dgst_with_pss(kms, engine_env, message, tmp_path):
     verify_message(kms.public_key_file(RSA_KEY), "sha256", message, signature, *pss)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("padding", "operation", "signs"),
     [(None, "DECRYPT", True), ("RAW_DECRYPT", "DECRYPT", True), ("OAEP", "DECRYPT", False), (None, "APPMANAGEABLE", False)],
@@ -76,6 +79,7 @@ def test_dgst_with_pss_and_no_word_about_the_salt(kms, engine_env, message, tmp_
     run(*words, "-sigopt", "rsa_pss_saltlen:digest", "-out", signature, message, env=engine_env)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("makes", ["generate", "import"])
 def test_dgst_with_pss_and_a_key_of_kmsctl_that_may_decrypt(kms, engine_env, message, tmp_path, makes):
     name, signature = f"may-{secrets.token_hex(4)}", tmp_path / "signature"
@@ -88,6 +92,7 @@ def test_dgst_with_pss_and_a_key_of_kmsctl_that_may_decrypt(kms, engine_env, mes
     verify_message(kms.public_key_file(name), "sha256", message, signature, "rsa_padding_mode:pss")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("key", [RSA_KEY, P256_KEY])
 def test_self_signed_certificate(kms, engine_env, tmp_path, key):
     certificate = tmp_path / "certificate.pem"
@@ -111,6 +116,7 @@ def test_certificate_request(engine_env, tmp_path, key):
     assert "verify OK" in output_of(run("openssl", "req", "-verify", "-noout", "-in", request))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("key", [RSA_KEY, P256_KEY])
 def test_cms(kms, authority, engine_env, message, tmp_path, key):
     signed = tmp_path / "signed.pem"
@@ -125,6 +131,7 @@ def test_cms(kms, authority, engine_env, message, tmp_path, key):
     assert verified.stdout == MESSAGE
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("key", [RSA_KEY, P256_KEY])
 def test_a_public_key_is_shown(kms, engine_env, key):
     """The engine gets a request of the module's first, and prints the key with OpenSSL's own methods then."""
@@ -135,6 +142,7 @@ def test_a_public_key_is_shown(kms, engine_env, key):
     assert shown.stdout.decode() == kms.public_key_pem(key)
 
 
+@pytest.mark.slow
 def test_the_host_keeps_its_default_engines(kms, host, engine_env):
     """It has the engine for one key, and OpenSSL for all others."""
     host.env = engine_env

@@ -9,6 +9,8 @@ from kms import RSA_KEY
 from kmsd_checks.verification import verify_message
 from processes import output_of, run
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def tool(binaries, module_env, tmp_path) -> PKCS11Tool:

@@ -3,6 +3,8 @@
 import pytest
 from processes import run
 
+pytestmark = pytest.mark.slow
+
 CA = """
 cn = "Keys elsewhere"
 ca

@@ -2,7 +2,11 @@
 
 import re
 
+import pytest
+
 from processes import output_of
+
+pytestmark = pytest.mark.slow
 
 
 def test_shows_the_token(kit):

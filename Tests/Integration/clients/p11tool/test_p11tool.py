@@ -6,6 +6,8 @@ from clients import openssl_program as openssl
 import pytest
 from processes import output_of, run
 
+pytestmark = pytest.mark.slow
+
 
 def export_public(kit, label: str):
     path = kit.directory / f"{label}.exported.pub"

@@ -6,7 +6,7 @@ from clients.client_certificate import ask_with_certificate
 from kms import P256_KEY, RSA_KEY, write_configuration
 from processes import output_of, run
 
-pytestmark = pytest.mark.provider
+pytestmark = [pytest.mark.slow, pytest.mark.provider]
 
 
 def public_key(files, key: str, **environment) -> str:

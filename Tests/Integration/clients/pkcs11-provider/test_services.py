@@ -8,7 +8,7 @@ from nginx import Nginx
 from processes import wait_until
 from services.tls_services import Apache, HAProxy, PostgreSQL, PythonServer, Stunnel
 
-pytestmark = pytest.mark.provider
+pytestmark = [pytest.mark.slow, pytest.mark.provider]
 
 
 @pytest.fixture

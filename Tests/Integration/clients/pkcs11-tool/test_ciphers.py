@@ -8,6 +8,8 @@ import os
 from clients import openssl_program as openssl
 import pytest
 
+pytestmark = pytest.mark.slow
+
 IV = bytes(range(100, 116))
 
 

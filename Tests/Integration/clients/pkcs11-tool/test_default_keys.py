@@ -36,6 +36,7 @@ def logged_in(signer):
     return signer.env | {"FORTANIX_API_KEY": signer.token.pin, "PKCS11_MODULE_PATH": str(signer.module)}
 
 
+@pytest.mark.slow
 def test_the_self_test_passes(signer):
     text = signer.text("--test")
     assert "No errors" in text.splitlines() and "SHA256-RSA-PKCS: OK" in text, text
@@ -50,12 +51,14 @@ def test_the_id_of_kmsctl_selects_the_key(kms, signer, name):
     run("openssl", "dgst", "-verify", kms.public_key_file(name), "-signature", signature, __file__)
 
 
+@pytest.mark.slow
 def test_slot_0_is_the_first_slot(signer):
     assert "default-rsa" in output_of(signer("--slot", "0", "--login", "--pin", signer.token.pin, "-O"))
     assert "(0x0)" not in output_of(signer("--list-slots"))
     assert "there is no slot 2" in output_of(signer("--slot", "2", "-O", check=False))
 
 
+@pytest.mark.slow
 def test_a_path_as_the_pin(signer):
     path = signer.directory / "api-key"
     text = output_of(signer("--login", "--pin", path, "-O", check=False))

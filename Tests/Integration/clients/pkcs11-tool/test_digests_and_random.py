@@ -6,6 +6,8 @@ from clients import openssl_program as openssl
 import pytest
 from processes import output_of
 
+pytestmark = pytest.mark.slow
+
 MECHANISMS = {
     "sha1": "SHA-1",
     **{name: name.upper() for name in ("sha224", "sha256", "sha384", "sha512")},

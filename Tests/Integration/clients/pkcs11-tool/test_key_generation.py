@@ -6,6 +6,8 @@ from clients import openssl_program as openssl
 import pytest
 from kmsd_checks.verification import verify_digest, verify_message
 
+pytestmark = pytest.mark.slow
+
 MESSAGE = b"A key that was made where it stays.\n"
 
 

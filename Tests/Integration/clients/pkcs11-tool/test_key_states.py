@@ -8,6 +8,8 @@ import pytest
 from clients import openssl_program as openssl
 from processes import output_of, wait_until
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def sealed(own, kms):

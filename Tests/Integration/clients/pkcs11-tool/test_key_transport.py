@@ -6,6 +6,8 @@ from clients import openssl_program as openssl
 import pytest
 from cryptography.hazmat.primitives.keywrap import aes_key_unwrap, aes_key_unwrap_with_padding, aes_key_wrap
 
+pytestmark = pytest.mark.slow
+
 IV = bytes(range(16))
 # OpenSC 0.23 has no names for them.
 KEY_WRAP, KEY_WRAP_KWP = "0x2109", "0x210B"

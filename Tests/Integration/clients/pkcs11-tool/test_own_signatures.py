@@ -4,6 +4,8 @@ from clients import openssl_program as openssl
 import pytest
 from kmsd_checks.verification import verify_digest, verify_message
 
+pytestmark = pytest.mark.slow
+
 MESSAGES = {"empty": b"", "short": b"abc", "long": bytes(range(256)) * 13}
 HASHES = ["sha1", "sha224", "sha256", "sha384", "sha512"]
 SHA3_HASHES = ["sha3-224", "sha3-256", "sha3-384", "sha3-512"]

@@ -4,6 +4,8 @@ import pytest
 from clients.pkcs11_tool import NO_SIGNING_KEY
 from processes import output_of
 
+pytestmark = pytest.mark.slow
+
 
 def test_a_wrong_pin(own):
     result = own("--token-label", own.token.label, "--login", "--pin", "wrong-" + own.token.pin[:8], "-O", check=False)

@@ -5,6 +5,8 @@ import pytest
 from processes import output_of
 from kmsd_checks.verification import verify_message
 
+pytestmark = pytest.mark.slow
+
 
 def test_allowed_mechanisms(own):
     pair = own.generate_pair("rsa:2048", "narrow", "01", "--allowed-mechanisms", "SHA256-RSA-PKCS,SHA384-RSA-PKCS")

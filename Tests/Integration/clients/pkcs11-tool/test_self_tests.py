@@ -4,6 +4,8 @@ import re
 
 import pytest
 
+pytestmark = pytest.mark.slow
+
 CURVES = ["EC:prime256v1", "EC:secp384r1", "EC:secp521r1"]
 
 

@@ -7,6 +7,8 @@ import pytest
 from processes import run
 from kmsd_checks.verification import verify_message
 
+pytestmark = pytest.mark.slow
+
 MESSAGE = b"Came from outside, stays inside.\n"
 IMPORTED = {
     "rsa2048": ["-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:2048"],

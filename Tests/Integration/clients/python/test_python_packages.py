@@ -5,6 +5,8 @@ from pathlib import Path
 import pytest
 from clients.python_client import checks, run_check
 
+pytestmark = pytest.mark.slow
+
 HERE = Path(__file__).parent
 PYTHON_PKCS11 = HERE / "python_pkcs11_script.py"
 PYKCS11 = HERE / "pykcs11_script.py"

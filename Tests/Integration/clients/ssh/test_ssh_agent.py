@@ -9,6 +9,8 @@ from pathlib import Path
 import pytest
 from processes import Service, output_of, run, wait_until
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def agent_env(token, tmp_path, ssh_env):

@@ -1,8 +1,12 @@
 """ssh-keygen -D prints the public keys of a token, for authorized_keys."""
 
+import pytest
+
 from clients.client_token import make_token
 from processes import output_of, run
 from clients.token_tool import TokenTool
+
+pytestmark = pytest.mark.slow
 
 
 def printed_keys(directory, text: str) -> set[bytes]:

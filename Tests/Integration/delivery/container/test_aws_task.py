@@ -7,7 +7,7 @@ import pytest
 
 from processes import output_of, wait_until
 
-pytestmark = [pytest.mark.soak, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.slow, pytest.mark.soak, pytest.mark.timeout(1800)]
 
 HERE = Path(__file__).parent
 RUN = "podman run --network host --read-only --tmpfs /run:mode=1777 $OPTIONS"

@@ -11,7 +11,7 @@ from processes import output_of, wait_until
 
 # The first test waits until the images are built.
 # All of them take some minutes: `make packaging-tests`.
-pytestmark = [pytest.mark.soak, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.slow, pytest.mark.soak, pytest.mark.timeout(1800)]
 
 VARIABLES = ("FORTANIX_API_ENDPOINT", "CLUSTER_CERT", "CLOUDHSM_PIN", "FAKE_PEM", "SERVER_CERT")
 RUN = f"podman run --network host {' '.join(f'--env {name}' for name in VARIABLES)}"

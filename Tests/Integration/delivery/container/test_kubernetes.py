@@ -14,7 +14,7 @@ from services.kubernetes import Kubernetes
 from services.openbao import PROGRAM, OpenBao
 from services.pebble import Pebble
 
-pytestmark = [pytest.mark.soak, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.slow, pytest.mark.soak, pytest.mark.timeout(1800)]
 
 WEB = ("--detach", "--env=KMS_NGINX_POLL_SECONDS=2")
 

@@ -8,7 +8,7 @@ from debian_roots import root_folder
 from pages import FOLDER, blocks
 from processes import output_of, run
 
-pytestmark = [pytest.mark.soak, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.slow, pytest.mark.soak, pytest.mark.timeout(1800)]
 
 RUN = """podman run --detach --name web --network host \
     --volume $PWD/kms/api-key:/api-key:ro --env KMS_PKCS11_API_KEY_FILE=/api-key \

@@ -14,7 +14,7 @@ from processes import wait_until
 from services.data_center import network
 from services.page_cluster import PAGE, PageCluster
 
-pytestmark = pytest.mark.timeout(900)
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 ADDRESSES = ["10.73.0.101", "10.73.0.102", "10.73.0.103"]
 
 

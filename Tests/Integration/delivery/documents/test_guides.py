@@ -15,7 +15,7 @@ from services.data_center import KMS_ADDRESS, network
 from services.openbao import Cluster
 from tls_material import DAY, NOW, make_ca
 
-pytestmark = pytest.mark.timeout(900)
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 
 TUTORIAL, SITES, CLUSTER, EMERGENCIES = "tutorial.md", "nginx.md", "migration.md", "emergencies.md"
 SELF = "self-renewal.md"

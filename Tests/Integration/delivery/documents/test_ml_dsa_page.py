@@ -4,7 +4,7 @@ import pytest
 
 from processes import output_of, run
 
-pytestmark = pytest.mark.provider
+pytestmark = [pytest.mark.slow, pytest.mark.provider]
 
 
 def test_ml_dsa(reader):

@@ -11,6 +11,8 @@ import pytest
 from pages import FOLDER, README, SHELL, blocks, examples, procedure
 from processes import run, wait_until
 
+pytestmark = pytest.mark.slow
+
 # A server for clients with a certificate.
 API = """server {
     listen 443 ssl;

@@ -2,6 +2,8 @@
 
 import re
 
+import pytest
+
 from pages import FOLDER, README, ROOT, anchors, links
 from processes import clean_environment, run
 
@@ -36,6 +38,7 @@ def test_source_paths():
     assert missing_paths(r"Sources|Tests|Include|Benchmarks|pkcs11-conf|docs|\.ci", ROOT) == set()
 
 
+@pytest.mark.slow
 def test_installed_paths(binaries, tmp_path):
     run("make", "install", f"DESTDIR={tmp_path}", f"BUILT={binaries.kmsd.parent}", cwd=ROOT, env=clean_environment())
     # The packages have the same files under /usr.
@@ -44,10 +47,12 @@ def test_installed_paths(binaries, tmp_path):
     assert broken_links((tmp_path / "usr/share/kms-pkcs11").glob("*/*.md")) == []
 
 
+@pytest.mark.slow
 def test_no_page_has_an_x86_path():
     assert [page.name for page in PAGES if "x86_64-linux-gnu" in page.read_text()] == []
 
 
+@pytest.mark.slow
 def test_pages_that_messages_and_samples_name():
     pattern = r"\b[a-z][a-z0-9-]+\.md\b(#[a-z0-9-]+)?"
     found = run(

@@ -13,6 +13,8 @@ from samples import FORTANIX_OPENSSL_CNF
 from services.pebble import Pebble
 from tutorial import try_the_module
 
+pytestmark = pytest.mark.slow
+
 PAGE = FOLDER / "pkcs11.md"
 SERVED = "The private key of this page is in the KMS."
 UNIT = "/lib/systemd/system/nginx.service"

@@ -4,7 +4,7 @@ import pytest
 
 from processes import wait_until
 
-pytestmark = pytest.mark.provider
+pytestmark = [pytest.mark.slow, pytest.mark.provider]
 PAGE = "The private key of this page is in the KMS."
 HAPROXY = f"""
 global

@@ -10,6 +10,8 @@ from reader import reader_of_the_pages
 from samples import FORTANIX_OPENSSL_CNF
 from services.mail_server import install_mail_server
 
+pytestmark = pytest.mark.slow
+
 SETTINGS = "/etc/kms-pkcs11/kms-pkcs11.conf"
 MODULE = "/usr/lib/kms-pkcs11/kms_pkcs11.so"
 LOGIN = "kmsctl login --user admin@localhost"

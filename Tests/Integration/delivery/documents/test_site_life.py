@@ -13,6 +13,8 @@ from processes import wait_until
 from services.page_cluster import PageCluster
 from services.pebble import Pebble
 
+pytestmark = pytest.mark.slow
+
 NODES = {f"bao{number}": f"127.0.0.1{number}" for number in (1, 2, 3)}
 MANUAL = FOLDER / "manual-setup.md"
 FILE = "/etc/nginx/kms-www-example-com.pem"

@@ -15,7 +15,7 @@ from processes import output_of, run, wait_until
 from reader import ENVIRONMENT
 from services.data_center import DataCenter, network
 
-pytestmark = [pytest.mark.soak, pytest.mark.timeout(3600)]
+pytestmark = [pytest.mark.slow, pytest.mark.soak, pytest.mark.timeout(3600)]
 
 HOST, KEY, EMAIL = "www.example.com", "www-example-com", "admin@example.com"
 SITE = "/etc/nginx/conf.d/site.conf"

@@ -9,7 +9,7 @@ from services.bare_server import put_packages
 from systemd_machine import SystemdMachine
 from tutorial import follow_tutorial
 
-pytestmark = pytest.mark.timeout(1200)
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(1200)]
 
 SETTINGS = "/etc/kms-pkcs11/kms-pkcs11.conf"
 REPOSITORY = """

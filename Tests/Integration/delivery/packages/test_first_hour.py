@@ -14,7 +14,7 @@ from services.data_center import DataCenter, network
 from services.pebble import Pebble
 from tutorial import try_the_module
 
-pytestmark = pytest.mark.timeout(1200)
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(1200)]
 # test_guides.py has the certbot site, the other CA and the losses that these sections need.
 OTHER_SETUPS = ("Undo the adoption", "Use a bought certificate", "Other services", "After a restore")
 

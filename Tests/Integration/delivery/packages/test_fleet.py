@@ -20,7 +20,7 @@ from processes import clean_environment, output_of, run, wait_until
 from services.data_center import DataCenter, network
 from tls_material import DAY, NOW, make_ca
 
-pytestmark = [pytest.mark.soak, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.slow, pytest.mark.soak, pytest.mark.timeout(1800)]
 
 SHOP = "shop.example.com"
 FAST_TIMER = "[Timer]\nOnUnitInactiveSec=3s\n"

@@ -19,7 +19,7 @@ from processes import output_of, run, wait_until
 from services.bare_server import add_release, offline
 from services.data_center import KMS_ADDRESS, DataCenter, network
 
-pytestmark = [pytest.mark.soak, pytest.mark.timeout(5400)]
+pytestmark = [pytest.mark.slow, pytest.mark.soak, pytest.mark.timeout(5400)]
 
 LAST_RELEASE = "e00f0182"
 WWW, SHOP = "www.example.com", "shop.example.com"

@@ -17,7 +17,7 @@ from services.bare_server import add_release, bare_server, offline, put_packages
 from tutorial import follow_tutorial
 
 # They take some minutes: `make packaging-tests`.
-pytestmark = pytest.mark.soak
+pytestmark = [pytest.mark.slow, pytest.mark.soak]
 
 PAGE = "The private key of this page is in the KMS."
 VISIT = "curl --silent --show-error --fail --max-time 30 --cacert /etc/nginx/www.crt \

@@ -6,7 +6,7 @@ from pages import code_block
 from processes import run
 from services.data_center import DataCenter
 
-pytestmark = [pytest.mark.soak, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.slow, pytest.mark.soak, pytest.mark.timeout(1800)]
 
 WWW, SHOP = "www.example.com", "shop.example.com"
 STANDBY = "https://kms2.example.com:8443"

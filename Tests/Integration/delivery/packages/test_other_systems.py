@@ -4,7 +4,7 @@ import pytest
 
 from services.bare_server import bare_server, put_packages
 
-pytestmark = pytest.mark.soak
+pytestmark = [pytest.mark.slow, pytest.mark.soak]
 # Starts the KMS, changes a configuration, and looks at both.
 BEGIN = """
 kmsd init --data /var/lib/kmsd/data

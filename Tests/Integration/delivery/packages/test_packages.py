@@ -6,7 +6,7 @@ import pytest
 
 from processes import output_of, run
 
-pytestmark = pytest.mark.soak
+pytestmark = [pytest.mark.slow, pytest.mark.soak]
 
 
 def field(package, name: str) -> str:

@@ -12,7 +12,7 @@ from samples import FORTANIX_OPENSSL_CNF, engines_directory
 from services.bare_server import bare_server, put_packages
 
 # They take some minutes: `make packaging-tests`.
-pytestmark = pytest.mark.soak
+pytestmark = [pytest.mark.slow, pytest.mark.soak]
 
 PAGE = "The private key of this page is in the KMS."
 VISIT = "curl --fail --cacert /etc/nginx/cert.pem --resolve app.aserracorp.com:443:127.0.0.1 https://app.aserracorp.com"

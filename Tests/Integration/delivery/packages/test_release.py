@@ -12,7 +12,7 @@ from pages import ROOT, code_block
 from processes import output_of, run
 from services.bare_server import RELEASE_KEY, add_release, bare_server, offline
 
-pytestmark = [pytest.mark.soak, pytest.mark.timeout(3600)]
+pytestmark = [pytest.mark.slow, pytest.mark.soak, pytest.mark.timeout(3600)]
 
 PARTS = ("kms-pkcs11", "kmsctl", "kmsd", "kms-openssl-cloudhsm")
 VERSION = output_of(run(ROOT / ".ci/version")).strip()

@@ -10,7 +10,7 @@ from processes import run
 from reader import ENVIRONMENT
 from services.data_center import DataCenter
 
-pytestmark = [pytest.mark.soak, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.slow, pytest.mark.soak, pytest.mark.timeout(1800)]
 
 
 @contextmanager

@@ -12,7 +12,7 @@ from services.bare_server import add_release, bare_server, offline
 from services.custom_nginx import PAGE
 from services.pebble import Pebble
 
-pytestmark = pytest.mark.soak
+pytestmark = [pytest.mark.slow, pytest.mark.soak]
 
 NAME = "shop.example.com"
 TREE = "find /etc/nginx /etc/kms-pkcs11 /etc/letsencrypt/renewal /etc/systemd/system | sort | xargs md5sum 2>&1 || :"

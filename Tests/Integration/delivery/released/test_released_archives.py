@@ -76,6 +76,7 @@ def test_management_records_outlast_the_archives(archived, facts, tmp_path):
         archived.stop()
 
 
+@pytest.mark.slow
 @SAMPLE
 @pytest.mark.parametrize("returns", [True, False])
 def test_a_missing_archive_can_return_or_is_recorded(archived, facts, tmp_path, returns):

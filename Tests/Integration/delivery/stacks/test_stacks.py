@@ -14,7 +14,7 @@ from processes import clean_environment, output_of, run
 
 # The first test waits for the app's libraries.
 # All of them take some minutes: `make packaging-tests`.
-pytestmark = [pytest.mark.soak, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.slow, pytest.mark.soak, pytest.mark.timeout(1800)]
 
 NAME = "cloudhsm-tls-offload"
 BUILD, SERVICE, PIPELINE = STACKS = (

@@ -10,6 +10,8 @@ from kmsd_checks.fake_clock import Clock
 from processes import wait_until
 from tls_material import DAY, NOW, make_key
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.soak
 def test_an_ended_certificate_among_others(agent_kms, agent, api, ca, tmp_path):

@@ -14,6 +14,8 @@ from older_kms import OlderKMS
 from processes import NEVER, PATIENCE, run, wait_until
 from tls_material import make_ca, written
 
+pytestmark = pytest.mark.slow
+
 HOST = "nginx-demo.aserracorp.com"
 
 
@@ -104,7 +106,6 @@ def test_what_a_killed_agent_left_is_deleted(agent_kms, agent, api, issuer):
     assert left not in agent_kms.names() and other in agent_kms.names()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("step", ["/sys/v1/plugins", "/crypto/v1/keys/export"])
 def test_kill_while_there_is_a_stored_key(agent_kms, agent, api, issuer, tmp_path, step):
     """The key ends in ten minutes by itself; from then on the next agent deletes it."""
@@ -165,7 +166,6 @@ def test_a_stored_key_that_cannot_be_deleted(agent_kms, agent, api, issuer, tmp_
     agent_kms.delete(left)
 
 
-@pytest.mark.slow
 def test_watch_renews_before_the_end(agent_kms, agent, api, issuer, tmp_path, bound):
     """A lifetime of eight seconds: the renewal comes after about two thirds of it."""
     agent.watch(*ephemeral("--lifetime", "8", "--type", "ec"))

@@ -14,6 +14,8 @@ from processes import NEVER, open_files, wait_until
 from kmsd_checks.small_disk import SmallDisk
 from tls_material import DAY, NOW, make_key
 
+pytestmark = pytest.mark.slow
+
 OLD = "what was there before"
 
 

@@ -36,6 +36,7 @@ def test_published_walk_through(agent_kms, agent, api, ca, tmp_path):
     assert_serves(values[host], certificate)
 
 
+@pytest.mark.slow
 def test_a_second_run_changes_nothing_and_a_new_version_is_loaded(agent_kms, agent, api, ca):
     host, key = "second.example", make_key()
     first = agent_kms.bring(host, ca, key)
@@ -55,6 +56,7 @@ def test_a_second_run_changes_nothing_and_a_new_version_is_loaded(agent_kms, age
     assert [(method, status) for method, _, status in api.requests[-2:]] == [("POST", 409), ("PATCH", 204)]
 
 
+@pytest.mark.slow
 def test_entries_are_rewritten_at_each_poll(agent_kms, agent, api, ca):
     """A zone with `timeout=` would drop them, also during an outage of the KMS."""
     host = "timeout.example"
@@ -79,6 +81,7 @@ def test_entries_are_rewritten_at_each_poll(agent_kms, agent, api, ca):
         agent_kms.kms.start()
 
 
+@pytest.mark.slow
 def test_an_entry_that_does_not_work_is_replaced(agent_kms, agent, api, ca):
     """The right certificate, but somebody else's key beside it."""
     host = "broken-entry.example"
@@ -95,6 +98,7 @@ def test_an_entry_that_does_not_work_is_replaced(agent_kms, agent, api, ca):
     assert other != certificate
 
 
+@pytest.mark.slow
 def test_stored_intermediates_need_no_option(agent_kms, agent, api, ca):
     host, key, issuer = "stored.example", make_key(), ca.intermediate("Stored CA")
     leaf = issuer.issue(host, key)
@@ -107,6 +111,7 @@ def test_stored_intermediates_need_no_option(agent_kms, agent, api, ca):
     assert split(api.zones[ZONE][host])[1] == [leaf, issuer.certificate]
 
 
+@pytest.mark.slow
 def test_chain_in_order(agent_kms, agent, api, ca, tmp_path):
     host, key = "chain.example", make_key()
     upper = ca.intermediate("Upper CA")
@@ -129,6 +134,7 @@ def test_chain_in_order(agent_kms, agent, api, ca, tmp_path):
     assert split(api.zones[ZONE][host])[1] == [leaf, lower.certificate, upper.certificate]
 
 
+@pytest.mark.slow
 def test_dry_run_changes_nothing(agent_kms, agent, api, ca):
     host = "dry.example"
     agent_kms.bring(host, ca, make_key())
@@ -171,6 +177,7 @@ def test_watch_follows_the_kms_and_the_list(agent_kms, agent, api, ca, tmp_path)
     assert set(api.zones[ZONE]) == {hosts[0], hosts[3]}, "the end of the agent took something away"
 
 
+@pytest.mark.slow
 def test_api_key_is_asked_for(agent_kms, agent, api, ca):
     """On a terminal, without an echo."""
     host = "asked.example"
@@ -216,6 +223,7 @@ def test_wrong_list_of_hosts(agent, tmp_path, content, words):
     assert words in events[0]["message"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "arguments",
     [
@@ -263,6 +271,7 @@ def test_withdrawn_key(agent_kms, agent, api, ca, method, path, body, words):
     assert api.zones[ZONE][host] == entry
 
 
+@pytest.mark.slow
 def test_api_over_tls(agent_kms, agent, authority, tmp_path, ca):
     """Elsewhere than on this machine the API needs TLS, and is verified."""
     key = make_rsa_key(tmp_path / "api.pem")
@@ -276,6 +285,7 @@ def test_api_over_tls(agent_kms, agent, authority, tmp_path, ca):
         assert (code, events[0]["event"]) == (0, "loaded"), events
 
 
+@pytest.mark.slow
 def test_plain_http_to_this_machine_only(agent_kms, agent, ca):
     code, events = agent(*keyval("second.example", "--nginx", "http://192.0.2.1:8443"))
     assert (code, events[0]["code"]) == (78, "configuration")

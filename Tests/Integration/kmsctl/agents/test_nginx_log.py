@@ -17,6 +17,8 @@ from nginx import Nginx
 from processes import clean_environment, run
 from tls_material import CA, key_der, make_ca, make_key, written
 
+pytestmark = pytest.mark.slow
+
 CONFIGURATION = """
 pid {directory}/nginx.pid;
 error_log {directory}/error.log {level};

@@ -21,6 +21,8 @@ from processes import as_root, clean_environment, output_of, run, wait_until
 from samples import render
 from tls_material import key_der, make_ca, make_key, written
 
+pytestmark = pytest.mark.slow
+
 HOSTS = [f"host-{number}.example" for number in range(50)]
 
 

@@ -2,11 +2,14 @@
 
 from contextlib import ExitStack
 
+import pytest
 from agent_kms import APP, ZONE, Agent, AgentKMS, hosts_file
 
 from kms import running_kms, write_configuration
 from processes import wait_until
 from tls_material import DAY, NOW, make_key
+
+pytestmark = pytest.mark.slow
 
 
 def test_a_copy_neither_withdraws_nor_rolls_back(binaries, api, ca, tmp_path):

@@ -10,6 +10,8 @@ from agent_kms import into, of
 from processes import run, wait_until
 from tls_material import make_key
 
+pytestmark = pytest.mark.slow
+
 HOST = "folder.example"
 WORKERS = grp.getgrnam("www-data").gr_gid
 

@@ -11,6 +11,8 @@ from kms import running_kms
 from processes import output_of, run, wait_until
 from tls_material import key_der, make_key
 
+pytestmark = pytest.mark.slow
+
 HOST = "canary.example"
 
 
@@ -76,7 +78,6 @@ def test_list_of_processes(agent_kms, agent, api, canary, tmp_path, binaries):
     assert re.search(r"^Max core file size +0 +0 ", (process / "limits").read_text(), re.MULTILINE)
 
 
-@pytest.mark.slow
 def test_nothing_is_written(agent_kms, agent, api, canary):
     """It works where every file system is read-only."""
     script = """
@@ -94,7 +95,6 @@ def test_nothing_is_written(agent_kms, agent, api, canary):
     assert "loaded into" in output_of(result)
 
 
-@pytest.mark.slow
 def test_memory_of_a_watching_agent(agent_kms, agent, api, canary):
     """Once it is loaded, the agent has no use for the key: its own copies are zeroed. (Those that the JSON decoder and
     libcurl made are freed, and some of them may still be there.)

@@ -11,6 +11,8 @@ from processes import clean_environment, free_port, wait_until
 from systemd_machine import SystemdMachine
 from tls_material import make_ca, make_key
 
+pytestmark = pytest.mark.slow
+
 # What the samples name.
 HOST = "app.aserracorp.com"
 LOG = "/run/agent.log"

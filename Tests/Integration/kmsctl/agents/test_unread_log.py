@@ -11,6 +11,8 @@ from agent_kms import ZONE, keyval
 from processes import run, wait_until
 from tls_material import make_key
 
+pytestmark = pytest.mark.slow
+
 HOST = "unread.example"
 
 

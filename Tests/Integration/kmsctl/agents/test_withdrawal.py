@@ -8,6 +8,8 @@ from processes import wait_until
 from test_ephemeral import HOST, ephemeral, issuer  # noqa: F401
 from tls_material import make_key
 
+pytestmark = pytest.mark.slow
+
 NUMBERS = count()
 
 

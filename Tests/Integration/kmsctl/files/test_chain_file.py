@@ -5,6 +5,8 @@ from file_forms import CERTIFICATES, KEYS, Form, Source
 
 from processes import output_of
 
+pytestmark = pytest.mark.slow
+
 PROTECTED = [
     *KEYS,
     *(form for form in CERTIFICATES if "PFX" in form.name or form.name in ("with its key", "request")),

@@ -4,6 +4,8 @@ import pytest
 from file_forms import CERTIFICATES, KEYS, Form, Source
 from file_places import CERTIFICATE_PLACES, INLINE_CA, KEY_PLACES, Place, World
 
+pytestmark = pytest.mark.slow
+
 
 def by_name(row) -> str:
     return row.name

@@ -11,6 +11,8 @@ from clients.pin_prompt import with_pin
 from clients.token_tool import TokenTool
 from processes import output_of, run
 
+pytestmark = pytest.mark.slow
+
 ID = "01"
 
 

@@ -7,6 +7,8 @@ import pytest
 
 from processes import output_of, run
 
+pytestmark = pytest.mark.slow
+
 PASSWORD = "correct horse"
 
 

@@ -7,6 +7,8 @@ import pytest
 
 from processes import run
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def put(kms):

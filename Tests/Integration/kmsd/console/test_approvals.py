@@ -8,6 +8,8 @@ from playwright.sync_api import expect
 from clients.browser import Visitor, tab_to
 from kmsd_checks.people import Person
 
+pytestmark = pytest.mark.slow
+
 REASON = "<img src=x onerror=document.title='gotcha'>"
 
 

@@ -1,9 +1,12 @@
 """No page says that nothing has happened when the records have only left for archives."""
 
+import pytest
 from playwright.sync_api import expect
 
 from kms import RSA_KEY
 from kmsd_checks.audit_archives import archive_log
+
+pytestmark = pytest.mark.slow
 
 
 def test_pages_mention_archives(visitor, kms):

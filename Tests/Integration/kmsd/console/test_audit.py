@@ -12,6 +12,8 @@ from clients.browser import Visitor, tab_to
 from kms import RSA_KEY
 from kmsd_checks.people import Person
 
+pytestmark = pytest.mark.slow
+
 MARKUP = "<img src=x onerror=document.title='gotcha'>"
 
 

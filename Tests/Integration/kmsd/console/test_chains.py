@@ -8,6 +8,8 @@ from playwright.sync_api import expect
 
 from tls_material import DAY, NOW, key_der, make_ca, make_key, written
 
+pytestmark = pytest.mark.slow
+
 ROOT = make_ca("Root")
 CA = ROOT.intermediate("Issuer")
 

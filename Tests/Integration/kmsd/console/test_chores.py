@@ -12,6 +12,8 @@ from clients.browser import Visitor
 from kms import P256_KEY, RSA_KEY
 from processes import run
 
+pytestmark = pytest.mark.slow
+
 
 @contextmanager
 def three_clicks(visitor):

@@ -6,6 +6,8 @@ from playwright.sync_api import expect
 from clients.browser import Visitor, findings, tab_to
 from kms import P256_KEY, RSA_KEY
 
+pytestmark = pytest.mark.slow
+
 PAGES = {
     "overview": "Overview",
     "keys": "Security Objects",

@@ -11,6 +11,8 @@ from playwright.sync_api import expect
 from backends.reported_fleet import ReportedFleet, serial
 from kmsd_checks.troubled_fleet import CAUSE
 
+pytestmark = pytest.mark.slow
+
 TITLE = "Sites & Servers"
 
 

@@ -15,6 +15,8 @@ from kmsd_checks.fake_clock import own_clock
 from kmsd_checks.troubled_fleet import HOUR
 from processes import run, wait_until
 
+pytestmark = pytest.mark.slow
+
 NO_EXPIRY = "No keys or certificates expire within 30 days."
 
 

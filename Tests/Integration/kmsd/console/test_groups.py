@@ -1,10 +1,13 @@
 """Groups: made, changed, guarded by approvals and deleted, by mouse and by keyboard."""
 
+import pytest
 from playwright.sync_api import expect
 
 from clients.browser import Visitor, tab_to
 from kms import KMS
 from kmsd_checks.people import Person
+
+pytestmark = pytest.mark.slow
 
 MARKUP = "<img src=x onerror=document.title='gotcha'>"
 

@@ -8,6 +8,8 @@ from playwright.sync_api import expect
 
 from processes import run
 
+pytestmark = pytest.mark.slow
+
 
 def key() -> bytes:
     return run("openssl", "genpkey", "-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:2048").stdout

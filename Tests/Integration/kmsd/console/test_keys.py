@@ -7,6 +7,8 @@ from playwright.sync_api import expect
 
 from kmsd_checks.people import Person
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def make_key(kms):

@@ -2,11 +2,14 @@
 
 import secrets
 
+import pytest
 from playwright.sync_api import expect
 
 from clients.browser import Visitor
 from kms import RSA_KEY
 from kmsd_checks.people import Person
+
+pytestmark = pytest.mark.slow
 
 
 def make_app(kms) -> tuple[str, str]:

@@ -11,6 +11,8 @@ from playwright.sync_api import expect
 from kms import P256_KEY
 from processes import resident_kib, wait_until
 
+pytestmark = pytest.mark.slow
+
 SECONDS = float(os.environ.get("LIVE_LOG_SECONDS", "8"))
 # Rows that the page keeps.
 MOST = 300

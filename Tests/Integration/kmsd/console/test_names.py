@@ -10,6 +10,8 @@ from playwright.sync_api import expect
 
 from backends.reported_fleet import ReportedFleet
 
+pytestmark = pytest.mark.slow
+
 NAMES = [
     "<img src=x onerror=document.title='gotcha'>",
     "مفتاح الخادم",

@@ -3,12 +3,15 @@
 import base64
 import re
 
+import pytest
 from playwright.sync_api import expect
 
 from clients.browser import Visitor, tab_to
 from kms import RSA_KEY, running_kms
 from kmsd_checks.people import Person
 from pages import FOLDER
+
+pytestmark = pytest.mark.slow
 
 
 def test_every_figure_leads_to_what_it_counts(visitor, kms):

@@ -6,6 +6,8 @@ from playwright.sync_api import expect
 from clients.browser import Visitor
 from kmsd_checks.people import Person
 
+pytestmark = pytest.mark.slow
+
 PAGES = {
     "overview": "Overview",
     "keys": "Security Objects",

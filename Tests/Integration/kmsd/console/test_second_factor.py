@@ -1,10 +1,13 @@
 """Two-factor authentication in the console, with codes from OATH Toolkit."""
 
+import pytest
 from playwright.sync_api import expect
 
 from clients.authenticator import Authenticator, scan
 from clients.browser import PASSWORD, Visitor
 from kmsd_checks.people import Person
+
+pytestmark = pytest.mark.slow
 
 
 def enter_code(visitor, code):

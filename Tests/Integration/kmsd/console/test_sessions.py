@@ -3,11 +3,14 @@
 import http.client
 import ssl
 
+import pytest
 from playwright.sync_api import expect
 
 from clients.browser import Visitor
 from kms import RSA_KEY, running_kms
 from processes import free_port, run
+
+pytestmark = pytest.mark.slow
 
 ACCOUNTS = "/sys/v1/users/accounts"
 

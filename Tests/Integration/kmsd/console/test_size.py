@@ -3,6 +3,8 @@
 import pytest
 from playwright.sync_api import expect
 
+pytestmark = pytest.mark.slow
+
 # More than the server takes in one filter.
 MANY = 70
 PAGES = {"overview": "Overview", "groups": "Groups", "keys": "Security Objects", "apps": "Apps"}

@@ -2,6 +2,7 @@
 
 import re
 
+import pytest
 from playwright.sync_api import expect
 
 from certificates import make_rsa_key, public_half
@@ -9,6 +10,8 @@ from clients.browser import Visitor
 from clients.tls_client import both_versions, handshakes
 from kms import running_kms
 from services.web_server import recipe
+
+pytestmark = pytest.mark.slow
 
 NAME = "app.aserracorp.com"
 

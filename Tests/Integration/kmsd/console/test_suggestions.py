@@ -13,6 +13,8 @@ from pages import FOLDER
 from processes import clean_environment, free_port
 from services.custom_nginx import PAGE, CustomNginx, http
 
+pytestmark = pytest.mark.slow
+
 
 def create_app(visitor, name: str, permissions: str | None = None):
     visitor.go("apps", "Apps")

@@ -6,6 +6,8 @@ from playwright.sync_api import expect
 from clients.browser import PASSWORD, Visitor, tab_to
 from kmsd_checks.people import Person, sign_in
 
+pytestmark = pytest.mark.slow
+
 
 def test_a_new_user_signs_in_with_what_the_administrator_hands_over(browser, visitor, kms):
     page = visitor.page

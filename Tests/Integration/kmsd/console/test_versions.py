@@ -11,6 +11,8 @@ from playwright.sync_api import expect
 from kmsd_checks.people import Person
 from processes import run
 
+pytestmark = pytest.mark.slow
+
 KEYS = "/crypto/v1/keys"
 
 

@@ -8,6 +8,8 @@ from playwright.sync_api import expect
 from kms import RSA_KEY
 from kmsd_checks.people import Person
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def quotes(kms) -> str:

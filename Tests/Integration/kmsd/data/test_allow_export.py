@@ -10,6 +10,8 @@ from kmsd_api import REST
 from kmsd_checks.steady_work import KEYS, Work
 from processes import clean_environment, output_of, run, wait_until
 
+pytestmark = pytest.mark.slow
+
 EC = {"obj_type": "EC", "elliptic_curve": "NistP256"}
 AES = {"obj_type": "AES", "key_size": 256}
 
@@ -186,7 +188,7 @@ def test_without_a_server_and_after_a_restore(kms, web, new_kms, tmp_path, stop)
     assert allow_export(restored, "--group", "web", "--undo")[0] == 'EXPORT removed: "site"'
 
 
-@pytest.mark.parametrize("count", [20, pytest.param(2000, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("count", [20, 2000])
 def test_no_request_fails_meanwhile(kms, web, count):
     for number in range(count):
         create(web, f"key {number}")

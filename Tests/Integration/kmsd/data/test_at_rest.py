@@ -3,7 +3,11 @@
 import base64
 import re
 
+import pytest
+
 from processes import run
+
+pytestmark = pytest.mark.slow
 
 KEYS = "/crypto/v1/keys"
 

@@ -16,6 +16,8 @@ from kmsd_checks.audit_archives import archive_log, archives, lines, make_signer
 from kmsd_checks.small_disk import FaultyDisk
 from processes import clean_environment, output_of, run, wait_until
 
+pytestmark = pytest.mark.slow
+
 DATA = 65
 DAY = 86_400
 

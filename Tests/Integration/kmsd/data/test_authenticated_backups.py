@@ -9,6 +9,8 @@ import pytest
 from kms import running_kms
 from processes import output_of, run
 
+pytestmark = pytest.mark.slow
+
 MAC_BYTES = 48
 EXPORT = "UPDATE sobject SET attributes = json_insert(attributes, '$.key_ops[#]', 'EXPORT')"
 AS_RELEASED = """DELETE FROM setting WHERE name = 'backup-key-id';

@@ -9,6 +9,8 @@ from kmsd_api import Server, sum_metric
 from kmsd_checks.small_disk import SmallDisk
 from processes import output_of, run
 
+pytestmark = pytest.mark.slow
+
 DAYS = [f"kmsd-{day}" for day in ("Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun")]
 HEADROOM = 24_000_000
 

@@ -7,6 +7,8 @@ import pytest
 from kms import running_kms
 from processes import clean_environment, output_of, run
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def kms(binaries, tmp_path):

@@ -13,6 +13,8 @@ from processes import clean_environment, output_of, run, wait_until
 from kmsd_checks.small_disk import FaultyDisk
 from kmsd_checks.steady_work import KEYS, Work, recorded_signatures
 
+pytestmark = pytest.mark.slow
+
 
 def test_backup_under_load(new_kms, rest_client, tmp_path):
     kms = new_kms()

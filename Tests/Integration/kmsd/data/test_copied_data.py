@@ -11,6 +11,8 @@ import pytest
 from kmsd_checks.small_disk import FaultyDisk
 from processes import clean_environment, output_of, run, wait_until
 
+pytestmark = pytest.mark.slow
+
 KEYS = "/crypto/v1/keys"
 DATA = 65
 

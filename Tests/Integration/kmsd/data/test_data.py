@@ -107,6 +107,7 @@ def test_backup_under_load(new_kms, rest_client, tmp_path):
     rest.close()
 
 
+@pytest.mark.slow
 def test_backup_and_restore_refuse(new_kms, tmp_path):
     kms, other = new_kms(), new_kms("other")
     backup = tmp_path / "backup"
@@ -171,6 +172,7 @@ def test_restore_refuses_what_does_not_verify(new_kms, rest_client, tmp_path):
     assert not (tmp_path / "new").exists()
 
 
+@pytest.mark.slow
 def test_verify_names_what_was_changed(new_kms, rest_client):
     kms = new_kms()
     rest = filled(kms, rest_client)
@@ -200,6 +202,7 @@ def test_verify_names_what_was_changed(new_kms, rest_client):
     assert len(lines) == 5
 
 
+@pytest.mark.slow
 def test_verify_of_a_damaged_file(new_kms, rest_client):
     kms = new_kms()
     filled(kms, rest_client).close()
@@ -218,6 +221,7 @@ def test_verify_of_a_damaged_file(new_kms, rest_client):
     assert "damaged" in text and not (kms.directory / "backup").exists()
 
 
+@pytest.mark.slow
 def test_rotation(new_kms, rest_client, tmp_path):
     kms = new_kms()
     rest = filled(kms, rest_client)
@@ -303,6 +307,7 @@ def test_master_key_without_a_file(binaries, tmp_path, kind):
         assert value.encode() not in path.read_bytes()
 
 
+@pytest.mark.slow
 def test_data_of_an_older_kmsd(binaries, tmp_path):
     """Its audit log has no head and its keys hang on the master key: serve makes up for both, once."""
     here = Path(__file__).parent
@@ -347,6 +352,7 @@ def test_data_of_an_older_kmsd(binaries, tmp_path):
     run(binaries.kmsd, "verify", "--data", data)
 
 
+@pytest.mark.slow
 def test_master_key_elsewhere(new_kms, tmp_path):
     """--master-key-file: the data directory is of no use without it."""
     kms = new_kms()
@@ -366,6 +372,7 @@ def test_master_key_elsewhere(new_kms, tmp_path):
     kmsd(kms, "verify", "--master-key-file", tmp_path / "new.key", data=new)
 
 
+@pytest.mark.slow
 def test_serve_refuses_a_changed_head(new_kms):
     """Records that continue from a forged end would cover up for what was cut off."""
     kms = new_kms()

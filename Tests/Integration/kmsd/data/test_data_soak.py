@@ -13,6 +13,8 @@ from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 from processes import clean_environment
 
+pytestmark = pytest.mark.slow
+
 COUNT = 1_000_000
 # In KiB; with one record it is about 35,000.
 MEMORY = 60_000

@@ -6,6 +6,8 @@ import pytest
 
 from processes import output_of, run
 
+pytestmark = pytest.mark.slow
+
 DEFAULTS = {"database_megabytes": 1000, "archive_megabytes": 5000, "management_days": 3653}
 
 

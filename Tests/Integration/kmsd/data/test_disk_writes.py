@@ -3,8 +3,12 @@
 
 import re
 
+import pytest
+
 from kmsd_checks.audit_archives import make_signer, sign
 from processes import Service, clean_environment, wait_until
+
+pytestmark = pytest.mark.slow
 
 
 def test_the_journal_is_flushed_before_the_commit(new_kms, tmp_path):

@@ -12,6 +12,8 @@ from processes import PATIENCE, output_of, run, wait_until
 from kmsd_checks.small_disk import FaultyDisk, small_disk, wait_for_reserve  # noqa: F401 (a fixture)
 from kmsd_checks.steady_work import KEYS, Work
 
+pytestmark = pytest.mark.slow
+
 FULL = (507, "The disk that holds the data directory is full; nothing was stored")
 # SQLite calls a page that the disk does not give out damaged.
 UNREADABLE = (503, "The database is damaged or its disk is failing; run kmsd verify, and restore a backup if necessary")

@@ -13,6 +13,8 @@ from processes import Service, clean_environment, output_of, run
 from kmsd_checks.small_disk import FaultyDisk
 from kmsd_checks.steady_work import KEYS
 
+pytestmark = pytest.mark.slow
+
 # Every how manieth call `make test-all` tries. The rest, and all that chance adds, is for `make soak`.
 STRIDE = 6
 

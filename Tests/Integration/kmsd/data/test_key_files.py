@@ -14,6 +14,8 @@ from kmsd_api import Server
 from kmsd_checks.small_disk import FaultyDisk, small_disk  # noqa: F401 (a fixture)
 from processes import clean_environment, output_of, run
 
+pytestmark = pytest.mark.slow
+
 PASSPHRASES = {"KMSD_PASSPHRASE": "the first passphrase", "KMSD_NEW_PASSPHRASE": "the second passphrase"}
 NEW_KEY = "5a" * 32
 LAYOUTS = ["in the directory", "elsewhere", "named .new", "behind links"]
@@ -154,13 +156,7 @@ def test_the_table_has_every_command(binaries):
     assert {command["commandName"] for command in commands} - {"help"} == COMMANDS.keys()
 
 
-def cases():
-    for command, layout in itertools.product(COMMANDS, LAYOUTS):
-        is_quick = (command, layout) in [("serve", "named .new"), ("rotate-master-key", "behind links")]
-        yield pytest.param(command, layout, marks=() if is_quick else pytest.mark.slow)
-
-
-@pytest.mark.parametrize("command,layout", list(cases()))
+@pytest.mark.parametrize("command,layout", list(itertools.product(COMMANDS, LAYOUTS)))
 def test_other_keys_and_links_stay(new_kms, command, layout):
     site = Site(new_kms(), layout)
     COMMANDS[command](site)
@@ -181,7 +177,6 @@ def kills(site, tmp_path, *command, stride: int = 1, **environment):
         shutil.copytree(original, site.kms.directory, symlinks=True)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "layout", [pytest.param(one, marks=() if one == "behind links" else pytest.mark.soak) for one in LAYOUTS]
 )
@@ -197,7 +192,6 @@ def test_rotation_killed_at_every_call(new_kms, tmp_path, layout):
     assert states == {(False, False, True), (True, False, True), (True, True, True), (False, False, False)}
 
 
-@pytest.mark.slow
 @pytest.mark.soak
 def test_rotation_to_a_variable_killed_at_every_call(new_kms, tmp_path):
     site, codes = Site(new_kms(), "behind links"), set()
@@ -209,7 +203,6 @@ def test_rotation_to_a_variable_killed_at_every_call(new_kms, tmp_path):
     assert codes == {0, 78}
 
 
-@pytest.mark.slow
 def test_change_of_passphrase_killed(new_kms, tmp_path, size):
     site = Site(new_kms(), "behind links")
     first = PASSPHRASES["KMSD_PASSPHRASE"]
@@ -221,7 +214,6 @@ def test_change_of_passphrase_killed(new_kms, tmp_path, size):
         assert site.added("new-*") == []
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("has_old_key", [True, False])
 def test_rotation_that_an_earlier_version_left_interrupted(new_kms, has_old_key):
     """The database has the key of master.key.new. Nothing proves who wrote that file, so it is used where it is."""
@@ -242,7 +234,6 @@ def test_rotation_that_an_earlier_version_left_interrupted(new_kms, has_old_key)
     assert "not in" not in kms.verify()
 
 
-@pytest.mark.slow
 def test_restore_after_one_that_was_killed(new_kms, tmp_path):
     """It removes what is provably kmsd's and has no key, and names the rest."""
     site, removed = Site(new_kms(), "elsewhere"), 0
@@ -266,7 +257,6 @@ def test_restore_after_one_that_was_killed(new_kms, tmp_path):
     assert removed > 5
 
 
-@pytest.mark.slow
 def test_restore_into_a_mount_point(new_kms, small_disk, tmp_path):  # noqa: F811
     """If it is killed, nothing opens the directory, and the next restore starts over."""
     site, data = Site(new_kms(), "elsewhere"), small_disk.directory

@@ -11,6 +11,8 @@ from kmsd_checks.kill_check import Tables, check_material, listing
 from kmsd_checks.kill_clients import KeyClient, RightsClient, SigningClient
 from kmsd_checks.kill_model import Seen
 
+pytestmark = pytest.mark.slow
+
 SHORT = 6
 ROUNDS = int(os.environ.get("KILL_ROUNDS", "200"))
 

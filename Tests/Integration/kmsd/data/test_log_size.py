@@ -11,6 +11,8 @@ import pytest
 from processes import run, wait_until
 from kmsd_checks.steady_work import KEYS, Work
 
+pytestmark = pytest.mark.slow
+
 LIMIT = 16 << 20
 
 

@@ -18,6 +18,8 @@ from kmsd_checks.small_disk import FaultyDisk
 from kmsd_process import KmsdProcess
 from processes import clean_environment, output_of, run, wait_until
 
+pytestmark = pytest.mark.slow
+
 DAY = 86_400
 
 

@@ -7,6 +7,8 @@ import pytest
 from kmsd_checks.small_disk import small_disk  # noqa: F401 (a fixture)
 from processes import output_of, run
 
+pytestmark = pytest.mark.slow
+
 # Nobody's on this machine.
 USER = 54321
 PASSPHRASE = "a rather long passphrase"

@@ -1,5 +1,9 @@
 """kmsd writes to `DIR/reserve` only if the file is its own."""
 
+import pytest
+
+pytestmark = pytest.mark.slow
+
 
 def test_the_target_of_a_symbolic_link_is_left_alone(new_kms, tmp_path):
     kms = new_kms()

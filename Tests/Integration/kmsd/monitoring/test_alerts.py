@@ -8,6 +8,8 @@ import pytest
 from pages import FOLDER, ROOT, rows
 from processes import run
 
+pytestmark = pytest.mark.slow
+
 RULES = ROOT / "pkcs11-conf/prometheus/kms-alerts.yml"
 PAGE = FOLDER / "monitoring.md"
 # Each series has one sample per minute, and the alerts are checked after an hour.

@@ -3,6 +3,10 @@
 
 from contextlib import closing
 
+import pytest
+
+pytestmark = pytest.mark.slow
+
 FLAG = "password_set_by_administrator"
 
 

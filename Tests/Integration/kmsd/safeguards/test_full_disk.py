@@ -3,10 +3,14 @@
 from contextlib import closing
 from datetime import UTC, datetime, timedelta
 
+import pytest
+
 from clients.authenticator import Authenticator
 from kmsd_api import basic
 from kmsd_checks.small_disk import small_disk, wait_for_reserve  # noqa: F401 (a fixture)
 from processes import wait_until
+
+pytestmark = pytest.mark.slow
 
 AUTH = "/sys/v1/session/auth"
 

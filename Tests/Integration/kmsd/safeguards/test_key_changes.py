@@ -1,6 +1,10 @@
 """Removing an expiry date, and deleting a version of a key."""
 
+import pytest
+
 from kms import P256_KEY
+
+pytestmark = pytest.mark.slow
 
 KEYS = "/crypto/v1/keys"
 

@@ -4,10 +4,13 @@ import json
 from contextlib import closing
 from urllib.parse import urlencode
 
+import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import load_pem_public_key
 
 from kms import P256_KEY, RSA_KEY
+
+pytestmark = pytest.mark.slow
 
 
 def test_last_use_and_totals(kms):

@@ -10,6 +10,8 @@ import pytest
 from kmsd_checks.fake_clock import Clock
 from processes import clean_environment, output_of, run, wait_until
 
+pytestmark = pytest.mark.slow
+
 KEYS = "/crypto/v1/keys"
 DAY = 86_400
 WEEK = 7 * DAY

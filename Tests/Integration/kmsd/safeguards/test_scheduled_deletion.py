@@ -9,6 +9,8 @@ import pytest
 from kms import P256_KEY, RSA_KEY
 from processes import wait_until
 
+pytestmark = pytest.mark.slow
+
 WEEK = 7 * 86_400
 
 

@@ -16,6 +16,8 @@ from clients.authenticator import Authenticator, scan
 from kmsd_api import basic
 from processes import run
 
+pytestmark = pytest.mark.slow
+
 AUTH = "/sys/v1/session/auth"
 PUBLIC = {"/sys/v1/version", "/sys/v1/health", "/sys/v1/health/ready", f"{AUTH}/discover"}
 RECOVERY_CODE = r"(?:[A-Z2-7]{4}-){3}[A-Z2-7]{4}"
@@ -119,7 +121,6 @@ def test_wrong_codes_count_towards_the_login_limit(anna):
     assert anna.post(address="127.0.0.2", code=anna.app.next())[0] == 200
 
 
-@pytest.mark.slow
 def test_guesses_from_many_addresses_are_limited(anna):
     wrong = anna.app.wrong()
     results = [anna.post(address=f"127.0.0.{number}", code=wrong) for number in range(2, 17)]
@@ -128,7 +129,6 @@ def test_guesses_from_many_addresses_are_limited(anna):
     assert anna.post(code=anna.codes[0])[0] == 200
 
 
-@pytest.mark.slow
 def test_bad_input(kms, anna):
     assert kms.send("POST", AUTH, {"code": anna.codes[0]}, basic(f"{anna.email}:wrong"))[0] == 401
     for number, code in enumerate([None, 123456, "", " ", "１２３４５６", "A" * 16, "\0", "1" * 20_000], 2):
@@ -145,7 +145,6 @@ def test_bad_input(kms, anna):
         rest.expect(200, "POST", AUTH, b"no JSON")
 
 
-@pytest.mark.slow
 def test_replacing_and_disabling(anna):
     old_codes = anna.codes
     anna.enroll(code=old_codes[0])
@@ -157,7 +156,6 @@ def test_replacing_and_disabling(anna):
     assert (anna.status(), anna.post()[0]) == (401, 200)
 
 
-@pytest.mark.slow
 def test_an_administrator_resets_it(kms, anna):
     kms.ask("PATCH", f"/sys/v1/users/{anna.id}", {"user_password": kms.password})
     assert anna.post()[0] == 401
@@ -172,7 +170,6 @@ def test_an_administrator_resets_it(kms, anna):
     assert b"requires approval" in kms.run_kmsctl("user", "reset-totp", anna.email, check=False).stderr
 
 
-@pytest.mark.slow
 def test_other_accounts(kms, anna):
     bob = User(kms, "bob@example.com")
     anna.account = kms.ask("POST", "/sys/v1/accounts", {"name": "b", "totp_required": True}, anna.bearer)["acct_id"]
@@ -188,7 +185,6 @@ def test_other_accounts(kms, anna):
     assert bob.status(*acceptance) == 204
 
 
-@pytest.mark.slow
 def test_the_secret_is_sealed_and_root_resets_it(kms, anna, tmp_path):
     kms.stop()
     stored = b"".join(file.read_bytes() for file in [kms.log, *kms.data.iterdir()] if file.is_file())
@@ -237,7 +233,6 @@ def test_kmsctl(kms, anna, terminal):
     assert kms.json("user", "require-totp", "--off") == {"totp_required": False}
 
 
-@pytest.mark.slow
 def test_the_qr_code_on_a_terminal(kms, terminal, tmp_path):
     session = terminal("login", "--user", kms.admin, "--enroll-totp")
     lines = re.findall("\x1b\\[30;107m(.*?)\x1b", session.until("Code from the app: "))

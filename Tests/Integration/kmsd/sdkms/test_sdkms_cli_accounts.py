@@ -7,6 +7,8 @@ import json
 import pytest
 from processes import run
 
+pytestmark = pytest.mark.slow
+
 command = pytest.mark.command
 
 

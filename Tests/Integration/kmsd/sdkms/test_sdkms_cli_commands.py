@@ -3,7 +3,11 @@
 import importlib.util
 from pathlib import Path
 
+import pytest
+
 from clients.sdkms_client import all_commands
+
+pytestmark = pytest.mark.slow
 
 
 def claimed() -> set[str]:

@@ -14,6 +14,8 @@ from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.keywrap import aes_key_unwrap, aes_key_unwrap_with_padding
 from processes import run
 
+pytestmark = pytest.mark.slow
+
 command = pytest.mark.command
 
 # The client sends more than this in parts.

@@ -9,6 +9,8 @@ from cryptography import x509
 from cryptography.hazmat.primitives.serialization import load_der_public_key, load_pem_private_key, pkcs12
 from processes import run
 
+pytestmark = pytest.mark.slow
+
 command = pytest.mark.command
 
 CURVES = ["NistP224", "NistP256", "NistP384", "NistP521", "SecP256K1", "Ed25519", "Ed448", "X25519", "X448"]

@@ -8,6 +8,8 @@ from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from processes import run
 from clients.sdkms_client import KID
 
+pytestmark = pytest.mark.slow
+
 command = pytest.mark.command
 
 

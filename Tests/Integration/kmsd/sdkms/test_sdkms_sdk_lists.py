@@ -10,6 +10,8 @@ import random
 import pytest
 import sdkms.v1 as sdk
 
+pytestmark = pytest.mark.slow
+
 COUNT = 2500
 # Of names: empty ends, case, equal beginnings, composed and decomposed letters, and a code point beyond 16 bits.
 ODD = [

@@ -9,6 +9,8 @@ import pytest
 from clients.pkcs11_tool import PKCS11Tool
 from processes import clean_environment, output_of, run
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def things(tmp_path):

@@ -8,6 +8,8 @@ import pytest
 from certificates import make_rsa_key, public_half
 from processes import output_of
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def folder(tmp_path, kms, authority):

@@ -5,6 +5,8 @@ import os
 
 import pytest
 
+pytestmark = pytest.mark.slow
+
 
 def rows(out: str) -> dict[str, tuple[str, str]]:
     """Value and origin by key, of a file with one slot."""
@@ -91,7 +93,6 @@ def test_files_that_cannot_be_read(check, configuration, tmp_path):
     assert check("--nonsense")[0] == 64
 
 
-@pytest.mark.slow
 def test_a_file_of_somebody_else(binaries, configuration, tmp_path):
     import subprocess
 

@@ -7,6 +7,8 @@ import pytest
 from kms import P256_KEY
 from processes import clean_environment, output_of, run
 
+pytestmark = pytest.mark.slow
+
 
 def test_each_type_overrides_the_file(check, configuration):
     configuration.write_text('[[slot]]\napi_endpoint = "old.example.com"\ncache_ttl = 1\n')

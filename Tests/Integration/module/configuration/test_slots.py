@@ -8,6 +8,8 @@ import pytest
 from kms import running_kms, toml
 from processes import clean_environment, run
 
+pytestmark = pytest.mark.slow
+
 HOST = Path(__file__).parent / "slots.py"
 
 

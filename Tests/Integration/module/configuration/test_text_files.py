@@ -9,6 +9,8 @@ from clients.pkcs11_tool import PKCS11Tool
 from clients.saved_forms import TEXT_FORMS
 from processes import clean_environment, output_of, run
 
+pytestmark = pytest.mark.slow
+
 # On the third line of each file.
 WORD = "für uns"
 

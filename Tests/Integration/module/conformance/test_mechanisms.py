@@ -13,6 +13,8 @@ from cryptoki import Mechanism, Template, rvs
 from keys import EXPONENT
 from mechanisms import BY_KIND, FLAGS, OTHER_FLAGS, ROWS, Exercise, begin
 
+pytestmark = pytest.mark.slow
+
 # What a KMS with the standard's usual keys must offer.
 EXPECTED = """
     RSA_PKCS_KEY_PAIR_GEN RSA_PKCS RSA_PKCS_OAEP RSA_PKCS_PSS SHA1_RSA_PKCS SHA256_RSA_PKCS SHA384_RSA_PKCS

@@ -9,6 +9,8 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptoki import Mechanism, Template, number, rvs
 from scenarios import NO_HANDLES, SECRET, UNKNOWN_MECHANISMS, Nothing
 
+pytestmark = pytest.mark.slow
+
 DERIVED = SECRET | {
     ck.CKA_KEY_TYPE: ck.CKK_GENERIC_SECRET, ck.CKA_VALUE_LEN: 32, ck.CKA_SENSITIVE: False, ck.CKA_EXTRACTABLE: True,
 }  # fmt: skip

@@ -8,6 +8,8 @@ import scenarios
 from cryptoki import Mechanism, rvs
 from operations import DIGESTS, TEXT, output_of, size_of
 
+pytestmark = pytest.mark.slow
+
 ANSWERS = {
     ck.CKM_SHA_1: hashlib.sha1,
     ck.CKM_SHA224: hashlib.sha224,

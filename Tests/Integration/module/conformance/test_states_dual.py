@@ -5,6 +5,8 @@ import pytest
 from cryptoki import Mechanism, rvs
 from operations import IV, TEXT, output_of, size_of
 
+pytestmark = pytest.mark.slow
+
 CBC = Mechanism(ck.CKM_AES_CBC, IV)
 SHA = Mechanism(ck.CKM_SHA256)
 HMAC = Mechanism(ck.CKM_SHA256_HMAC)

@@ -8,6 +8,8 @@ import scenarios
 from cryptoki import Mechanism, rvs
 from operations import DECRYPT, ENCRYPT, IV, TEXT, ctr, gcm, oaep, output_of
 
+pytestmark = pytest.mark.slow
+
 ORIGINS = ["imported", "generated"]
 BOTH = ENCRYPT + DECRYPT
 MULTIPART = [one for one in BOTH if one.is_multipart]

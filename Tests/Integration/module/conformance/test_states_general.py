@@ -8,6 +8,8 @@ from cryptoki import header, rvs
 from return_values import BEFORE_INITIALISATION
 from scenarios import plausible
 
+pytestmark = pytest.mark.slow
+
 ALWAYS_PARALLEL = {"C_GetFunctionStatus", "C_CancelFunction"}
 INITIALISED_ONLY = [name for name in ck.FUNCTIONS_3_0 if name not in BEFORE_INITIALISATION]
 

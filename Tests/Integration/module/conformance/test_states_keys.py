@@ -10,6 +10,8 @@ from keys import GENERATORS, pair_generator
 from operations import IV
 from scenarios import UNKNOWN_MECHANISMS, Nothing
 
+pytestmark = pytest.mark.slow
+
 SIZES = rvs("ATTRIBUTE_VALUE_INVALID TEMPLATE_INCONSISTENT")
 AES_GEN = Mechanism(ck.CKM_AES_KEY_GEN)
 RSA_GEN = Mechanism(ck.CKM_RSA_PKCS_KEY_PAIR_GEN)

@@ -8,6 +8,8 @@ import scenarios
 from cryptoki import Mechanism, rvs
 from operations import IV, TEXT, output_of, size_of
 
+pytestmark = pytest.mark.slow
+
 FORGED = rvs("AEAD_DECRYPT_FAILED ENCRYPTED_DATA_INVALID")
 
 

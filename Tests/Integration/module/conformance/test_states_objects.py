@@ -7,6 +7,8 @@ import pytest
 from cryptoki import Template, rvs
 from scenarios import DATA, make_data
 
+pytestmark = pytest.mark.slow
+
 NO_OBJECT = 0x7FFF_FFF7
 NO_HANDLES = [ck.CK_INVALID_HANDLE, NO_OBJECT, ck.UNAVAILABLE]
 

@@ -6,6 +6,8 @@ import cryptoki as ck
 import pytest
 from cryptoki import Mechanism, rvs
 
+pytestmark = pytest.mark.slow
+
 
 def test_seed_random(session):
     """5.19.1: CKR_RANDOM_SEED_NOT_SUPPORTED from a generator that takes no seed."""

@@ -7,6 +7,8 @@ import pytest
 from cryptoki import Template, number, rvs
 from scenarios import DATA, make_data
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(params=[False, True], ids=["session-object", "token-object"])
 def on_token(request):

@@ -11,6 +11,8 @@ from operations import DIGESTS, EVERYTHING
 from return_values import has_session
 from scenarios import plausible
 
+pytestmark = pytest.mark.slow
+
 NO_SESSION = 0x7FFF_FFF5
 WITH_SESSION = [name for name in ck.FUNCTIONS_3_0 if has_session(name)]
 PARALLEL = {"C_GetFunctionStatus", "C_CancelFunction"}

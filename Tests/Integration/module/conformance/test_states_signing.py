@@ -6,6 +6,8 @@ import scenarios
 from cryptoki import Mechanism, rvs
 from operations import SIGN, SIGN_RECOVER, TEXT, VERIFY, VERIFY_RECOVER, output_of, pss, size_of
 
+pytestmark = pytest.mark.slow
+
 ORIGINS = ["imported", "generated"]
 RECOVERING = SIGN_RECOVER + VERIFY_RECOVER
 ALL = SIGN + VERIFY + RECOVERING

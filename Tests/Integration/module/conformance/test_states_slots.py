@@ -8,6 +8,8 @@ import cryptoki as ck
 import pytest
 from cryptoki import rvs
 
+pytestmark = pytest.mark.slow
+
 NO_SLOT = 0x7FFF_FFF3
 
 

@@ -8,6 +8,8 @@ from cryptoki import Mechanism, Template, number, rvs
 from operations import IV, gcm, oaep, output_of, size_of
 from scenarios import NO_HANDLES, SECRET, UNKNOWN_MECHANISMS, Nothing
 
+pytestmark = pytest.mark.slow
+
 AES_TEMPLATE = SECRET | {
     ck.CKA_KEY_TYPE: ck.CKK_AES, ck.CKA_ENCRYPT: True, ck.CKA_DECRYPT: True, ck.CKA_SENSITIVE: False,
 }  # fmt: skip

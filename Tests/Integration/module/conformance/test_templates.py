@@ -16,6 +16,8 @@ from contradictions import contradictions
 from cryptography.hazmat.primitives import serialization
 from cryptoki import Template, number, rvs
 
+pytestmark = pytest.mark.slow
+
 INVALID = rvs("ATTRIBUTE_VALUE_INVALID")
 INCONSISTENT = rvs("TEMPLATE_INCONSISTENT ATTRIBUTE_VALUE_INVALID")
 READ_ONLY = rvs("ATTRIBUTE_READ_ONLY TEMPLATE_INCONSISTENT")

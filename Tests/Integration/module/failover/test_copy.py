@@ -11,6 +11,8 @@ from processes import wait_until
 from services.distant_kms import DistantKMS
 from services.pausing_nginx import PausingNginx
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def primary(populated_kms, tmp_path):

@@ -9,6 +9,8 @@ from processes import wait_until
 from clients.tls_client import Traffic, both_versions
 from services.web_server import ec_by_label, recipe, rsa_by_label
 
+pytestmark = pytest.mark.slow
+
 # failover.md, «When the KMS is unreachable»: `failover_timeout_millis` and a second, in seconds.
 FAILOVER = 2.0 + 1.0
 # Handshakes with a node away, and with both there again.

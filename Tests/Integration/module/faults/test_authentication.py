@@ -3,6 +3,8 @@
 import pytest
 from faults import ROUTES, status
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def server(site):

@@ -4,9 +4,13 @@ its TLS to a KMS with an RSA certificate included, gives the same results as eve
 
 import dataclasses
 
+import pytest
+
 from faults import OPERATIONS
 from samples import make_engine_the_default, render_openssl_cnf
 from server_certificates import Issuer, rsa_key
+
+pytestmark = pytest.mark.slow
 
 
 def test_every_operation_works(site, tmp_path):

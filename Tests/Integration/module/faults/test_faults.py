@@ -10,6 +10,8 @@ import pytest
 from faults import FAULTS, OPERATIONS, ROUTES, Fault
 from processes import PATIENCE, wait_until
 
+pytestmark = pytest.mark.slow
+
 # retry_timeout_millis for the faults that need it.
 DEADLINE = 1.5
 # The transport also retries an outage for 1.5 s, and may have begun a pause of 0.25 s by then.
@@ -17,7 +19,6 @@ LIMIT = DEADLINE * 1.1 + 0.25
 # What the host may grow by, in kB: caches that are filled once.
 GROWTH = 6_000
 # One of each kind: of TLS, of the connection, of time, of a signature.
-QUICK = ["expired certificate", "reset before the answer", "silence after the request", "a signature by another key"]
 
 
 @dataclass
@@ -128,7 +129,7 @@ def examinations(site, request):
         yield {name: pool.submit(Examination(site, name, FAULTS[name]).run) for name in selected}
 
 
-@pytest.mark.parametrize("name", [name if name in QUICK else pytest.param(name, marks=pytest.mark.slow) for name in FAULTS])
+@pytest.mark.parametrize("name", FAULTS)
 def test_fault(examinations, site, name, bound):
     fault = FAULTS[name]
     record = examinations[name].result()

@@ -4,6 +4,8 @@ import pytest
 from faults import FAULTS, ROUTES
 from processes import wait_until
 
+pytestmark = pytest.mark.slow
+
 # Those that end a request at once.
 QUICK = [
     "expired certificate", "401", "404", "500", "429 for an hour", "half the JSON", "the page of a portal", "no HTTP",

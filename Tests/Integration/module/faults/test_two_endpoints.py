@@ -6,6 +6,8 @@ import pytest
 from faults import FAULTS, OPERATIONS, ROUTES, Fault
 from processes import PATIENCE, wait_until
 
+pytestmark = pytest.mark.slow
+
 # retry_timeout_millis and failover_timeout_millis for the faults that need them, in seconds.
 DEADLINE, FAILOVER = 3.0, 0.5
 LIMIT = DEADLINE * 1.1

@@ -10,6 +10,8 @@ from kms import P256_KEY, RSA_KEY, write_configuration
 from clients.openssl_program import make_key
 from processes import clean_environment, run
 
+pytestmark = pytest.mark.slow
+
 SCRIPT = Path(__file__).with_name("signing_cost.py")
 KEYS = [RSA_KEY, "rsa3072-key", "rsa4096-key", P256_KEY, "p384-key", "ed25519-key"]
 ROUNDS, COUNT = 5, 400

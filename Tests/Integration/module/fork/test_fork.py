@@ -8,6 +8,8 @@ from host_program import host, program_directory  # noqa: F401, fixtures
 from kms import write_configuration
 from processes import NEVER
 
+pytestmark = pytest.mark.slow
+
 EVERY_MODE = "reinitialise,finalise,continue,late,threaded,finalise-only,exit,_exit,exec"
 LOCKING = pytest.mark.parametrize("locking", [[], ["--locking"]], ids=["null", "os-locking"])
 
@@ -21,7 +23,6 @@ def test_a_child(host, mode, locking):
     assert [int(found[1]) > 0 for found in kept if found] == [True]
 
 
-@pytest.mark.slow
 @LOCKING
 def test_200_children_of_a_threaded_parent(host, locking):
     options = ["--threads", 4, "--children", 20, "--rounds", 10, "--modes", EVERY_MODE, *locking]
@@ -35,7 +36,6 @@ def test_grandchildren(host, threads):
     host("fork", "--nested", "--children", 6, "--rounds", 2, "--threads", threads, "--modes", modes)
 
 
-@pytest.mark.slow
 def test_threads_in_children_of_a_parent_that_only_loaded_the_module(host):
     host("fork", "--cold", "--modes", "threaded", "--children", 10, "--rounds", 6)
 

@@ -16,6 +16,8 @@ import pytest
 from kms import KMS, write_configuration
 from processes import clean_environment
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).resolve().parents[4]
 BUILD = ROOT / ".build-asan"
 SECONDS = int(os.environ.get("FUZZ_SECONDS", "20"))

@@ -3,6 +3,8 @@
 import pytest
 from host_program import host, program_directory  # noqa: F401, fixtures
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize("options", [[], ["--no-finalize"]], ids=["finalized", "not finalized"])
 @pytest.mark.parametrize("rounds", [2, 10])

@@ -8,6 +8,8 @@ import pytest
 from host_program import host, program_directory  # noqa: F401, fixtures
 from processes import run
 
+pytestmark = pytest.mark.slow
+
 ALLOCATOR = "libjemalloc.so.2"
 
 

@@ -7,6 +7,8 @@ import pytest
 
 from processes import output_of, run
 
+pytestmark = pytest.mark.slow
+
 # Swift's runtime can bring its own references to the canary, so the test reads functions that this build compiles.
 PROTECTED = {
     "module": ["name_lookup"],

@@ -6,6 +6,8 @@ from pathlib import Path
 import pytest
 from processes import run
 
+pytestmark = pytest.mark.slow
+
 INCLUDE = Path(__file__).resolve().parents[4] / "Include"
 OWN_TARGETS = "Cryptoki KMSBackend KMSClient KMSTransport KMSSupport KMSModel OpenSSLCrypto PKCS11Module".split()
 

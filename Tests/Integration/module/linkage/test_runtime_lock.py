@@ -6,6 +6,8 @@ import pytest
 
 from processes import output_of, run
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize(("skipped_handler", "result"), [(None, "released"), ("forget_thread_id", "deadlock")])
 def test_threads_of_a_child_compete_for_a_lock_of_the_runtime(binaries, tmp_path, skipped_handler, result):

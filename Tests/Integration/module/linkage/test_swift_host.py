@@ -2,7 +2,11 @@
 
 from pathlib import Path
 
+import pytest
+
 from processes import run
+
+pytestmark = pytest.mark.slow
 
 
 def test_each_interface_works(binaries, root, module_env, tmp_path):

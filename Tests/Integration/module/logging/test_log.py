@@ -10,6 +10,8 @@ from kms import wrong_secret
 from processes import PATIENCE, free_port, output_of, run
 from services.wiretap import Wiretap
 
+pytestmark = pytest.mark.slow
+
 FAILED = re.compile(
     r"error: C_Login: login: 401 .* \[(https://\S+), 1 attempt, \d+ ms, request ([0-9A-Za-z-]+)\]$", re.MULTILINE
 )
@@ -130,7 +132,6 @@ def test_no_secret_in_any_place(tool, kms, authority, identity, tmp_path, system
     for place in places:
         assert "kms-pkcs11[" in place or "kms_pkcs11_requests_total" in place
         assert not any(secret in place for secret in travelled | {canary, kms.api_key[:-8]}), "a place shows a secret"
-
 
 
 def test_the_debug_log_has_the_reason_of_an_error(binaries, root, tool):

@@ -4,6 +4,8 @@ import pytest
 
 from kms import P256_KEY, RSA_KEY
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize(
     "mechanism, key, size, cause",

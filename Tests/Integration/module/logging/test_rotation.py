@@ -4,8 +4,12 @@ import re
 import sys
 from pathlib import Path
 
+import pytest
+
 from kms import toml
 from processes import clean_environment, run
+
+pytestmark = pytest.mark.slow
 
 HOST = Path(__file__).parent / "forked_calls.py"
 

@@ -16,6 +16,8 @@ from services.google_identity import Principal
 from services.google_kms import SIGNER_VERIFIER
 from tls_material import make_ca, written
 
+pytestmark = pytest.mark.slow
+
 each_kms = pytest.mark.parametrize("kind", KINDS)
 each_openssl = pytest.mark.parametrize("openssl", [OLD, NEW])
 # The lengths of the parts, and the context. AWS takes messages of 4096 bytes, and Google and DSM get up to 65536.

@@ -7,8 +7,9 @@ from ml_dsa_slot import NEW, OLD, openssl35
 
 from tls_material import make_ca, written
 
+pytestmark = pytest.mark.slow
 
-@pytest.mark.slow
+
 @pytest.mark.parametrize("openssl", [OLD, NEW])
 @pytest.mark.parametrize("kind", ["kmsd", "openbao"])
 def test_a_chain_keeps_its_intermediate(connect, name, tmp_path, kind, openssl):
@@ -29,7 +30,6 @@ def test_a_chain_keeps_its_intermediate(connect, name, tmp_path, kind, openssl):
     assert x509.load_pem_x509_certificates(exported) == x509.load_pem_x509_certificates(b"".join(chain[:2]))
 
 
-@pytest.mark.slow
 def test_an_ml_dsa_namesake_does_not_replace_the_issuer(connect, name, tmp_path):
     slot, ca = connect("kmsd", OLD), make_ca().intermediate("Issuer")
     slot.generate(name, "--type", "ec")

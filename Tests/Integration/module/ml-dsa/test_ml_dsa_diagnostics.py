@@ -8,6 +8,8 @@ from ml_dsa_slot import NEW, OLD, Slot, libraries, openssl35, running_backend
 from processes import output_of, run
 from tls_material import written
 
+pytestmark = pytest.mark.slow
+
 CAUSE = "ML-DSA-65 needs OpenSSL 3.5"
 
 

@@ -6,6 +6,8 @@ from ml_dsa_slot import OLD, refused
 
 import cryptoki as ck
 
+pytestmark = pytest.mark.slow
+
 
 def test_the_system_openssl_is_enough(connect, name):
     slot = connect("openbao", OLD)
@@ -18,7 +20,6 @@ def test_the_system_openssl_is_enough(connect, name):
         host.verify(public, signature, MESSAGE)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("interface", [None, (2, 40), (3, 0), (3, 2)], ids=str)
 def test_older_interfaces_find_the_key_only_on_request(connect, name, interface):
     slot = connect("openbao", OLD)

@@ -11,6 +11,8 @@ from clients.saved_forms import TEXT_FORMS
 from processes import output_of, run
 from tls_material import written
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(params=[OLD, NEW])
 def slot(request, connect):

@@ -14,6 +14,8 @@ from openapi_schema_validator import OAS30Validator
 from processes import output_of, run
 from tls_material import make_key
 
+pytestmark = pytest.mark.slow
+
 KEYS, SIGN, VERIFY = "/crypto/v1/keys", "/crypto/v1/sign", "/crypto/v1/verify"
 KEY = private_key().public_key()
 GENERATED = {"obj_type": "MLDSA", "mldsa": {"param_set": "MlDsa65"}}

@@ -21,7 +21,7 @@ from ml_dsa_slot import NEW, OLD, refused
 
 import cryptoki as ck
 
-pytestmark = pytest.mark.parametrize("openssl", [OLD, NEW])
+pytestmark = [pytest.mark.slow, pytest.mark.parametrize("openssl", [OLD, NEW])]
 
 KEY = private_key().public_key()
 SET = {ck.CKA_PARAMETER_SET: SETS[65]}

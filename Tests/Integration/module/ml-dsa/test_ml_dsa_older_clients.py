@@ -18,6 +18,8 @@ from processes import output_of, run
 from samples import render_openssl_cnf
 from tls_material import make_ca, make_key, written
 
+pytestmark = pytest.mark.slow
+
 P256 = make_key()
 
 

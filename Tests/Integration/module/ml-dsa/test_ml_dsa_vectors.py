@@ -9,7 +9,7 @@ from ml_dsa_slot import NEW, OLD, refused
 
 import cryptoki as ck
 
-pytestmark = pytest.mark.parametrize("size", SETS)
+pytestmark = [pytest.mark.slow, pytest.mark.parametrize("size", SETS)]
 
 
 def vectors(size: int) -> list[dict[str, bytes]]:

@@ -9,6 +9,8 @@ from ml_dsa_slot import OLD, Slot, refused, running_backend
 import cryptoki as ck
 from tls_material import make_key
 
+pytestmark = pytest.mark.slow
+
 WARNING = "the module cannot use these keys: "
 
 

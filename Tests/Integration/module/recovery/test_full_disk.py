@@ -17,6 +17,8 @@ from kmsd_checks.small_disk import SmallDisk, wait_for_reserve
 from processes import free_port, output_of, run, wait_until, wait_until_settled
 from services.web_server import ec_by_label, recipe, rsa_by_label
 
+pytestmark = pytest.mark.slow
+
 
 class Caller:
     """What `sign` wants, for this kind of KMS."""

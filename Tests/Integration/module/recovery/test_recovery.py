@@ -7,6 +7,8 @@ from processes import wait_until
 from clients.tls_client import Traffic, both_versions
 from services.web_server import ec_by_label, recipe, rsa_by_label
 
+pytestmark = pytest.mark.slow
+
 # The timeout of one call, in seconds.
 DEADLINE = 2.0
 THREADS = 2
@@ -14,7 +16,7 @@ THREADS = 2
 LONGEST = DEADLINE * THREADS + 2
 
 
-@pytest.fixture(params=[pytest.param("rsa", marks=pytest.mark.slow), "ec"])
+@pytest.fixture(params=["rsa", "ec"])
 def nginx(request, binaries, kms, tmp_path):
     server = recipe(binaries, kms, tmp_path, retry_timeout_millis=int(DEADLINE * 1000))
     server.configure(rsa=rsa_by_label(kms)) if request.param == "rsa" else server.configure(ec=ec_by_label(kms))
@@ -66,7 +68,6 @@ def test_killed_and_restarted(nginx, kms, authority, bound):
     assert str(kms.port) in nginx.error_log() and "failed to connect" in nginx.error_log().lower(), nginx.error_log()
 
 
-@pytest.mark.slow
 def test_silent_and_awake_again(nginx, kms, authority, bound):
     """A KMS that keeps its connections open and says nothing: only the deadline ends the wait."""
     try:
@@ -77,7 +78,6 @@ def test_silent_and_awake_again(nginx, kms, authority, bound):
     assert "time" in nginx.error_log().lower(), nginx.error_log()
 
 
-@pytest.mark.slow
 def test_configuration_check_with_the_kms_away(nginx, kms, bound):
     """`nginx -t` fails in time, with words, and works once the KMS is back."""
     kms.stop()

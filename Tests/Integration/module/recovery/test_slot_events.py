@@ -7,6 +7,8 @@ from pathlib import Path
 import pytest
 from processes import clean_environment
 
+pytestmark = pytest.mark.slow
+
 HOST = Path(__file__).parent / "slot_events.py"
 
 

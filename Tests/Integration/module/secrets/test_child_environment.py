@@ -4,6 +4,8 @@ import pytest
 
 from processes import clean_environment, output_of, run
 
+pytestmark = pytest.mark.slow
+
 CLOUDS = {"AWS_SECRET_ACCESS_KEY", "AZURE_CLIENT_SECRET", "GOOGLE_APPLICATION_CREDENTIALS"}
 ADMINISTRATOR = {"KMSCTL_PASSWORD", "KMSCTL_CODE", "KMSD_MASTER_KEY", "KMSD_PASSPHRASE"}
 COMMON = {"LEGO_CA_CERTIFICATES", "no_proxy"}

@@ -17,6 +17,8 @@ from kmsd_api import basic
 from processes import clean_environment, free_port, output_of, run
 from tls_material import key_der, make_ca, make_key, written
 
+pytestmark = pytest.mark.slow
+
 RANDOM = random.Random(1)
 PEM = key_der(make_key("rsa"), Encoding.PEM).decode()
 
@@ -39,7 +41,6 @@ KEYS = {
 }
 PASSWORDS = {"token": "s." + token(18), "word": "xylograph", "phrase": "quixotic zephyrs.jumbled", "code": "9182736450"}
 FORMS = KEYS | PASSWORDS
-QUICK_FORMS = ("json", "word")
 
 AZURE = {"backend": "azure", "tenant_id": "t", "client_id": "c", "authority_host": "URL", "managed_identity": False}
 GOOGLE = {"backend": "google", "key_ring": "projects/p/locations/l/keyRings/r", "metadata_server": False}
@@ -130,7 +131,7 @@ OTHERS = """
 
 
 def forms(names) -> list:
-    return [pytest.param(FORMS[name], id=name, marks=() if name in QUICK_FORMS else pytest.mark.slow) for name in names]
+    return [pytest.param(FORMS[name], id=name) for name in names]
 
 
 def assert_hidden(secret: str, output: str):

@@ -7,6 +7,8 @@ from clients.saved_forms import TEXT_FORMS, WORD_FORMS, WRAPPED_FORMS
 from kms import KMS, RSA_KEY, toml
 from processes import clean_environment, output_of, run
 
+pytestmark = pytest.mark.slow
+
 PASSWORD = "Grüße an alle 5 €"
 WINDOWS_1252 = {"windows-1252": lambda text: text.encode("cp1252")}
 

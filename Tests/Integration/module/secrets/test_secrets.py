@@ -90,6 +90,7 @@ def test_module_and_server(binaries, talkative_kms, authority, wiretap, tmp_path
     assert_absent(travelled | {kms.api_key, canary, kms.api_key[1:], password}, outputs)
 
 
+@pytest.mark.slow
 def test_command_line_tool(binaries, talkative_kms, authority, wiretap, canary):
     kms, outputs = talkative_kms, {}
     environment = {

@@ -6,6 +6,8 @@ import pytest
 
 from processes import clean_environment, output_of, run
 
+pytestmark = pytest.mark.slow
+
 SOURCES = [Path(__file__).resolve().parents[4] / "Sources/System" / name for name in ("CTaskScheduler", "CForkSupport")]
 
 

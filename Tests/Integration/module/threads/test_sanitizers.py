@@ -9,6 +9,8 @@ from pathlib import Path
 import pytest
 from host_program import HostPrograms, host, program_directory  # noqa: F401, fixtures
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).resolve().parents[4]
 # Enough for every errand of errands.c twice.
 SIGNATURES = int(os.environ.get("SANITIZED_SIGNATURES", "50"))

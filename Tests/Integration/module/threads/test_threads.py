@@ -5,10 +5,11 @@ import platform
 import pytest
 from host_program import host, program_directory  # noqa: F401, fixtures
 
+pytestmark = pytest.mark.slow
+
 SCHEMES = {"RSA-PKCS", "SHA256-RSA-PKCS", "RSA-PKCS-PSS", "SHA256-RSA-PKCS-PSS", "ECDSA", "ECDSA-SHA256"}
 
 
-@pytest.mark.slow
 def test_eight_threads_of_200_signatures(host):
     lines = host("threads", "--threads", 8, "--signatures", 200)
     assert any("1600 verified signatures by 8 threads" in line for line in lines)

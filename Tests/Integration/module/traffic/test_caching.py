@@ -7,6 +7,8 @@ import pytest
 from module_host import PRIVATE, PUBLIC, SECRET, despite_timeouts
 from processes import wait_until
 
+pytestmark = pytest.mark.slow
+
 LIST = "GET /crypto/v1/keys"
 # A lifetime that does not end during a test, and one that does, in seconds.
 LONG, SHORT = 3600, 2
@@ -109,7 +111,6 @@ def test_what_somebody_else_makes_and_deletes_is_seen_within_the_lifetime(host, 
     wait_until(lambda: len(one.find(kind=PRIVATE)) == 1, CHANGE)
 
 
-@pytest.mark.slow
 def test_a_rotated_key_is_seen_within_the_lifetime(host, site):
     one = host(cache_ttl=SHORT)
     site.make("traffic-rotated")
@@ -157,7 +158,6 @@ def test_own_writes_are_seen_at_once(host):
         one.attributes(key=key)
 
 
-@pytest.mark.slow
 def test_what_is_not_there_is_asked_for_again_soon(host, site, server):
     """Sooner than what is there: after five seconds, however long the lifetime is."""
     one = host(cache_ttl=LONG)
@@ -173,7 +173,6 @@ def test_what_is_not_there_is_asked_for_again_soon(host, site, server):
         site.delete("traffic-missing")
 
 
-@pytest.mark.slow
 def test_a_kms_that_is_away_is_not_asked_by_every_search(host, server, site):
     one = host(cache_ttl=SHORT, retry_timeout_millis=500)
     found = despite_timeouts(one.find, label=site.key)

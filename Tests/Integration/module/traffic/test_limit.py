@@ -7,6 +7,8 @@ import pytest
 from module_host import PRIVATE, despite_timeouts
 from processes import NEVER, PATIENCE, wait_until
 
+pytestmark = pytest.mark.slow
+
 SIGN = "POST /crypto/v1/sign"
 THREADS = 8
 
@@ -49,7 +51,6 @@ def test_signatures_per_second(host, site):
     assert time.monotonic() - began >= 1
 
 
-@pytest.mark.slow
 def test_a_signature_that_would_wait_too_long_is_refused(host, site):
     one = host(max_signatures_per_second=1, retry_timeout_millis=NEVER * 1000)
     (key,) = one.find(label=site.key, kind=PRIVATE)

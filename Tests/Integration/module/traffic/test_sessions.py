@@ -9,6 +9,8 @@ from kms import write_configuration
 from module_host import PRIVATE
 from processes import NEVER, clean_environment
 
+pytestmark = pytest.mark.slow
+
 LOGIN, REFRESH, END = (f"POST /sys/v1/session/{name}" for name in ("auth", "refresh", "terminate"))
 SIGN = "POST /crypto/v1/sign"
 

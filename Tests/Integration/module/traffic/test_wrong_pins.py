@@ -8,6 +8,8 @@ import pytest
 from kms import wrong_secret
 from processes import NEVER
 
+pytestmark = pytest.mark.slow
+
 LOGIN = "POST /sys/v1/session/auth"
 
 

@@ -8,6 +8,8 @@ from kms import write_configuration
 from module_host import PRIVATE, ModuleHost
 from processes import clean_environment, output_of, run
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def certificate(identity):

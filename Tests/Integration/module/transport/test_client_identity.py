@@ -6,6 +6,8 @@ from pathlib import Path
 import pytest
 from processes import clean_environment, run
 
+pytestmark = pytest.mark.slow
+
 HOST = Path(__file__).parent / "vanished_files.py"
 
 

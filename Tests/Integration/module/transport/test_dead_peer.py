@@ -4,7 +4,11 @@ import json
 import sys
 from pathlib import Path
 
+import pytest
+
 from processes import as_root, clean_environment, run
+
+pytestmark = pytest.mark.slow
 
 HERE = Path(__file__).parent
 # Of one call, in seconds.

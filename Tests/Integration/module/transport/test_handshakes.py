@@ -10,6 +10,8 @@ from module_host import PRIVATE, ModuleHost
 from processes import clean_environment
 from services.tls_front import Relay
 
+pytestmark = pytest.mark.slow
+
 
 class Restarting(Relay):
     """Passes everything to the KMS, but for the next `left` connections, which it ends in its own way."""

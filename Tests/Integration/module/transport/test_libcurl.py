@@ -7,6 +7,8 @@ import pytest
 from platforms.libraries import OLD_LIBCURLS, with_libcurl
 from processes import clean_environment, output_of, run
 
+pytestmark = pytest.mark.slow
+
 
 def test_the_oldest_libcurl(attempt, kms, old_libcurl):
     assert attempt(kms.url, old_libcurl, ca_certs_file=str(kms.ca_file))

@@ -8,6 +8,8 @@ import cryptoki as ck
 from module_host import ModuleHost
 from processes import as_root, clean_environment, output_of, run
 
+pytestmark = pytest.mark.slow
+
 DEADLINE = 2.0
 
 

@@ -4,6 +4,8 @@ import pytest
 from processes import free_port
 from services.tls_front import ConnectProxy
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def trusted(kms) -> dict[str, str]:

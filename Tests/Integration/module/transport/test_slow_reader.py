@@ -3,9 +3,13 @@
 import socket
 import time
 
+import pytest
+
 from module_host import ModuleHost
 from processes import NEVER, clean_environment
 from services.tls_front import Relay
+
+pytestmark = pytest.mark.slow
 
 # The module gives up a host that acknowledges nothing after 3 seconds.
 PAUSE = 5.0

@@ -5,6 +5,8 @@ import time
 import pytest
 from services.tls_front import SOCKSProxy
 
+pytestmark = pytest.mark.slow
+
 # Of one call, in seconds.
 DEADLINE = 2.0
 

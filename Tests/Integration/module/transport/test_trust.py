@@ -12,6 +12,8 @@ from tls_material import DAY, NOW, make_ca, written
 from processes import run
 from services.tls_front import TLSFront
 
+pytestmark = pytest.mark.slow
+
 # openssl's words for a certificate that leads to no trusted authority.
 UNTRUSTED = "certificate"
 

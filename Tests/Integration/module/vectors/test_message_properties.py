@@ -12,6 +12,8 @@ from vector_inputs import changed, inputs
 from vector_origins import ORIGINS, pair, secret
 from vector_token import VectorToken, split
 
+pytestmark = pytest.mark.slow
+
 TAG_BITS = [96, 104, 112, 120, 128]
 of_every_origin = pytest.mark.parametrize("origin", ORIGINS)
 

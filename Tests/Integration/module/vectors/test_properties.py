@@ -12,6 +12,8 @@ from vector_inputs import COUNT, COUNT_PER_ORIGIN, changed, in_pieces, inputs, l
 from vector_origins import DES_LENGTHS, ORIGINS, fresh, pair, secret
 from vector_token import SESSION, TOKEN, VectorToken
 
+pytestmark = pytest.mark.slow
+
 # How many inputs a size of RSA keys gets with each mechanism and origin.
 RSA_SIZES = {"RSA-2048": COUNT_PER_ORIGIN, "RSA-3072": 3, "RSA-4096": 1}
 AES_MODES = ["ECB", "CBC", "CBC_PAD", "CTR", "GCM", "KEY_WRAP", "KEY_WRAP_KWP"]

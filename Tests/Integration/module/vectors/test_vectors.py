@@ -8,6 +8,8 @@ import vector_reference as reference
 from vector_keys import PAIRS, PRIVATE, PUBLIC, SECRET
 from vector_token import SESSION, TOKEN, VectorToken, cuts
 
+pytestmark = pytest.mark.slow
+
 VECTORS = vector_files.load()
 
 

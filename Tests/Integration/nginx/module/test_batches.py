@@ -9,6 +9,8 @@ from clients.tls_client import HOST, begin_handshake, get, reset, visit
 from processes import wait_until
 from services.custom_nginx import PAGE, server
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize("multi_accept", ["off", "on"])
 def test_full_and_partial_batches_start_without_another_event(nginx, kms, contexts, multi_accept):
@@ -22,7 +24,6 @@ def test_full_and_partial_batches_start_without_another_event(nginx, kms, contex
         assert [get(client) for client in clients] == [PAGE] * 19
 
 
-@pytest.mark.slow  # Reading the descriptors of another user's process needs CAP_SYS_PTRACE.
 def test_a_signature_waits_for_its_batch_and_its_client_can_leave(nginx, contexts):
     # The second site reads its certificate from a pipe. That holds the worker while a batch is open.
     pipe, by_name = nginx.directory / HOST, f"{nginx.directory}/$ssl_server_name"

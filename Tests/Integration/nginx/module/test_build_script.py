@@ -9,6 +9,8 @@ import pytest
 from processes import clean_environment, output_of, run
 from services.nginx_source import nginx_source
 
+pytestmark = pytest.mark.slow
+
 # NGINX's own script takes seconds. This one passes on the same options, and records each build.
 CONFIGURE = """
 for option; do case $option in --with-*-opt=*) flags="$flags ${option#*=}" ;; esac; done
@@ -109,7 +111,6 @@ def test_incomplete_sources(project, missing):
     assert result.returncode == 69 and "NGINX_SRC" in output_of(result)
 
 
-@pytest.mark.slow
 @pytest.mark.soak
 def test_the_layout_of_a_git_checkout(root, tmp_path):
     checkout = shutil.copytree(nginx_source(), tmp_path / "checkout")

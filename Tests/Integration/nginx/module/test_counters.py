@@ -11,6 +11,8 @@ from clients.tls_client import handshakes
 from kms import P256_KEY
 from processes import run, wait_until
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def folder(nginx):
@@ -75,7 +77,6 @@ def test_a_disabled_key_is_counted(nginx, kms, folder, contexts):
 
 
 # Reading a worker's descriptors needs CAP_SYS_PTRACE.
-@pytest.mark.slow
 def test_the_file_is_updated_in_place_and_survives_a_cleanup(nginx, folder, contexts):
     nginx.serve(nginx.site())
     assert successes(1, nginx, contexts) == 1

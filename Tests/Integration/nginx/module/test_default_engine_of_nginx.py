@@ -9,6 +9,8 @@ from samples import engines_directory
 from services.custom_nginx import http, server
 from services.overlap import assert_handshakes_overlap
 
+pytestmark = pytest.mark.slow
+
 SOFTHSM = "/usr/lib/softhsm/libsofthsm2.so"
 CNF = "openssl_conf=a\n[a]\nengines=b\n[b]\npkcs11=c\n[c]\nPIN=1234\ninit=1\n"
 

@@ -13,6 +13,8 @@ from processes import output_of, run
 from services.custom_nginx import http, server
 from services.reloading import check
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def doctor(binaries, nginx):
@@ -47,7 +49,6 @@ def test_recommended_set_up(doctor, nginx):
     assert state_of(steps, "does not load") == state_of(steps, "no provider is loaded") == "warning"
 
 
-@pytest.mark.slow
 def test_changed_settings_need_a_restart(doctor, nginx):
     nginx.serve(nginx.site(), main=nginx.keep_environment())
     nginx.configure_kms(max_signatures_per_second=50)
@@ -103,7 +104,6 @@ def test_quic_retry(doctor, nginx):
     assert "HTTP/3" not in str(doctor())
 
 
-@pytest.mark.slow
 def test_without_a_working_nginx_doctor_does_not_say_that_it_starts(doctor, nginx):
     (nginx.directory / "nginx").symlink_to("/bin/false")
     nginx.configure(http(nginx.site()))
@@ -111,7 +111,6 @@ def test_without_a_working_nginx_doctor_does_not_say_that_it_starts(doctor, ngin
     assert state_of(steps, "not loaded with NGINX") == "skipped" and "NGINX starts" not in str(steps)
 
 
-@pytest.mark.slow
 @pytest.mark.provider
 def test_fips_mode(doctor, nginx):
     library = output_of(run("openssl", "info", "-modulesdir")).strip() + "/fips.so"
@@ -133,7 +132,6 @@ def test_fips_mode(doctor, nginx):
     assert "warning" not in dict(doctor(name="openssl", OPENSSL_CONF="/dev/null"))
 
 
-@pytest.mark.slow
 def test_each_spelling(doctor, nginx, canary):
     old, certificate = nginx.kms_key(RSA_KEY)
     write_reference(reference_uri(old).partition("?")[0], old)
@@ -164,7 +162,6 @@ def test_each_spelling(doctor, nginx, canary):
     assert state_of(doctor(), "all keys are selected by variables") == "warning"
 
 
-@pytest.mark.slow
 def test_our_engine_under_the_id_of_libp11(doctor, nginx):
     cnf = nginx.directory / "openssl.cnf"
     cnf.write_text(f"openssl_conf=a\n[a]\nengines=b\n[b]\npkcs11=c\n[c]\ndynamic_path={nginx.provider}\n")
@@ -176,7 +173,6 @@ def test_our_engine_under_the_id_of_libp11(doctor, nginx):
         assert state_of(doctor(OPENSSL_CONF=""), "block the worker", "label_www") == "warning"
 
 
-@pytest.mark.slow
 def test_bad_files(doctor, nginx):
     assert state_of(doctor(nginx.directory / "missing.conf", code=2), "No such file") == "failed"
     assert state_of(doctor(nginx.directory, code=2), "is a directory") == "failed"

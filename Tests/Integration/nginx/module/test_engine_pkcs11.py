@@ -12,6 +12,8 @@ from processes import NEVER, output_of, run
 from services.custom_nginx import http, server
 from services.overlap import assert_handshakes_overlap
 
+pytestmark = pytest.mark.slow
+
 OPENSSL_CNF = """openssl_conf=openssl_def
 [openssl_def]
 engines=engine_section
@@ -70,13 +72,12 @@ def engine(nginx):
     return Engine(nginx)
 
 
-@pytest.mark.parametrize("key", [RSA_KEY, pytest.param(P256_KEY, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("key", [RSA_KEY, P256_KEY])
 def test_handshakes_overlap(engine, nginx, distant, contexts, key):
     engine.serve(key)
     assert_handshakes_overlap(distant, nginx.port, contexts, count=20)
 
 
-@pytest.mark.slow
 def test_key_ids_of_libp11(engine, binaries, kms):
     tool = ("pkcs11-tool", "--module", binaries.module, "--login", "--pin", kms.api_key, "-O", "--type", "privkey")
     listing = output_of(run(*tool, env=engine.nginx.environment | {"OPENSSL_CONF": os.devnull}))
@@ -95,7 +96,6 @@ def test_key_ids_of_libp11(engine, binaries, kms):
         assert engine.public_key(key_id) == kms.public_key_pem(RSA_KEY), key_id
 
 
-@pytest.mark.slow
 def test_one_key_is_looked_up(engine, kms):
     metric = kms.admin_session().metric
     searches, sessions = metric('kmsd_requests_total{route="/crypto/v1/keys",method="GET"'), kms.sessions()
@@ -104,7 +104,6 @@ def test_one_key_is_looked_up(engine, kms):
     assert kms.sessions() == sessions
 
 
-@pytest.mark.slow
 def test_sources_of_the_pin(engine, kms):
     expected, uri, file = kms.public_key_pem(RSA_KEY), f"pkcs11:object={RSA_KEY}", kms.api_key_file
     engine.configure(PIN=f"file:{file}", VERBOSE="EMPTY", FORCE_LOGIN="EMPTY")
@@ -115,7 +114,6 @@ def test_sources_of_the_pin(engine, kms):
     assert engine.public_key(f"{uri};pin-source=file:{file}") == expected
 
 
-@pytest.mark.slow
 def test_the_file_name_alone_gives_the_id(engine, nginx, kms):
     link = nginx.directory / "engine_pkcs11.so"
     link.symlink_to(nginx.provider)
@@ -126,7 +124,6 @@ def test_the_file_name_alone_gives_the_id(engine, nginx, kms):
     assert engine.public_key(f"label_{RSA_KEY}") == kms.public_key_pem(RSA_KEY)
 
 
-@pytest.mark.slow
 def test_the_pin_goes_only_to_a_slot_that_the_key_selects(engine, nginx, kms):
     second = f'label = "Second"\napi_endpoint = "{kms.url}"\nca_certs_file = "{kms.ca_file}"\n'
     engine.settings.write_text(f'[[slot]]\nlabel = "First"\n[[slot]]\n{second}')
@@ -134,7 +131,6 @@ def test_the_pin_goes_only_to_a_slot_that_the_key_selects(engine, nginx, kms):
     assert engine.public_key(f"pkcs11:token=Second;object={RSA_KEY}") == kms.public_key_pem(RSA_KEY)
 
 
-@pytest.mark.slow
 def test_mistakes(engine, kms, tmp_path):
     for key_id in ("label_", "id_abc", "id_zz", "slot_1", "slot_-label_a", "slot_99999999999999999999-label_a", "www"):
         assert "the engine's key ID is invalid; write label_NAME" in engine.error(key_id), key_id
@@ -150,7 +146,6 @@ def test_mistakes(engine, kms, tmp_path):
     assert "is not the kms-pkcs11 module" in engine.error()
 
 
-@pytest.mark.slow
 def test_reload_finds_a_rotated_key(engine, nginx, kms, authority, contexts):
     name = "engine-rotated"
     kms.run_kmsctl("key", "generate", name, "--type", "ec", "--curve", "P-256", "--group", kms.group)
@@ -162,7 +157,6 @@ def test_reload_finds_a_rotated_key(engine, nginx, kms, authority, contexts):
     assert visit(nginx.port, contexts[0]).error is None
 
 
-@pytest.mark.slow
 def test_an_openssl_that_converts_engine_keys_is_refused(engine, nginx, tmp_path):
     mock = tmp_path / "mock.so"
     run("cc", "-shared", "-fPIC", "-o", mock, Path(__file__).with_name("legacy_engine_keys.c"), "-lcrypto")
@@ -170,7 +164,6 @@ def test_an_openssl_that_converts_engine_keys_is_refused(engine, nginx, tmp_path
     assert "use a key reference file (`kmsctl key reference NAME`)" in engine.error(f"label_{P256_KEY}")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("ssl_engine", ["", "kms"])
 def test_beside_the_recommended_set_up(engine, nginx, contexts, ssl_engine):
     """A site moves to key references one server at a time."""

@@ -14,7 +14,7 @@ from processes import NEVER, PATIENCE, wait_until
 from services.custom_nginx import PAGE, server
 from services.overlap import pause_handshakes
 
-pytestmark = pytest.mark.usefixtures("many_files")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("many_files")]
 
 DEBIAN = "worker_connections 768;"
 REFUSAL = "kms_pause: refusing handshakes"

@@ -15,7 +15,7 @@ from processes import output_of, run, wait_until
 from services.custom_nginx import PAGE
 from services.overlap import one_by_one, overlapping, paused
 
-pytestmark = pytest.mark.http3
+pytestmark = [pytest.mark.slow, pytest.mark.http3]
 
 # QUIC's error codes for two TLS alerts.
 INTERNAL_ERROR, NO_APPLICATION_PROTOCOL = 0x100 + 80, 0x100 + 120

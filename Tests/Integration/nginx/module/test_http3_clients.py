@@ -20,6 +20,8 @@ from debian_roots import nginx_module_for, program_of
 from processes import PATIENCE, run
 from services.overlap import paused
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(params=["debian13", "debian-testing"])
 def system(request):

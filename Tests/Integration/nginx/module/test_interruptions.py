@@ -11,6 +11,8 @@ from processes import wait_until
 from services.custom_nginx import PAGE
 from services.overlap import pause_handshakes
 
+pytestmark = pytest.mark.slow
+
 
 def send_garbage(client):
     os.write(client.fileno(), b"This is no TLS record.")

@@ -20,6 +20,8 @@ from services.custom_nginx import PAGE
 from services.distant_kms import DistantKMS
 from services.overlap import one_by_one
 
+pytestmark = pytest.mark.slow
+
 # `make soak TEST=nginx-pauses` has 100,000.
 HANDSHAKES = int(os.environ.get("PAUSED_HANDSHAKES", "1200"))
 # The longest failover timeout that the module accepts, in seconds.

@@ -3,9 +3,13 @@
 import re
 from functools import partial
 
+import pytest
+
 from clients.tls_client import handshakes, visit
 from processes import run
 from services.overlap import assert_handshakes_overlap, paused
+
+pytestmark = pytest.mark.slow
 
 LUA = "".join(f"load_module /usr/lib/nginx/modules/{name}_module.so;" for name in ("ndk_http", "ngx_http_lua"))
 

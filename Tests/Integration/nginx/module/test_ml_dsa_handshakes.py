@@ -11,7 +11,7 @@ from processes import NEVER
 from services.custom_nginx import server
 from services.overlap import assert_handshakes_overlap
 
-pytestmark = pytest.mark.provider
+pytestmark = [pytest.mark.slow, pytest.mark.provider]
 
 
 @pytest.fixture(scope="module", params=["ml-dsa-44", "ml-dsa-65", "ml-dsa-87"])

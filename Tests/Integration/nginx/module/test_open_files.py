@@ -10,6 +10,8 @@ from processes import wait_until
 from services.custom_nginx import PAGE
 from services.overlap import assert_handshakes_overlap, pause_handshakes, paused
 
+pytestmark = pytest.mark.slow
+
 LIMIT = 64
 MESSAGE = f"the process has reached its limit of {LIMIT} open files"
 

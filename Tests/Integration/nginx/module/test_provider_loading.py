@@ -12,7 +12,8 @@ from services.custom_nginx import http, server
 from services.overlap import assert_handshakes_overlap
 from services.reloading import api_key_file, check, failures, install_new_app
 
-slow = pytest.mark.slow
+pytestmark = pytest.mark.slow
+
 MODULES = Path(run("openssl", "info", "-modulesdir").stdout.decode().strip())
 FIPS_ADVICE = "load the provider in openssl.cnf with assume_fips=yes"
 
@@ -58,7 +59,7 @@ def install(nginx, provider: Path | None):
     nginx.wrap("unshare", "--mount", "sh", "-c", script, "sh")
 
 
-@pytest.mark.parametrize("engine", ["", "kms", pytest.param("cloudhsm", marks=slow)])
+@pytest.mark.parametrize("engine", ["", "kms", "cloudhsm"])
 def test_with_and_without_ssl_engine(nginx, distant, contexts, engine):
     (nginx.directory / "cloudhsm.so").symlink_to(nginx.provider)
     nginx.serve(nginx.site(), nginx.file_site(), engine=engine)
@@ -78,7 +79,6 @@ def test_the_provider_needs_no_engine_symbol(nginx):
     assert {kind for kind, name in symbols if name.startswith("ENGINE_")} == {"w"}
 
 
-@slow
 @pytest.mark.parametrize("identity", ["", "identity=kms"])
 def test_the_provider_of_openssl_cnf_is_used(nginx, identity):
     shutil.copy(nginx.provider, nginx.directory / "cloudhsm.so")
@@ -88,7 +88,6 @@ def test_the_provider_of_openssl_cnf_is_used(nginx, identity):
     assert not is_mapped(nginx, nginx.provider)
 
 
-@slow
 @pytest.mark.parametrize("engine", ["", "kms"])
 def test_the_installed_provider_needs_no_link(nginx, engine):
     install(nginx, nginx.provider)
@@ -96,7 +95,6 @@ def test_the_installed_provider_needs_no_link(nginx, engine):
     assert_serves(nginx)
 
 
-@slow
 def test_without_a_provider(nginx):
     install(nginx, None)
     text = check(nginx.configure(http(nginx.site())), 1)
@@ -105,7 +103,6 @@ def test_without_a_provider(nginx):
     assert_serves(nginx)
 
 
-@slow
 def test_key_files_do_not_load_the_pkcs11_module(nginx):
     nginx.serve(server(nginx.port, *nginx.file_key("other")), nginx.file_site(), engine="")
     assert_serves(nginx)
@@ -113,7 +110,6 @@ def test_key_files_do_not_load_the_pkcs11_module(nginx):
     assert not (nginx.directory / "nginx.pid.kms").exists()
 
 
-@slow
 @pytest.mark.parametrize("key", [RSA_KEY, P256_KEY])
 @pytest.mark.parametrize("has_reference", [False, True])
 def test_beside_libp11(nginx, kms, key, has_reference):
@@ -124,7 +120,6 @@ def test_beside_libp11(nginx, kms, key, has_reference):
     assert_serves(nginx)
 
 
-@slow
 @pytest.mark.provider
 def test_pkcs11_provider_keeps_its_references(nginx):
     """Only that provider has the PIN."""
@@ -151,7 +146,6 @@ def fips() -> dict[str, str]:
     return {"fips": f"module={MODULES}/fips.so{section}", "base": ""}
 
 
-@slow
 @pytest.mark.provider
 def test_fips_mode_names_the_setting(nginx, fips):
     load_providers(nginx, "fips=yes", **fips)
@@ -164,7 +158,6 @@ def test_fips_mode_names_the_setting(nginx, fips):
     assert FIPS_ADVICE in check(nginx.configure(http(site)), 1)
 
 
-@slow
 @pytest.mark.provider
 @pytest.mark.parametrize("setup", ["key files", "assume_fips", "preference"])
 def test_nginx_stays_in_fips_mode(nginx, fips, setup):

@@ -10,6 +10,8 @@ from processes import run
 from services.custom_nginx import PAGE
 from services.overlap import pause_handshakes
 
+pytestmark = pytest.mark.slow
+
 MESSAGE = "the OpenSSL provider cannot cancel signatures"
 
 

@@ -14,6 +14,8 @@ from processes import run, wait_until
 from services.custom_nginx import server
 from services.reloading import api_key_file, assert_reload_fails, failures, install_new_app, new_key
 
+pytestmark = pytest.mark.slow
+
 
 def serves(nginx, context, certificate: Path) -> bool:
     with connect(nginx.port, context) as connection:

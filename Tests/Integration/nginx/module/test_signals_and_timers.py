@@ -12,6 +12,8 @@ from services.custom_nginx import PAGE, server
 from services.distant_kms import DistantKMS
 from services.overlap import assert_handshakes_overlap, overlapping, pause_handshakes
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def pause(nginx, distant, contexts):

@@ -2,8 +2,12 @@
 
 from pathlib import Path
 
+import pytest
+
 from services.nginx_source import build_nginx
 from services.overlap import assert_handshakes_overlap
+
+pytestmark = pytest.mark.slow
 
 
 def test_signatures_overlap_before_and_after_a_reload(nginx, distant, contexts, root):

@@ -10,6 +10,8 @@ from clients.tls_client import connect
 from processes import PATIENCE
 from services.overlap import overlapping
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(params=["loaded first", "loaded last"])
 def start(request, nginx):

@@ -15,6 +15,8 @@ from services.custom_nginx import PAGE, server
 from services.ocsp_responder import OCSPResponder
 from services.overlap import assert_handshakes_overlap, overlapping
 
+pytestmark = pytest.mark.slow
+
 REQUEST = b"GET /report HTTP/1.0\r\n\r\n"
 
 

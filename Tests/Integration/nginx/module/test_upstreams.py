@@ -10,6 +10,8 @@ from processes import wait_until
 from services.custom_nginx import PAGE
 from services.overlap import one_by_one, overlapping
 
+pytestmark = pytest.mark.slow
+
 STREAM = "load_module /usr/lib/nginx/modules/ngx_stream_module.so;"
 
 
@@ -37,13 +39,12 @@ def serve(nginx, more="", context="http"):
 
 
 @pytest.mark.parametrize("version", ["TLSv1.2", "TLSv1.3"])
-@pytest.mark.parametrize("context", ["http", pytest.param("stream", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("context", ["http", "stream"])
 def test_handshakes_overlap(nginx, distant, context, version):
     serve(nginx, f"proxy_ssl_protocols {version};", context)
     assert overlapping(distant, [partial(fetch, nginx)] * 8) == [PAGE] * 8
 
 
-@pytest.mark.slow
 def test_a_request_that_ends_cancels_the_signature(nginx, distant):
     serve(nginx)
     distant.hang()
@@ -57,7 +58,6 @@ def test_a_request_that_ends_cancels_the_signature(nginx, distant):
     assert response_to(staying) == PAGE
 
 
-@pytest.mark.slow
 def test_a_stream_session_times_out_and_tries_the_next_upstream(nginx, distant):
     """Both connections use the pool of the session."""
     servers = f"server 127.0.0.1:{nginx.file_port} max_fails=0;" * 50

@@ -11,6 +11,8 @@ from processes import NEVER, wait_until
 from services.custom_nginx import PAGE, server
 from services.overlap import assert_handshakes_overlap
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(params=[RSA_KEY, P256_KEY])
 def variable(request, nginx):

@@ -1,7 +1,11 @@
 """Where handshakes cannot pause, NGINX logs a warning and still serves."""
 
+import pytest
+
 from clients.tls_client import handshakes
 from processes import run
+
+pytestmark = pytest.mark.slow
 
 WARNING = "kms_pause: signatures block the worker"
 

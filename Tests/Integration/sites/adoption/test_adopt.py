@@ -42,6 +42,7 @@ def test_two_commands_and_the_way_back(web):
     assert len(web.keys()) == 1 and web.uses_kms()
 
 
+@pytest.mark.slow
 @kmsd
 def test_check_sees_another_sites_certificate(web):
     site = web.add_site()
@@ -52,6 +53,7 @@ def test_check_sees_another_sites_certificate(web):
     assert "is not a certificate for shop.example.com" in web("check", code=2)
 
 
+@pytest.mark.slow
 @backends(*NAMES)
 def test_a_configured_slot(web, backend):
     environment(backend, web.settings.parent, **full_access(backend))
@@ -130,6 +132,7 @@ def test_configurations_as_people_have_them(web):
     assert web.snapshot() == before
 
 
+@pytest.mark.slow
 @kmsd
 @pytest.mark.parametrize(
     ("ciphers", "warns"), [("ECDHE-RSA-AES256-GCM-SHA384:AES128-GCM-SHA256", True), ("HIGH:!kRSA", False)]
@@ -140,6 +143,7 @@ def test_the_plan_names_a_site_that_accepts_rsa_key_exchange(web, ciphers, warns
     assert (f"Add :!kRSA to the ssl_ciphers of {HOST}" in web("adopt", web.enroll(), "--dry-run")) == warns
 
 
+@pytest.mark.slow
 @kmsd
 def test_undo_keeps_later_edits_and_restores_a_disabled_site(web):
     first, second = web.add_site(), web.add_site("b.test").rename(web.root / "available")
@@ -171,6 +175,7 @@ def test_a_failure_restores_everything(web, cause):
     assert web.snapshot() == before and not web.uses_kms()
 
 
+@pytest.mark.slow
 @kmsd
 def test_key_files_are_deleted_only_if_nothing_is_lost(web):
     web.add_site()

@@ -1,5 +1,6 @@
 """A final deletion also respects the keys that NGINX uses outside its adopted sites."""
 
+import pytest
 from fleet import backends
 from managed import pem
 
@@ -7,7 +8,7 @@ from certificates import HOST
 from processes import output_of
 from tls_material import key_der, make_key, written
 
-pytestmark = backends("fortanix")
+pytestmark = [pytest.mark.slow, backends("fortanix")]
 
 
 def test_a_key_behind_an_engine_uri(web):

@@ -1,5 +1,6 @@
 """Doctor's advice for an expired intermediate fits the site."""
 
+import pytest
 from fleet import backends
 from managed import pem
 
@@ -7,7 +8,7 @@ from certificates import HOST
 from processes import output_of, run
 from tls_material import CA, DAY, NOW, key_der, make_key, written
 
-pytestmark = backends("fortanix")
+pytestmark = [pytest.mark.slow, backends("fortanix")]
 
 
 def test_a_site_with_its_own_files_needs_no_import(web):

@@ -15,6 +15,8 @@ from certificates import HOST
 from processes import PATIENCE, output_of, run
 from tls_material import make_key, written
 
+pytestmark = pytest.mark.slow
+
 kmsd = backends("fortanix")
 
 # Another program's file for each site. DIR has only that site's key.
@@ -120,7 +122,6 @@ def test_each_user_of_a_file_is_named(web):
 
 
 @kmsd
-@pytest.mark.slow
 def test_the_usual_places_need_no_option(web):
     """It runs with a copy of this machine's /etc, in which the keys are."""
     etc = web.folder / "copy"
@@ -142,7 +143,6 @@ def test_the_usual_places_need_no_option(web):
 
 
 @kmsd
-@pytest.mark.slow
 def test_a_file_that_changes_during_the_question_is_kept(web):
     changed, other = add_site(web, "changed"), add_site(web, "other")
     adopt(web)
@@ -166,7 +166,6 @@ def test_a_file_that_changes_during_the_question_is_kept(web):
 
 
 @kmsd
-@pytest.mark.slow
 def test_a_key_that_the_last_backup_lacks_is_kept(web):
     status = web.kms.data / "backup.status"
     web.callback(status.write_bytes, status.read_bytes())
@@ -217,7 +216,6 @@ def test_nothing_is_deleted_if_nginx_needs_one_file(web):
 
 
 @kmsd
-@pytest.mark.slow
 @pytest.mark.parametrize("call", ["rename", "unlink"])
 def test_killed_at_any_step(web, call):
     """The key is behind a link, as certbot's are."""

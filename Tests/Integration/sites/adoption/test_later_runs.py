@@ -13,6 +13,8 @@ from processes import output_of
 from reader import ENVIRONMENT, reader_of_the_pages
 from services.pebble import Pebble
 
+pytestmark = pytest.mark.slow
+
 SNAKEOIL = "/etc/ssl/certs/ssl-cert-snakeoil.pem"
 FILES = {
     "dehydrated.test": ("/var/lib/dehydrated/certs/dehydrated.test", "fullchain.pem", "privkey.pem"),

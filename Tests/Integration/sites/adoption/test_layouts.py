@@ -14,7 +14,7 @@ from processes import Service, is_listening, output_of, run, wait_until
 from services.custom_nginx import server
 from services.nginx_source import build_nginx
 
-pytestmark = backends("fortanix")
+pytestmark = [pytest.mark.slow, backends("fortanix")]
 
 NGINX_ORG = """
 user nobody nogroup;
@@ -86,7 +86,6 @@ class Machine:
         assert snapshot() == before and not self.web.uses_kms()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("vendor", ["debian", "nginx.org"])
 def test_a_package(web, nginx_module, vendor):
     """Debian's program also stands in for nginx.org's, which has the same directory for modules."""
@@ -103,7 +102,6 @@ def test_a_package(web, nginx_module, vendor):
         machine.check_adoption("etc/nginx", "run/nginx.pid")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "in_unit", "pid_file"),
     [

@@ -9,7 +9,7 @@ from certificates import HOST
 from processes import output_of, run
 from tls_material import DAY, NOW, make_key, written
 
-pytestmark = backends("fortanix")
+pytestmark = [pytest.mark.slow, backends("fortanix")]
 HOUR = DAY / 24
 
 
@@ -66,7 +66,6 @@ def test_no_write_stops_nginx(web):
     assert web("sync") == ""
 
 
-@pytest.mark.slow
 def test_a_certificate_for_the_rotated_key(web):
     web.adopt(web.enroll())
     web.kms.run_kmsctl("key", "rotate", web.sites()[0]["key"], "--yes")
@@ -78,7 +77,6 @@ def test_a_certificate_for_the_rotated_key(web):
     assert "for another key" in web("sync", code=2) and web.served() == new
 
 
-@pytest.mark.slow
 def test_the_way_to_a_new_pair(web):
     web.adopt(web.enroll())
     replace(web, key=make_key())
@@ -90,7 +88,6 @@ def test_the_way_to_a_new_pair(web):
     assert "Import the key as" in output and len(web.keys()) == 2
 
 
-@pytest.mark.slow
 def test_a_renewed_site_takes_it_once(web, pebble):
     web.adopt(web.enroll(), *web.renewal(pebble))
     first, new = web.served(), replace(web)
@@ -99,7 +96,6 @@ def test_a_renewed_site_takes_it_once(web, pebble):
     assert web("sync") == "" and web.served() == first
 
 
-@pytest.mark.slow
 def test_certificates_that_share_a_key_line(web):
     """Each gets a copy, and one that must be skipped keeps the others back."""
     key = make_key()

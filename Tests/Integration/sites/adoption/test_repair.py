@@ -6,7 +6,7 @@ from fleet import backends
 from certificates import HOST
 from kms import running_kms
 
-pytestmark = backends("fortanix")
+pytestmark = [pytest.mark.slow, backends("fortanix")]
 
 
 @pytest.fixture

@@ -10,7 +10,7 @@ from fleet import backends
 from certificates import HOST
 from processes import output_of, run
 
-pytestmark = backends("fortanix")
+pytestmark = [pytest.mark.slow, backends("fortanix")]
 OTHER = "gone.example.com"
 
 

@@ -12,7 +12,7 @@ from processes import output_of, run
 from services.dsm_proxy import DSMProxy
 from tls_material import written
 
-pytestmark = backends("fortanix")
+pytestmark = [pytest.mark.slow, backends("fortanix")]
 
 
 def credentials(web) -> list[str]:
@@ -75,7 +75,6 @@ def test_mistakes(web):
     assert "another KMS or API key" in web.adopt(web.folder / "other", code=2)
 
 
-@pytest.mark.slow
 def test_only_the_published_api_of_dsm_is_used(web, pebble):
     web.add_site()
     web.start()
@@ -85,7 +84,6 @@ def test_only_the_published_api_of_dsm_is_used(web, pebble):
     assert dsm.violations == []
 
 
-@pytest.mark.slow
 def test_no_secret_is_in_an_argument_a_log_or_a_temporary_file(web, pebble):
     web.add_site()
     web.start()

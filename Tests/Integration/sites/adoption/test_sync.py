@@ -11,6 +11,8 @@ from certificates import HOST
 from processes import run
 from tls_material import DAY, NOW, make_key, written
 
+pytestmark = pytest.mark.slow
+
 kmsd = backends("fortanix")
 
 
@@ -63,7 +65,6 @@ def test_the_life_of_two_sites(web, pebble):
     assert web.nginx.configuration.read_bytes() == configuration
 
 
-@pytest.mark.slow
 @backends("fortanix", "openbao", "aws", in_soak=("vault", "azure", "google"))
 def test_renewal_is_added_later(web, backend, pebble):
     environment(backend, web.settings.parent, **full_access(backend))
@@ -102,7 +103,6 @@ def test_chains_from_a_renewal_machine(web, backend, binaries):
 
 
 @kmsd
-@pytest.mark.slow
 @pytest.mark.parametrize("count", [40, *(pytest.param(count, marks=pytest.mark.soak) for count in (250, 1000))])
 def test_many_sites(web, pebble, count):
     for number in range(count):
@@ -122,7 +122,6 @@ def test_many_sites(web, pebble, count):
 
 
 @kmsd
-@pytest.mark.slow
 def test_changes_by_hand(web, pebble):
     site, options = web.add_site(), web.renewal(pebble)
     original = site.read_text()

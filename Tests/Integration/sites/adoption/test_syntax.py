@@ -13,6 +13,8 @@ from managed import pem
 from processes import clean_environment, output_of, run
 from tls_material import key_der, make_ca, make_key, written
 
+pytestmark = pytest.mark.slow
+
 SEEDS = int(os.environ.get("CONFIGURATION_SEEDS", "30"))
 MAX_SITES = 40
 LUA = "".join(f"load_module /usr/lib/nginx/modules/{name}_module.so;" for name in ("ndk_http", "ngx_http_lua"))

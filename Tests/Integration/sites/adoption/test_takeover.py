@@ -11,10 +11,9 @@ from certificates import HOST
 from processes import clean_environment, output_of, run
 from tls_material import written
 
-pytestmark = backends("fortanix")
+pytestmark = [pytest.mark.slow, backends("fortanix")]
 
 
-@pytest.mark.slow
 def test_certbot(web, pebble):
     *options, server = web.renewal(pebble)
     home, env = web.folder / "letsencrypt", clean_environment(REQUESTS_CA_BUNDLE=str(pebble.ca_file))
@@ -69,7 +68,6 @@ def test_the_kms_learns_of_a_renewal_that_a_later_adoption_adds(web, pebble):
     assert f"{web.name} renews" in output_of(web.kms.run_kmsctl("site", "rotate", row["key"], check=False))
 
 
-@pytest.mark.slow
 def test_acme_sh_with_an_installed_copy(web, pebble):
     *options, server = web.renewal(pebble)
     web.add_site()
@@ -88,7 +86,6 @@ def test_acme_sh_with_an_installed_copy(web, pebble):
     assert not file.exists() and web.uses_kms()
 
 
-@pytest.mark.slow
 def test_lego(web, pebble):
     options, home = web.renewal(pebble), web.folder / "lego"
     account = (options[-1].replace("acme-", ""), "--email=a@example.com", "--accept-tos")
@@ -111,7 +108,6 @@ def test_lego(web, pebble):
     assert web.uses_kms()
 
 
-@pytest.mark.slow
 def test_acme_sh_outside_its_home_and_another_users_copy(web, pebble):
     *options, server = web.renewal(pebble)
     web.add_site()
@@ -131,7 +127,6 @@ def test_acme_sh_outside_its_home_and_another_users_copy(web, pebble):
     assert "acme.sh" not in plan() and server.split("=")[1] in plan()
 
 
-@pytest.mark.slow
 def test_a_failed_test_order_and_the_other_sites(web, pebble):
     web.add_site()
     # An OCSP response with the status "tryLater".
@@ -148,7 +143,6 @@ def test_a_failed_test_order_and_the_other_sites(web, pebble):
     assert "moved.test: skipped" in output and web.uses_kms() and not web.uses_kms("moved.test")
 
 
-@pytest.mark.slow
 def test_challenges_over_https(web, pebble):
     """A CDN can redirect the CA to HTTPS. Pebble follows redirects only to port 443, so curl takes its place."""
     web.add_site()

@@ -35,6 +35,7 @@ def test_adoption_and_undo(web, main):
     assert web.snapshot() == before
 
 
+@pytest.mark.slow
 def test_a_missing_provider_is_refused_before_any_change(web):
     web.start()
     (web.folder / "kms.so").write_text("")

@@ -16,6 +16,8 @@ from kmsd_process import KmsdProcess
 from processes import output_of, run, wait_until
 from tls_material import DAY, NOW, make_key, written
 
+pytestmark = pytest.mark.slow
+
 YEAR = 365.25 * 86_400
 
 

@@ -11,6 +11,8 @@ from pages import inline_code
 from services.pebble import Pebble, PebbleFront
 from services.tls_front import Relay
 
+pytestmark = pytest.mark.slow
+
 WWW = "www.example.com"
 
 

@@ -17,6 +17,8 @@ from services.openbao import PROGRAM, Cluster
 from services.pebble import Pebble
 from tls_material import written
 
+pytestmark = pytest.mark.slow
+
 SHOP = "shop.example.com"
 KEY = HOST.replace(".", "-")
 

@@ -17,6 +17,8 @@ from processes import clean_environment, output_of, run
 from services.pebble import Pebble, PebbleFront
 from tls_material import DAY, NOW, make_key
 
+pytestmark = pytest.mark.slow
+
 NEW = "new.example.com"
 
 

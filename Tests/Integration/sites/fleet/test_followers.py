@@ -59,6 +59,7 @@ def buy(group, web, **dates) -> str:
     return group.admin("cert", "import", f"{key}-cert", "--replace", "--file", chain, "--group", group.name)
 
 
+@pytest.mark.slow
 def test_a_server_joins_while_nginx_is_stopped(group, bought):
     second = group.add_empty_server(bought)
     assert "NGINX is not running. Start it." in group.join(second)
@@ -68,6 +69,7 @@ def test_a_server_joins_while_nginx_is_stopped(group, bought):
     assert second("sync") == "" and second.reloads() == 0 and len(group.keys()) == 1
 
 
+@pytest.mark.slow
 def test_a_bought_certificate_and_its_rollback(group, bought):
     second = group.add_empty_server(bought)
     group.join(second)
@@ -79,6 +81,7 @@ def test_a_bought_certificate_and_its_rollback(group, bought):
     assert group.sync() == first
 
 
+@pytest.mark.slow
 def test_a_restored_kms_brings_no_older_certificate_back(group, bought):
     second = group.add_empty_server(bought)
     group.join(second)
@@ -90,6 +93,7 @@ def test_a_restored_kms_brings_no_older_certificate_back(group, bought):
     assert group.sync() == new
 
 
+@pytest.mark.slow
 def test_the_files_before_nginx_starts(group, bought):
     bought.nginx.stop()
     group.kms.stop()
@@ -110,6 +114,7 @@ def test_a_file_of_no_site(group, bought):
     assert not (bought.root / "kms/typo.pem").exists() and bought.uses_kms()
 
 
+@pytest.mark.slow
 def test_a_server_without_any_site(group, bought):
     second = group.add_server()
     second.start(f"server {{ listen 127.0.0.1:{second.port}; }}")
@@ -121,6 +126,7 @@ def test_a_server_without_any_site(group, bought):
     assert "certificate deployed" in second("sync") and second.served() == bought.served()
 
 
+@pytest.mark.slow
 def test_no_credential_of_a_server_changes_what_the_others_serve(group, bought):
     values = tomllib.loads(group.add_server().enroll("--group", group.name).read_text())
     (key,) = group.keys()
@@ -245,6 +251,7 @@ def test_no_rollback_to_a_key_that_is_being_replaced(group, renewed):
     assert "its key is compromised" in group.admin("cert", "rollback", renewed.sites()[0]["key"], code=1)
 
 
+@pytest.mark.slow
 def test_a_first_certificate_needs_the_names_of_its_site(group, bought):
     name, request = f"new-{uuid.uuid4().hex[:8]}.example.com", group.folder / "request.csr"
     group.admin("site", "add", name, "--group", group.name, "--csr", request)
@@ -253,6 +260,7 @@ def test_a_first_certificate_needs_the_names_of_its_site(group, bought):
     assert f"lacks {name}" in group.admin("cert", "import", "--site", name, "--file", wrong, code=1)
 
 
+@pytest.mark.slow
 def test_a_joined_server_leaves(group, bought):
     web = group.add_empty_server(bought)
     group.join(web)
@@ -266,6 +274,7 @@ def test_a_joined_server_leaves(group, bought):
     assert "No site is adopted" in web.adopt("--undo")
 
 
+@pytest.mark.slow
 def test_a_used_file_on_another_machine(group, bought):
     assert "is used or has expired" in group.add_empty_server(bought).adopt(bought.file, "--no-timer")
 
@@ -303,6 +312,7 @@ def test_from_one_server_to_many(group, pebble):
     assert group.sync() != current and pebble.issued() == issued + 1
 
 
+@pytest.mark.slow
 def test_a_server_joins_before_it_has_the_provider(group):
     group.set_up_renewer()
     web = group.add_server()

@@ -15,6 +15,8 @@ from reader import reader_of_the_pages
 from services.mail_server import install_mail_server
 from services.pebble import Pebble
 
+pytestmark = pytest.mark.slow
+
 WWW = "www.example.com"
 LIVE = f"/etc/letsencrypt/live/{WWW}"
 ADOPT = "kmsctl nginx adopt web1.kms --yes"

@@ -13,6 +13,8 @@ from processes import wait_until
 from services.pebble import Pebble
 from tls_material import key_der, make_key
 
+pytestmark = pytest.mark.slow
+
 WWW = "www.example.com"
 KEY = "www-example-com"
 

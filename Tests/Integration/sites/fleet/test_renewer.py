@@ -12,6 +12,8 @@ from renewer_host import RenewerHost, ReportingServer, key_digest, names_of
 
 from tls_material import written
 
+pytestmark = pytest.mark.slow
+
 reports = pytest.mark.kmsd_only("DSM keeps no reports")
 
 

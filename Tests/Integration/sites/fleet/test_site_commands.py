@@ -11,6 +11,8 @@ from processes import PATIENCE, run, wait_until
 from services.pebble import Pebble
 from tls_material import written
 
+pytestmark = pytest.mark.slow
+
 reports = pytest.mark.kmsd_only("DSM keeps no reports")
 WWW, KEY = "www.example.com", "www-example-com"
 COMPROMISED = ["rotate", WWW, "--compromised", "--yes"]

@@ -18,6 +18,8 @@ from services.openbao import OpenBao
 from services.pebble import Pebble
 from services.vault import Vault
 
+pytestmark = pytest.mark.slow
+
 WWW, SHOP = "www.example.com", "shop.example.com"
 KEYS = ["www-example-com", "shop-example-com"]
 TOKEN = "t" * 43
