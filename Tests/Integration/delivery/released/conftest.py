@@ -8,11 +8,12 @@ from pathlib import Path
 import pytest
 
 from kms import KMS
+from releases import SAMPLES, releases_with
 
 
-@pytest.fixture(params=sorted(folder.name for folder in Path(__file__).parent.glob("format-*")))
+@pytest.fixture(params=releases_with("facts.json"))
 def release(request) -> Path:
-    return Path(__file__).with_name(request.param)
+    return SAMPLES / request.param
 
 
 @pytest.fixture

@@ -1,4 +1,4 @@
-"""Records what a released version offers and stores, for the tests here. Run it once for each release:
+"""Records what a released version offers and stores, for the tests here. Run it as root, once for each release:
 
 cd Tests/Integration
 PYTHONPATH=support:support/backends ../../.venv/bin/python delivery/released/record.py CLONE BUILD NGINX_MODULE FOLDER
@@ -10,6 +10,8 @@ FOLDER is new and beside this file.
 import base64
 import gzip
 import json
+import os
+import socket
 import sqlite3
 import sys
 import tempfile
@@ -25,6 +27,7 @@ from interface import interface
 from kms import KMS, P256_KEY, RSA_KEY, Binaries, running_kms
 from processes import run
 
+HOST_NAME = "recorded"
 TEXT = base64.b64encode(b"sixteen bytes...").decode()
 LISTS = ["/sys/v1/groups", "/sys/v1/apps", "/sys/v1/users", "/sys/v1/plugins", "/crypto/v1/keys"]
 
@@ -81,7 +84,7 @@ def record(clone: Path, build: Path, nginx_module: Path, folder: Path):
             kms.populate(Authority(Path(place, "ca")))
             facts = {"api_key": kms.api_key, "password": kms.password_file.read_text(), "uses": fill(kms)}
             web_server = record_host(kms, nginx_module, Path(place))
-            fleet = record_fleet(kms, nginx_module, Path(place))
+            fleet, failure = record_fleet(kms, nginx_module, Path(place))
             facts["lists"] = {path: kms.ask("GET", path) for path in LISTS}
             facts["log"] = kms.ask("GET", "/sys/v1/logs")["hits"]
             record_backup(kms, folder)
@@ -95,9 +98,14 @@ def record(clone: Path, build: Path, nginx_module: Path, folder: Path):
         reports = record_reports(binaries, nginx_module, Path(place))
     (folder / "cluster-reports.json").write_text(json.dumps(reports, indent=1) + "\n")
     (folder / "web-server.json").write_text(json.dumps(web_server, indent=1) + "\n")
+    (folder / "failure.json").write_text(json.dumps(failure, indent=1) + "\n")
     (folder / "fleet.json").write_text(json.dumps(fleet, indent=1) + "\n")
     (folder / "facts.json").write_text(json.dumps(facts, indent=1, sort_keys=True) + "\n")
 
 
 if __name__ == "__main__":
+    # Reports and records name their machine.
+    if socket.gethostname() != HOST_NAME:
+        renamed = ["unshare", "--uts", "sh", "-ec", f'hostname {HOST_NAME}; exec "$@"', "sh"]
+        os.execvp(renamed[0], [*renamed, sys.executable, *sys.argv])
     record(*(Path(argument).absolute() for argument in sys.argv[1:]))

@@ -16,8 +16,8 @@ import pytest
 
 from interface import interface
 from processes import clean_environment, output_of, run
+from releases import NEWEST, OLDEST, each_release
 
-WITH_BACKUP = sorted(file.parent.name for file in Path(__file__).parent.glob("format-*/backup.gz.base64"))
 # Use changes them.
 MOVING = {"lastused_at", "last_logged_in_at"}
 
@@ -52,11 +52,12 @@ def assert_is_whole(kms, facts):
         assert_kept(answer, kms.ask("POST", path, body, f"Basic {facts['api_key']}"), path)
 
 
-@pytest.mark.parametrize("release", WITH_BACKUP, indirect=True)
+@each_release("backup.gz.base64", quick=[OLDEST, NEWEST])
 def test_a_released_backup_is_restored(old, release, facts, tmp_path):
     backup = tmp_path / "backup"
     backup.write_bytes(gzip.decompress(base64.b64decode((release / "backup.gz.base64").read_bytes())))
     master_key = old.data.rename(tmp_path / "lost") / "master.key"
+    run(old.program, "test-backup", "--data", master_key.parent, "--master-key-file", master_key, backup)
     run(old.program, "restore", "--data", old.data, "--master-key-file", master_key, backup)
     old.start()
     try:
@@ -73,6 +74,7 @@ def test_data(binaries, upgraded, facts):
     assert b"all is well" in run(binaries.kmsd, "verify", "--data", upgraded.data).stdout
 
 
+@each_release(quick=[OLDEST, NEWEST])
 def test_verify_and_backup_change_nothing(binaries, old, facts, tmp_path):
     def state():
         return {file.name: (file.stat().st_mtime_ns, file.read_bytes()) for file in old.data.iterdir()}
@@ -99,6 +101,7 @@ def test_verify_and_backup_change_nothing(binaries, old, facts, tmp_path):
         ("UPDATE audit_head SET count = 1", "its head was changed"),
     ],
 )
+@each_release(quick=[OLDEST])
 def test_verify_finds_damage(binaries, old, change, finding):
     with closing(sqlite3.connect(old.data / "kmsd.sqlite")) as database, database:
         database.execute(change)
@@ -110,7 +113,7 @@ def test_verify_finds_damage(binaries, old, change, finding):
 def test_commands_need_no_earlier_start(binaries, old, release, tmp_path):
     """Each command of the release gets the directory as the release left it."""
     offered = {line.split()[1] for line in (release / "interface.txt").read_text().splitlines() if line[:5] == "kmsd "}
-    tested_above = {"serve", "verify", "backup", "restore"}
+    tested_above = {"serve", "verify", "backup", "test-backup", "restore"}
     commands = {word for word in offered if word[0] != "-"} - tested_above - {"init", "help"}
     assert "rotate-master-key" in commands
     environment = clean_environment(KMSD_NEW_PASSPHRASE="a rather long passphrase")

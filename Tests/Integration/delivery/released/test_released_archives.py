@@ -15,7 +15,9 @@ import pytest
 from kmsd_checks.audit_archives import archive_log, archives
 from kmsd_checks.small_disk import FaultyDisk
 from processes import output_of, run, wait_until
+from releases import NEWEST, each_release
 
+FORMAT_4 = 3
 USES = (" signed with ", " verified a ", " encrypted with ", " made a MAC ", " transient key ")
 SAMPLE = pytest.mark.parametrize("release", ["format-4-67051451"], indirect=True)
 
@@ -53,6 +55,7 @@ def assert_management_records_are_kept(kms, facts):
     assert kms.verify().endswith("all is well")
 
 
+@each_release(quick=[FORMAT_4, NEWEST])
 def test_management_records_outlast_the_archives(archived, facts, tmp_path):
     assert archived.verify().endswith("all is well")
     run(archived.program, "backup", "--data", archived.data, tmp_path / "backup")

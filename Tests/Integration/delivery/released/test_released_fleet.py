@@ -2,21 +2,23 @@
 
 import json
 import re
-from pathlib import Path
 
 import pytest
+from recorded_failure import renewal_result, status_command, with_todays_paths
 from recorded_fleet import GROUP, SITE, as_renewer, recorded_ca
 from recorded_host import restored_host
 
-from processes import output_of
+from processes import output_of, run
+from releases import NEWEST, OLDEST, each_release, releases_with
 
-RELEASES = sorted(file.parent for file in Path(__file__).parent.glob("format-*/fleet.json"))
-pytestmark = pytest.mark.parametrize("release", RELEASES, ids=lambda folder: folder.name)
+SAMPLE = "fleet.json"
+FIRST = releases_with(SAMPLE)[OLDEST]
+WITH_RESULTS = releases_with("failure.json")
 
 
 @pytest.fixture
 def sample(release):
-    return json.loads((release / "fleet.json").read_text())
+    return json.loads((release / SAMPLE).read_text())
 
 
 @pytest.fixture
@@ -26,18 +28,22 @@ def pebble(tmp_path):
 
 
 @pytest.fixture
-def web(sample, upgraded, nginx_module, pebble, tmp_path):
+def web(release, sample, upgraded, nginx_module, pebble, tmp_path):
     with restored_host(sample, upgraded, nginx_module, pebble, tmp_path / "web") as web:
+        if release.name in WITH_RESULTS:
+            renewal_result(web).write_text(with_todays_paths(renewal_result(web).read_text(), web))
         yield web
 
 
+@each_release(SAMPLE, quick=[OLDEST, NEWEST])
 def test_the_timers_change_nothing_and_the_revocation_is_known(web, pebble, sample, release):
     before = web.snapshot()
     assert web("sync") == ""
     # Only the first renewer had no rule for imported keys.
-    assert ("--imported-keys replace" in as_renewer(web, "renewer", "run")) == (release == RELEASES[0])
-    # The only order is the test of the renewal.
-    assert as_renewer(web, "renewer", "run") == "" and pebble.issued() == 1
+    assert ("--imported-keys replace" in as_renewer(web, "renewer", "run")) == (release.name == FIRST)
+    # The only order is the test of the renewal, unless the release has stored a result that proves it.
+    assert as_renewer(web, "renewer", "run") == ""
+    assert pebble.issued() == (0 if release.name in WITH_RESULTS else 1)
     assert web.snapshot() == before and web.reloads() == 0
     assert web.uses_kms(SITE) and f"{web.served(SITE).serial_number:X}" == sample["served"]
     # The recorded report also counts while it is fresh, if this machine has another hostname.
@@ -46,6 +52,7 @@ def test_the_timers_change_nothing_and_the_revocation_is_known(web, pebble, samp
     assert sample["revoked"] in revoked
 
 
+@each_release(SAMPLE, quick=[NEWEST])
 def test_a_renewal_passes_the_recorded_challenge_response(web, pebble):
     """The server answers with the recorded thumbprint, so only the recorded account can order."""
     old = web.served(SITE)
@@ -54,3 +61,17 @@ def test_a_renewal_passes_the_recorded_challenge_response(web, pebble):
     new = web.served(SITE)
     assert new != old and new.public_key() == old.public_key()
     assert web.uses_kms(SITE) and pebble.issued() == 1
+
+
+@each_release("failure.json", quick=[NEWEST])
+def test_a_stored_failure_is_reported_until_its_remedy_succeeds(web, release):
+    def problems() -> list[dict]:
+        answers = json.loads(run(*status_command(web), "--json", env=web.env, check=False).stdout)["answers"]
+        return [one for answer in answers for one in answer["findings"] if one["detail"].startswith("in a test order")]
+
+    result = json.loads((release / "failure.json").read_text())["result"]
+    renewal_result(web).write_text(with_todays_paths(result, web))
+    (problem,) = problems()
+    assert json.loads(result)["proof"]["failure"]["message"] in problem["detail"]
+    as_renewer(web, *re.search("`kmsctl (site renew .*?)`", problem["remedy"])[1].split())
+    assert problems() == []

@@ -3,14 +3,13 @@
 import json
 import re
 from datetime import datetime
-from pathlib import Path
 
-import pytest
 from recorded_reports import identities, reporting_group, stored_reports
 
 from certificates import HOST
+from releases import NEWEST, each_release
 
-SAMPLES = sorted(Path(__file__).parent.glob("format-*/cluster-reports.json"))
+SAMPLE = "cluster-reports.json"
 
 
 def as_if_sent_now(sample: dict, group) -> dict:
@@ -28,13 +27,13 @@ def as_if_sent_now(sample: dict, group) -> dict:
     return json.loads(text)
 
 
-@pytest.mark.parametrize("file", SAMPLES, ids=lambda file: file.parent.name)
-def test_lists_and_guards_read_them(binaries, nginx_module, file, tmp_path):
+@each_release(SAMPLE, quick=[NEWEST])
+def test_lists_and_guards_read_them(binaries, nginx_module, release, tmp_path):
     with reporting_group(binaries, nginx_module, tmp_path) as group:
         admin = group.kms
         for path in stored_reports(admin.node):
             admin.node.ask("DELETE", path)
-        for path, entry in as_if_sent_now(json.loads(file.read_text()), group).items():
+        for path, entry in as_if_sent_now(json.loads((release / SAMPLE).read_text()), group).items():
             admin.node.ask("PUT", path, entry)
 
         hosts = [host for row in admin.json("server", "list") for host in row["hosts"]]

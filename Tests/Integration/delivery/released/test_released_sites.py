@@ -3,21 +3,17 @@
 import json
 import re
 import shlex
-from pathlib import Path
 
 import pytest
 from cryptography import x509
 from recorded_host import BOUGHT, RENEWED, renewal_record, restored_host
 
 from processes import output_of, run
+from releases import NEWEST, OLDEST, each_release, releases_with
 from services.pebble import Pebble
 
-RELEASES = sorted(file.parent for file in Path(__file__).parent.glob("format-*/web-server.json"))
-
-
-@pytest.fixture(params=RELEASES, ids=lambda folder: folder.name)
-def release(request):
-    return request.param
+SAMPLE = "web-server.json"
+FIRST = releases_with(SAMPLE)[OLDEST]
 
 
 @pytest.fixture
@@ -28,11 +24,12 @@ def pebble(tmp_path):
 
 @pytest.fixture
 def web(release, upgraded, nginx_module, pebble, tmp_path):
-    sample = json.loads((release / "web-server.json").read_text())
+    sample = json.loads((release / SAMPLE).read_text())
     with restored_host(sample, upgraded, nginx_module, pebble, tmp_path / "web") as web:
         yield web
 
 
+@each_release(SAMPLE, quick=[OLDEST, NEWEST])
 def test_sync_and_the_server_file_change_nothing(web, pebble):
     before = web.snapshot()
     assert web("sync") == ""
@@ -44,6 +41,7 @@ def test_sync_and_the_server_file_change_nothing(web, pebble):
     assert 'kms_renewal_success{key="app-aserracorp-com"} 1' in (web.folder / "sites.prom").read_text()
 
 
+@each_release(SAMPLE, quick=[NEWEST])
 def test_renewal_keeps_key_account_and_history(web):
     (account_key,) = web.folder.glob("acme/accounts/*/*/keys/*.key")
     account = account_key.read_bytes()
@@ -63,6 +61,7 @@ def test_renewal_keeps_key_account_and_history(web):
     assert all(f"{certificate.serial_number:X}" in history for certificate in (old, new))
 
 
+@each_release(SAMPLE, quick=[OLDEST])
 def test_undo_restores_the_original_files(web):
     assert renewal_record(web).exists()
     with web.traffic():
@@ -76,7 +75,7 @@ def test_undo_restores_the_original_files(web):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("release", RELEASES[:1], ids=["67051451"])
+@pytest.mark.parametrize("release", [FIRST], indirect=True)
 def test_doctor_shows_the_way_to_both_certificate_lines(web):
     """That release adopted only the key's line of a bought certificate."""
     (advice,) = re.findall("`kmsctl nginx (adopt --site .*?)`", output_of(web.doctor()))
@@ -88,7 +87,7 @@ def test_doctor_shows_the_way_to_both_certificate_lines(web):
     assert web.uses_kms(BOUGHT) and "[original-replaced]" in web("sync", code=2)
 
 
-@pytest.mark.slow
+@each_release(SAMPLE, quick=[])
 def test_the_sites_are_handed_to_a_renewer(web, release, pebble, tmp_path):
     def admin(*arguments):
         web.kms.run_kmsctl(*arguments, LEGO_CA_CERTIFICATES=str(pebble.ca_file), SSL_CERT_FILE=web.env["SSL_CERT_FILE"])
@@ -97,7 +96,7 @@ def test_the_sites_are_handed_to_a_renewer(web, release, pebble, tmp_path):
     account = ("--acme-email=admin@example.com", f"--acme-server=https://127.0.0.1:{pebble.port}/dir")
     admin("renewer", "setup", "--group=web1", *account, f"--http-port={pebble.challenge_port}", state, "--no-timer")
     advice = web.adopt(web.file, "--no-timer")
-    if release == RELEASES[0]:
+    if release.name == FIRST:
         assert "new file from `kmsctl server add`" in advice
         admin("server", "add", "web1", "--output", web.file)
     else:
@@ -106,7 +105,7 @@ def test_the_sites_are_handed_to_a_renewer(web, release, pebble, tmp_path):
     with web.traffic():
         web.adopt(web.file, "--no-timer")
         assert web.served(RENEWED) == old and web("sync") == "" and not renewal_record(web).exists()
-        if release == RELEASES[0]:
+        if release.name == FIRST:
             # This release imported keys that no app can replace.
             with pytest.raises(AssertionError, match="kmsctl site rotate app-aserracorp-com"):
                 admin("renewer", "run", state, "--site", RENEWED, "--force")

@@ -5,9 +5,10 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from key_file_host import Host
+from recorded_failure import record_failure, renewer_environment
 from recorded_host import LIFETIME, make_host, sample_of, text_of_configuration
 
-from processes import clean_environment, output_of, run, wait_until
+from processes import output_of, run, wait_until
 from services.pebble import Pebble
 from tls_material import written
 
@@ -35,12 +36,15 @@ def recorded_ca(folder: Path):
 
 def as_renewer(web: Host, *arguments) -> str:
     """Runs kmsctl as the timer does, with only the renewer's folder. That lies within the web server's."""
-    environment = clean_environment(SSL_CERT_FILE=web.env["SSL_CERT_FILE"])
+    environment = renewer_environment(web)
     return output_of(run(web.binaries.kmsctl, *arguments, f"--state={web.folder}/renewer", env=environment))
 
 
-def record_fleet(kms, nginx_module: Path, folder: Path) -> dict:
-    """The renewer renews an adopted site twice, and revokes the first of these certificates."""
+def record_fleet(kms, nginx_module: Path, folder: Path) -> tuple[dict, dict]:
+    """After a failure, the renewer renews an adopted site twice, and revokes the first of these certificates.
+
+    Returns the files at the end, and the sample of the failure.
+    """
     with recorded_ca(folder / "fleet-ca") as pebble, make_host(kms, nginx_module, folder / "follower") as web:
         web.name = "follower"
         web.add_site(SITE)
@@ -54,10 +58,11 @@ def record_fleet(kms, nginx_module: Path, folder: Path) -> dict:
         kms.run_kmsctl("renewer", "setup", "--acme-email=admin@example.com", ca, *place, **trust)
         web.adopt(web.enroll("--group", GROUP), "--no-timer", "--site", SITE, ca)
         web("sync")
+        failure = record_failure(web, SITE, folder / "alarm")
         serials = []
         for _ in range(2):
             as_renewer(web, "renewer", "run", "--site", SITE, "--force")
             web("sync")
             serials.append(f"{web.served(SITE).serial_number:X}")
         as_renewer(web, "cert", "revoke", "--site", SITE, "--serial", serials[0], "--yes")
-        return sample_of(web, pebble, originals) | {"revoked": serials[0], "served": serials[1]}
+        return sample_of(web, pebble, originals) | {"revoked": serials[0], "served": serials[1]}, failure
