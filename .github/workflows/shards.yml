@@ -32,6 +32,9 @@ jobs:
     steps:
       - run: apt-get update && apt-get install --yes --no-install-recommends make
       - uses: actions/checkout@v4
+        with:
+          # The tests build the packages of the last release from its commit.
+          fetch-depth: 0
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: mamba-org/setup-micromamba@v2
       - run: make packaging-tests

@@ -4,6 +4,7 @@
 import re
 
 import pytest
+import yaml
 
 from pages import ROOT
 from processes import clean_environment, output_of, run
@@ -23,6 +24,14 @@ def test_they_call_existing_targets_and_every_shard():
     assert set(targets) == {"container-release", "packaging-tests", "test", "test-all"}
     assert all(f"make {target} " in described for target in targets)
     assert re.search(r"shard: \[(.*)\]", text)[1].split(", ") == re.search(r"Shards: (.*)", described)[1].split()
+
+
+def test_the_packaging_tests_get_the_commit_of_the_last_release():
+    """The checkout action fetches one commit by default, and `make-released` checks out an older one."""
+    jobs = [job for file in WORKFLOWS for job in yaml.safe_load(file.read_text())["jobs"].values()]
+    (steps,) = [job["steps"] for job in jobs if {"run": "make packaging-tests"} in job["steps"]]
+    (checkout,) = [step for step in steps if step.get("uses", "").startswith("actions/checkout")]
+    assert checkout.get("with", {}).get("fetch-depth") == 0
 
 
 def test_they_use_the_swift_of_the_release():
