@@ -11,6 +11,11 @@ from processes import output_of, run
 NO_SIGNING_KEY = re.compile(r"Private(/secret)? key not found")
 
 
+def hexadecimal_id(shown: str) -> str:
+    """OpenSC 0.27 separates the bytes with colons, and shows a short ID as a number first: `2571 (0x0a:0b)`."""
+    return re.sub(r"^\d+ \(0x|[ :)]", "", shown)
+
+
 class PKCS11Tool:
     def __init__(self, module: Path, env: dict[str, str]):
         self.module = module
@@ -18,6 +23,12 @@ class PKCS11Tool:
 
     def __call__(self, *arguments, check: bool = True, **options) -> subprocess.CompletedProcess[bytes]:
         options.setdefault("env", self.env)
+        arguments = list(arguments)
+        place = arguments.index("--pin") + 1 if "--pin" in arguments else None
+        # OpenSC 0.27 rejects such a PIN as an argument, but passes it on from a variable.
+        if place and str(arguments[place]).startswith("file:"):
+            options["env"] = options["env"] | {"PIN_OF_THE_TOOL": arguments[place]}
+            arguments[place] = "env:PIN_OF_THE_TOOL"
         return run("pkcs11-tool", "--module", self.module, *arguments, check=check, **options)
 
     def objects(self, pin: str) -> dict[tuple[str, str], str]:
@@ -28,7 +39,7 @@ class PKCS11Tool:
             first, _, rest = block.partition("\n")
             if "Object;" in first:
                 fields = dict(re.findall(r"^ +(\w+): +(.+)$", rest, re.MULTILINE))
-                found[(first.split()[0], fields["label"])] = fields["ID"].replace(" ", "")
+                found[(first.split()[0], fields["label"])] = hexadecimal_id(fields["ID"])
         return found
 
     def sign(self, mechanism: str, label: str, pin: str, data: bytes, directory: Path, *arguments) -> Path:

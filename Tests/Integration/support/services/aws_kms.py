@@ -94,7 +94,7 @@ class AWSKMS:
             BIND_HOST="127.0.0.1", GATEWAY_PORT=str(self._back), SERVICES="kms,iam,sts", HOME=str(directory),
             AUTH="true", MINISTACK_REGION=REGION, **NO_METADATA,
         )  # fmt: skip
-        self._service = Service([Path(sys.executable).parent / "ministack"], environment, directory / "ministack.log")
+        self._service = Service([sys.executable, "-m", "ministack"], environment, directory / "ministack.log")
         self._front: ThreadingHTTPServer | None = None
 
     @property

@@ -9,7 +9,14 @@ import urllib.request
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
-from processes import Service, clean_environment, free_port, is_listening, run, wait_until
+from processes import Service, clean_environment, free_port, is_listening, output_of, run, wait_until
+
+
+def _dns_options(address: str) -> list[str]:
+    """Pebble 2.10 has another name for the option than 2.4, and would also serve DNS over HTTPS on a fixed port."""
+    usage = output_of(run("pebble-challtestsrv", "-help", check=False))
+    options = ["-dnsserver" if "-dnsserver" in usage else "-dns01", address]
+    return [*options, "-doh="] if "-doh" in usage else options
 
 
 class Pebble:
@@ -49,7 +56,7 @@ class Pebble:
         env = clean_environment(PEBBLE_VA_NOSLEEP="1", PEBBLE_WFE_NONCEREJECT="0", PEBBLE_AUTHZREUSE="100")
         self.dns, self.dns_management = f"127.0.0.1:{dns}", f"127.0.0.1:{free_port()}"
         unused = ["-http01=", "-https01=", "-tlsalpn01=", "-defaultIPv6="]
-        names = ["pebble-challtestsrv", "-dns01", self.dns, "-management", self.dns_management, *unused]
+        names = ["pebble-challtestsrv", *_dns_options(self.dns), "-management", self.dns_management, *unused]
         self._names = Service(names, env, folder / "dns.log")
         self._ca = Service([program, "-config", folder / "pebble.json", "-dnsserver", self.dns], env, folder / "log")
 
