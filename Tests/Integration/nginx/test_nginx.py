@@ -5,6 +5,7 @@ from collections import Counter
 from pathlib import Path
 
 import pytest
+from expected_skips import NEEDS_LIBP11
 from kms import P256_KEY, RSA_KEY
 from clients.pkcs11_tool import PKCS11Tool
 from processes import as_root, output_of, run, wait_until
@@ -12,6 +13,8 @@ from clients.tls_client import Traffic, both_versions, handshakes
 from services.web_server import by_uri, ec_by_label, recipe, recipe_with_system_files, rsa_by_label
 
 TLS_VERSIONS = ["TLSv1.2", "TLSv1.3"]
+# These versions of OpenSSL need the workaround of libp11 0.4.13, which a distribution may have backported.
+OPENSSL_WITH_ENGINE_BUG = ("3.0.12", "3.0.13", "3.1.4")
 
 
 @pytest.fixture
@@ -21,12 +24,28 @@ def nginx(binaries, kms, tmp_path):
     server.stop()
 
 
+@pytest.fixture(scope="module")
+def libp11_signs_rsa(binaries, kms, authority, tmp_path_factory):
+    if output_of(run("openssl", "version")).split()[1] not in OPENSSL_WITH_ENGINE_BUG:
+        return
+    server = recipe(binaries, kms, tmp_path_factory.mktemp("libp11"))
+    server.configure(rsa=rsa_by_label(kms))
+    server.start()
+    try:
+        visits = handshakes(2, server.port, both_versions(authority.certificate))
+    finally:
+        server.stop()
+    if any(one.error for one in visits):
+        pytest.skip(NEEDS_LIBP11)
+
+
 def assert_all_served(visits, count):
     assert [one.error for one in visits if one.error] == []
     assert len(visits) == count
     assert Counter(one.version for one in visits) == {version: count // 2 for version in TLS_VERSIONS}
 
 
+@pytest.mark.usefixtures("libp11_signs_rsa")
 def test_recipe_uses_the_key_itself_and_needs_no_env_directive(nginx, kms, authority):
     openssl_cnf = Path(nginx.environment["OPENSSL_CONF"]).read_text()
     assert len(kms.api_key) == 164
@@ -44,6 +63,7 @@ def test_configuration_check(nginx, kms):
     assert "test is successful" in nginx.test().stderr.decode()
 
 
+@pytest.mark.usefixtures("libp11_signs_rsa")
 def test_a_thousand_fresh_handshakes_over_two_workers(nginx, kms, authority):
     """RSA: one signature of the KMS each, PKCS #1 or PSS in TLS 1.2, PSS in TLS 1.3."""
     nginx.configure(rsa=rsa_by_label(kms))
@@ -81,7 +101,9 @@ def test_ecdsa_handshakes(nginx, kms, authority):
 
 
 @pytest.mark.parametrize("key", [RSA_KEY, P256_KEY])
-def test_key_named_by_uri(nginx, binaries, module_env, kms, authority, key):
+def test_key_named_by_uri(request, nginx, binaries, module_env, kms, authority, key):
+    if key == RSA_KEY:
+        request.getfixturevalue("libp11_signs_rsa")
     token = urllib.parse.quote(PKCS11Tool(binaries.module, module_env).token_label())
     chosen = by_uri(kms, key, token)
     nginx.configure(rsa=chosen) if key == RSA_KEY else nginx.configure(ec=chosen)
@@ -115,7 +137,7 @@ def test_new_binary_under_traffic(nginx, kms, authority):
 
 
 def test_stop_is_graceful_and_start_works_again(nginx, kms, authority):
-    nginx.configure(rsa=rsa_by_label(kms))
+    nginx.configure(ec=ec_by_label(kms))
     for _ in range(2):
         nginx.start()
         assert_all_served(handshakes(10, nginx.port, both_versions(authority.certificate)), 10)
@@ -132,7 +154,7 @@ def test_workers_need_no_file(binaries, kms, authority, tmp_path):
     ca_file.write_bytes(kms.ca_file.read_bytes())
     pin_file.write_text(kms.api_key + "\n")
     server = recipe(binaries, kms, tmp_path, pin=f"file:{pin_file}", ca_file=ca_file)
-    server.configure(rsa=rsa_by_label(kms))
+    server.configure(ec=ec_by_label(kms))
     private = [ca_file, pin_file, tmp_path / "kms-pkcs11.conf", tmp_path / "openssl.cnf"]
     for path in private:
         run(*as_root(), "chmod", "0600", path)

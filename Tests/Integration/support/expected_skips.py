@@ -5,8 +5,10 @@ from collections.abc import Generator
 import pytest
 
 EXPECTED = pytest.StashKey[set[str]]()
-# The reason of the marker `root`. The summary names these tests.
-NEEDS_ROOT = "only root can run this test"
+# Any test may skip for what the machine lacks. The summary names these tests.
+NEEDS_ROOT = "Left out without root"
+NEEDS_LIBP11 = "Left out because this libp11 cannot sign RSA handshakes with this OpenSSL"
+MACHINE_LIMITS = (NEEDS_ROOT, NEEDS_LIBP11)
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -23,7 +25,7 @@ def _fail_unless_expected(report: pytest.TestReport | pytest.CollectReport, conf
     if not report.skipped:
         return
     reason = report.longrepr[2].removeprefix("Skipped: ") if isinstance(report.longrepr, tuple) else "xfail"
-    if reason == NEEDS_ROOT:
+    if reason in MACHINE_LIMITS:
         return
     if f"{config.rootpath / report.nodeid.partition('[')[0]}: {reason}" not in config.stash[EXPECTED]:
         report.outcome = "failed"

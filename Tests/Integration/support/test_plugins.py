@@ -5,6 +5,7 @@ import sys
 
 import pytest
 
+from expected_skips import MACHINE_LIMITS
 from processes import clean_environment, output_of, run
 
 pytestmark = pytest.mark.slow
@@ -74,6 +75,12 @@ def test_the_quick_tier_has_all_that_is_not_declared_slow(project):
     code, output = run_pytest("--quick")
     assert (code, names("PASSED", output)) == (0, {"test_quick", "test_new"}), output
     assert names("PASSED", run_pytest("test_a.py", "--short-tables")[1]) == {"test_quick", "test_slow"}
+
+
+@pytest.mark.parametrize("limit", MACHINE_LIMITS)
+def test_the_summary_names_what_the_machine_cannot_run(project, limit):
+    code, output = project({"test_a.py": f"def test_other(): pytest.skip({limit!r})"})("--quick")
+    assert code == 0 and re.search(rf"(?m)^{limit}: \S+::test_other$", output), output
 
 
 def test_a_size_is_short_only_with_the_tables(project):

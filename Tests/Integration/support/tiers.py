@@ -12,9 +12,10 @@ from pathlib import Path
 
 import pytest
 
-from expected_skips import NEEDS_ROOT
+from expected_skips import MACHINE_LIMITS, NEEDS_ROOT
 from short_tables import surplus
 
+TESTS = Path("Tests/Integration")
 TEST_FILES = "test_*.py"
 
 
@@ -39,7 +40,7 @@ def is_declared_slow(file: Path) -> bool:
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
     """A folder that has only slow files is left out with its conftest.py."""
-    if not config.getoption("quick"):
+    if not config.getoption("quick") or not collection_path.is_relative_to(config.rootpath / TESTS):
         return None
     if collection_path.is_dir():
         files = collection_path.rglob(TEST_FILES)
@@ -70,8 +71,9 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> None:
     skipped = terminalreporter.stats.get("skipped", [])
-    for name in sorted({report.nodeid.partition("[")[0] for report in skipped if NEEDS_ROOT in str(report.longrepr)}):
-        terminalreporter.line(f"Left out without root: {name}")
+    for limit in MACHINE_LIMITS:
+        for name in sorted({report.nodeid.partition("[")[0] for report in skipped if limit in str(report.longrepr)}):
+            terminalreporter.line(f"{limit}: {name}")
     if not config.getoption("quick"):
         return
     seconds = Counter()

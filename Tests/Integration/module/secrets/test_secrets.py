@@ -9,7 +9,7 @@ from clients.pkcs11_tool import PKCS11Tool
 from processes import output_of, run
 from samples import render_openssl_cnf
 from clients.tls_client import both_versions, handshakes
-from services.web_server import recipe, rsa_by_label
+from services.web_server import ec_by_label, recipe
 from services.wiretap import Wiretap
 
 
@@ -75,7 +75,7 @@ def test_module_and_server(binaries, talkative_kms, authority, wiretap, tmp_path
         assert (result.returncode == 0) == (pin != canary)
         outputs[f"openssl {len(outputs)}"] = output_of(result)
 
-    server.configure(rsa=rsa_by_label(kms))
+    server.configure(ec=ec_by_label(kms))
     server.start()
     try:
         assert not [one for one in handshakes(20, server.port, both_versions(authority.certificate)) if one.error]
