@@ -42,6 +42,8 @@ PARALLEL = --numprocesses=$(TEST_PROCESSES) --dist=loadfile
 CONDA_PROGRAMS := actionlint-1.7.12 vault-2.0.1 openssl-3.0.2 openssl-3.0.13 openssl-3.2.1 openssl-3.5.9 openssl-4.0.1 \
 	libcurl-7.76.1 libcurl-7.81.0 libcurl-8.4.0 libcurl-8.12.1 nginx-1.29.2 nginx-1.30.0
 SHARDS = $(shell sed -n 's/^\[\[\(.*\)\]\]$$/\1/p' Tests/Integration/shards.toml | uniq)
+# These run the Swift tests, too.
+QUICK_SHARDS := old-openssl debian-testing
 CHOSEN_SHARDS = $(or $(SHARD),unit $(SHARDS))
 UNKNOWN_SHARDS = $(filter-out unit $(SHARDS),$(SHARD))
 # Otherwise make would accept these, and then run everything.
@@ -220,7 +222,7 @@ endif
 test-all: swift python
 	$(if $(UNKNOWN_SHARDS),$(error There is no shard $(UNKNOWN_SHARDS). Set SHARD to any of: unit $(SHARDS)))
 	@.ci/test privileges test-all-packages venv-all shards-check conda-programs \
-		$(if $(filter unit,$(CHOSEN_SHARDS)),build,products)$(if $(SHARD),,+lint+roots)$(if $(filter module,$(CHOSEN_SHARDS)),+sanitizer-build) $(CHOSEN_SHARDS:%=shard-%)
+		$(if $(filter unit $(QUICK_SHARDS),$(CHOSEN_SHARDS)),build,products)$(if $(SHARD),,+lint+roots)$(if $(filter module,$(CHOSEN_SHARDS)),+sanitizer-build) $(CHOSEN_SHARDS:%=shard-%)
 
 privileges:
 	@unshare --mount --net --pid --fork true || { echo 'The slow tests need namespaces and mounts. Run them as root,' \
@@ -247,6 +249,7 @@ shard-unit: build
 	@.ci/unit-tests release
 
 shard-module: sanitizer-build
+$(QUICK_SHARDS:%=shard-%): build
 debian13 debian-testing: %: shard-%
 dsm-tests: shard-dsm
 whole-tests:

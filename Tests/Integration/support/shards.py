@@ -5,6 +5,7 @@ checks the table. As a pytest plugin, it selects the tests of one run, and rejec
 """
 
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -17,8 +18,8 @@ from pathlib import Path
 import pytest
 
 from debian_roots import SCRIPTS, root_folder
+from tiers import TEST_FILES, TESTS, is_declared_slow
 
-TESTS = Path("Tests/Integration")
 # Other make targets run the tests with these marks.
 OUTSIDE_SHARDS = {"soak", "arm64"}
 NEEDS_NEWER_DEBIAN = {"provider", "http3"}
@@ -31,6 +32,7 @@ class Run:
     shard: str
     number: int
     tests: Sequence[str]
+    quick: bool = False
     without: Sequence[str] = ()
     first: Sequence[str] = ()
     root: str | None = None
@@ -50,21 +52,56 @@ class Run:
 
     def takes(self, item: pytest.Item) -> bool:
         has_newer_debian = bool(self.root or self.boots)
-        can_run = has_newer_debian or not marks_of(item) & NEEDS_NEWER_DEBIAN
-        return can_run and self.includes(item.nodeid.removeprefix(f"{TESTS}/"))
+        if marks_of(item) & NEEDS_NEWER_DEBIAN and not has_newer_debian:
+            return False
+        test = item.nodeid.removeprefix(f"{TESTS}/")
+        if self.quick and "slow" not in marks_of(item):
+            return not self.excludes(test)
+        return self.includes(test)
 
     def rank(self, item: pytest.Item) -> int:
         return position(item, self.first)
 
+    def files(self) -> list[str]:
+        files = sorted(TESTS.rglob(TEST_FILES))
+        named = [place.partition("::")[0] for place in self.tests]
+
+        def has_tests(file: Path) -> bool:
+            name = str(file.relative_to(TESTS))
+            if self.excludes(name):
+                return False
+            return any(is_within(name, place) for place in named) or (self.quick and not is_declared_slow(file))
+
+        return [str(file) for file in files if has_tests(file)]
+
     def execute(self, options: list[str]) -> int:
-        files = dict.fromkeys(str(TESTS / place.partition("::")[0]) for place in self.tests)
         marks = " and ".join(f"not {mark}" for mark in sorted(OUTSIDE_SHARDS))
-        arguments = [*files, f"--shard-run={self.name}", "-m", marks, f"--junitxml=.build-test/{self.name}.xml"]
+        report = f"--junitxml=.build-test/{self.name}.xml"
+        arguments = [*self.files(), f"--shard-run={self.name}", "-m", marks, report, *options, *self.options]
         program = [SCRIPTS / "pytest-in-root", self.root] if self.root else [sys.executable, "-m", "pytest"]
         variables = {"DEBIAN13_ROOT": str(root_folder(self.boots))} if self.boots else {}
         if self.openssl:
             variables |= openssl_variables(self.openssl)
-        return subprocess.run([*program, *arguments, *options, *self.options], env=os.environ | variables).returncode
+        commands = [[*program, *arguments]]
+        if self.quick:
+            commands.append(self.swift_tests())
+        return max(abs(subprocess.run(command, env=os.environ | variables).returncode) for command in commands)
+
+    def swift_tests(self) -> list:
+        """The command that runs the quick Swift tests. A root has no Swift, so it gets copies of the libraries."""
+        build = Path(os.environ.get("KMS_PKCS11_BUILD", ".build/release"))
+        program = build / "kms-pkcs11PackageTests.xctest"
+        if not program.exists():
+            sys.exit(f"{program} is missing: run `make build BUILD_SYSTEM=native` first.")
+        command = ["env", "KMS_QUICK_TESTS=1", "SWT_EXPERIMENTAL_MAXIMUM_PARALLELIZATION_WIDTH=8"]
+        if self.root:
+            libraries = Path(".build-test/swift-libraries").absolute()
+            libraries.mkdir(parents=True, exist_ok=True)
+            linked = subprocess.check_output(["ldd", program], text=True)
+            for library in re.findall(r"=> (\S+/swift/linux/\S+)", linked):
+                shutil.copy(library, libraries)
+            command = [SCRIPTS / "in-root", root_folder(self.root), *command, f"LD_LIBRARY_PATH={libraries}"]
+        return [*command, program, "--testing-library", "swift-testing"]
 
 
 def openssl_variables(version: str) -> dict[str, str]:
@@ -99,7 +136,7 @@ def all_runs(clone: Path) -> list[Run]:
 def table_errors(clone: Path) -> list[str]:
     """What no run of pytest would notice: a file outside every shard, and an entry for a test that is gone."""
     runs = all_runs(clone)
-    files = sorted(str(file.relative_to(clone / TESTS)) for file in (clone / TESTS).rglob("test_*.py"))
+    files = sorted(str(file.relative_to(clone / TESTS)) for file in (clone / TESTS).rglob(TEST_FILES))
     errors = [f"No shard has {file}." for file in files if not any(run.includes(file) for run in runs)]
     places = sorted({place for run in runs for place in (*run.tests, *run.without, *run.first)})
     return errors + [f"{place} does not exist." for place in places if not exists(clone, place)]
@@ -117,12 +154,6 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def chosen_run(config: pytest.Config) -> Run | None:
     return next((run for run in all_runs(config.rootpath) if run.name == config.getoption("shard_run")), None)
-
-
-def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
-    """An excluded file may import what a root lacks."""
-    run = chosen_run(config)
-    return True if run and run.excludes(os.path.relpath(collection_path, config.rootpath / TESTS)) else None
 
 
 @pytest.hookimpl(wrapper=True)
