@@ -208,8 +208,7 @@ package struct Server: Sendable {
             maxHeaderFieldSize: limits.headerFieldBytes, maxHeaderListSize: limits.headerBytes,
             maxHeaderFieldCount: limits.headerCount)
         return EarlyHandlers(base: HTTP1Channel(responder: responder, configuration: configuration)) {
-            let timer = RequestTimer(limits: limits, connections: core.connections)
-            return [timer, QuickResponder(quick, timer)]
+            quick.handlers(limits)
         }
     }
 }

@@ -15,7 +15,7 @@ package final class RouteTable {
     /// What browsers load, beside the API.
     private var pages: [String: [HTTPRequest.Method]] = [:]
     /// The routes that have a short way, too.
-    private(set) var quick: [QuickRoutes.Route] = []
+    package private(set) var quick: [QuickRoutes.Route] = []
 
     /// - Parameter metrics: where its requests are counted; else with those of the KMS.
     package init(core: KMSCore, metrics: RequestMetrics? = nil) {

@@ -2,13 +2,13 @@
 internal import GRDB
 internal import KMSModel
 internal import KMSStore
-internal import Logging
+package import Logging
 
 /// Carries out scheduled deletions, but only if this server saw their last day pass.
 ///
 /// After a start or a gap in the clock, the data may be old: a copy or snapshot lacks later cancellations. So deletions that
 /// are near get a grace period. Only the wall clock is used, because a resumed machine's monotonic clock may jump with it.
-actor DeletionWatch {
+package actor DeletionWatch {
     private enum Interruption: String {
         case start = "kmsd was started"
         case clock = "the clock jumped or kmsd was paused"
@@ -33,13 +33,13 @@ actor DeletionWatch {
     private var postponed: [String: Int64] = [:]
     private var lastFailure: String?
 
-    init(core: KMSCore, logger: Logger) {
+    package init(core: KMSCore, logger: Logger) {
         self.core = core
         self.logger = logger
     }
 
     /// Runs before the first request, so that clients see the new dates and their own deletions are not postponed.
-    func start() async {
+    package func start() async {
         let shutdown = try? await core.pool.read { [core] db in CleanShutdown.take(from: core.directory, in: db) }
         if let shutdown { (lastCheck, postponed) = (shutdown.time, shutdown.postponed) }
         await check()

@@ -3,7 +3,7 @@ internal import Hummingbird
 internal import KMSModel
 internal import KMSStore
 internal import KMSSupport
-internal import NIOCore
+package import NIOCore
 internal import NIOHTTP1
 
 /// A short POST request that is here as a whole, its caller known.
@@ -101,11 +101,17 @@ package final class QuickRoutes: Sendable {
     private let turns = Locked<[ObjectIdentifier: NIOLoopBound<QuickTurn>]>([:])
 
     /// - Parameter limit: as that of `RequestGate`.
-    init(_ routes: [Route], core: KMSCore, limit: Int) {
+    package init(_ routes: [Route], core: KMSCore, limit: Int) {
         self.routes = routes
         self.core = core
         admission = core.admission
         self.limit = limit
+    }
+
+    /// The handlers of a new connection, which belong directly after its HTTP decoder.
+    package func handlers(_ limits: Limits) -> [any ChannelHandler] {
+        let timer = RequestTimer(limits: limits, connections: core.connections)
+        return [timer, QuickResponder(self, timer)]
     }
 
     /// The route of a request that may take the short way once its body is here. It counts as being answered from here
