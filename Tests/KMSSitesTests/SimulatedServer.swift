@@ -11,9 +11,16 @@ import OpenSSLCrypto
 import TestSupport
 import Testing
 
-/// A web server with one site. Its files are real, and its NGINX, KMS, CA and clock are fakes.
+/// A web server with one site, or with those that a test adds. Its files are real, and its NGINX, KMS, CA and clock are fakes.
 final class SimulatedServer {
     enum Kind: CaseIterable { case adoptedWithRenewal, adopted, deployed, joined }
+
+    /// A `server` block as NGINX has loaded it.
+    private struct Block {
+        let names: [AlternativeName]
+        let chain: CertificateChain
+        let needsKMS: Bool
+    }
 
     let kind: Kind
     let clock: ManualClock
@@ -21,12 +28,25 @@ final class SimulatedServer {
     var isKMSUp = true
     var isCAUp = true
     var rejectsReloads = false
-    /// The chain that NGINX serves.
-    private(set) var loaded: CertificateChain?
+    var isStopped = false
+    /// Whether NGINX exits at the next reload, and starts at the one after.
+    var crashesAtReload = false
+    /// False if only kmsctl reaches the KMS.
+    var workersReachKMS = true
+    /// The names whose challenges fail.
+    var failingNames: Set<String> = []
+    /// The chain that NGINX serves in its first block.
+    var loaded: CertificateChain? { blocks.first?.chain }
+    private var blocks: [Block] = []
+    /// The parsed files by their content, because parsing is the largest cost of a test.
+    private var keyFiles: [Data?: KeyFileKind] = [:]
+    private var chainFiles: [Data?: CertificateChain] = [:]
     private(set) var orders = 0
     private(set) var reloads = 0
     private(set) var usesKMS = true
     private let folder: ConfigurationFolder
+    /// It takes the place of the root directory in a search for other programs.
+    let system: ConfigurationFolder
     let ca: TestCA
     /// Called before and after each request to NGINX or the CA.
     private var onCall: () -> Void = {}
@@ -38,6 +58,7 @@ final class SimulatedServer {
         kms = try other?.kms ?? MemoryKMS()
         kms.hasPagedInventory = isListed
         folder = try ConfigurationFolder()
+        system = try ConfigurationFolder()
         ca = try other?.ca ?? TestCA("CA")
         try PrivateFile.makeFolder(of: path("kms/."))
         let chain = try kms.stored ?? issue()
@@ -49,7 +70,20 @@ final class SimulatedServer {
         if kind == .adoptedWithRenewal { try folder.write(pem, to: "kms/www.crt") }
         if [.deployed, .joined].contains(kind) { kms.stored = chain } else { try writeList(adopting: chain) }
         try configure(usesKMS: true)
-        loaded = chain
+        blocks = [Block(names: chain.names, chain: chain, needsKMS: true)]
+    }
+
+    /// A server before its adoption. Its NGINX includes `sites/*`, and has no site yet.
+    init(_ kms: MemoryKMS) throws {
+        self.kms = kms
+        kind = .adopted
+        usesKMS = false
+        clock = ManualClock()
+        folder = try ConfigurationFolder()
+        system = try ConfigurationFolder()
+        ca = try TestCA("CA")
+        let main = "load_module ngx_kms_pause_module.so; user root; pid \(path("pid"));"
+        try folder.write(main + " events {} http { include sites/*; }", to: "nginx.conf")
     }
 
     func path(_ name: String) -> String { folder.path.realPath + "/" + name }
@@ -96,7 +130,13 @@ final class SimulatedServer {
         return try CertificateChain(#require(kms.versions.last).certificate(from: clock.time, by: ca), candidates: [])
     }
 
-    func canSign(_ chain: CertificateChain) -> Bool { (try? kms.version(ofKey: "www", for: chain))?.canSign == true }
+    func canSign(_ chain: CertificateChain) -> Bool {
+        let names = ["www"] + kms.group.keys.map(\.name)
+        return names.contains { (try? kms.version(ofKey: $0, for: chain))?.canSign == true }
+    }
+
+    /// Whether the KMS signs the handshakes for this name.
+    func needsKMS(for name: String) -> Bool { block(for: name)?.needsKMS == true }
 
     var revocations: RenewalState { get throws { try RenewalState(directory: path("acme"), key: "www") } }
 
@@ -111,19 +151,28 @@ final class SimulatedServer {
 
     // MARK: Commands
 
-    private func observer() throws -> Observer {
+    /// The machine without a connection to the KMS.
+    func host(configuration: String = "nginx.conf") throws -> SiteHost {
         let context = try TestContext.get()
-        var nginx = LocalNginx(try NginxConfiguration(path: path("nginx.conf")), program: nil)
+        var nginx = LocalNginx(try NginxConfiguration(path: path(configuration)), program: nil)
         nginx.control = self
+        nginx.searchRoot = system.path
         var host = SiteHost(
             nginx, rules: CertificateRules(in: context, anchors: TrustAnchors([], in: context)) { self.clock.time })
         host.acmeClient = { _ in self }
-        host.session = { _ in
-            SharedSession {
-                guard self.isKMSUp else { throw CommandFailure(.unreachable, "the KMS is down") }
-                return self.kms
-            }
+        return host
+    }
+
+    func session() -> SharedSession {
+        SharedSession {
+            guard self.isKMSUp else { throw CommandFailure(.unreachable, "the KMS is down") }
+            return self.kms
         }
+    }
+
+    private func observer() throws -> Observer {
+        var host = try host()
+        host.session = { _ in self.session() }
         return try Observer(host)
     }
 
@@ -140,37 +189,67 @@ final class SimulatedServer {
     }
 
     /// Runs a sync, and keeps only what it had done at one of its calls.
-    func sync(killedAtCall number: Int) throws {
+    func sync(killedAtCall number: Int) throws { try run(killedAtCall: number) { _ = try sync() } }
+
+    /// Runs a command, and keeps only the files and the NGINX that it had at one of its calls.
+    ///
+    /// - Returns: false if the command made fewer calls.
+    @discardableResult
+    func run(killedAtCall number: Int, _ command: () throws -> Void) throws -> Bool {
         var calls = 0
-        var remains: (files: [String: Data], loaded: CertificateChain?)?
+        var remains: (files: [String: Data], blocks: [Block])?
         onCall = {
             calls += 1
-            if calls == number { remains = (self.files, self.loaded) }
+            if calls == number { remains = (self.files, self.blocks) }
         }
-        _ = try sync()
+        try command()
         onCall = {}
-        guard let remains else { return }
-        loaded = remains.loaded
+        guard let remains else { return false }
+        blocks = remains.blocks
         for name in files.keys { try FileManager.default.removeItem(atPath: path(name)) }
         for (name, content) in remains.files {
             try PrivateFile.makeFolder(of: path(name))
             try content.write(to: URL(filePath: path(name)))
         }
+        return true
     }
 }
 
 extension SimulatedServer: ServerControl {
-    private func load() throws(Subprocess.Failure) -> CertificateChain {
-        guard let configuration = try? NginxConfiguration(path: path("nginx.conf")),
-            let block = configuration.sites.first,
-            let chain = try? CertificateChain(file: block.certificates[0]),
-            case let key = KeySource(block.keys[0], in: configuration),
-            key.isInKMS == false || key.reference?.publicKey == chain.publicKeyInfo
-        else { throw Subprocess.Failure(reason: "exited with status 1") }
-        return chain
+    private func parse<Value>(_ file: String, _ known: inout [Data?: Value], _ read: (String) throws -> Value) throws
+        -> Value
+    {
+        let content = FileManager.default.contents(atPath: file)
+        let value = try known[content] ?? read(file)
+        known[content] = value
+        return value
     }
 
-    func isRunning(_ nginx: NginxConfiguration) -> Bool { true }
+    private func source(of key: String, in configuration: NginxConfiguration) -> KeySource {
+        KeySource(key, in: configuration) { try parse($0, &keyFiles) { try KeyFileKind(path: $0) } }
+    }
+
+    private func load() throws(Subprocess.Failure) -> [Block] {
+        let failure = Subprocess.Failure(reason: "exited with status 1")
+        guard let configuration = try? NginxConfiguration(path: path("nginx.conf")) else { throw failure }
+        for key in configuration.keys {
+            if case .unreadable = source(of: key, in: configuration) { throw failure }
+        }
+        var blocks: [Block] = []
+        // NGINX reads a path with a variable only during a handshake.
+        for site in configuration.sites where !site.keys[0].contains("$") {
+            let found = try? parse(site.certificates[0], &chainFiles) { try CertificateChain(file: $0) }
+            guard let chain = found else { throw failure }
+            let key = source(of: site.keys[0], in: configuration)
+            if let reference = key.reference, reference.publicKey != chain.publicKeyInfo { throw failure }
+            blocks.append(Block(names: site.names, chain: chain, needsKMS: key.isInKMS != false))
+        }
+        return blocks
+    }
+
+    private func block(for name: String?) -> Block? { blocks.first { $0.names.contains(.dns(name ?? "")) } }
+
+    func isRunning(_ nginx: NginxConfiguration) -> Bool { !isStopped }
 
     func test() throws(Subprocess.Failure) -> Int {
         onCall()
@@ -181,16 +260,21 @@ extension SimulatedServer: ServerControl {
     func reload(_ nginx: NginxConfiguration?, seconds: Int) throws(Subprocess.Failure) -> Reload {
         defer { onCall() }
         if !rejectsReloads {
-            loaded = try load()
+            blocks = try load()
             reloads += 1
+            isStopped = crashesAtReload
+            crashesAtReload = false
         }
         return Reload(hasNewWorkers: !rejectsReloads, deadline: Deadline(milliseconds: 0))
     }
 
     func certificates(at probe: TLSProbe, like expected: Certificate) throws(TLSProbe.Failure) -> [Certificate] {
         onCall()
-        guard let loaded, isKMSUp, canSign(loaded) else { throw TLSProbe.Failure(reason: "internal error") }
-        return loaded.certificates
+        guard !isStopped else { throw TLSProbe.Failure(reason: "Connection refused", isConnected: false) }
+        guard let block = block(for: probe.serverName) ?? blocks.first,
+            !block.needsKMS || (isKMSUp && workersReachKMS && canSign(block.chain))
+        else { throw TLSProbe.Failure(reason: "internal error") }
+        return block.chain.certificates
     }
 }
 
@@ -210,10 +294,24 @@ extension SimulatedServer: ACMEClient {
         onCall()
         defer { onCall() }
         guard isCAUp else { throw CommandFailure(.issuance, "the CA is down") }
-        #expect(names == [.dns("www.example.com")])
+        guard failingNames.isDisjoint(with: names.map(\.text)) else {
+            throw CommandFailure(.issuance, "the challenge has failed")
+        }
         orders += 1
         try PrivateFile.makeFolder(of: directory + "/certificates/.")
-        try Data(issue().pem()).write(to: URL(filePath: directory + "/certificates/issued.crt"))
+        try Data(issue(for: names).pem()).write(to: URL(filePath: directory + "/certificates/issued.crt"))
         return .complete
+    }
+
+    /// A certificate for the newest key that is named after the first name.
+    private func issue(for names: [AlternativeName]) throws -> CertificateChain {
+        let keyName = HostName.keyName(for: names.first?.text ?? "")
+        guard let key = kms.group.keys.last(where: { $0.name == keyName }) else {
+            #expect(names == [.dns("www.example.com")])
+            return try issue()
+        }
+        clock.advance(seconds: 1)
+        let certificate = try key.privateKey.certificate(from: clock.time, names: names.map(\.text), by: ca)
+        return try CertificateChain(certificate, candidates: [])
     }
 }

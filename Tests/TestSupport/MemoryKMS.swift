@@ -6,12 +6,52 @@ import KMSAdmin
 import KMSBackend
 import KMSChains
 import KMSClient
+import KMSFleet
 import KMSModel
 import KMSSupport
 import OpenSSLCrypto
 
-/// A KMS with the versions of one P-256 key, and one chain.
+/// One credential's view of a KMS: the keys of a `Group`, or the versions of one P-256 key and one chain.
 package final class MemoryKMS: KeyManager {
+    package enum Operation: Sendable { case list, read, sign, create, store, endImports }
+
+    /// One version of a key in a `Group`.
+    package struct Key {
+        package let name: String
+        package let privateKey: PrivateKey
+        package var operations: KeyOperations = [.sign, .verify]
+        package var isEnabled = true
+        /// A key in another group cannot be seen, but takes its name.
+        package var isVisible = true
+        /// The key that makes its signatures, if the KMS is broken.
+        package var wrongSigner: PrivateKey?
+        fileprivate let id = UUID().uuidString
+
+        package init(_ name: String, _ privateKey: PrivateKey) {
+            self.name = name
+            self.privateKey = privateKey
+        }
+    }
+
+    /// What several credentials share.
+    package final class Group {
+        /// A later key with the same name is a newer version.
+        package var keys: [Key] = []
+        /// The stored chains, by the name of their key.
+        package var chains: [String: CertificateChain] = [:]
+        package var renewer: RenewerRecord?
+        package var backup: LastBackup?
+        /// When all its keys were created.
+        package static var creationTime: Int64 { 1_000_000_000 }
+
+        package init() {}
+    }
+
+    package let group: Group
+    package var isDenied: (Operation, _ name: String) -> Bool = { _, _ in false }
+    package private(set) var hasEndedImports = false
+    /// Whether a disabled key shows no public key, as in Google's KMS.
+    package var hidesDisabledKeys = false
     package var versions: [PrivateKey] = []
     package var disabledVersions: Set<Int> = []
     package var stored: CertificateChain?
@@ -23,11 +63,56 @@ package final class MemoryKMS: KeyManager {
     package let hasVersionIDs = false
     package var isShared = false
     package var hasPagedInventory = false
-    package let hasFixedAlgorithms = false
+    package var hasFixedAlgorithms = false
     package let remedies = Configuration.Slot().remedies
     package let chainRemedy = ""
 
-    package init() throws { _ = try rotate(key: "www") }
+    /// A KMS in which every name outside the group means the key "www".
+    package init() throws {
+        group = Group()
+        versions = [try PrivateKey.generateEC(.nistP256, in: TestContext.get())]
+    }
+
+    package init(_ group: Group) { self.group = group }
+
+    private var visibleKeys: [Key] { group.keys.filter(\.isVisible) }
+
+    private func isInGroup(_ name: String) -> Bool { versions.isEmpty || group.keys.contains { $0.name == name } }
+
+    private func permit(_ operation: Operation, _ name: String = "") throws {
+        guard isDenied(operation, name) else { return }
+        throw CommandFailure(.refused, "the KMS denies the operation \"\(operation)\"", cause: .denied)
+    }
+
+    private static func nameTaken(_ name: String) -> CommandFailure {
+        CommandFailure(.refused, "\"\(name)\" already exists", cause: .refusal(.nameTaken))
+    }
+
+    private func object(_ key: Key) throws -> Sobject {
+        let kind = key.privateKey.kind
+        var object = Sobject(
+            kid: key.id, name: key.name, objType: kind.objectType, keyOps: key.operations, enabled: key.isEnabled)
+        object.ellipticCurve = kind.curve
+        object.origin = .external
+        object.createdAt = Timestamp(seconds: Group.creationTime)
+        if key.isEnabled || !hidesDisabledKeys { object.pubKey = Data(try key.privateKey.subjectPublicKeyInfo()) }
+        return object
+    }
+
+    private func object(_ chain: CertificateChain, ofKey name: String, id: String) -> Sobject {
+        let material = chain.material()
+        var certificate = Sobject(kid: id, name: name + "-cert", objType: .certificate, keyOps: [])
+        certificate.value = material.value
+        certificate.customMetadata = material.customMetadata
+        return certificate
+    }
+
+    private func object(_ renewer: RenewerRecord) throws -> Sobject {
+        var record = Sobject(kid: "renewer", name: "web-renewer", objType: .opaque, keyOps: [])
+        record.customMetadata = [RenewerRecord.field: try Output.compact(renewer)]
+        record.creator = Creator(user: "admin")
+        return record
+    }
 
     private func object(_ index: Int) throws -> Sobject {
         var key = Sobject(
@@ -39,49 +124,96 @@ package final class MemoryKMS: KeyManager {
     }
 
     package func inventory() throws -> [Sobject] {
-        let keys = try versions.indices.map(object)
-        guard let material = stored?.material() else { return keys }
-        var certificate = Sobject(
-            kid: "c", name: "www-cert", objType: .certificate, keyOps: [], enabled: true, publicOnly: false)
-        certificate.value = material.value
-        certificate.customMetadata = material.customMetadata
-        return keys + [certificate] + others
+        try permit(.list)
+        var objects = try versions.indices.map(object)
+        if let stored { objects += [object(stored, ofKey: "www", id: "c")] + others }
+        objects += try visibleKeys.map(object)
+        objects += group.chains.map { object($0.value, ofKey: $0.key, id: "chain-" + $0.key) }
+        if let renewer = group.renewer { objects.append(try object(renewer)) }
+        return objects
     }
 
-    package func key(_ name: String) throws -> Sobject { try object(versions.count - 1) }
+    package func key(_ name: String) throws -> Sobject {
+        try permit(.read, name)
+        guard isInGroup(name) else { return try object(versions.count - 1) }
+        guard let key = visibleKeys.last(where: { $0.name == name }) else {
+            throw CommandFailure(.notFound, "there is no key \"\(name)\"")
+        }
+        return try object(key)
+    }
+
+    package func use(ofName name: String, for chain: CertificateChain) throws -> NameUse {
+        guard let newest = try existing(name) else { return .free }
+        if let key = try version(ofKey: name, for: chain) { return .sameKey(key) }
+        return newest.pubKey == nil ? .disabledKey : .otherKey
+    }
+
+    package func request(_ material: SobjectRequest, group: String?) -> SobjectRequest { material }
+    package func testImport(_ request: SobjectRequest) throws { try permit(.create, request.name ?? "") }
+
+    package func create(_ request: SobjectRequest) throws -> Sobject {
+        guard let name = request.name, let value = request.value else { throw Unsupported() }
+        try permit(.create, name)
+        if group.keys.contains(where: { $0.name == name }) { throw Self.nameTaken(name) }
+        var key = Key(name, try PrivateKey(der: Secret(Array(value)), in: TestContext.get()))
+        key.operations = request.keyOps ?? [.sign, .verify, .export]
+        group.keys.append(key)
+        return try object(key)
+    }
+
+    package func endImports() throws {
+        try permit(.endImports)
+        hasEndedImports = true
+    }
+
+    package func soleRenewer() -> RenewerRecord? { group.renewer }
+    package func lastBackup() -> LastBackup? { group.backup }
     package func view(_ key: Sobject) -> KeyView { KeyView(key, token: "kms", group: nil) }
     package func close() {}
     package func certificateName(ofKey name: String) -> String? { name + "-cert" }
     package func checkRenewable(key name: String, rotates: Bool) {}
-    package func chain(ofKey name: String) -> CertificateChain? { stored }
-    package func chains(ofKey name: String) -> [CertificateChain] { stored?.history ?? [] }
+    package func chain(ofKey name: String) -> CertificateChain? { isInGroup(name) ? group.chains[name] : stored }
+    package func chains(ofKey name: String) -> [CertificateChain] { chain(ofKey: name)?.history ?? [] }
     package func retireVersions(ofKey name: String, grace: Int64) {}
 
     package func rotate(key name: String) throws -> Sobject {
-        versions.append(try PrivateKey.generateEC(.nistP256, in: TestContext.get()))
+        let new = try PrivateKey.generateEC(.nistP256, in: TestContext.get())
+        if isInGroup(name) { group.keys.append(Key(name, new)) } else { versions.append(new) }
         return try key(name)
     }
 
     package func sign(_ input: [UInt8], with algorithm: SigningAlgorithm, key: Sobject) throws -> [UInt8] {
-        try versions[Int(key.kid ?? "") ?? 0].sign(input, algorithm: algorithm)
+        let name = key.name ?? ""
+        try permit(.sign, name)
+        guard isInGroup(name) else { return try versions[Int(key.kid ?? "") ?? 0].sign(input, algorithm: algorithm) }
+        guard let own = visibleKeys.first(where: { $0.id == key.kid }), try object(own).canSign else {
+            throw CommandFailure(.refused, "the key \"\(name)\" cannot sign")
+        }
+        return try (own.wrongSigner ?? own.privateKey).sign(input, algorithm: algorithm)
     }
 
     package func store(certificate: SobjectRequest, replacing: Bool) throws -> Sobject {
         guard canStore else { throw CommandFailure(.unreachable, "the KMS is down") }
-        stored = try CertificateChain(value: certificate.value, metadata: certificate.customMetadata).overwriting(
-            stored)
-        return try key("www")
+        let name = String((certificate.name ?? "").dropLast("-cert".count))
+        try permit(.store, name)
+        let chain = try CertificateChain(value: certificate.value, metadata: certificate.customMetadata)
+        guard isInGroup(name) else {
+            stored = chain.overwriting(stored)
+            return try key("www")
+        }
+        guard replacing || group.chains[name] == nil else { throw Self.nameTaken(name + "-cert") }
+        group.chains[name] = chain.overwriting(group.chains[name])
+        return try key(name)
     }
 
     package func version(ofKey name: String, for chain: CertificateChain) throws -> Sobject? {
-        try versions.indices.map(object).first(where: chain.isFor)
+        guard isInGroup(name) else { return try versions.indices.map(object).first(where: chain.isFor) }
+        return try visibleKeys.filter { $0.name == name }.map(object).first(where: chain.isFor)
     }
 
     private struct Unsupported: Error {}
 
-    package func request(_ material: SobjectRequest, group: String?) throws -> SobjectRequest { throw Unsupported() }
     package func generate(_ request: SobjectRequest) throws -> Sobject { throw Unsupported() }
-    package func create(_ request: SobjectRequest) throws -> Sobject { throw Unsupported() }
     package func create(_: SobjectRequest, with: SobjectRequest) throws -> (key: Sobject, certificate: Sobject) {
         throw Unsupported()
     }

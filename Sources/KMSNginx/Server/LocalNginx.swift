@@ -15,6 +15,8 @@ package struct LocalNginx {
     package var control: any ServerControl
     /// The shell command that tests the configuration.
     package let testCommand: String
+    /// The prefix of the usual paths, such as /etc, in a search for other programs' files.
+    package var searchRoot: String = ""
 
     /// A machine whose NGINX has no configuration yet, or that has no NGINX.
     package static var absent: LocalNginx { LocalNginx(NginxConfiguration(), program: nil) }

@@ -18,7 +18,7 @@ package final class Adoption: SiteChange {
     package var failure: CommandFailure? { siteFailure ?? (hasBegun ? nil : importer.lackOfAccess) }
     package var isEmpty: Bool { plan.items.isEmpty && !repair.hasChanges && !changesChainURL }
 
-    private let nginx: LocalNginx
+    private let host: SiteHost
     private let access: ServerAccess
     private let options: AdoptionOptions
     private let importer: KeyImporter
@@ -26,7 +26,6 @@ package final class Adoption: SiteChange {
     private let repair: SiteRepair
     private var list: SiteList
     private var plan: AdoptionPlan
-    private let rules: CertificateRules
     private let changesChainURL: Bool
     private var hasBegun: Bool = false
     private var siteFailure: CommandFailure?
@@ -36,6 +35,8 @@ package final class Adoption: SiteChange {
     /// The keys whose chains the KMS has refused, with the cause.
     private var unstored: [(key: String, failure: CommandFailure)] = []
 
+    private var nginx: LocalNginx { host.nginx }
+    private var rules: CertificateRules { host.rules }
     private var settings: ModuleSettings? { repair.settings == nil ? access.settings : nil }
     private var renewed: [SiteList.Entry] { plan.items.map(\.site).filter { $0.renewal != nil } }
     private var blocks: Set<Int> { Set(plan.items.flatMap(\.members).map(\.use.server)) }
@@ -46,20 +47,23 @@ package final class Adoption: SiteChange {
     /// The sites whose certificates another machine obtains.
     private var followers: [AdoptionPlan.Item] { plan.items.filter(\.renewal.isElsewhere) }
 
-    package init(_ nginx: LocalNginx, _ access: ServerAccess, options: AdoptionOptions) throws {
-        (self.nginx, self.access, self.options, list) = (nginx, access, options, try SiteList(nginx))
+    /// - Parameter host: a host without a connection, because `access` has the sessions.
+    package init(_ host: SiteHost, _ access: ServerAccess, options: AdoptionOptions) throws {
+        self.host = host
+        self.access = access
+        self.options = options
+        list = try SiteList(host.nginx)
         let savedURL = list.chainURL
         list.setChainURL(options.chainURL)
         changesChainURL = list.chainURL != savedURL
-        rules = try CertificateRules()
         importer = try KeyImporter(access)
         stored = try StoredSites(access, objects: importer.inventory)
         importer.hasRenewer = stored.renewer != nil
         guard options.acmeServer == nil || options.email != nil || stored.renewer != nil else {
             throw AdoptionOptions.missingEmail
         }
-        plan = try AdoptionPlan(nginx, list, stored, slot: access.slot.label, options: options, rules: rules)
-        repair = try SiteRepair(nginx, access, importer, options, besides: plan.items, stored)
+        plan = try AdoptionPlan(host.nginx, list, stored, slot: access.slot.label, options: options, rules: host.rules)
+        repair = try SiteRepair(host, access, importer, options, besides: plan.items, stored)
         plan.leave(repair.hosts, keyFiles: repair.keyFiles)
         try checkSELinux()
         var files = newFiles
@@ -252,8 +256,8 @@ package final class Adoption: SiteChange {
         try Transaction(nginx.server).test()
         if options.usesTimer, !renewed.isEmpty || !followers.isEmpty { try SyncTimer.checkAvailable(for: nginx) }
         guard let renewal = renewed.first?.renewal else { return }
-        try ACMESettings(options: LegoOptions(renewal.legoOptions), stateDirectory: renewal.stateDirectory).lego
-            .checkReady()
+        let acme = try ACMESettings(options: LegoOptions(renewal.legoOptions), stateDirectory: renewal.stateDirectory)
+        try host.acmeClient(acme).checkReady()
     }
 
     /// Returns the `server` blocks that a handshake has verified.
@@ -298,7 +302,7 @@ package final class Adoption: SiteChange {
         if try !nginx.restartIfOutdated(in: transaction) { try transaction.testAndReload(nginx) }
         try ModuleSettings.checkLoaded(by: nginx)
         try handshakes.verify(nginx)
-        try TestOrders.ofThisServer(plan.items, nginx, connect: access.signing.get)
+        try TestOrders.ofThisServer(plan.items, host, connect: access.signing.get)
         try storeChains()
         for file in (renewed + followers.map(\.site)).flatMap(\.disabledFiles) {
             try transaction.move(file, to: file + OtherACMEClient.disabledSuffix)

@@ -13,7 +13,7 @@ extension FileUsers {
     /// A sentence for each of kmsctl's files that another program than NGINX or the module appears to use.
     static func warnings(about files: [String], _ nginx: LocalNginx) -> [String] {
         let existing = files.filter(PrivateFile.exists)
-        let search = FileUsers(nginx.configuration, of: existing, ignoring: [ModuleSettings.path])
+        let search = FileUsers(nginx, of: existing, ignoring: [ModuleSettings.path])
         let own = Set(nginx.configuration.paths)
         // The file of a disabled site is NGINX's too.
         let home = Path.parent(of: nginx.directory) + "/"

@@ -45,9 +45,10 @@ package struct FileUsers {
     ///   - edited: directives that are about to name another file.
     ///   - paths: files and directories that are not searched.
     init(
-        _ nginx: NginxConfiguration, of files: [String], except edited: Set<NginxDirective> = [],
+        _ local: LocalNginx, of files: [String], except edited: Set<NginxDirective> = [],
         ignoring paths: [String] = []
     ) {
+        let nginx = local.configuration
         let home: String = Path.parent(of: nginx.paths.first ?? NginxConfiguration.defaultPath).realPath
         let general = ["/", "/etc", "/run", "/tmp", "/usr", "/var", "/var/lib", "/var/tmp"]
         commonDirectories = Set((general + ["/etc/ssl", "/etc/ssl/certs", "/etc/pki/tls/certs", home]).map(\.realPath))
@@ -55,8 +56,9 @@ package struct FileUsers {
         for file in files { add(file) }
         readNginx(nginx, home: home, except: edited)
         var search: ConfigurationSearch = ConfigurationSearch(ignoring: paths + nginx.paths + [home + "/kms"])
+        let usual = ["/etc", "/usr/local/etc"].map { local.searchRoot + $0 }
         // An NGINX with its own prefix has its neighbors there.
-        search.run(in: ["/etc", "/usr/local/etc", Path.parent(of: home) + "/etc", home]) { file, finding in
+        search.run(in: usual + [Path.parent(of: home) + "/etc", home]) { file, finding in
             switch finding {
             case .text(let bytes): read(bytes, of: file, bases: Array(file.ancestry.dropFirst().prefix(2)))
             case .link: readLink(file)

@@ -47,13 +47,14 @@ package final class KeyFileDeletion: SiteChange {
     /// The keys that are still those of the files, and that no renewer will replace.
     private var unreplacedKeys: [String] = []
 
-    package init(_ nginx: LocalNginx, sites names: [String], _ overrides: Overrides, _ connection: ConnectionOptions)
-        throws
-    {
+    /// - Parameter session: opens the session of a slot.
+    package init(
+        _ nginx: LocalNginx, sites names: [String], _ overrides: Overrides, session: (_ slot: String) -> SharedSession
+    ) throws {
         self.nginx = nginx
         self.overrides = overrides
         let sites: [SiteList.Entry] = try SiteList(nginx).sites(named: names, of: nginx)
-        try plan(sites, connection)
+        try plan(sites, session)
         report.sites = items.map { entry($0, state: .planned) }
         report.notes =
             isEmpty
@@ -75,19 +76,19 @@ package final class KeyFileDeletion: SiteChange {
             "sites.json names no key file for \(Output.firstFew(unknown)). If one exists, delete it yourself.")
     }
 
-    private func plan(_ sites: [SiteList.Entry], _ connection: ConnectionOptions) throws {
+    private func plan(_ sites: [SiteList.Entry], _ session: (_ slot: String) -> SharedSession) throws {
         var seen: Set<String> = []
         let candidates: [(site: SiteList.Entry, files: [AdoptedKeyFile])] = sites.reversed().map { site in
             (site, site.edits.reversed().compactMap(AdoptedKeyFile.init).filter { seen.insert($0.source).inserted })
         }.filter { !$0.files.isEmpty }
         let paths: [String] = candidates.flatMap { [nginx.file($0.site.keyFile)] + $0.files.flatMap(\.paths) }
-        let users: FileUsers = FileUsers(nginx.configuration, of: paths)
+        let users: FileUsers = FileUsers(nginx, of: paths)
         if !users.gaps.isEmpty {
             caveats.append("The search for other users of the files could not cover \(Output.firstFew(users.gaps)).")
         }
         var slots: [String: (session: SharedSession, backup: LastBackup?)] = [:]
         try Progress.each(candidates, "testing keys") { site, files in
-            let slot = try slots[site.slot] ?? connect(to: site.slot, connection)
+            let slot = try slots[site.slot] ?? connect(session(site.slot))
             slots[site.slot] = slot
             let key: Sobject = try checkedKey(of: site, users, slot.session.get())
             if !site.isRenewedByGroup, try key.publicKeyInfo?.sha256 == site.publicKey {
@@ -113,10 +114,7 @@ package final class KeyFileDeletion: SiteChange {
         }
     }
 
-    private func connect(to slot: String, _ connection: ConnectionOptions) throws -> (
-        session: SharedSession, backup: LastBackup?
-    ) {
-        let session: SharedSession = SharedSession(slot: slot, connection)
+    private func connect(_ session: SharedSession) throws -> (session: SharedSession, backup: LastBackup?) {
         let backup = try session.get().lastBackup()
         let caveat = "kmsctl knows of no backup of the KMS. Without one, the KMS has the only copy of these keys."
         if backup?.startedAt == nil, !caveats.contains(caveat) { caveats.append(caveat) }

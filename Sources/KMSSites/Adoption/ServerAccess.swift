@@ -23,6 +23,19 @@ package struct ServerAccess {
     /// Whether the operator has given a second credential that still works.
     var hasImportCredential: Bool { importing !== signing && (try? importing.get()) != nil }
 
+    /// With sessions that the caller opens. The module's settings stay as they are.
+    package init(
+        slot: Configuration.Slot, file: ServerFile?, signing: SharedSession, importing: SharedSession,
+        _ options: ConnectionOptions
+    ) {
+        self.slot = slot
+        self.file = file
+        self.signing = signing
+        self.importing = importing
+        self.options = options
+        endpoint = slot.endpoints.first ?? ""
+    }
+
     /// `--api-key-file` applies only to the imports.
     package init(_ options: ConnectionOptions) throws {
         guard try ModuleSettings.load().slots.contains(where: { !$0.endpoints.isEmpty }) else {

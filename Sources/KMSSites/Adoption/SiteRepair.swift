@@ -46,14 +46,15 @@ final class SiteRepair {
     }
 
     init(
-        _ nginx: LocalNginx, _ access: ServerAccess, _ importer: KeyImporter, _ options: AdoptionOptions,
+        _ base: SiteHost, _ access: ServerAccess, _ importer: KeyImporter, _ options: AdoptionOptions,
         besides items: [AdoptionPlan.Item], _ stored: StoredSites
     ) throws {
+        let nginx = base.nginx
         hasNewSites = !items.isEmpty
         self.stored = stored
         joins = stored.isFleet && access.file != nil
         self.importer = importer
-        host = try SiteHost(nginx, nil)
+        host = base
         host.session = { $0 == access.slot.label ? access.signing : SharedSession(slot: $0, access.options) }
         host.firstSlot = access.slot.label
         host.chainURL = options.chainURL

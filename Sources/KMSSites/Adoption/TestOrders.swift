@@ -12,10 +12,12 @@ enum TestOrders {
     static var maxCount: Int { 10 }
 
     /// Tests the sites that this server will renew by itself. A failure undoes the adoption.
-    static func ofThisServer(_ items: [AdoptionPlan.Item], _ nginx: LocalNginx, connect: @escaping Connect) throws {
+    static func ofThisServer(_ items: [AdoptionPlan.Item], _ host: SiteHost, connect: @escaping Connect) throws {
         let renewed = items.filter { $0.site.renewal != nil }
         guard !renewed.isEmpty else { return }
-        let jobs = try LocalJobs(SiteHost(nginx.reread(), nil))
+        var current = host
+        current.nginx = try host.nginx.reread()
+        let jobs = LocalJobs(current)
         // Each CA comes first once, so that all are tested.
         var servers: Set<String?> = []
         let byNovelty = Dictionary(grouping: renewed) { servers.insert($0.site.renewal?.server).inserted }
@@ -23,7 +25,7 @@ enum TestOrders {
         var failures: [(name: String, failure: CommandFailure)] = []
         try Progress.each(Array(chosen), "testing renewals") { item in
             do {
-                var job = try jobs.job(for: Site(item.site, nginx), connect: connect)
+                var job = try jobs.job(for: Site(item.site, host.nginx), connect: connect)
                 // After a failure, no `site` command would find the site.
                 job.selector = nil
                 guard let problem = try job.test().downgrade else { return }

@@ -30,8 +30,8 @@ package final class Observer {
     /// The other programs that read the files which the sites had before their adoption.
     private(set) lazy var originalUsers: FileUsers = {
         let files = inventory.sites.flatMap(\.originalEdits).map(\.source)
-        let clients = OtherACMEClient.find(near: files).values.joined()
-        return FileUsers(host.nginx.configuration, of: files, ignoring: clients.flatMap(\.directories).unique)
+        let clients = OtherACMEClient.find(near: files, root: host.nginx.searchRoot).values.joined()
+        return FileUsers(host.nginx, of: files, ignoring: clients.flatMap(\.directories).unique)
     }()
     private(set) lazy var hasLostSettings: Bool = inventory.connection.map(ModuleSettings.hasLostParts) ?? false
     private var slots: [String?: SlotView] = [:]

@@ -26,7 +26,7 @@ package struct StatusRow: Encodable {
 
     package static func all(_ statuses: [SiteStatus]) -> [StatusRow] {
         let foreign = statuses.map(\.site).filter { !$0.usesKMS }.map(\.certificateFile)
-        let clients = foreign.isEmpty ? [:] : OtherACMEClient.find(near: foreign)
+        let clients = foreign.isEmpty ? [:] : OtherACMEClient.find(near: foreign, root: "")
         return statuses.map { StatusRow($0, client: clients[$0.observation.installed?.publicKeyInfo ?? []]?.first) }
     }
 

@@ -21,11 +21,11 @@ struct Neighbors {
         configuration = nginx.configuration
         let directives = Set(groups.flatMap(\.members).flatMap { [$0.use.directive, $0.pair.certificate] })
         let files = directives.map { nginx.configuration.resolve($0.value) }
-        let jobs = ScheduledJob.all()
-        let clients = OtherACMEClient.find(near: files, jobs: jobs)
+        let jobs = ScheduledJob.all(root: nginx.searchRoot)
+        let clients = OtherACMEClient.find(near: files, root: nginx.searchRoot, jobs: jobs)
         let own = groups.flatMap { clients[$0.chain.publicKeyInfo] ?? [] }
         let searched = takesOver ? own.flatMap(\.paths) + files.filter { !nginx.owns($0) } : []
-        users = FileUsers(configuration, of: searched, except: directives, ignoring: own.flatMap(\.directories).unique)
+        users = FileUsers(nginx, of: searched, except: directives, ignoring: own.flatMap(\.directories).unique)
         self.jobs = jobs.filter(\.orders)
         self.clients = clients
         let keys = Set(adopted.map(\.chain.publicKeyInfo))

@@ -8,13 +8,13 @@ extension OtherACMEClient {
     private static var hookNames: [String] { ["pre_hook", "deploy_hook", "renew_hook", "post_hook"] }
 
     /// A client for each renewal file in one of certbot's configuration directories.
-    static func certbot(in home: String, _ jobs: [ScheduledJob]) -> [OtherACMEClient] {
+    static func certbot(in home: String, root: String, _ jobs: [ScheduledJob]) -> [OtherACMEClient] {
         let files = NginxConfiguration.expand(home + "/renewal/*.conf")
         guard !files.isEmpty else { return [] }
         let userFile = (Environment.value("HOME") ?? "/root") + "/.config/letsencrypt/cli.ini"
         var defaults: [String: String] = [:]
         var sharedHooks: [Hook] = []
-        for file in ["/etc/letsencrypt/cli.ini", home + "/cli.ini", userFile].map(\.realPath).unique {
+        for file in [root + "/etc/letsencrypt/cli.ini", home + "/cli.ini", root + userFile].map(\.realPath).unique {
             let values = Dictionary(settings(in: file).map { ($0.replacing("-", with: "_"), $1) }) { first, _ in first }
             defaults.merge(values) { _, later in later }
             sharedHooks += hooks(hookNames, in: values, of: file)

@@ -45,14 +45,20 @@ struct OtherACMEClient {
 
     /// The clients by the public key of their certificate, so that a copied key is recognized too.
     ///
-    /// - Parameter files: NGINX's keys and certificates, which may be in a client's directory.
-    static func find(near files: [String], jobs: [ScheduledJob] = ScheduledJob.all()) -> [[UInt8]: [OtherACMEClient]] {
+    /// - Parameters:
+    ///   - files: NGINX's keys and certificates, which may be in a client's directory.
+    ///   - root: see `LocalNginx.searchRoot`.
+    ///   - known: the scheduled jobs, if the caller has read them.
+    static func find(near files: [String], root: String, jobs known: [ScheduledJob]? = nil) -> [[UInt8]:
+        [OtherACMEClient]]
+    {
+        let jobs = known ?? ScheduledJob.all(root: root)
         var found: [[UInt8]: [OtherACMEClient]] = [:]
         var seen: Set<String> = []
-        let homes = homes(near: files, jobs)
+        let homes = homes(near: files, root: root, jobs)
         // The home of acme.sh knows the accounts of a directory that only has its certificates, so it comes first.
         let clients =
-            homes.flatMap { certbot(in: $0, jobs) + lego(in: $0) }
+            homes.flatMap { certbot(in: $0, root: root, jobs) + lego(in: $0) }
             + (homes.filter(isAcmeShHome) + homes.filter { !isAcmeShHome($0) }).flatMap { acmeSh(in: $0, jobs) }
         for var client in clients where seen.insert(client.file.realPath).inserted {
             let chains = client.paths.filter { owner(of: $0) != nil }.compactMap { try? CertificateChain(file: $0) }
@@ -70,13 +76,13 @@ struct OtherACMEClient {
         return usesWebroot
     }
 
-    private static func homes(near files: [String], _ jobs: [ScheduledJob]) -> [String] {
+    private static func homes(near files: [String], root: String, _ jobs: [ScheduledJob]) -> [String] {
         var patterns = ["/etc/letsencrypt", "/usr/local/etc/letsencrypt", "/opt/bitnami/letsencrypt"]
         for parent in ["/etc", "/var/lib", "/opt"] { patterns += [parent + "/acme*", parent + "/lego"] }
         for home in ["/root", "/home/*", "/opt/*", Environment.value("HOME") ?? "/root"] {
             patterns += [home + "/.acme.sh", home + "/.lego"]
         }
-        var homes = patterns.flatMap(NginxConfiguration.expand)
+        var homes = patterns.flatMap { NginxConfiguration.expand(root + $0) }
         homes += ["LE_CONFIG_HOME", "LE_WORKING_DIR"].compactMap(Environment.value)
         homes += jobs.flatMap { $0.values(of: ["--home", "--config-home", "--cert-home", "--config-dir"]) }
         homes += files.flatMap { sequence(first: $0.realPath) { Path.parent(of: $0) }.prefix(4).dropFirst(2) }

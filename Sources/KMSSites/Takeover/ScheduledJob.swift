@@ -17,12 +17,13 @@ struct ScheduledJob {
     /// The commands that the unit runs before and after it.
     private let companions: [String]
 
-    static func all() -> [ScheduledJob] {
+    /// - Parameter root: see `LocalNginx.searchRoot`.
+    static func all(root: String) -> [ScheduledJob] {
         let patterns = [
             "/etc/crontab", "/etc/cron.*/*", "/var/spool/cron/*", "/var/spool/cron/crontabs/*",
             "/etc/systemd/system/*.service", "/etc/systemd/system/*.service.d/*.conf",
         ]
-        let files = patterns.flatMap(NginxConfiguration.expand)
+        let files = patterns.flatMap { NginxConfiguration.expand(root + $0) }
         // A script that a job starts can order too.
         let scripts = files.flatMap(commands).flatMap(words).unique.filter(isScript)
         return files.flatMap(all(in:)) + scripts.flatMap(all(in:)).filter(\.orders)

@@ -133,9 +133,8 @@ struct NginxAdopt: ParsableCommand {
             }
         }
         try change.run(asJSON: options.json, first: { try LineRepair($0, options: settings) }) { nginx in
-            try Adoption(
-                nginx, server.map { try ServerAccess($0, for: nginx, options) } ?? ServerAccess(options),
-                options: settings)
+            let access = try server.map { try ServerAccess($0, for: nginx, options) } ?? ServerAccess(options)
+            return try Adoption(SiteHost(nginx, nil), access, options: settings)
         }
     }
 }

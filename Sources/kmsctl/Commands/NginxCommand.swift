@@ -31,7 +31,9 @@ struct NginxCommand: ParsableCommand {
 
         func run() throws {
             let overrides = KeyFileDeletion.Overrides(used: allowUsed, changed: allowChanged, noBackup: allowNoBackup)
-            try change.run(asJSON: options.json) { try KeyFileDeletion($0, sites: sites.names, overrides, options) }
+            try change.run(asJSON: options.json) { nginx in
+                try KeyFileDeletion(nginx, sites: sites.names, overrides) { SharedSession(slot: $0, options) }
+            }
         }
     }
 
