@@ -51,7 +51,7 @@ package struct WebServerHealth {
     // MARK: Probes
 
     /// - Parameter isThorough: whether to run the probes that start programs, sign, or contact the CA.
-    func probe(isThorough: Bool) -> MachineFacts {
+    package func probe(isThorough: Bool) -> MachineFacts {
         var facts = MachineFacts()
         let context = observer.host.rules.context
         facts.probeDisk(of: nginx.directory)
@@ -100,7 +100,7 @@ package struct WebServerHealth {
     // MARK: The sites' answers
 
     /// - Parameter renewed: the keys whose renewer is visible from here.
-    func siteFindings(besides renewed: Set<String>) -> [Finding] {
+    package func siteFindings(besides renewed: Set<String>) -> [Finding] {
         var found: [Finding] = []
         var proofs: [OrderProof] = []
         for status in distinctSites {
