@@ -60,6 +60,8 @@ package struct Configuration: Sendable {
         var credentialFailure: String?
         /// The file in which its settings belong, for messages.
         var settingsPlace: String = "the configuration file"
+        /// nil outside of tests.
+        var tokenTransports: (any TokenTransports)?
 
         package init() {}
 
@@ -124,7 +126,8 @@ package struct Configuration: Sendable {
     ///   - context: reads keys and certificates; nil: one of its own, of which a process can have some hundred.
     package static func load(
         reading secrets: Secrets = .everything, in context: LibraryContext? = nil,
-        defaultPaths: [String] = Configuration.defaultPaths, environment: @escaping (String) -> String?
+        defaultPaths: [String] = Configuration.defaultPaths, tokenTransports: (any TokenTransports)? = nil,
+        environment: @escaping (String) -> String?
     ) throws(ConfigurationError) -> Configuration {
         func variable(_ name: String) -> String? { environment(name).flatMap { $0.isEmpty ? nil : $0 } }
         var configuration = Configuration()
@@ -154,7 +157,7 @@ package struct Configuration: Sendable {
             if !layers.isEmpty { break }
         }
         try layers.override(with: variable)
-        let scope = ConfigurationScope(environment: variable, context: context)
+        let scope = ConfigurationScope(environment: variable, context: context, tokenTransports: tokenTransports)
         (configuration.slots, configuration.values) = try layers.slots(in: scope, reading: secrets)
         configuration.noteSettingsPlace(among: named == nil ? defaultPaths : [])
         configuration.warnings += configuration.slots.flatMap(\.warnings)

@@ -92,6 +92,7 @@ struct ConfigurationLayers {
     ) throws(ConfigurationError) -> Configuration.Slot {
         var settings = Configuration.Slot()
         settings.proxy = ProxySettings.fromEnvironment(scope.environment)
+        settings.tokenTransports = scope.tokenTransports
         let entries = entries.mapValues { $0.with(scope) }
         for key in ConfigurationKeys.slot {
             guard let entry = entries[key.name] else { continue }

@@ -8,6 +8,8 @@ struct ConfigurationScope {
     var context: LibraryContext?
     /// false: for a program that only asks where the KMS is, and may not read these files.
     var hasCredentials = true
+    /// nil outside of tests.
+    var tokenTransports: (any TokenTransports)?
 
     func libraryContext() throws(ConfigurationError) -> LibraryContext {
         guard let context = context ?? (try? LibraryContext()) else {

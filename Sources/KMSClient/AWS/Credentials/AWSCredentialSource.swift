@@ -67,7 +67,7 @@ enum AWSCredentialSource: Sendable {
         } else if let token = scope.environment("AWS_CONTAINER_AUTHORIZATION_TOKEN").map({ Secret($0) }) {
             proof = CredentialFile(initial: token) { token }
         }
-        return .temporary(AWSRole(.container(path: path, proof: proof), at: server))
+        return .temporary(AWSRole(.container(path: path, proof: proof), at: server, scope))
     }
 
     static func ofInstance(
@@ -77,13 +77,13 @@ enum AWSCredentialSource: Sendable {
         if let address = profile.option("ec2_metadata_service_endpoint", scope) {
             let server = split(address.value).server
             try check(server, address.origin)
-            return .temporary(AWSRole(.instance, at: server))
+            return .temporary(AWSRole(.instance, at: server, scope))
         }
         guard isInstance else { return nil }
         let isIPv6 = profile.option("ec2_metadata_service_endpoint_mode", scope)?.value.lowercased() == "ipv6"
         let known = AWSRole.addresses
         return .temporary(
-            AWSRole(.instance, at: isIPv6 ? "http://[\(known.instanceIPv6)]" : "http://\(known.instance)"))
+            AWSRole(.instance, at: isIPv6 ? "http://[\(known.instanceIPv6)]" : "http://\(known.instance)", scope))
     }
 
     /// Whether this is a machine of EC2, as its firmware says. Anywhere else nobody would answer.

@@ -18,10 +18,10 @@ final class AWSRole: AWSTemporaryCredentials {
     let address: String
     private let service: TokenService
 
-    init(_ place: Place, at address: String) {
+    init(_ place: Place, at address: String, _ scope: ConfigurationScope) {
         self.place = place
         self.address = address
-        service = TokenService(address, nil, plainAddresses: Self.plainAddresses)
+        service = TokenService(address, nil, plainAddresses: Self.plainAddresses, transports: scope.tokenTransports)
     }
 
     var origin: String {
