@@ -5,7 +5,7 @@ import KMSSupport
 import KMSTransport
 import Testing
 
-/// What OpenBao's answers mean. That the requests are right, the integration tests see with a real server.
+/// What OpenBao's responses mean.
 struct OpenBaoTests {
     private let clock = ManualClock()
     private let digest = [UInt8](repeating: 1, count: 32)
