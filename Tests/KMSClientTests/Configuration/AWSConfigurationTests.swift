@@ -227,10 +227,13 @@ struct AWSConfigurationTests {
 
     /// Off EC2 nobody is asked for an instance's role, also where that is not switched off.
     @Test func noInstanceNoRole() throws {
-        guard !FileManager.default.fileExists(atPath: "/sys/class/dmi/id/sys_vendor") else { return }
+        let isInstance = ["sys_vendor", "bios_vendor", "bios_version"].contains {
+            (try? String(contentsOfFile: "/sys/class/dmi/id/" + $0, encoding: .utf8))?.lowercased().contains("amazon")
+                == true
+        }
         let folder = try ConfigurationFolder()
         let slot = try folder.load(AWSConfigurationTests.slot + "region = \"eu-west-1\"", ["HOME": folder.path]).slots[
             0]
-        #expect(slot.credential == nil)
+        #expect((slot.credential != nil) == isInstance)
     }
 }
