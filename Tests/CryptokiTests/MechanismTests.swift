@@ -81,6 +81,29 @@ struct MechanismTests {
         }
     }
 
+    @Test("Parameters that the KMS would ignore are refused")
+    func ignoredParameters() throws {
+        let rig = try Rig()
+        let base = try rig.aes(token: false, [TestAttribute(CKA_DERIVE, true)])
+        let hkdfs: [TestMechanism] = [
+            .hkdf(salt: [1], extract: false), .hkdf(info: [1], expand: false), .hkdf(saltType: 9),
+        ]
+        for hkdf in hkdfs {
+            expect(CKR_MECHANISM_PARAM_INVALID) { _ = try rig.derive(hkdf, base, [TestAttribute(CKA_VALUE_LEN, 32)]) }
+        }
+        let key = try rig.create([
+            TestAttribute(CKA_CLASS, CKO_PRIVATE_KEY), TestAttribute(CKA_KEY_TYPE, CKK_EC_EDWARDS),
+            TestAttribute(CKA_EC_PARAMS, bytes(hex: "06032b6571")), TestAttribute(CKA_VALUE, [UInt8](1...57)),
+        ])
+        let results = [(CK_FALSE, 0), (CK_TRUE, 0), (CK_FALSE, 1)].map { (isPrehashed: CK_BBOOL, length: CK_ULONG) in
+            let eddsa = TestMechanism(CKM_EDDSA) {
+                CK_EDDSA_PARAMS(phFlag: isPrehashed, ulContextDataLen: length, pContextData: $0.bytes([1]))
+            }
+            return result { _ = try rig.session.sign(eddsa, key, [1]) }
+        }
+        #expect(results == [CKR_OK, CKR_MECHANISM_PARAM_INVALID, CKR_MECHANISM_PARAM_INVALID])
+    }
+
     @Test("A backend that can do nothing leaves what this process does itself")
     func noCapabilities() {
         for row in MechanismTable([]).rows {

@@ -53,6 +53,36 @@ struct SignatureCheckTests {
         }
     }
 
+    @Test("malformed or too long for the curve, even without verification")
+    func malformedECDSA() throws {
+        let rig = try Rig(verifiedSignatures: .off)
+        let key = try rig.pair(token: true).privateKey
+        let wellFormed = bytes(hex: "3006020101020101")
+        let tooLong = bytes(hex: "30260221" + String(repeating: "01", count: 33) + "020101")
+        let results = [wellFormed, wellFormed + [0], tooLong, []].map { signature in
+            rig.backend.state.withLock { $0.signature = signature }
+            return result { _ = try rig.session.sign(TestMechanism(CKM_ECDSA_SHA256), key, [1]) }
+        }
+        #expect(results == [CKR_OK, CKR_DEVICE_ERROR, CKR_DEVICE_ERROR, CKR_DEVICE_ERROR])
+    }
+
+    @Test("a MAC or tag that is too short", arguments: [false, true])
+    func shortCodes(isShort: Bool) throws {
+        let rig = try Rig()
+        let key = try rig.aes(token: true)
+        rig.backend.state.withLock { $0.truncatesCodes = isShort }
+        let results = [
+            result { _ = try rig.session.sign(TestMechanism(CKM_AES_CMAC), key, [1]) },
+            result { _ = try rig.session.encrypt(.gcm(), key, [1], room: 64) },
+            result {
+                try TestMechanism.gcm().with { try rig.session.encryptInit($0, key: key) }
+                _ = try withInput([1]) { part in try collect { try rig.session.encryptUpdate(part, into: $0) } }
+                _ = try collect { try rig.session.encryptFinal(into: $0) }
+            },
+        ]
+        #expect(Set(results) == [isShort ? CKR_DEVICE_ERROR : CKR_OK])
+    }
+
     @Test("Every signature that is right passes")
     func right() throws {
         let rig = try Rig(verifiedSignatures: .on)

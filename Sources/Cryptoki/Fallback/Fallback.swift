@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 internal import CPKCS11
-internal import KMSBackend
-internal import KMSClient
+package import KMSBackend
+package import KMSClient
 internal import KMSModel
-internal import KMSSupport
+package import KMSSupport
 internal import OpenSSLCrypto
 
 /// Lets another slot sign while a slot's KMS is down. A refusal never leads there.
@@ -14,7 +14,7 @@ package final class Fallback: Sendable {
     private let counters: Counters
     private let placeholders: Locked<[CK_OBJECT_HANDLE: (object: Object, query: KeyQuery)]> = Locked([:])
 
-    init(of settings: Configuration.Slot, _ backend: any Backend, to token: Token, counters: Counters) {
+    package init(of settings: Configuration.Slot, _ backend: any Backend, to token: Token, counters: Counters) {
         target = FallbackKeys(token)
         self.counters = counters
         watch = OutageWatch(slot: settings.label, fallback: token.label) { () throws(BackendError) in

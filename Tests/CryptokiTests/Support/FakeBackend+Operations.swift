@@ -18,7 +18,8 @@ extension FakeBackend {
     ) throws(BackendError) -> Ciphertext {
         try enter(.encrypt)
         try require(.encrypt, of: key)
-        return try material.encrypt(plaintext, with: cipher, key: key, deadline: deadline)
+        let sealed = try material.encrypt(plaintext, with: cipher, key: key, deadline: deadline)
+        return Ciphertext(sealed.bytes, tag: delivered(sealed.tag))
     }
 
     func decrypt(
@@ -43,7 +44,11 @@ extension FakeBackend {
     ) throws(BackendError) -> [UInt8] {
         try enter(.mac)
         try require(.macGenerate, of: key)
-        return try material.mac(message, with: algorithm, key: key, deadline: deadline)
+        return delivered(try material.mac(message, with: algorithm, key: key, deadline: deadline))
+    }
+
+    fileprivate func delivered(_ code: [UInt8]) -> [UInt8] {
+        state.withLock { $0.truncatesCodes } ? code.dropLast() : code
     }
 
     func verifyMAC(
@@ -114,6 +119,22 @@ private final class FakeStream: CipherStream {
 
     func finish(tag: [UInt8], deadline: Deadline) throws(BackendError) -> Ciphertext {
         try backend.enter(.streamFinish)
-        return try stream.finish(tag: tag, deadline: deadline)
+        let end = try stream.finish(tag: tag, deadline: deadline)
+        return Ciphertext(end.bytes, tag: backend.delivered(end.tag))
+    }
+}
+
+extension FakeBackend: BatchSigner {
+    func batchGroup(of request: SignatureRequest, keyBits: Int) -> BatchGroup? {
+        state.withLock { $0.batchResponse == nil } ? nil : BatchGroup(keyBits: keyBits)
+    }
+
+    func sign(batch requests: [SignatureRequest], deadline: Deadline) throws(BackendError) -> [BatchItemResult] {
+        state.withLock { $0.batchSizes.append(requests.count) }
+        let signatures = try requests.map { request throws(BackendError) in
+            try require(.sign, of: request.key)
+            return try material.sign(request, deadline: deadline)
+        }
+        return try state.withLock { $0.batchResponse }?(signatures) ?? []
     }
 }

@@ -3,6 +3,7 @@ import KMSBackend
 import KMSClient
 import KMSModel
 import KMSSupport
+import OpenSSLCrypto
 
 /// A KMS in memory. It really works with its keys, which a `LocalKeys` holds, keeps to names, permissions and lifetimes
 /// as a KMS does, counts what it is asked, and fails when told to.
@@ -19,6 +20,9 @@ final class FakeBackend: Backend {
         case sign, encrypt, decrypt, stream, streamUpdate, streamFinish, mac, verifyMAC
         case wrap, unwrap, agree, derive
     }
+
+    /// Gets the correct signatures of a batch, in the order of its requests.
+    typealias BatchResponse = @Sendable ([[UInt8]]) throws(BackendError) -> [BatchItemResult]
 
     struct State {
         var authentications = 0
@@ -45,8 +49,14 @@ final class FakeBackend: Backend {
         var transientKeys: [KeyID: KeyDescription] = [:]
         /// nil: the keys really sign.
         var signature: [UInt8]?
+        /// MACs and tags lack their last byte.
+        var truncatesCodes = false
         var pageSize = 1_000
         var keyNames: (any KeyNameListing)?
+        var administration: (any KeyAdministration)?
+        /// nil: the KMS has no batches.
+        var batchResponse: BatchResponse?
+        var batchSizes: [Int] = []
         /// Runs within a call: what another thread does in the meantime.
         var meanwhile: (@Sendable (Call) -> Void)?
     }
@@ -62,7 +72,15 @@ final class FakeBackend: Backend {
 
     var keys: [KeyDescription] { state.withLock { $0.keys } }
     var keyNames: (any KeyNameListing)? { state.withLock { $0.keyNames } }
+    var administration: (any KeyAdministration)? { state.withLock { $0.administration } }
     var calls: [Call] { state.withLock { $0.calls } }
+
+    /// Stores an EC key, as an administrator does without the token.
+    func add(_ key: PrivateKey, as name: String) throws {
+        var specification = KeySpecification(name: name, type: .ec, operations: [.sign, .verify])
+        specification.curve = key.kind.curve
+        _ = try importKey(specification, value: key.der(), deadline: Deadline(milliseconds: 600_000))
+    }
 
     func forgetCalls() {
         state.withLock {

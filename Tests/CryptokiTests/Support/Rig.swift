@@ -29,6 +29,26 @@ struct Rig {
         if isLoggedIn { try login() }
     }
 
+    /// A slot with other settings. Its deadline is long unless `change` shortens it.
+    init(
+        isLoggedIn: Bool = true, fallback: Rig? = nil, administration: FakeAdministration? = nil,
+        _ change: (inout Configuration.Slot) -> Void
+    ) throws {
+        let context = try TestContext.get()
+        var settings = Configuration.Slot()
+        settings.deadlineMilliseconds = 600_000
+        change(&settings)
+        let backend = FakeBackend(material: LocalKeys(in: context))
+        backend.state.withLock { $0.administration = administration }
+        self.backend = backend
+        token = Token(
+            slotID: 1, settings: settings, endpoint: "https://kms.invalid", backend: backend, context: context,
+            fallback: fallback.map { Fallback(of: settings, backend, to: $0.token, counters: Counters()) },
+            now: { [clock] in clock.now })
+        session = Session(handle: 1, slotID: 1, token: token, isReadWrite: true)
+        if isLoggedIn { try login() }
+    }
+
     static func token(
         _ backend: FakeBackend, _ clock: ManualClock, cacheSeconds: Int = 60, hasLocalSessionKeys: Bool = false,
         verifiedSignatures: VerifiedSignatures = .rsa, deadlineMilliseconds: Int = 600_000, keys: [String] = [],
@@ -65,6 +85,12 @@ struct Rig {
     }
 
     func find(_ attributes: TestAttribute...) throws -> [CK_OBJECT_HANDLE] { try token.find(template(attributes)) }
+
+    /// The one object of this class.
+    func only(_ objectClass: CK_OBJECT_CLASS) throws -> CK_OBJECT_HANDLE {
+        let found = try find(TestAttribute(CKA_CLASS, objectClass))
+        return try #require(found.count == 1 ? found.first : nil)
+    }
 
     func attributes(_ handle: CK_OBJECT_HANDLE) throws -> AttributeSet { try token.object(handle).attributes }
 
@@ -170,4 +196,14 @@ extension Session {
 
 func expect(_ rv: CK_RV, sourceLocation: SourceLocation = #_sourceLocation, _ body: () throws -> Void) {
     #expect(throws: CKError(rv), sourceLocation: sourceLocation) { try body() }
+}
+
+/// The return value that the program would get.
+func result(of body: () throws -> Void) -> CK_RV {
+    do {
+        try body()
+        return CKR_OK
+    } catch {
+        return (error as? CKError)?.rv ?? CKR_GENERAL_ERROR
+    }
 }

@@ -4,6 +4,14 @@ import KMSModel
 
 /// Public keys and a certificate made for these tests.
 enum Samples {
+    /// SubjectPublicKeyInfo, RSA 1024.
+    static var shortRSA: [UInt8] {
+        bytes(
+            "MIGfMA0GCSqGSIb3DQEBAQUAA4GNADCBiQKBgQDaxNZclqP+QWtzdJZjX9M8kTANeinzRUw0Hq7qWn7I+J3DjOtQILtx2yIEhZbq"
+                + "rkg5y2p+GSou88V8M+vV1EtEgmtz62SSizAuh+orHnwpgP76BcH15MyJr465f7VwGDlb8Nyixqqt4qtN49/UQQpI9A0EXcSuU0bp"
+                + "2EHhrB3QeQIDAQAB")
+    }
+
     /// SubjectPublicKeyInfo, RSA 2048.
     static var rsa: [UInt8] {
         bytes(
