@@ -26,13 +26,23 @@ final class Listener: Sendable {
         port = UInt16(bigEndian: address.sin_port)
     }
 
+    /// Waits for a connection. It returns nil after `stopAccepting`.
+    func accept() -> Int32? {
+        while true {
+            let peer = Glibc.accept(descriptor, nil, nil)
+            if peer >= 0 { return peer }
+            guard errno == EINTR || errno == ECONNABORTED else { return nil }
+        }
+    }
+
+    func stopAccepting() { shutdown(descriptor, Int32(SHUT_RDWR)) }
+
     func close() { Glibc.close(descriptor) }
 
     /// Accepts one connection in a thread of its own, sends `text` and closes it.
     func answerOnce(_ text: String) {
-        let descriptor = descriptor
-        Thread.start {
-            let peer = accept(descriptor, nil, nil)
+        Thread.start { [self] in
+            guard let peer = accept() else { return }
             var request = [UInt8](repeating: 0, count: 1_024)
             _ = recv(peer, &request, request.count, 0)
             _ = Array(text.utf8).withUnsafeBytes { send(peer, $0.baseAddress, $0.count, Int32(MSG_NOSIGNAL)) }
