@@ -139,6 +139,17 @@ import Testing
         #expect(error?.kind == .permission)
     }
 
+    @Test func onlyTheVariablesValueTrueAllowsAWorldReadableSecret() async {
+        // The test changes the environment, so it gets a process of its own.
+        await #expect(processExitsWith: .success) {
+            let isExposed = ["", "false", "1", "true"].map { value in
+                setenv("KMS_PKCS11_ALLOW_WORLD_READABLE", value, 1)
+                return FileExposure.isWorldReadable(mode: 0o644)
+            }
+            #expect(isExposed == [true, true, true, false])
+        }
+    }
+
     @Test func aCredentialFileForEverybodyIsRefused() throws {
         let folder = try folder()
         let key = try folder.write("canary", to: "api-key", mode: 0o644)
