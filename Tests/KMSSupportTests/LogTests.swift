@@ -30,6 +30,12 @@ import Testing
         #expect(lines("log")[0].contains("Z kms-pkcs11[\(ProcessInfo.processInfo.processIdentifier)] "))
     }
 
+    @Test func otherUsersCannotReadTheFile() throws {
+        defer { try? FileManager.default.removeItem(atPath: folder) }
+        #expect(LogFile(LogSettings.File(path: folder + "/log")).problem() == nil)
+        #expect(try GivenFile(path: folder + "/log").mode & ~0o640 == 0)
+    }
+
     @Test func aFullFileIsRotatedAndOldOnesEnd() throws {
         defer { try? FileManager.default.removeItem(atPath: folder) }
         var settings = LogSettings.File(path: folder + "/log")
