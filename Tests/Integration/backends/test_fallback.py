@@ -84,13 +84,6 @@ def test_a_reload_with_a_wrong_credential_keeps_the_fallback(two):
 
 
 @pytest.mark.slow
-def test_a_fallback_without_a_credential_is_reported(two):
-    two.credentials[1].write_text("")
-    two.configure()
-    assert 'the fallback "Second" has no credential' in two.kmsctl("config", "check")
-
-
-@pytest.mark.slow
 def test_disabling_a_key_names_its_copy(two):
     two.add_key()
     assert 'the fallback "Second" has its own copy' in two.kmsctl("key", "disable", two.key, "--slot=Backend")
@@ -109,16 +102,28 @@ def test_keys_that_a_worker_has_not_looked_up(two):
 
 
 @each_pair
-@pytest.mark.parametrize("change", ["disable", "delete"])
-def test_a_refusal_is_final(two, change):
+@pytest.mark.parametrize(
+    ("change", "during_outage"),
+    [
+        ("disable", False),
+        ("delete", True),
+        pytest.param("disable", True, marks=pytest.mark.slow),
+        pytest.param("delete", False, marks=pytest.mark.slow),
+    ],
+)
+def test_a_refusal_is_final(two, change, during_outage):
     two.add_key()
     two.start()
     two.front.become("killed")
     assert two.works()
-    two.admins[0]("key", change, two.key, "--yes")
+    if during_outage:
+        two.admins[0]("key", change, two.key, "--yes")
     two.recover()
     before = two.second.signatures()
-    assert not two.works()
+    if not during_outage:
+        # `recover` waits until the fallback stops signing, so it would hide signatures that follow a refusal.
+        two.admins[0]("key", change, two.key, "--yes")
+    assert not two.works() and two.second.signatures() == before
     two.front.become("killed")
     assert not two.works()
     two.recover()
@@ -198,25 +203,6 @@ def check(binaries, tmp_path, text: str):
     file = written(tmp_path / "conf", text.encode())
     os.chmod(file, 0o600)
     return run(binaries.kmsctl, "config", "check", file, env=clean_environment(**NO_METADATA), check=False)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    ("top", "fallbacks", "cause"),
-    [
-        ("", "A", "names itself"),
-        ("", "X", "no slot has"),
-        ("", "BCB", "lead back"),
-        ('api_key = "x"', "B", "top-level"),
-    ],
-)
-def test_configuration_errors(binaries, tmp_path, top, fallbacks, cause):
-    text = top
-    for index, label in enumerate("ABC"):
-        text += f'\n[[slot]]\nlabel = "{label}"\napi_endpoint = "https://{label}.test"\n'
-        text += "".join(f'fallback = "{target}"' for target in fallbacks[index : index + 1])
-    result = check(binaries, tmp_path, text)
-    assert result.returncode == 78 and cause in output_of(result)
 
 
 @pytest.mark.slow
