@@ -3,7 +3,7 @@
  *
  *   fork MODULE PIN LABEL PUBLIC_PEM [LABEL PUBLIC_PEM]... [options]
  *     --modes A,B,...   what the children do, in turn: reinitialise, finalise, continue, late, threaded, finalise-only,
- *                       exit, _exit, exec (default: the first three)
+ *                       exit, _exit, exec, reuse-descriptors (default: the first three)
  *     --children N      children at once (default 4)
  *     --rounds R        so many times (default 1)
  *     --threads T       threads of the parent that sign meanwhile (default 0)

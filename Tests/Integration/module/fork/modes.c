@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
 #include "modes.h"
+#include "sockets.h"
 
+#include <fcntl.h>
 #include <pthread.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 enum { SIGNATURES = 3, CHILD_THREADS = 4 };
@@ -58,7 +62,35 @@ static int finalise(Host *host, CK_SESSION_HANDLE inherited, unsigned seed) {
     return open_find_sign(host, seed);
 }
 
-static int go_on(Host *host, CK_SESSION_HANDLE inherited, unsigned seed) { return sign(host, inherited, seed); }
+/* Signs without a new C_Initialize. Afterwards, the child must have a connection, and none of its parent's. */
+static int go_on(Host *host, CK_SESSION_HANDLE inherited, unsigned seed) {
+    Sockets before = sockets_open();
+    if (sign(host, inherited, seed) != 0) return 1;
+    Sockets after = sockets_open();
+    if (after.count > 0 && !sockets_overlap(&before, &after)) return 0;
+    host_fail("child %d: it still has a connection of its parent", (int)getpid());
+    return 1;
+}
+
+/*
+ * A daemon closes what it inherited, and its own files then get the same descriptors. A module that still knew its
+ * parent's connections would write to these files, or close them.
+ */
+static int reuse_descriptors(Host *host, CK_SESSION_HANDLE inherited, unsigned seed) {
+    Sockets sockets = sockets_open();
+    int file = open("/dev/null", O_RDWR);
+    for (size_t i = 0; i < sockets.count; i++)
+        if (dup2(file, sockets.descriptors[i]) < 0) return 1;
+    if (sign(host, inherited, seed) != 0) return 1;
+    MUST(host->functions->C_Finalize(NULL));
+    for (size_t i = 0; i < sockets.count; i++) {
+        struct stat about;
+        if (fstat(sockets.descriptors[i], &about) == 0 && S_ISCHR(about.st_mode)) continue;
+        host_fail("child %d: the module has closed its descriptor %d", (int)getpid(), sockets.descriptors[i]);
+        return 1;
+    }
+    return 0;
+}
 
 /* Signs at once, and calls C_Initialize only then: whether that is the first call is for the module to say. */
 static int late(Host *host, CK_SESSION_HANDLE inherited, unsigned seed) {
@@ -134,7 +166,7 @@ static int execute(Host *host, CK_SESSION_HANDLE inherited, unsigned seed) {
 static const Mode modes[] = {
     {"reinitialise", reinitialise}, {"finalise", finalise}, {"continue", go_on},  {"late", late},
     {"threaded", threaded},         {"finalise-only", finalise_only}, {"exit", leave}, {"_exit", leave_at_once},
-    {"exec", execute},
+    {"exec", execute},              {"reuse-descriptors", reuse_descriptors},
 };
 
 const Mode *mode_named(const char *name, size_t length) {

@@ -26,7 +26,9 @@ Sockets sockets_open(void) {
     for (struct dirent *entry; (entry = readdir(descriptors)) && result.count < MAX_SOCKETS;) {
         struct stat about;
         int descriptor = atoi(entry->d_name);
-        if (is_tcp(descriptor) && fstat(descriptor, &about) == 0) result.inodes[result.count++] = about.st_ino;
+        if (!is_tcp(descriptor) || fstat(descriptor, &about) != 0) continue;
+        result.descriptors[result.count] = descriptor;
+        result.inodes[result.count++] = about.st_ino;
     }
     closedir(descriptors);
     qsort(result.inodes, result.count, sizeof *result.inodes, compare);
@@ -38,4 +40,10 @@ bool sockets_equal(const Sockets *one, const Sockets *other) {
     for (size_t i = 0; i < one->count; i++)
         if (one->inodes[i] != other->inodes[i]) return false;
     return true;
+}
+
+bool sockets_overlap(const Sockets *one, const Sockets *other) {
+    for (size_t i = 0; i < one->count; i++)
+        if (bsearch(&one->inodes[i], other->inodes, other->count, sizeof *other->inodes, compare)) return true;
+    return false;
 }

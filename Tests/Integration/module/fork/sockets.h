@@ -12,9 +12,11 @@ enum { MAX_SOCKETS = 64 };
 typedef struct Sockets {
     size_t count;
     ino_t inodes[MAX_SOCKETS];
+    int descriptors[MAX_SOCKETS]; /* not in the order of the inodes */
 } Sockets;
 
 Sockets sockets_open(void);
 bool sockets_equal(const Sockets *one, const Sockets *other);
+bool sockets_overlap(const Sockets *one, const Sockets *other);
 
 #endif
