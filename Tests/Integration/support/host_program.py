@@ -4,6 +4,7 @@ import os
 import shlex
 import shutil
 import subprocess
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -77,7 +78,12 @@ def program_directory(tmp_path_factory) -> Path:
     return tmp_path_factory.mktemp("host-programs")
 
 
+@cache
+def public_keys(kms) -> dict[str, Path]:
+    """Each lookup runs kmsctl, which takes longer than most programs do."""
+    return {name: kms.public_key_file(name) for name in (RSA_KEY, P256_KEY)}
+
+
 @pytest.fixture
 def host(program_directory, binaries, kms, module_env) -> HostPrograms:
-    keys = {name: kms.public_key_file(name) for name in (RSA_KEY, P256_KEY)}
-    return HostPrograms(program_directory, binaries.module, kms.api_key, keys, module_env)
+    return HostPrograms(program_directory, binaries.module, kms.api_key, public_keys(kms), module_env)
