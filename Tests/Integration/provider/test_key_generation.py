@@ -5,8 +5,6 @@ import pytest
 from kms import P256_KEY
 from processes import output_of, run
 
-pytestmark = pytest.mark.slow
-
 SUBJECT = "-subj /CN=web -noenc"
 GENERATING = [
     "genrsa {engine} -out {key} 2048",

@@ -66,7 +66,6 @@ def assert_pss(site, key, tmp_path, *settings):
     assert "verify OK" in output_of(run("openssl", "req", "-verify", "-noout", "-in", request))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("settings", [(), ("rsa_pss_saltlen:digest",)], ids=str)
 def test_pss(site, tmp_path, settings):
     assert_pss(site, RSA_KEY, tmp_path, *settings)
@@ -180,7 +179,6 @@ def test_our_form_without_the_provider(site):
     assert result.returncode != 0 and b"PUBLIC KEY" not in result.stdout
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("options", [("-algorithm", "RSA"), ("-algorithm", "EC", "-pkeyopt", "group:P-256")], ids=str)
 def test_real_private_keys_are_left_alone(site, tmp_path, options):
     """In the formats of the references, and encrypted."""

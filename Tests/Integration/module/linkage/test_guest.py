@@ -8,20 +8,18 @@ import pytest
 from host_program import host, program_directory  # noqa: F401, fixtures
 from processes import run
 
-pytestmark = pytest.mark.slow
-
 ALLOCATOR = "libjemalloc.so.2"
+SPECIAL_HOSTS = [["--deepbind"], ["--clearenv"], ["--deepbind", "--clearenv"], ["--ticks"], ["--traps"], ["--at-exit"]]
 
 
 @pytest.mark.parametrize(
-    "options",
-    [[], ["--deepbind"], ["--clearenv"], ["--deepbind", "--clearenv"], ["--ticks"], ["--traps"], ["--at-exit"]],
-    ids=" ".join,
+    "options", [[], *(pytest.param(options, marks=pytest.mark.slow) for options in SPECIAL_HOSTS)], ids=" ".join
 )
 def test_the_host_is_as_it_was(host, options):
     host("guest", *options)
 
 
+@pytest.mark.slow
 def test_the_runtime_does_not_catch_the_hosts_crashes(host, tmp_path):
     """The Swift runtime would, where it finds its helper program; and would say so where it does not."""
     helper = tmp_path / "libexec/swift/linux/swift-backtrace"
@@ -34,6 +32,7 @@ def test_the_runtime_does_not_catch_the_hosts_crashes(host, tmp_path):
     assert not [line for line in host("guest") if "swift" in line.lower()]
 
 
+@pytest.mark.slow
 def test_a_host_with_another_allocator(host):
     """The module's own calls of malloc and free go to the C library then, those of its libraries to the host's."""
     found = re.search(rf"{re.escape(ALLOCATOR)} .* => (\S+)", run("ldconfig", "-p").stdout.decode())
@@ -53,6 +52,7 @@ def german(tmp_path_factory) -> Path:
     return folder
 
 
+@pytest.mark.slow
 def test_a_host_that_writes_numbers_with_a_comma(host, german):
     host.env |= {"LOCPATH": str(german), "LC_ALL": "de_DE.UTF-8"}
     host("guest")

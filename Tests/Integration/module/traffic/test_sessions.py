@@ -9,8 +9,6 @@ from kms import write_configuration
 from module_host import PRIVATE
 from processes import NEVER, clean_environment
 
-pytestmark = pytest.mark.slow
-
 LOGIN, REFRESH, END = (f"POST /sys/v1/session/{name}" for name in ("auth", "refresh", "terminate"))
 SIGN = "POST /crypto/v1/sign"
 
@@ -22,6 +20,7 @@ def signer(host, site):
     return one, one.find(label=site.key, kind=PRIVATE)[0]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("end", ["finalise", "close_all", "close"])
 def test_the_end_of_the_hosts_sessions_is_the_kms_sessions_end(signer, server, site, end):
     one, key = signer
@@ -37,6 +36,7 @@ def test_the_end_of_the_hosts_sessions_is_the_kms_sessions_end(signer, server, s
     assert [request.route for request in server.requests[asked:]] == [LOGIN, SIGN]
 
 
+@pytest.mark.slow
 def test_one_of_two_sessions_ends_nothing(signer, server):
     one, key = signer
     one.open()
@@ -77,6 +77,7 @@ def test_a_childs_end_leaves_the_session_to_its_parent(signer, server, site, beg
     assert (server.count(LOGIN), server.count(END)) == (1, 0)
 
 
+@pytest.mark.slow
 def test_a_child_that_was_forked_after_the_end(signer, server, site):
     """It logs in without file and variable, as before, and ends what it began itself."""
     one, key = signer
@@ -91,6 +92,7 @@ def test_a_child_that_was_forked_after_the_end(signer, server, site):
     assert (server.count(LOGIN), server.count(END)) == (2, 2)
 
 
+@pytest.mark.slow
 def test_a_silent_kms_does_not_keep_a_host_from_ending(host, server, bound):
     one = host(retry_timeout_millis=NEVER * 1000, **{"log.level": "info"})
     server.spoil(lambda exchange: exchange.wait())
@@ -101,6 +103,7 @@ def test_a_silent_kms_does_not_keep_a_host_from_ending(host, server, bound):
     server.heal()
 
 
+@pytest.mark.slow
 def test_a_kms_that_was_away_is_not_asked_again(signer, server):
     one, key = signer
     server.refuse()
@@ -122,10 +125,12 @@ def list_objects(site, directory, count: int):
     assert site.kms.sessions() <= alive
 
 
+@pytest.mark.slow
 def test_pkcs11_tool_leaves_no_session(site, tmp_path):
     list_objects(site, tmp_path, 10)
 
 
+@pytest.mark.slow
 @pytest.mark.soak
 def test_a_thousand_runs_leave_no_session(site, tmp_path):
     list_objects(site, tmp_path, 1_000)

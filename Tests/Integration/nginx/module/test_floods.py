@@ -14,7 +14,7 @@ from processes import NEVER, PATIENCE, wait_until
 from services.custom_nginx import PAGE, server
 from services.overlap import pause_handshakes
 
-pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("many_files")]
+pytestmark = pytest.mark.usefixtures("many_files")
 
 DEBIAN = "worker_connections 768;"
 REFUSAL = "kms_pause: refusing handshakes"
@@ -45,6 +45,7 @@ def flood(port, rate, source=lambda number: "127.0.0.2"):
             reset(client)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("addresses", [1, 250])
 def test_a_key_file_serves_every_client_while_the_kms_hangs(nginx, distant, contexts, addresses):
     nginx.configure_kms(retry_timeout_millis=NEVER * 1000)
@@ -63,6 +64,7 @@ def test_a_key_file_serves_every_client_while_the_kms_hangs(nginx, distant, cont
     assert REFUSAL in nginx.error_log() and "are not enough" not in nginx.error_log()
 
 
+@pytest.mark.slow
 def test_a_burst_is_not_refused(nginx, kms, contexts):
     nginx.configure_kms(endpoints=[kms.url])
     nginx.serve(nginx.site(listen="backlog=1024"), events=DEBIAN)
@@ -71,6 +73,7 @@ def test_a_burst_is_not_refused(nginx, kms, contexts):
     assert [get(client) for client in clients] == [PAGE] * 600
 
 
+@pytest.mark.slow
 def test_idle_connections_make_room_for_a_burst(nginx, contexts):
     nginx.serve(nginx.site(listen="deferred"), events="worker_connections 32;")
     idle = [connect(nginx.port, contexts[0]) for _ in range(20)]
@@ -113,6 +116,7 @@ def test_the_address_with_the_most_handshakes_is_refused(nginx, distant, context
     assert [get(client) for client in [many[0], *few]] == [PAGE] * 9
 
 
+@pytest.mark.slow
 def test_a_flood_stays_within_the_limit_and_other_clients_are_served(nginx, kms, contexts):
     nginx.configure_kms(endpoints=[kms.url], max_signatures_per_second=50)
     nginx.serve(nginx.site(), events=DEBIAN)
@@ -127,6 +131,7 @@ def test_a_flood_stays_within_the_limit_and_other_clients_are_served(nginx, kms,
     assert rate <= 50
 
 
+@pytest.mark.slow
 def test_a_slot_at_its_limit_does_not_delay_another(nginx, distant, kms, contexts):
     """More signatures wait for the first slot than a worker runs concurrently, and none of them is refused."""
     slots = {

@@ -55,8 +55,7 @@ def test_the_site_recovers_without_a_reload(nginx, kms, group):
     wait_until(lambda: failures(nginx) == [], "the recovery")
 
 
-@slow
-@pytest.mark.parametrize("sees_some", [False, True])
+@pytest.mark.parametrize("sees_some", [False, pytest.param(True, marks=slow)])
 def test_the_wrong_app(nginx, kms, group, sees_some):
     kms.run_kmsctl("app", "update", kms.app, "--group", group)
     other = new_key(nginx, group if sees_some else None)
@@ -82,7 +81,6 @@ def test_a_reload_that_fails_late_keeps_the_state(nginx):
     assert state.read_bytes() == before
 
 
-@slow
 def test_an_app_that_cannot_sign(nginx, kms):
     install_new_app(nginx)
     nginx.serve(nginx.site())
@@ -136,7 +134,6 @@ def test_after_a_start_during_an_outage(nginx, kms):
     assert WARNING in check(nginx)
 
 
-@slow
 def test_a_new_reference_to_a_missing_key(nginx, kms):
     nginx.serve(nginx.site())
     name = new_key(nginx)
@@ -146,7 +143,6 @@ def test_a_new_reference_to_a_missing_key(nginx, kms):
     assert_reload_fails(nginx, ERROR)
 
 
-@slow
 def test_other_settings_that_still_find_the_key_or_distrust_the_kms(nginx, authority):
     nginx.serve(nginx.site())
     nginx.configure_kms(keys=[new_key(nginx)])

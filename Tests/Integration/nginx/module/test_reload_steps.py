@@ -14,8 +14,6 @@ from processes import run, wait_until
 from services.custom_nginx import server
 from services.reloading import api_key_file, assert_reload_fails, failures, install_new_app, new_key
 
-pytestmark = pytest.mark.slow
-
 
 def serves(nginx, context, certificate: Path) -> bool:
     with connect(nginx.port, context) as connection:
@@ -23,7 +21,7 @@ def serves(nginx, context, certificate: Path) -> bool:
     return served == x509.load_pem_x509_certificate(certificate.read_bytes())
 
 
-@pytest.fixture(params=["file", "data", "engine"])
+@pytest.fixture(params=["file", *(pytest.param(way, marks=pytest.mark.slow) for way in ("data", "engine"))])
 def app(request, nginx) -> str:
     """The app of a running NGINX, for each way to name a key."""
     name = install_new_app(nginx)
@@ -36,6 +34,7 @@ def app(request, nginx) -> str:
     return name
 
 
+@pytest.mark.slow
 def test_an_api_key_with_a_grace_period(kms_clock, nginx, kms, app):
     old = f"Basic {api_key_file(nginx).read_text().strip()}"
     kms.run_kmsctl("app", "reset-key", app, "--keep-old", "1m", "--output", api_key_file(nginx))
@@ -45,6 +44,7 @@ def test_an_api_key_with_a_grace_period(kms_clock, nginx, kms, app):
     assert failures(nginx) == []
 
 
+@pytest.mark.slow
 def test_a_revoked_api_key(nginx, kms, app):
     kms.run_kmsctl("app", "reset-key", app, "--output", api_key_file(nginx))
     assert len(failures(nginx)) == 2
@@ -72,6 +72,7 @@ def test_a_wrong_api_key(nginx, kms, app):
     assert failures(nginx) == [] and correct[:20] not in nginx.error_log()
 
 
+@pytest.mark.slow
 def test_a_reload_after_an_error_in_the_configuration(nginx, kms, app):
     text = nginx.configuration.read_text()
     nginx.configuration.write_text(f"{text}mistake;")
@@ -82,6 +83,7 @@ def test_a_reload_after_an_error_in_the_configuration(nginx, kms, app):
     assert failures(nginx) == []
 
 
+@pytest.mark.slow
 def test_a_restored_kms(nginx, kms, tmp_path):
     app = install_new_app(nginx)
     kms.stop()
@@ -99,6 +101,7 @@ def test_a_restored_kms(nginx, kms, tmp_path):
     assert failures(nginx) == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("rotates", [False, True], ids=["same key", "new key"])
 def test_a_new_certificate(nginx, kms, authority, contexts, rotates):
     name = new_key(nginx)
@@ -115,6 +118,7 @@ def test_a_new_certificate(nginx, kms, authority, contexts, rotates):
     assert serves(nginx, contexts[0], certificate)
 
 
+@pytest.mark.slow
 def test_the_agent_deploys_while_another_key_is_missing(nginx, binaries, kms, authority, contexts):
     name, other, file = new_key(nginx), new_key(nginx), nginx.directory / "site.pem"
     command = shlex.join(["nginx", "-c", str(nginx.configuration)])
@@ -147,6 +151,7 @@ def cloud(request, nginx, binaries, authority, tmp_path):
     backend.stop()
 
 
+@pytest.mark.slow
 def test_a_replaced_cloud_credential(nginx, cloud):
     cloud.revoke_credential(api_key_file(nginx))
     cloud.server.revoke_tokens()
@@ -158,6 +163,7 @@ def test_a_replaced_cloud_credential(nginx, cloud):
     assert failures(nginx) == []
 
 
+@pytest.mark.slow
 def test_a_wrong_cloud_credential(nginx, cloud):
     cloud.issue_credential(api_key_file(nginx))
     cloud.revoke_credential(api_key_file(nginx))

@@ -12,8 +12,6 @@ from services.custom_nginx import PAGE, server
 from services.distant_kms import DistantKMS
 from services.overlap import assert_handshakes_overlap, overlapping, pause_handshakes
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 def pause(nginx, distant, contexts):
@@ -52,6 +50,7 @@ def test_a_reload_finishes_paused_handshakes(pause, nginx, distant, contexts):
     assert_handshakes_overlap(distant, nginx.port, contexts)
 
 
+@pytest.mark.slow
 def test_sigquit_finishes_paused_handshakes(pause, nginx, distant):
     worker, clients = pause()
     nginx.send_signal(signal.SIGQUIT)
@@ -60,6 +59,7 @@ def test_sigquit_finishes_paused_handshakes(pause, nginx, distant):
     wait_for_exit(nginx, worker)
 
 
+@pytest.mark.slow
 def test_sigterm_drops_paused_handshakes(pause, nginx):
     """The signal goes to the worker: the master would kill it after 1.5 s, which a busy machine can exceed."""
     worker, clients = pause()
@@ -70,6 +70,7 @@ def test_sigterm_drops_paused_handshakes(pause, nginx):
             client.do_handshake()
 
 
+@pytest.mark.slow
 def test_a_binary_upgrade_finishes_paused_handshakes(pause, nginx, distant, contexts, kms):
     """The new binary reaches the KMS by another relay, so it serves while the old worker still waits."""
     worker, clients = pause(main=nginx.keep_environment())
@@ -93,12 +94,14 @@ def assert_refused(clients):
             client.do_handshake()
 
 
+@pytest.mark.slow
 def test_a_timeout_cancels_the_signature(pause, nginx):
     _, clients = pause("client_header_timeout 2s;")
     nginx.wait_for_log("client timed out", len(clients))
     assert_refused(clients)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("timeout", [{"more": "client_header_timeout 2s;"}, {"main": "worker_shutdown_timeout 100ms;"}])
 def test_a_worker_exits_at_a_timeout_while_the_kms_hangs(pause, nginx, timeout):
     worker, clients = pause(**timeout)
@@ -107,6 +110,7 @@ def test_a_worker_exits_at_a_timeout_while_the_kms_hangs(pause, nginx, timeout):
     wait_for_exit(nginx, worker)
 
 
+@pytest.mark.slow
 def test_several_workers(nginx, distant, contexts):
     nginx.serve(nginx.site("location = /pid { return 200 $pid; }", listen="reuseport"), workers=3)
 

@@ -10,8 +10,6 @@ from kms import P256_KEY, RSA_KEY, write_configuration, wrong_secret
 from processes import free_port, output_of, run
 from services.custom_nginx import http, server
 
-pytestmark = pytest.mark.slow
-
 WARNING = "is unreachable, so its keys are loaded without a check"
 
 
@@ -38,6 +36,7 @@ def new_key(kms, authority, name: str):
     kms.certificates[name] = authority.issue(kms.public_key_file(name), name)
 
 
+@pytest.mark.slow
 def test_start_and_recovery(nginx, kms, contexts, outage):
     """The workers cannot read the API key, and the master never logs in."""
     sites = nginx.site(), nginx.file_site()
@@ -70,6 +69,7 @@ def test_start_with_a_pin_in_a_file_of_root(nginx, kms, contexts, outage):
     assert failures(nginx.port, contexts) == []
 
 
+@pytest.mark.slow
 def test_reload_adds_a_site(nginx, kms, contexts, outage):
     second_port = free_port()
     second = server(second_port, *nginx.kms_key(RSA_KEY))
@@ -84,6 +84,7 @@ def test_reload_adds_a_site(nginx, kms, contexts, outage):
     assert failures(nginx.port, contexts) == failures(second_port, contexts) == []
 
 
+@pytest.mark.slow
 def test_a_hanging_kms_is_asked_once(nginx, distant):
     sites = [server(free_port(), *nginx.kms_key(key)) for key in (P256_KEY, RSA_KEY) * 3]
     nginx.configure_kms(retry_timeout_millis=1000)
@@ -92,6 +93,7 @@ def test_a_hanging_kms_is_asked_once(nginx, distant):
     assert (code, text.count("C_Login"), text.count(WARNING)) == (0, 1, 1), text
 
 
+@pytest.mark.slow
 def test_a_reachable_kms_reveals_mistakes(nginx, kms, authority):
     new_key(kms, authority, "deleted")
     good, deleted = nginx.site(), nginx.site(key="deleted")
@@ -111,6 +113,7 @@ def test_a_reachable_kms_reveals_mistakes(nginx, kms, authority):
     assert_fails(good, "not trusted")
 
 
+@pytest.mark.slow
 def test_an_old_reference_needs_the_kms(nginx, contexts, outage):
     key, _ = nginx.kms_key()
     write_reference(reference_uri(key).partition("?")[0], key)
@@ -121,7 +124,9 @@ def test_an_old_reference_needs_the_kms(nginx, contexts, outage):
     assert result.returncode != 0 and "the KMS cannot be reached" in output_of(result)
 
 
-@pytest.mark.parametrize("is_reachable", [True, False], ids=["at start", "after an outage"])
+@pytest.mark.parametrize(
+    "is_reachable", [True, pytest.param(False, marks=pytest.mark.slow)], ids=["at start", "after an outage"]
+)
 def test_a_reference_stays_with_its_key(nginx, kms, authority, contexts, outage, is_reachable):
     name = f"rotated-{is_reachable}"
     new_key(kms, authority, name)
@@ -136,6 +141,7 @@ def test_a_reference_stays_with_its_key(nginx, kms, authority, contexts, outage,
     assert failures(nginx.port, contexts) == []
 
 
+@pytest.mark.slow
 def test_a_key_that_was_deleted_during_the_outage(nginx, kms, authority, contexts, outage):
     new_key(kms, authority, "late")
     site = nginx.site(key="late")
@@ -147,6 +153,7 @@ def test_a_key_that_was_deleted_during_the_outage(nginx, kms, authority, context
     nginx.wait_for_log('no private key "late" with the public key of the key reference')
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("during", ["nothing", "start", "reload"], ids=lambda name: f"outage during {name}")
 def test_reload_takes_a_new_api_key(nginx, kms, contexts, outage, during):
     """Only the master can read the file."""
@@ -169,6 +176,7 @@ def test_reload_takes_a_new_api_key(nginx, kms, contexts, outage, during):
     assert failures(nginx.port, contexts, 1) == failures(nginx.port, contexts) == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("query", ["x-public-key=AAAA", "x-public-key=%%%", "x-public-key=A", "{0}&{0}"])
 def test_a_damaged_public_key(nginx, query):
     key, _ = nginx.kms_key()
@@ -178,6 +186,7 @@ def test_a_damaged_public_key(nginx, query):
     assert result.returncode == 1 and "the key reference is damaged" in output_of(result)
 
 
+@pytest.mark.slow
 def test_slots_share_no_connection(nginx, kms, authority, contexts, outage):
     """Both slots have one endpoint and the same first CA certificate, so libcurl cannot tell their trust apart."""
     key, certificate = nginx.kms_key()
@@ -200,6 +209,7 @@ def test_slots_share_no_connection(nginx, kms, authority, contexts, outage):
     nginx.wait_for_log("set ca_certs_file")
 
 
+@pytest.mark.slow
 def test_two_slots_wait_for_a_hanging_kms_once(nginx, distant, kms):
     """Only the failover timeout ends the wait."""
     key, certificate = nginx.kms_key()
