@@ -24,6 +24,7 @@ def test_two_commands_and_the_way_back(web):
     site = web.add_site()
     web.start()
     before, text = web.snapshot(), site.read_text()
+    assert "no KMS is configured" in web.adopt(code=2)
     assert "Import the key" in web("adopt", web.enroll(), "--dry-run")
     assert "Use --yes" in web("adopt", web.file, code=64)
     assert (web.snapshot(), web.keys()) == (before, [])
@@ -40,6 +41,8 @@ def test_two_commands_and_the_way_back(web):
     assert web.snapshot() == before and not web.uses_kms()
     web.adopt(web.file)
     assert len(web.keys()) == 1 and web.uses_kms()
+    web.add_site("b.test")
+    assert "the server file can no longer import keys" in web.adopt(web.file, code=4)
 
 
 @pytest.mark.slow
