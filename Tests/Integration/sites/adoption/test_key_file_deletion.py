@@ -3,6 +3,7 @@
 import itertools
 import json
 import os
+import shutil
 import struct
 import subprocess
 
@@ -123,9 +124,11 @@ def test_each_user_of_a_file_is_named(web):
 
 @kmsd
 def test_the_usual_places_need_no_option(web):
-    """It runs with a copy of this machine's /etc, in which the keys are."""
+    """The keys are in a separate /etc with only basic files, so installed packages do not matter."""
     etc = web.folder / "copy"
-    run("cp", "-a", "/etc", etc)
+    (etc / "ssl").mkdir(parents=True)
+    for name in ("passwd", "group", "hosts", "nsswitch.conf", "ld.so.cache", "ssl/openssl.cnf"):
+        shutil.copy(f"/etc/{name}", etc / name)
     places = ["ssl/private/a.key", "nginx/ssl/b.key", "nginx/c.key", "letsencrypt/live/d.test/privkey.pem"]
     for index, place in enumerate(places):
         key, certificate = web.pair(f"{index}.test")
