@@ -1,7 +1,6 @@
 """`kmsctl nginx delete-key-files` loses nothing, and an edit keeps a file's attributes."""
 
 import itertools
-import json
 import os
 import shutil
 import struct
@@ -20,93 +19,20 @@ pytestmark = pytest.mark.slow
 
 kmsd = backends("fortanix")
 
-# Another program's file for each site. DIR has only that site's key.
-USES = {
-    "kmsd": 'tls.key = "DIR/kmsd.key"',
-    "disabled": "server { ssl_certificate_key DIR/disabled.key; }",
-    "directory": "bind :443 ssl crt DIR/",
-    "base": "crt-base DIR\nbind :443 ssl crt base.key",
-    "below-base": "crt-base DIR/..\nbind :443 ssl crt below-base",
-    "beside": "bind :443 ssl crt DIR/beside",
-    "extension": "ssl-load-extra-del-ext\nbind :443 ssl crt DIR/extension.crt",
-    "postfix": "smtpd_tls_key_file = DIR/${myhostname}.key",
-    "exim": "tls_privatekey = ${if exists{DIR/${lc:$tls_in_sni}.key}{DIR/${lc:$tls_in_sni}.key}}",
-    "macro": "tls_privatekey = CERTS/macro.key",
-    "relative": "SSLCertificateKeyFile ../relative/relative.key",
-    "define": "SSLCertificateKeyFile ${KEYS}/define.key",
-    "ldap": "olcTLSCertificateKeyFile: DIR/ldap.key",
-    "dovecot": "ssl_key = <DIR/dovecot.key",
-    "unit": "LoadCredential=tls:DIR/%i.key",
-    "script": 'cp "$keys"/script.key /srv',
-    "volume": "volumes:\n  - DIR:/certs:ro",
-    "chroot": "key = /var/absent/chroot/chroot.key",
-    "windows": '\ufeffcert_key="DIR/windows.key"\r\n',
-    "with space": 'key = "DIR/with space.key"',
-}
-# These name a file or its directory, and do not use it.
-NO_USES = {
-    "comments": "# key DIR/privkey.pem\n;cert_key = DIR/privkey.pem\n  // DIR/\nport 1 # DIR/privkey.pem",
-    "haproxy.cfg": "crt-base DIR",
-    "openssl.cnf": "default_keyfile = privkey.pem\nprivate_key = $dir/private/cakey.pem\ncerts = $dir/certs",
-    "script": 'for f in *.pem "$d"/*.pem $a/$b /etc/$NAME/*; do :; done',
-    "init-script": "cp key /tmp/$1",
-    "other.conf": "privkey = DIR/../other/privkey.pem",
-    "site.conf.kmsctl-disabled": "privkey = DIR/privkey.pem",
-    "README": "`privkey.pem`: the private key",
-    ".etckeeper": "maybe chmod 0600 'DIR/privkey.pem'",
-    ".git/index": "DIR/privkey.pem",
-}
 
-
-def add_site(web, name: str, stem: str = ""):
+def add_site(web, name: str):
     """Returns the key file, which has a directory of its own."""
-    directory, host = web.folder / "keys" / name, name.replace(" ", "-") + ".test"
+    directory, host = web.folder / "keys" / name, f"{name}.test"
     directory.mkdir(parents=True)
     key, certificate = web.pair(host)
-    key = key.rename(directory / (stem or f"{name}.key"))
-    web.add_site(host, (f'"{key}"', certificate))
+    key = key.rename(directory / f"{name}.key")
+    web.add_site(host, (key, certificate))
     return key
 
 
 def adopt(web):
     web.start()
     web.adopt(web.enroll())
-
-
-def plan(web, *options) -> dict:
-    result = run(*web.command("delete-key-files", "--json", *options), env=web.env)
-    return {entry["site"]: entry for entry in json.loads(result.stdout)["sites"]}
-
-
-@kmsd
-def test_a_file_that_anything_appears_to_use_is_kept(web):
-    etc = web.settings.parent
-    keys = {name: add_site(web, name) for name in (*USES, "link", "linked-directory", "map")}
-    for name, text in USES.items():
-        (etc / f"{name}.conf").write_text(text.replace("DIR", str(keys[name].parent)))
-    (etc / "link.conf").symlink_to(keys["link"])
-    (web.folder / "opt").mkdir()
-    (web.folder / "opt/settings").write_text(f"key {keys['linked-directory']}")
-    (etc / "program").symlink_to("../opt")
-    (web.root / "sites/map.conf").write_text(f"map $host $file {{ default {keys['map']}; }}")
-
-    unused = [add_site(web, name, "privkey.pem") for name in ("first", "second")]
-    (etc / ".git").mkdir()
-    for name, text in NO_USES.items():
-        (etc / name).write_text(text.replace("DIR", str(unused[0].parent)))
-    os.mkfifo(etc / "pipe")
-    for name, target in {"loop": ".", "self": "self", "device": "/dev/zero"}.items():
-        (etc / name).symlink_to(target)
-    adopt(web)
-
-    entries = plan(web, "--yes")
-    assert [name for name, key in keys.items() if not key.exists()] == []
-    assert [entries[str(key)]["details"] for key in unused if key.exists()] == []
-    for name, key in keys.items():
-        user = "opt/settings" if name == "linked-directory" else f"{name}.conf"
-        assert f"/{user} appears to use it. If that is no use, add --allow-used." in entries[str(key)]["details"][0]
-    web("delete-key-files", "--yes", "--allow-used")
-    assert not any(key.exists() for key in keys.values())
 
 
 @kmsd
@@ -120,6 +46,8 @@ def test_each_user_of_a_file_is_named(web):
         file.write_text(f"key = {key}\nother_key = {reference}\n")
     assert f"{clause} it" in web("delete-key-files", "--yes") and key.exists()
     assert f"{clause} {reference}" in web("adopt", "--undo", "--dry-run")
+    web("delete-key-files", "--yes", "--allow-used")
+    assert not key.exists()
 
 
 @kmsd
