@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import ArgumentParser
 import CommandSupport
 import FortanixAPI
 import KMSAdmin
@@ -15,12 +16,25 @@ package final class FleetAccess {
     package let actsAsRenewer: Bool
     private let session: SharedSession
     private let renewers: [Renewer]
+    /// Whether this machine's NGINX can be one of the group's web servers.
+    let mayServeSites: Bool
+
+    /// With a given session and renewers. It reads no settings, and leaves this machine's NGINX alone.
+    package init(session: SharedSession, renewers: [Renewer]) throws {
+        options = try ConnectionOptions.parse([])
+        contents = try GroupContents(session.get())
+        actsAsRenewer = false
+        self.session = session
+        self.renewers = renewers
+        mayServeSites = false
+    }
 
     /// - Parameters:
     ///   - site: selects the local renewer, if there are several and the command has no credential.
     ///   - group: does the same.
     package init(_ options: ConnectionOptions, state: String?, site: String, group: String? = nil) throws {
         self.options = options
+        mayServeSites = true
         renewers = try RenewerFolder.all(in: state).compactMap { try? Renewer($0, options) }
         do {
             let own: SharedSession = SharedSession { try options.connect(for: .fleet(group: group)) }

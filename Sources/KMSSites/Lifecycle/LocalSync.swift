@@ -59,6 +59,6 @@ extension FleetAccess {
     /// Returns whether this machine serves the site's stored chain afterwards.
     @discardableResult
     package func syncThisMachine(for site: StoredSite) -> Bool {
-        LocalSync.run(key: site.key, group: site.groupID, kms, options)
+        mayServeSites && LocalSync.run(key: site.key, group: site.groupID, kms, options)
     }
 }
